@@ -38,6 +38,7 @@ import type { RunRequest } from '../../sim/run/run.ts';
 import { wantsDebugger, withDebugger } from '../../sim/runtimes/node/session.ts';
 import type { RunMoment } from '../../sim/trace/listings.ts';
 import { matchReplay } from '../../sim/trace/replay_match.ts';
+import { recordedFailure, selectFailure } from '../../sim/trace/failure.ts';
 
 interface ReplayFlags extends ForkFlags, DiffFlags {
   readonly at?: RunMoment | 'end';
@@ -180,27 +181,28 @@ function printComparison(
   const style = styleFor(process.stdout);
   const { digest, build } = recorded.info;
   const changes = changed.length === 0 ? [] : [formatRow('changed', describeNames(changed))];
+  const { failure } = recordedFailure(recorded.info);
+  const recurs = selectFailure(replayed.info.verdict.violations, failure) !== undefined;
   if (replayed.info.digest === digest) {
     const footer = [
       ...changes,
       formatRow('replay', `identical to ${path}: ${grouped(recorded.trace.length)} events`),
     ];
-    const { explanation } = recorded.info;
+    // An edited check can give the same events another verdict.
+    const explanation = recurs ? recorded.info.explanation : undefined;
     return print(
       formatRunReport({ ...replayed.info, ...(explanation && { explanation }) }, { verbose, footer }, style),
     );
   }
-  const [violation] = recorded.info.verdict.violations;
-  const recurs = replayed.info.verdict.violations.some(({ id }) => id === violation?.id);
   const rows = [
     ...changes,
     // The faults keep their times while a changed program's actions move, so its absence proves no fix.
-    ...(violation === undefined || recurs || changed.length === 0
+    ...(failure === undefined || recurs || changed.length === 0
       ? []
       : [
           formatRow(
             'violation',
-            `${violation.id} did not recur. To test a fix, run more seeds, or a test that you exported before it.`,
+            `${failure.id} did not recur. To test a fix, run more seeds, or a test that you exported before it.`,
           ),
         ]),
     ...(recorded.info.stalledLines === undefined || changed.length === 0

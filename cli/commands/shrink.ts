@@ -65,7 +65,10 @@ export function defineShrink(command: CliCommand): void {
       integer(0, Number.MAX_SAFE_INTEGER),
     )
     .addOption(sharedOption('jobs', 'it does not change the result; default: 1, and all cores after 3 s'))
-    .option('--property <ID>', 'keep the violation of this property (default: the first one reported)')
+    .option(
+      '--property <ID>',
+      'keep the violation of this property (default: the failure that the run reported)',
+    )
     .addOptions([
       ...outputOptions('shrunk-SCENARIO-SEED'),
       ...runOptions(),
@@ -78,8 +81,10 @@ export function defineShrink(command: CliCommand): void {
 }
 
 function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
-  const { request, paths: named } = resolveRun(run, flags);
-  const { jobs, property: check, attempts = attemptsDefault } = flags;
+  const { request: selected, paths: named } = resolveRun(run, flags);
+  const { jobs, property, attempts = attemptsDefault } = flags;
+  const keepsFailure = property === undefined || property === selected.failure?.id;
+  const request = keepsFailure ? selected : { ...selected, failure: { id: property } };
   const progress = new StepProgress('shrink');
   let threads: PoolThread[] = [];
   let reproduce: string | null = null;
@@ -97,7 +102,6 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
         threads = Array.from({ length: count - 1 }, () => new PoolThread());
         return new ShrinkThreads(threads, request, search);
       },
-      ...(check === undefined ? {} : { check }),
       attempts,
       isExplained: true,
       onStart(file) {
@@ -159,7 +163,7 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, f
   const { file, tried, accepted, abandoned, exhausted, kept, before, after, violation, withoutFaults } =
     shrunk;
   const { scenario, seed } = file.info;
-  const left = describeShrunkRun(file, after, violation);
+  const left = describeShrunkRun(file, after);
   if (flags.json === true) {
     const search = { tried, accepted, abandoned, exhausted, kept, wallMs: Math.round(wallMs) };
     printJson({

@@ -132,7 +132,7 @@ function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }):
   const script = scriptOf(bug);
   const seed = String(flags.seed ?? script.seed);
   const json = flags.json === true;
-  const request = { scenario: script.scenario, seed, bugs: [bug.id] };
+  const request = { scenario: script.scenario, seed, bugs: [bug.id], failure: { id: bug.check } };
   const { file } = execute(request, !json);
   const style = styleFor(process.stdout);
   // Explaining takes a while, so the violation comes first.
@@ -180,13 +180,16 @@ function openReport(report: string | null): void {
 /** Formats a run with an injected bug: the violation, the guarantee, the bug and the script's steps. */
 function formatBugRun(bug: InjectedBug, script: BugScript, info: RunInfo, style: Style): string {
   const code = bug.code === null ? '' : `${bug.code}  `;
-  const seen = info.verdict.violations.find(({ id }) => id === bug.check);
+  const [seen] = info.verdict.violations;
   const part = (title: string, lines: readonly string[]): string[] => ['', style(title, 'bold'), ...lines];
   const text = (line: string): string => wrapped(line, '  ');
   return [
     style(`${code}${bug.id}  ${bug.title}`, 'bold'),
     style(wrapped(`source: ${bug.source}; affected: ${bug.versions}`, ''), 'dim'),
-    ...part('violation', seen === undefined ? [formatMiss(bug, info)] : formatViolation(seen, info, style)),
+    ...part(
+      'violation',
+      seen?.id === bug.check ? formatViolation(seen, info, style) : [formatMiss(bug, info)],
+    ),
     ...part('guarantee', [text(bug.guarantee)]),
     ...part('bug', [text(bug.cause)]),
     ...part(

@@ -7,6 +7,8 @@ import { redactorOf } from '../../sim/report/redaction.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
 import type { StoredFailure } from '../../sim/search/neighbourhood.ts';
+import { findViolation } from '../../sim/search/candidates.ts';
+import { type Violation, violationKey } from '../../sim/trace/violation.ts';
 import { Replays } from '../../sim/search/replays.ts';
 import { shrink, type ShrinkOptions } from '../../sim/search/shrink.ts';
 import { anchoredFailure, stepsOfShrunk } from '../../sim/search/anchor_failure.ts';
@@ -14,6 +16,7 @@ import { failuresPathOf, hasSteps, readFailures, seedOf } from '../../sim/testin
 import { requestOfUnshrunk } from '../../sim/search/unshrunk_failure.ts';
 import { runFlagNames, type RunFlags, type TraceFlags } from '../shared/flags.ts';
 import { loader, resolveRun } from '../shared/run_selection.ts';
+import { selectFailure, withFailure } from '../../sim/trace/failure.ts';
 
 /** A failure with everything that a test for it needs. */
 export interface FailureSource {
@@ -22,6 +25,8 @@ export interface FailureSource {
   /** The scenario and the settings with which the steps run. */
   readonly base: LoadedRequest;
   readonly stored: StoredFailure;
+  /** Absent for a test's stored steps, which record only the property. */
+  readonly violation?: Violation;
 }
 
 /** Throws UsageError if `name` and the flags do not select exactly one failure. */
@@ -97,10 +102,11 @@ function failureOfRun(
   const { scenario, seed, bugs, etcd, knownFailures } = request;
   const { members, clients, durationMs = 0, load, inputPath } = request;
   const file = runScenario(request);
-  const [violation] = file.info.verdict.violations;
+  const { violations } = file.info.verdict;
+  const violation = selectFailure(violations, request.failure);
   if (violation === undefined)
     throw new UsageError(
-      `${name}: the run has no violation. Export a failure before you fix its bug, or once a test has stored it.`,
+      `${name}: ${violations.length === 0 ? 'the run has no violation' : `the saved failure (${request.failure?.id}) did not recur`}. Export a failure before you fix its bug, or once a test has stored it.`,
     );
   const own = {
     scenario,
@@ -114,18 +120,18 @@ function failureOfRun(
     inputPath !== undefined ||
     (members ?? Infinity) < (layoutOf(scenario).primary.service.membersMin ?? 1);
   const seeded = isShrunk ? runScenario(own) : undefined;
-  const original = seeded?.info.verdict.violations[0]?.id === violation.id ? seeded : file;
-  const base =
-    original === seeded
-      ? own
-      : {
-          ...own,
-          ...(members !== undefined && { members }),
-          ...(clients !== undefined && { clients }),
-          ...(durationMs > scenario.durationMs && { durationMs }),
-        };
+  const unshrunk = seeded && findViolation(seeded.info, violationKey(violation));
+  const original = seeded && unshrunk ? withFailure(seeded, unshrunk) : file;
+  const base = unshrunk
+    ? own
+    : {
+        ...own,
+        ...(members !== undefined && { members }),
+        ...(clients !== undefined && { clients }),
+        ...(durationMs > scenario.durationMs && { durationMs }),
+      };
   const redact = redactorOf(scenario, original);
   const shrunk = shrink(base, { replays: new Replays(base, original), ...(onRun && { onRun }) });
   const stored = stepsOfShrunk(base, shrunk, redact);
-  return { base, stored: stored ?? anchoredFailure(base, original.info, redact) };
+  return { base, violation, stored: stored ?? anchoredFailure(base, original.info, redact) };
 }

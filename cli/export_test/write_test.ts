@@ -21,7 +21,7 @@ import { layoutOf } from '../../sim/run/scenario/layout.ts';
 import { findObstacle, replayFailure } from '../../sim/search/neighbourhood.ts';
 import { scriptedEtcd } from '../../sim/services/etcd/scripted_source.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import type { Violation } from '../../sim/trace/violation.ts';
+import { failureSignature, type Violation } from '../../sim/trace/violation.ts';
 import { type FailureSource, findFailure } from './failure_source.ts';
 import { scriptsFor } from '../../sim/search/nemesis_script.ts';
 import { testCall, type TestParts, withOnlyTest } from './test_source.ts';
@@ -60,14 +60,15 @@ export async function exportTest(name: string | undefined, flags: ExportTestFlag
     throw new UsageError(
       `${name ?? base.scenario.name}: the failure of seed ${stored.seed} cannot be exported, because ${obstacle.message}. Edit its stored steps.`,
     );
-  // An entry has only the property's id. The first run that violates it tells which bug is meant.
-  let wanted: string | undefined;
   // A line of the test itself moves when the test is copied.
   const ownFiles = [path, parseTestPath(failure.address ?? '').file].map((each) => basename(each));
-  const placeOf = ({ location }: Violation): string =>
-    location === undefined || ownFiles.includes(basename(location.file))
-      ? ''
-      : `${location.file}:${location.line}`;
+  const placeOf = (violation: Violation): string => {
+    const { location } = violation;
+    if (location === undefined) return failureSignature('', violation);
+    return ownFiles.includes(basename(location.file)) ? '' : `${location.file}:${location.line}`;
+  };
+  // Stored steps have only the property's id. The first run that violates it tells which bug is meant.
+  let wanted = failure.violation && placeOf(failure.violation);
   const isFailure = ({ verdict }: RunInfo): boolean =>
     verdict.violations.some(
       (each) => each.id === stored.violation && (wanted ??= placeOf(each)) === placeOf(each),

@@ -240,9 +240,9 @@ export function shrink(failed: Run | string, options: ShrinkOptions = {}): Shrun
   const { attempts, scenario } = checkInput(shrinkOptionsSchema, options, 'shrink() options');
   const { request } = recordingOf(failed, scenario, callerOf(shrink).file);
   const shrunk = shrinkRequest(request, { attempts });
-  const { file, after, exhausted, violation } = shrunk;
+  const { file, after, exhausted } = shrunk;
   const more = {
-    steps: redactorOf(request.scenario, file)(describeShrunkRun(file, after, violation)),
+    steps: redactorOf(request.scenario, file)(describeShrunkRun(file, after)),
     exhausted,
   };
   return resultOf(file, request, more, () => explainedShrunk(request, shrunk));

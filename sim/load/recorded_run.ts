@@ -10,6 +10,7 @@ import { checkoutOf, type RunInfo } from '../trace/run_info.ts';
 import { type LoadedScenario, namesFile, type ScenarioLoader } from './loader.ts';
 import { namesTestFile } from './test_file.ts';
 import { withoutRecovery } from '../faults/schedule.ts';
+import { recordedFailure } from '../trace/failure.ts';
 
 /**
  * The request that replays a trace, without its scenario and imported directories. `namedEtcd` is the value
@@ -33,6 +34,7 @@ export function recordedRequest(info: RunInfo, namedEtcd?: string): Omit<RunRequ
     bugs,
     knobs,
     faultSchedule: withoutRecovery(info.faultSchedule),
+    ...recordedFailure(info),
     ...(load === undefined ? {} : { load }),
     ...(etcd !== undefined && { etcd }),
     ...(inputPath && { inputPath }),

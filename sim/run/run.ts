@@ -87,12 +87,15 @@ import { findExercised } from './verdict/exercised.ts';
 import { checkIncompleteWrites } from './verdict/incomplete_writes.ts';
 import { findTransactions } from './verdict/sql_transactions.ts';
 import { withConsole } from './scenario/console.ts';
+import { type FailureSelector, selectFailure, withFailure } from '../trace/failure.ts';
 
 /** Everything that a run is a function of, besides the build. */
 export interface RunRequest extends RunParameters {
   readonly scenario: CompleteScenario;
   /** A fault schedule to apply instead of running the nemesis. */
   readonly faultSchedule?: readonly ScheduledFault[];
+  /** The violation to list first if it occurs (default: the root cause). It does not change the run. */
+  readonly failure?: FailureSelector | undefined;
   /** Gives the world a recorder, with or without source lines (default: none). It does not change the run. */
   readonly capture?: 'sources' | 'messages';
   /**
@@ -647,7 +650,9 @@ export class Run {
     );
     this.dispose();
     const fingerprint = this.fingerprintOfRun?.(this.world);
-    return { info: fingerprint === undefined ? info : { ...info, fingerprint }, trace: this.trace };
+    const file = { info: fingerprint === undefined ? info : { ...info, fingerprint }, trace: this.trace };
+    const failure = selectFailure(info.verdict.violations, this.request.failure);
+    return failure === undefined ? file : withFailure(file, failure);
   }
 
   /** Releases a run that is not going to be closed. */

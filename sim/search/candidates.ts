@@ -25,6 +25,7 @@ import { verbatimText } from '../base/message.ts';
 import { budgetFor, workOf } from './budget.ts';
 import { bisect } from './removal.ts';
 import { caseOf, caseKey, type Outcome, type Replay, type Replays, type RunCase } from './replays.ts';
+import { selectFailure, selectorOf, withFailure } from '../trace/failure.ts';
 
 /** Returns the client's kept operation ranges, or null if it runs its whole script. */
 export function operationRangesOf({ load }: RunCase, client: number): ClientLoad['operations'] | null {
@@ -87,10 +88,9 @@ export function findViolation({ verdict }: Pick<Outcome, 'verdict'>, target: str
   const violations = verdict?.violations ?? [];
   const found = violations.find((violation) => violationKey(violation) === target);
   if (found === undefined) return undefined;
-  // Without a source line, an earlier failure cannot be identified as another bug.
-  if (found.location === undefined) return found;
-  const isFirstOfProperty = found === violations.find(({ id }) => id === found.id);
-  return isFirstOfProperty ? found : undefined;
+  // Without a source line, it is enough that a replay of the shrunk run would select this violation.
+  const selector = found.location === undefined ? selectorOf(found) : { id: found.id };
+  return found === selectFailure(violations, selector) ? found : undefined;
 }
 
 /** Whether two violations show the same bug. */
@@ -209,11 +209,9 @@ export class Search {
     this.cacheAsOwnControlIfFaultless(this.current);
   }
 
-  /** The current run. The target comes first, because reports lead with the first violation. */
+  /** The current run, with the target as its failure. */
   get best(): RunFile {
-    const { info, trace } = this.file;
-    const violations = [...new Set([this.violation, ...info.verdict.violations])];
-    return { trace, info: { ...info, verdict: { ...info.verdict, violations } } };
+    return withFailure(this.file, this.violation);
   }
 
   get isOutOfBudget(): boolean {

@@ -241,7 +241,8 @@ export function simulate(
   let earlyOutcome: Outcome | undefined;
   let run: Run | undefined;
   try {
-    run = openRun({ ...requestOfCase(base, runCase), ...(capture && { capture }) });
+    // The shrinker needs the violations in the runner's own order: see `findViolation`.
+    run = openRun({ ...requestOfCase(base, runCase), failure: undefined, ...(capture && { capture }) });
     const { world, services } = run;
     const hasOwnBudget = world.eventsMax <= eventsMax;
     if (!hasOwnBudget) world.eventsMax = eventsMax;

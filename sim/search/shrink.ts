@@ -81,6 +81,7 @@ import {
   roundTimes,
   shortenRun,
 } from './shrink_time.ts';
+import { selectFailure } from '../trace/failure.ts';
 
 /** The default of `detcd shrink` and of the fleet, which are more thorough than a test. */
 export const attemptsDefault = 500;
@@ -91,8 +92,6 @@ export class ShrinkError extends Error {
 }
 
 export interface ShrinkOptions extends SearchOptions {
-  /** The id of the property whose violation to preserve (default: the run's first violation). */
-  readonly check?: string;
   /** Has the run of the request as its original, if the caller has made that run. */
   readonly replays?: Replays | undefined;
   /** Called before the first attempt with the original run, whose first violation is the one to preserve. */
@@ -130,12 +129,13 @@ export interface ShrinkResult {
 /**
  * Shrinks a failing run. It removes faults, operations, clients and members, shortens the run, and simplifies
  * fault parameters. The result is a full deterministic run with the same violation. Throws
- * ShrinkError if the original run has no violation, or if the result does not reproduce.
+ * ShrinkError if the original run has no violation or lacks `request.failure`, or if the result does not
+ * reproduce.
  */
 export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResult {
   const { replays = new Replays(request, runScenario(request)) } = options;
   const { original } = replays;
-  const search = new Search(replays, selectViolation(original, options.check), options);
+  const search = new Search(replays, failureToKeep(request, original), options);
   options.onStart?.(search.best);
   const before = search.current;
   const { didConverge, kept } = shrinkWithDrafts(search, request);
@@ -286,19 +286,21 @@ function checkDeterminism({ best, current, replays }: Search, { isExplained = fa
   );
 }
 
-/** Returns the first violation of the property `check`, or of any. Throws ShrinkError if there is none. */
-function selectViolation({ info }: RunFile, check: string | undefined): Violation {
+/** Returns the failure of the request's run. Throws ShrinkError rather than substitute another violation. */
+function failureToKeep({ failure }: RunRequest, { info }: RunFile): Violation {
   const { violations, passed } = info.verdict;
   if (violations.length === 0)
     throw new ShrinkError(
       `the run ${passed ? 'passes' : 'is inconclusive'}: there is no violation to shrink`,
     );
-  const violation = violations.find((each) => check === undefined || each.id === check);
-  if (violation === undefined) {
-    const names = [...new Set(violations.map((each) => each.id))].join(', ');
-    throw new ShrinkError(`the run has no violation of "${String(check)}"; it has: ${names}`);
-  }
-  return violation;
+  const violation = selectFailure(violations, failure);
+  if (violation !== undefined) return violation;
+  const names = [...new Set(violations.map((each) => each.id))].join(', ');
+  throw new ShrinkError(
+    failure?.template === undefined
+      ? `the run has no violation of "${failure?.id}"; it has: ${names}`
+      : `the saved failure (${failure.id}) did not recur. The run now has other violations, of ${names}. To shrink those, run its seed again`,
+  );
 }
 
 interface Pass {

@@ -19,19 +19,13 @@ const callsShownMax = 12;
 
 /**
  * Returns a line for the input, the knobs, each fault and each client call. Many calls are only counted per
- * client. `violation` is the one that the shrinker preserved (default: the run's first).
+ * client.
  */
-export function describeShrunkRun(
-  file: RunFile,
-  { faultSchedule, knobs }: RunCase,
-  violation: Violation | undefined = file.info.verdict.violations[0],
-): string[] {
+export function describeShrunkRun(file: RunFile, { faultSchedule, knobs }: RunCase): string[] {
   const calls = [...workloadCalls(file), ...watchesOpened(file)];
   const listsCalls = calls.length <= callsShownMax;
   const callLines = listsCalls ? calls.map((call) => ({ atNs: call.atNs, line: formatCallLine(call) })) : [];
-  const timed = [...describeFaults(file, faultSchedule, violation), ...callLines].sort(
-    (a, b) => a.atNs - b.atNs,
-  );
+  const timed = [...describeFaults(file, faultSchedule), ...callLines].sort((a, b) => a.atNs - b.atNs);
   const knobSettings = formatKnobs(knobs);
   return [
     ...(file.info.input === undefined ? [] : [`input  ${file.info.input}`]),
@@ -48,8 +42,8 @@ export function describeShrunkRun(
 function describeFaults(
   file: RunFile,
   faultSchedule: RunCase['faultSchedule'],
-  violation: Violation | undefined,
 ): { atNs: number; line: string }[] {
+  const [violation] = file.info.verdict.violations;
   const registry = new FaultRegistry();
   const ofRecovery = file.info.faultSchedule.filter(
     ({ inRecovery, atNs }) => inRecovery === true && violation !== undefined && atNs < violation.atNs,

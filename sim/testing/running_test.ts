@@ -52,7 +52,9 @@ import { defaultSizes } from '../run/scenario/layout.ts';
 import { SeedOutput } from '../pool/seed_console.ts';
 import { wantsDebugger } from '../runtimes/node/session.ts';
 import { debugSingleSeed, reportSingleSeed } from './single_seed.ts';
+import type { Violation } from '../trace/violation.ts';
 import type { RunFile } from '../trace/codec.ts';
+import { withFailure } from '../trace/failure.ts';
 
 /**
  * Thrown when a seed fails, a goal is never reached, or the test is inconclusive. For a failed seed, the
@@ -218,7 +220,7 @@ class RunningTest {
         ),
       onStep: (step) => this.progress.startStep(step),
       crashPoints: crashPoints === true ? {} : crashPoints || null,
-      isSought: (verdict) => isSought(verdict, options),
+      isSought: (verdict) => findSought(verdict, options) !== undefined,
       timeoutMs: this.context.timeoutMs,
       onRun: (wallMs) => this.workers.noteRun(wallMs),
     });
@@ -263,9 +265,11 @@ class RunningTest {
     );
     if (failure === undefined)
       return { status: 'passed', summary: this.confirmPass(passes, isTimedOut ? [...gaps, timeout] : gaps) };
-    if (failure.problem === null && isSought(failure.file.info.verdict, options))
-      return { status: 'passed', summary: `Seed ${failure.seed} found the known bug.`, seed: failure.seed };
-    throw this.errorFor(failure);
+    if (failure.problem !== null) throw this.errorFor(failure);
+    const sought = findSought(failure.file.info.verdict, options);
+    if (sought === undefined) throw this.errorFor(failure);
+    this.restateFailure(failure.file, withFailure(failure.file, sought));
+    return { status: 'passed', summary: `Seed ${failure.seed} found the known bug.`, seed: failure.seed };
   }
 
   private async debug(): Promise<TestOutcome> {
@@ -449,17 +453,17 @@ class RunningTest {
       lines.push(`or:        ${reproduceCommand(file.info, defaultSizes(scenario), { scenario: named })}`);
     const status = problem === null ? verdictNameOf(file.info.verdict) : 'failed';
     if (problem === null && reportIn(directory) !== undefined)
-      this.linkReport(file, shrunk?.file ?? file, directory);
+      this.restateFailure(file, shrunk?.file ?? file, directory);
     return errorWith({ status, summary: `Seed ${seed}: ${headline}` }, lines.join('\n'));
   }
 
-  /** Links a failed run to its report on the results page, which then states the shrunk run's violation. */
-  private linkReport(original: RunFile, reported: RunFile, directory: string): void {
+  /** Makes the results page state the failure of `reported` for a run, and link to `directory`. */
+  private restateFailure(original: RunFile, reported: RunFile, directory?: string): void {
     this.decided = this.decided.map((run) => {
       if (run.passed || run.digest !== original.info.digest) return run;
       const { failures } = resultOf({ ...reported, info: redactedInfo(this.scenario, reported) }, run);
       const linked = { ...run, failures };
-      this.saved.set(linked, linkFrom(runsDirectory, directory));
+      if (directory !== undefined) this.saved.set(linked, linkFrom(runsDirectory, directory));
       return linked;
     });
   }
@@ -540,11 +544,11 @@ class RunningTest {
   }
 }
 
-function isSought({ violations }: Verdict, { finds }: SimTestOptions): boolean {
+function findSought({ violations }: Verdict, { finds }: SimTestOptions): Violation | undefined {
   // If a program could not be simulated, the other violations say nothing about the known bug.
   const unsimulated = violations.filter(({ id }) => id === fullySimulated.id);
   const candidates = unsimulated.length > 0 ? unsimulated : violations;
-  return candidates.some((violation) =>
+  return candidates.find((violation) =>
     typeof finds === 'function'
       ? finds(violation)
       : finds !== undefined && matchesFailure(typeof finds === 'string' ? { id: finds } : finds, violation),

@@ -14,7 +14,8 @@ import type { Trace } from './trace.ts';
 /** Each reading of Go's clock takes a nanosecond, and a logger reads it a few times for each line. */
 export const nsPerLineMax = 4;
 
-const redactedMark = '[redacted]';
+/** Stands for a credential in a saved run. */
+export const redactedMark = '[redacted]';
 
 /** The first events that differ. An id is the trace's length if the trace ends there. */
 export interface Divergence {

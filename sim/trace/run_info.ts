@@ -245,7 +245,7 @@ export interface ImportedRecord {
 export interface Verdict {
   readonly passed: boolean;
   readonly checks: readonly CheckResult[];
-  /** The violations that are not known failures. */
+  /** The violations that are not known failures. The first is the run's failure: see failure.ts. */
   readonly violations: readonly Violation[];
   /** The known failures that applied, and whether each occurred. Absent if there are none. */
   readonly knownFailures?: readonly KnownFailureCount[];

@@ -1,6 +1,7 @@
 /** Every scenario has the same fields, whatever its machines run. */
 import { join } from 'node:path';
 import { describe, expect, expectTypeOf, it } from 'vitest';
+import { verbatim } from '../../sim/base/message.ts';
 import {
   type EtcdNemesis,
   type EtcdState,
@@ -124,4 +125,21 @@ it('infers the client, the nemesis and the services from `machines`', () => {
       expectTypeOf(services.counter[0]?.program?.count).toEqualTypeOf<number | undefined>();
     },
   });
+});
+
+it('the results of a test with `finds` state the violation that it found', async () => {
+  const twice = scenario({
+    machines: { app: callback(() => ({})) },
+    durationMs: 100,
+    nemesis: { faults: [] },
+    check: () =>
+      ['app/first', 'app/sought'].map((id) => ({
+        id,
+        guarantee: id,
+        violations: [{ ...verbatim(id), atNs: 0 }],
+      })),
+  });
+  const options = { seeds: 1, finds: 'app/sought' };
+  const { tally } = await runSimTest(loader, 'a', options, twice, join(project({}), 'a.test.ts'));
+  expect(tally?.findings).toMatchObject([{ id: 'app/sought' }]);
 });

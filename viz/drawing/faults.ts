@@ -47,14 +47,15 @@ function visibleFlags({ model, window, detail }: Frame): Flag[] {
         (detail === 'operations' && flag.kind !== 'repair')),
   );
   // One bug sets off many violations, whose labels must not crowd out the faults that caused it.
-  const earliest = visible.find(({ kind }) => kind === 'violation');
+  const labelled =
+    visible.find(({ isFailure }) => isFailure) ?? visible.find(({ kind }) => kind === 'violation');
   const lastFault = visible.findLast(
-    ({ kind, event }) => kind === 'fault' && event < (earliest?.event ?? -1),
+    ({ kind, event }) => kind === 'fault' && event < (labelled?.event ?? -1),
   );
   const rankOf = (flag: Flag): number =>
     flag === lastFault
       ? -1
-      : flag === earliest
+      : flag === labelled
         ? 0
         : rank[flag.kind] - (flag.fault?.isSevere === true ? 0.5 : 0);
   return visible.sort(
@@ -78,7 +79,7 @@ function labelsOf(flag: Flag): { readonly long: string; readonly short: string }
 function layOutFlags(frame: Frame, flags: readonly Flag[]): PlacedFlag[] {
   const { context } = frame;
   const placed: PlacedFlag[] = [];
-  const earliest = flags.find(({ kind }) => kind === 'violation');
+  const labelled = flags.find(({ kind }) => kind === 'violation');
   const freeLine = (x: number, width: number): number =>
     Array.from({ length: size.lines }).findIndex((_, line) =>
       placed.every(
@@ -86,9 +87,9 @@ function layOutFlags(frame: Frame, flags: readonly Flag[]): PlacedFlag[] {
           other.line !== line || x + width + size.gap <= other.x || x >= other.x + other.width + size.gap,
       ),
     );
-  // A later violation gets its label once the window starts after the earlier ones.
+  // Only one violation gets a label: the run's failure if it is in view, or else the earliest.
   for (const flag of flags
-    .filter((each) => each.kind !== 'violation' || each === earliest)
+    .filter((each) => each.kind !== 'violation' || each === labelled)
     .slice(0, flagsMax)) {
     const x = Math.max(0, xOf(frame, flag.atNs));
     const barWidth = Math.max(0, Math.min(frame.width, xOf(frame, endOf(flag))) - x);

@@ -132,7 +132,8 @@ function flagIncident(model: RunModel, flag: Flag): Incident | [] {
   // A script's notes repeat its faults.
   if (kind === 'note' && model.trace.kinds[event] !== Kind.fault) return [];
   const describe = (): string => translatedMessage(flag.description) || translated(flag.label);
-  return { kind: kind === 'violation' ? kind : 'note', atNs, endNs: atNs, event, weight: -atNs, describe };
+  const weight = flag.isFailure === true ? 1 : -atNs;
+  return { kind: kind === 'violation' ? kind : 'note', atNs, endNs: atNs, event, weight, describe };
 }
 
 /** Whether the only target of a fault was a leader just before it. */

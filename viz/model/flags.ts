@@ -28,6 +28,8 @@ export interface Flag {
   readonly short: string;
   /** The translatable form of `short`. */
   readonly shortDescription?: StructuredMessage;
+  /** Whether it marks the run's failure, as opposed to one of its other violations. */
+  readonly isFailure?: boolean;
   /** Set for a flag of the kind `fault`. */
   readonly fault?: FlaggedFault;
 }
@@ -181,7 +183,7 @@ export function withViolations(flags: readonly Flag[], { violations, damage }: V
     const description = candidates.find(({ evidence }) => evidence.includes(flag.event)) ?? candidates[0];
     if (description === undefined) return flag;
     unmatched.splice(unmatched.indexOf(description), 1);
-    return { ...flag, label: description.message, description };
+    return { ...flag, label: description.message, description, isFailure: description === violations[0] };
   });
 }
 

@@ -7,11 +7,12 @@ import { arrayOf } from '../../sim/base/input.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { parseUntrustedJson } from '../../sim/trace/untrusted_input.ts';
 import type { ClientLoad, RunInfo } from '../../sim/trace/run_info.ts';
-import { loadSchema } from '../../sim/trace/run_info_schema.ts';
+import { loadSchema, violationSchema } from '../../sim/trace/run_info_schema.ts';
 import { inflated } from './load_protocol.ts';
 import { knobsParam, linkParams, liveOptions } from './run_source.ts';
 import { t } from './text.ts';
 import type { RunSpec } from './worker_protocol.ts';
+import type { FailureSelector } from '../../sim/trace/failure.ts';
 
 /** The version of the link format. */
 const linkVersion = '1';
@@ -45,14 +46,18 @@ export async function runParams(
   { scenario, seed, options, faultSchedule }: RunSpec,
   info?: Pick<RunInfo, 'build' | 'digest'>,
 ): Promise<URLSearchParams> {
-  const { members, clients, durationMs, bugs, load, knobs } = options;
+  const { members, clients, durationMs, bugs, load, knobs, failure } = options;
   const params = new URLSearchParams({ v: linkVersion, ...(info && { build: info.build }), scenario, seed });
   const sizes = { members, clients, durationMs };
   for (const [name, value] of Object.entries(sizes)) if (value !== undefined) params.set(name, String(value));
   if (bugs !== undefined && bugs.length > 0) params.set('bugs', bugs.join(','));
   if (knobs !== undefined) params.set('knobs', knobsParam(knobs));
   if (faultSchedule !== undefined || load !== undefined) {
-    const list: PackedList = { faultSchedule: faultSchedule ?? [], ...(load === undefined ? {} : { load }) };
+    const list: PackedList = {
+      faultSchedule: faultSchedule ?? [],
+      ...(load && { load }),
+      ...(failure && { failure }),
+    };
     params.set('iv', await pack(list));
   }
   if (info !== undefined) params.set('digest', info.digest.slice(0, digestDigits));
@@ -67,8 +72,8 @@ export async function specOfLink(address: URL): Promise<RunSpec | null> {
   const spec = { scenario, seed: params.get('seed') ?? '1', options: liveOptions(params) };
   const packed = params.get('iv');
   if (packed === null) return spec;
-  const { faultSchedule, load } = await unpack(packed);
-  return { ...spec, options: { ...spec.options, ...(load === undefined ? {} : { load }) }, faultSchedule };
+  const { faultSchedule, ...options } = await unpack(packed);
+  return { ...spec, options: { ...spec.options, ...options }, faultSchedule };
 }
 
 /**
@@ -101,15 +106,16 @@ class PackedListError extends Error {
 }
 
 /**
- * The decoded content of a link's `iv` URL parameter: the run's fault schedule and, for a shrunk run, the
- * workload of each client.
+ * The decoded content of a link's `iv` URL parameter: the run's fault schedule, its failure and, for a shrunk
+ * run, the workload of each client.
  */
 interface PackedList {
   readonly faultSchedule: readonly ScheduledFault[];
   readonly load?: readonly ClientLoad[];
+  readonly failure?: FailureSelector;
 }
 
-export async function pack({ faultSchedule, load }: PackedList): Promise<string> {
+export async function pack({ faultSchedule, load, failure }: PackedList): Promise<string> {
   const forms: string[][] = [];
   const places = new Map<string, number>();
   let beforeNs = 0;
@@ -126,7 +132,8 @@ export async function pack({ faultSchedule, load }: PackedList): Promise<string>
     beforeNs = atNs;
     return [place, sinceNs, ...fields.map(([, value]) => value)];
   });
-  const text = JSON.stringify(load === undefined ? [forms, rows] : [forms, rows, load]);
+  const optional = failure ? [load ?? null, failure] : load ? [load] : [];
+  const text = JSON.stringify([forms, rows, ...optional]);
   const stream = new Blob([text]).stream().pipeThrough(new CompressionStream('deflate'));
   return base64url(new Uint8Array(await new Response(stream).arrayBuffer()));
 }
@@ -141,7 +148,7 @@ export async function unpack(packed: string): Promise<PackedList> {
   }
   if (!packedSchema.safeParse(value).success)
     throw new PackedListError(t`iv: expected a fault schedule, found something else`);
-  const [forms, rows, load] = value as Packed;
+  const [forms, rows, load, failure] = value as Packed;
   let atNs = 0;
   const faultSchedule = rows.map(([place, sinceNs, ...values]) => {
     const [kind, ...names] = forms[place] ?? [];
@@ -150,19 +157,21 @@ export async function unpack(packed: string): Promise<PackedList> {
     atNs += sinceNs;
     return { atNs, kind, ...Object.fromEntries(names.map((name, at) => [name, values[at]])) };
   }) as unknown as readonly ScheduledFault[];
-  return { faultSchedule, ...(load === undefined ? {} : { load }) };
+  return { faultSchedule, ...(load && { load }), ...(failure && { failure }) };
 }
 
 type Packed = readonly [
   forms: readonly (readonly string[])[],
   rows: readonly (readonly [number, number, ...unknown[]])[],
-  load?: readonly ClientLoad[],
+  load?: readonly ClientLoad[] | null,
+  failure?: FailureSelector,
 ];
 
 const packedSchema = z.tuple([
   arrayOf(arrayOf(z.string())),
   arrayOf(z.tuple([z.int(), z.int()], z.unknown())),
-  loadSchema.optional(),
+  loadSchema.nullable().optional(),
+  violationSchema.pick({ id: true, cause: true }).extend({ template: z.string().optional() }).optional(),
 ]);
 
 function base64url(bytes: Uint8Array): string {

@@ -15,6 +15,7 @@ import type {
 } from './worker_protocol.ts';
 import { withoutRecovery } from '../../sim/faults/schedule.ts';
 import { WorkerClient } from './worker_client.ts';
+import { recordedFailure } from '../../sim/trace/failure.ts';
 
 /** The source from which to load the run. */
 type RunSource =
@@ -83,7 +84,8 @@ export function liveOptions(params: URLSearchParams): LiveOptions {
  * Returns the inputs that reproduce a run. They include its fault schedule, so the nemesis does not run
  * again.
  */
-export function specOf({ scenario, seed, options, faultSchedule }: RunInfo): Required<RunSpec> {
+export function specOf(info: RunInfo): Required<RunSpec> {
+  const { scenario, seed, options, faultSchedule } = info;
   const { members, clients, durationMs, bugs, load, knobs = {} } = options;
   return {
     scenario,
@@ -95,6 +97,7 @@ export function specOf({ scenario, seed, options, faultSchedule }: RunInfo): Req
       knobs,
       ...(bugs.length === 0 ? {} : { bugs }),
       ...(load === undefined ? {} : { load }),
+      ...recordedFailure(info),
     },
     faultSchedule: withoutRecovery(faultSchedule),
   };

@@ -7,6 +7,7 @@ import type { ExperimentRequest, ExperimentResponse } from './experiment_protoco
 import type { MemberRecording } from './member_recording.ts';
 import type { Results } from '../../sim/trace/results.ts';
 import type { ForkContinuation } from '../../sim/trace/fork.ts';
+import type { FailureSelector } from '../../sim/trace/failure.ts';
 
 /** The inputs that determine a run. The same inputs produce the same run on the same build of detcd. */
 export interface RunSpec {
@@ -32,6 +33,8 @@ export interface LiveOptions {
   readonly load?: readonly ClientLoad[];
   /** Knob overrides. Default: as the scenario chooses. */
   readonly knobs?: Knobs;
+  /** The violation to list first if it occurs. Default: the root cause. */
+  readonly failure?: FailureSelector;
 }
 
 /** Request: run a scenario to completion. */

@@ -24,7 +24,9 @@ const aftermathMs = 10_000;
 export function attemptSpec(info: RunInfo): RunSpec {
   const spec = specOf(info);
   const durationMs = Math.ceil(info.summary.virtualNs / 1e6) + aftermathMs;
-  return { ...spec, options: { ...spec.options, durationMs } };
+  // A live run has not been checked, so its failure is not chosen yet.
+  const { failure: _failure, ...options } = spec.options;
+  return { ...spec, options: { ...options, durationMs } };
 }
 
 /** Returns the URL fragment that replays a finished run and scores it. */

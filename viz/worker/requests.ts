@@ -69,7 +69,7 @@ export function requestOf(spec: RunSpec): RunRequest {
   checkRange(options, 'members', 1, machinesMax);
   checkRange(options, 'clients', Math.min(1, scenario.clients), clientsMax);
   checkRange(options, 'durationMs', durationMsMin, durationMsMax);
-  const { members, clients, durationMs, load, knobs } = options;
+  const { members, clients, durationMs, load, knobs, failure } = options;
   const { lanes } = layoutOf(scenario, { members, clients });
   return {
     scenario,
@@ -79,6 +79,7 @@ export function requestOf(spec: RunSpec): RunRequest {
     ...(clients === undefined ? {} : { clients }),
     ...(durationMs === undefined ? {} : { durationMs }),
     ...(load === undefined || load.length === 0 ? {} : { load: checkedLoad(load) }),
+    ...(failure && { failure }),
     ...(knobs === undefined ? {} : { knobs: checkedKnobs(knobs) }),
     ...(faultSchedule === undefined
       ? {}

@@ -73,7 +73,7 @@ describe('a failing run', () => {
   it('becomes small, keeps its violation, and replays', () => {
     // Shrink towards this particular check, because the run's first violation occurs without any fault.
     const check = 'raft/durable-state';
-    const shrunk = shrink(failing, { ...always, check });
+    const shrunk = shrink({ ...failing, failure: { id: check } }, always);
     expect(shrunk.exhausted).toBe(true);
     expect(shrunk.before.faultSchedule.length).toBeGreaterThan(3);
     expect(shrunk.after.faultSchedule.length).toBeLessThanOrEqual(4);
@@ -121,9 +121,9 @@ describe('a failing run', () => {
   it('keeps the violation of the requested property', () => {
     const { verdict } = runScenario(failing).info;
     const last = verdict.violations.at(-1)?.id ?? '';
-    const shrunk = shrink(failing, { attempts: 5, check: last });
+    const shrunk = shrink({ ...failing, failure: { id: last } }, { attempts: 5 });
     expect(shrunk.violation.id).toBe(last);
-    expect(() => shrink(failing, { ...always, check: 'no such' })).toThrow(ShrinkError);
+    expect(() => shrink({ ...failing, failure: { id: 'no such' } }, always)).toThrow(ShrinkError);
   });
 
   it('that passes can not be shrunk', () => {
