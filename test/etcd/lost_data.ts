@@ -2,6 +2,7 @@
 import { expect } from 'vitest';
 import { runScenario } from '../../sim/run/run.ts';
 import { etcd, type EtcdNemesis, type EtcdOptions } from '../../sim/services/etcd/service.ts';
+import { withUpstream } from '../../sim/services/etcd/upstream/service.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { expectExactReplay, kindsOf, scenarioWith } from './fault_scenario.ts';
@@ -25,9 +26,10 @@ export const fsyncLoss = (liars: readonly number[]) =>
     nemesis.restart(1);
   };
 
-function run(script: (nemesis: EtcdNemesis) => Script, options: EtcdOptions) {
+/** Runs a script on three members. */
+export function runScript(script: (nemesis: EtcdNemesis) => Script, options: EtcdOptions) {
   const scenario = scenarioWith(script, {
-    machines: { etcd: etcd({ members: 3, ...options }) },
+    machines: { etcd: withUpstream(etcd({ members: 3, ...options })) },
     durationMs: 10_000,
   });
   const file = runScenario({ scenario, seed: '1' });
@@ -37,7 +39,7 @@ function run(script: (nemesis: EtcdNemesis) => Script, options: EtcdOptions) {
 /** The tests by name. */
 export const lostDataCases: Record<string, (options: EtcdOptions) => void> = {
   'fsync loss passes if another member has the writes'(options) {
-    const { violations, passed, damage } = run(fsyncLoss([1]), options);
+    const { violations, passed, damage } = runScript(fsyncLoss([1]), options);
     expect([violations, passed, damage?.members]).toEqual([
       [],
       true,
@@ -50,7 +52,7 @@ export const lostDataCases: Record<string, (options: EtcdOptions) => void> = {
       scenario,
       file,
       violations: [first],
-    } = run(fsyncLoss([1, 2]), options);
+    } = runScript(fsyncLoss([1, 2]), options);
     expect([first?.id, limitsOf(first)]).toEqual(['history/linearizability', ['etcd/unsafe-disks']]);
     expectExactReplay(scenario, file);
   },
@@ -58,7 +60,7 @@ export const lostDataCases: Record<string, (options: EtcdOptions) => void> = {
   'a quorum that is lost for good fails'(options) {
     const {
       violations: [first],
-    } = run(function* (nemesis) {
+    } = runScript(function* (nemesis) {
       yield* nemesis.sleep(500);
       for (const member of [1, 2]) nemesis.crash(member);
       for (const member of [1, 2]) nemesis.wipeDisk(member);
@@ -67,7 +69,7 @@ export const lostDataCases: Record<string, (options: EtcdOptions) => void> = {
   },
 
   'the cluster recovers from a stall of all disks'(options) {
-    const { file, violations, passed } = run(function* (nemesis) {
+    const { file, violations, passed } = runScript(function* (nemesis) {
       nemesis.stallDisk('etcd');
       yield* nemesis.sleep(3000);
     }, options);
