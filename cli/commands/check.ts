@@ -13,7 +13,7 @@ import { packageRoot } from '../../core/host/package_root.ts';
 import { printError } from '../../core/host/printing.ts';
 import { HistoryFormatError } from '../../sim/checkers/history/file_reading.ts';
 import type { EtcdOperation, WatchRecord } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
-import { isJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
+import { isJsonLines, parseJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
 import {
   joinClients,
   parseRobustnessOperations,
@@ -27,7 +27,6 @@ import {
   modelNames,
   parseRecorded,
   type ParsedHistory,
-  recordedLines,
 } from '../../sim/files/history_file.ts';
 import type { Budget } from '../../sim/checkers/linearizability/model.ts';
 import { pictureSvg } from '../../sim/checkers/transactions/levels.ts';
@@ -251,12 +250,14 @@ function parseHistory(bytes: Buffer): ParsedHistory {
   const isOurs = bytes[0] !== 0xef && isJsonLines(bytes.toString('utf8', 0, chunkBytes));
   if (!isOurs || bytes.length > constants.MAX_STRING_LENGTH)
     return parseRecorded(bytes.toString('utf8'), requireHeapSpace);
-  return recordedLines(function* () {
-    for (let start = 0, end = 0; start < bytes.length; start = end) {
-      end = bytes.indexOf('\n', start + chunkBytes) + 1 || bytes.length;
-      yield bytes.toString('utf8', start, end);
-    }
-  });
+  return { form: 'detcd JSON lines', history: parseJsonLines(chunksOf(bytes), requireHeapSpace) };
+}
+
+function* chunksOf(bytes: Buffer): Generator<string> {
+  for (let start = 0, end = 0; start < bytes.length; start = end) {
+    end = bytes.indexOf('\n', start + chunkBytes) + 1 || bytes.length;
+    yield bytes.toString('utf8', start, end);
+  }
 }
 
 /** An upper bound on V8's young generation. Node reports only the limit of the whole heap. */

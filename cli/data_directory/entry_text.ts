@@ -2,21 +2,14 @@
  * Formats Raft log entries, from detcd or etcd: v3 and v2 requests and membership changes. Passwords and
  * their hashes are never printed.
  */
-import type {
-  Compare,
-  CompareResult,
-  DeleteRangeRequest,
-  PutRequest,
-  RangeRequest,
-  RequestOp,
-  TxnRequest,
-} from '../../core/api/kv.ts';
+import type { Compare, CompareResult, PutRequest, RequestOp, TxnRequest } from '../../core/api/kv.ts';
 import { raftFields, type RaftKind } from '../../core/api/raft_request.ts';
 import type { AnySchema, NamedField } from '../../core/api/schema.ts';
 import { decodeRequest } from '../../core/api/wire.ts';
 import { type ByteString, toBytes } from '../../core/base/bytes.ts';
 import { ProtobufError, ProtobufReader } from '../../core/base/protobuf.ts';
 import { type Entry, EntryType } from '../../core/raft/entry.ts';
+import { optionsOf } from '../../sim/services/etcd/checkers/history/call_format.ts';
 import {
   formatFields,
   hexId,
@@ -151,56 +144,27 @@ const levelsMax = 8;
 
 /** Formats a put, range, delete or txn request. */
 function formatKvRequest(request: RequestOp, levels = levelsMax): string {
-  if (request.kind === 'put') return formatPut(request.put);
-  if (request.kind === 'range') return formatRange(request.range);
-  if (request.kind === 'delete_range') return formatDelete(request.delete_range);
-  return levels === 0 ? 'txn ...' : formatTxn(request.txn, levels - 1);
+  if (request.kind === 'txn') return levels === 0 ? 'txn ...' : formatTxn(request.txn, levels - 1);
+  const options = optionsOf(request, 'key', 'range_end', 'value', 'lease');
+  if (request.kind === 'put') return [formatPut(request.put), ...options].join(' ');
+  const { key, range_end } = request.kind === 'range' ? request.range : request.delete_range;
+  return [request.kind === 'range' ? 'get' : 'delete', formatKeys(key, range_end), ...options].join(' ');
 }
 
 function show(text: ByteString): string {
   return quoted(toBytes(text));
 }
 
-function flags(request: object, names: readonly string[]): string {
-  const fields = request as Readonly<Record<string, unknown>>;
-  return names
-    .filter((name) => fields[name] !== undefined && fields[name] !== false && fields[name] !== 0)
-    .map((name) => (fields[name] === true ? ` ${name}` : ` ${name}=${String(fields[name])}`))
-    .join('');
-}
-
 function formatPut(put: PutRequest): string {
   const lease = put.lease === undefined || put.lease === 0n ? '' : ` lease ${hexId(put.lease)}`;
   const value = put.ignore_value === true ? '' : ` = ${show(put.value ?? ('' as ByteString))}`;
-  return `put ${show(put.key)}${value}${lease}${flags(put, ['prev_kv', 'ignore_value', 'ignore_lease'])}`;
+  return `put ${show(put.key)}${value}${lease}`;
 }
 
 /** Formats a key or a range. An end of "\0" means that the range is unbounded. */
 function formatKeys(key: ByteString, end: ByteString | undefined): string {
   if (end === undefined || end === '') return show(key);
   return end === '\0' ? `[${show(key)}, end)` : `[${show(key)}, ${show(end)})`;
-}
-
-const rangeOptions = [
-  'limit',
-  'revision',
-  'sort_order',
-  'sort_target',
-  'serializable',
-  'keys_only',
-  'count_only',
-  'min_mod_revision',
-  'max_mod_revision',
-  'min_create_revision',
-  'max_create_revision',
-] as const;
-
-function formatRange(range: RangeRequest): string {
-  return `get ${formatKeys(range.key, range.range_end)}${flags(range, rangeOptions)}`;
-}
-
-function formatDelete(request: DeleteRangeRequest): string {
-  return `delete ${formatKeys(request.key, request.range_end)}${flags(request, ['prev_kv'])}`;
 }
 
 function formatTxn({ compare, success, failure }: TxnRequest, levels: number): string {

@@ -187,6 +187,6 @@ export function unionSchema<T, Raw>(
 }
 
 /** Converts snake_case to camelCase, as protoc does for JSON field names. */
-function camelCase(name: string): string {
+export function camelCase(name: string): string {
   return name.replace(/_(.)/g, (_match, letter: string) => letter.toUpperCase());
 }

@@ -25,7 +25,7 @@ export type { WatchEvent, EventType, WatchCreateRequest, WatchFilter };
 const filterType = enumSchema('etcdserverpb.WatchCreateRequest.FilterType', ['NOPUT', 'NODELETE']);
 const eventType = enumSchema('mvccpb.Event.EventType', ['PUT', 'DELETE']);
 
-const watchCreateRequest = schemaOf<WatchCreateRequest>('etcdserverpb.WatchCreateRequest', {
+export const watchCreateRequest = schemaOf<WatchCreateRequest>('etcdserverpb.WatchCreateRequest', {
   key: bytes(1),
   range_end: optional(bytes(2)),
   start_revision: optional(int64(3)),

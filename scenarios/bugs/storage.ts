@@ -209,7 +209,7 @@ const partialTxn: InjectedBug = {
   cause:
     'A txn (transaction) is executed one operation at a time. If an operation reads a compacted revision or names an unknown lease, the txn returns an error. With this bug, the puts before the failing operation have already been executed by then, and they are committed to the database despite the error.',
   guarantee: 'A txn takes effect entirely or not at all (etcd API, atomicity).',
-  check: 'store/linearizability',
+  check: 'history/linearizability',
   missed:
     'The members agree, because they all apply the same part of the txn. Only the client that got the error knows that nothing should have changed.',
   lesson: 'Validate every operation before executing any.',

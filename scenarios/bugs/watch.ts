@@ -194,7 +194,7 @@ const compactionForgetsRevision: InjectedBug = {
   cause:
     'At startup, a member takes the highest revision in its database as its current revision. If the latest change was a delete, a compaction at that revision removed its record (the tombstone). A compaction stores its revision in two markers, “scheduled” before it starts and “finished” when it is done, but startup read only “finished”. A member that crashed after removing the tombstone and before writing “finished” therefore resumed at a lower revision than clients had seen. The fix reads both markers, and keeps a tombstone that is at the compaction revision.',
   guarantee: 'The revision never decreases (etcd KV API, revision).',
-  check: 'history/revisions',
+  check: 'history/linearizability',
   missed:
     'Keys and values are correct. But two writes get the same revision, which breaks caches, watches and compare-and-swap by revision.',
   lesson: 'Before removing a record, persist any state that is derived from it.',

@@ -3,7 +3,7 @@
  * identifies the format, and the format determines which models apply.
  */
 import { checkEtcd } from '../services/etcd/checkers/etcd_checks.ts';
-import type { EtcdHistory } from '../services/etcd/checkers/history/etcd_history.ts';
+import type { EtcdHistory, EtcdOperation } from '../services/etcd/checkers/history/etcd_history.ts';
 import { mapsIn } from '../checkers/history/edn.ts';
 import { excerpt, HistoryFormatError, parseLine } from '../checkers/history/file_reading.ts';
 import {
@@ -26,12 +26,7 @@ import {
   withFinalReads,
   type OnProgress,
 } from '../checkers/history/jepsen.ts';
-import {
-  isJsonLines,
-  parseJsonLines,
-  type Pieces,
-  readJsonLines,
-} from '../services/etcd/checkers/history/json_lines.ts';
+import { isJsonLines, parseJsonLines } from '../services/etcd/checkers/history/json_lines.ts';
 import type { ObjectOperation, Transaction } from '../checkers/history/operation.ts';
 import {
   type CheckOptions,
@@ -53,12 +48,10 @@ import { queueRecipes } from '../checkers/objects/queues.ts';
 import type { FormHistory, RecipeForm } from '../checkers/objects/recipe_form.ts';
 import { transactionRecipes } from '../services/etcd/checkers/recipes/transactions.ts';
 import { checkSessions, sessionGuarantees } from '../services/etcd/checkers/sessions.ts';
-import { PackedHistory } from '../services/etcd/checkers/store/packed_history.ts';
-import { checkWholeStore } from '../services/etcd/checkers/store/without_revisions.ts';
+import { describeMalformed } from '../services/etcd/checkers/store/malformed.ts';
 import { checkLevel, levelNames, type CycleDiagram } from '../checkers/transactions/levels.ts';
 import type { KeyOrder } from '../checkers/transactions/versions.ts';
 import { v2Recipes } from '../services/etcd/checkers/v2/form.ts';
-import { storeGuarantee } from '../services/etcd/checkers/store/check.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { Violation } from '../trace/violation.ts';
 import { countText, counted, withRemark } from '../checkers/history/messages.ts';
@@ -109,7 +102,6 @@ export type ParsedHistory =
   | {
       readonly form: 'detcd JSON lines' | "etcd's robustness report";
       readonly history: EtcdHistory;
-      readonly columnar?: ColumnarHistory;
     }
   | { readonly form: "Jepsen's log" | "Jepsen's EDN" | "Jepsen's JSON"; readonly jepsen: JepsenHistory }
   | { readonly form: 'JSON lines of a recipe'; readonly recipe: RecipeHistory };
@@ -120,7 +112,7 @@ export function parseRecorded(recorded: string, onProgress?: OnProgress): Parsed
   const text = recorded.replace(/^\uFEFF/, '');
   const [first = ''] = /\S[^\n]*/.exec(text) ?? [];
   if (isRecipeLines(first)) return { form: 'JSON lines of a recipe', recipe: parseRecipeLines(text) };
-  if (isJsonLines(first)) return recordedLines(text);
+  if (isJsonLines(first)) return { form: 'detcd JSON lines', history: parseJsonLines(text) };
   if (isJepsenLog(first)) return { form: "Jepsen's log", jepsen: readJepsenLog(text, onProgress) };
   const maps = mapsIn(text);
   if (maps === 'EDN') return { form: "Jepsen's EDN", jepsen: readJepsenMaps(text, false, onProgress) };
@@ -129,37 +121,6 @@ export function parseRecorded(recorded: string, onProgress?: OnProgress): Parsed
     return { form: "Jepsen's JSON", jepsen: readJepsenMaps(text, true, onProgress) };
   const forms = "detcd's JSON lines, or a Jepsen log, EDN maps or JSON";
   throw new HistoryFormatError(1, forms, describeOtherFile(first));
-}
-
-/** A history in columnar form, and the operations that the columns cannot represent. */
-interface ColumnarHistory {
-  readonly columns: PackedHistory;
-  readonly rest: EtcdHistory;
-}
-
-/**
- * Parses detcd's JSON lines into columns, which the store checker reads and which use a tenth of the memory.
- * Operation objects are created only on demand, for example for the lease checks.
- */
-export function recordedLines(text: string | Pieces): ParsedHistory {
-  const form = 'detcd JSON lines';
-  const columns = new PackedHistory();
-  const others = readJsonLines(text, (operation) => columns.add(operation));
-  const operations = Array.from(columns.keptOperations(), ([, operation]) => operation);
-  if (
-    columns.count === 0 ||
-    columns.withoutRevision >= 0 ||
-    operations.some(({ input }) => input.kind === 'lease_grant')
-  )
-    return { form, history: parseJsonLines(text) };
-  let history: EtcdHistory | undefined;
-  return {
-    form,
-    columnar: { columns, rest: { ...others, operations } },
-    get history() {
-      return (history ??= parseJsonLines(text));
-    },
-  };
 }
 
 /** Describes a file that is not a history, based on its first line. */
@@ -191,7 +152,7 @@ export interface HistoryCheckResult {
   readonly checks: readonly HistoryCheck[];
   /** The violations found. Empty unless the verdict is `failed`. */
   readonly violations: readonly HistoryViolation[];
-  /** For each key, a linearization of its operations. Empty if none was found. */
+  /** A linearization of each key, or of etcd's whole store under the key ''. Empty if none was found. */
   readonly order?: LinearizabilityReport['linearizations'];
 }
 
@@ -257,9 +218,7 @@ export function checkParsedHistory(
   const isVacuous = result.verdict !== 'violation' && !hasResponse(recorded);
   const verdict = isVacuous ? 'inconclusive' : verdictNames[result.verdict];
   const checks = isVacuous ? [nothingAnswered] : result.checks;
-  const isLinearizable =
-    verdict === 'passed' &&
-    checks.some(({ id }) => id === linearizabilityGuarantee.id || id === storeGuarantee.id);
+  const isLinearizable = verdict === 'passed' && checks.some(({ id }) => id === linearizabilityGuarantee.id);
   const fitting = 'jepsen' in recorded && options.model === undefined ? modelsFor(recorded.jepsen) : [];
   const otherModels = fitting.filter((name) => name !== result.model);
   return { ...result, otherModels, verdict, isLinearizable, checks, violations };
@@ -269,7 +228,6 @@ function hasResponse(recorded: ParsedHistory): boolean {
   // A recipe's records are not all requests, so its checker decides what counts.
   if ('recipe' in recorded) return true;
   if ('jepsen' in recorded) return recorded.jepsen.operations.some(({ outcome }) => outcome.status === 'ok');
-  if ((recorded.columnar?.columns.lastSeenBy ?? -1) >= 0) return true;
   const { operations, watches, auth = [] } = recorded.history;
   return (
     [operations, auth].some((all) => all.some(({ outcome }) => outcome.status === 'ok')) ||
@@ -285,7 +243,6 @@ function modelsFor(jepsen: JepsenHistory): string[] {
 function isEmpty(recorded: ParsedHistory): boolean {
   if ('recipe' in recorded) return recorded.recipe.operations === 0;
   if ('jepsen' in recorded) return recorded.jepsen.operations.length === 0;
-  if (recorded.columnar !== undefined) return false;
   const { operations, watches } = recorded.history;
   return operations.length + watches.length === 0;
 }
@@ -313,21 +270,14 @@ function checkByFormat(recorded: ParsedHistory, options: HistoryCheckOptions): M
     return checkRecipe(form, recipe, budget);
   }
   requireModel(recorded, model, ['store', 'registers', 'sessions']);
-  const { columnar } = recorded;
-  if (columnar !== undefined && (model ?? 'store') === 'store')
-    return checkEtcdHistory(recorded.form, columnar.rest, budget, columnar.columns);
   const { history } = recorded;
   if (model === 'sessions') return checkSessionHistory(recorded.form, history);
-  if (model === 'registers') {
-    const registers = history.operations.map(toKvOperation);
-    if (!registers.every((each) => each !== null)) {
-      throw new HistoryCheckError(
-        '--model registers: the history has multi-key operations, responses about other keys, or leases',
-      );
-    }
-    return byKeys(recorded.form, 'registers', registers.length, checkLinearizability(registers, budget));
-  }
-  return checkEtcdHistory(recorded.form, history, budget);
+  if (model !== 'registers') return checkEtcdHistory(recorded.form, history, budget);
+  // The store check reports a malformed response before it looks at the revisions.
+  if (history.operations.some(describeMalformed)) return checkEtcdHistory(recorded.form, history, budget);
+  const result = checkAsRegisters(recorded.form, history, budget);
+  if (result !== null) return result;
+  throw new HistoryCheckError('--model registers: the history has multi-key operations or leases');
 }
 
 function checkJepsen(
@@ -467,25 +417,31 @@ function byKeys(
   return { form, model, verdict, operations, checks, violations: reported, order: linearizations };
 }
 
-/**
- * Checks by revisions, including watches and leases. If the responses have no revisions, it checks by values:
- * per key if possible, else as a whole store.
- */
-function checkEtcdHistory(
+/** Checks each key by its values. Returns null if an operation is not one on a register. */
+function checkAsRegisters(
   form: ParsedHistory['form'],
-  history: EtcdHistory,
+  { operations }: EtcdHistory,
   budget: Budget,
-  columnar?: PackedHistory,
-): ModelResult {
+): ModelResult | null {
+  const registers = operations.map(toKvOperation);
+  if (!registers.every((each) => each !== null)) return null;
+  return byKeys(form, 'registers', registers.length, checkLinearizability(registers, budget));
+}
+
+/** Whether a response has a field that a register lacks. */
+function exceedsRegister({ outcome }: EtcdOperation): boolean {
+  const pairs = outcome.status === 'ok' && outcome.output.kind === 'range' ? outcome.output.range.kvs : [];
+  return pairs.some(({ create_revision, version, lease }) => create_revision ?? version ?? lease);
+}
+
+/** Checks by revisions, including watches and leases. Without revisions, only registers can be checked. */
+function checkEtcdHistory(form: ParsedHistory['form'], history: EtcdHistory, budget: Budget): ModelResult {
   const { operations, watches } = history;
-  const { store, checks, violations } = checkEtcd(history, budget, columnar);
+  const { store, order, checks, violations } = checkEtcd(history, budget);
   if (store === 'inapplicable' && watches.length === 0) {
-    const registers = operations.map(toKvOperation);
-    if (registers.every((each) => each !== null)) {
-      return byKeys(form, 'registers', registers.length, checkLinearizability(registers, budget));
-    }
-    const whole = checkWholeStore(operations, budget);
-    if (whole !== null) return byKeys(form, 'store', operations.length, whole);
+    const result = checkAsRegisters(form, history, budget);
+    if (result !== null && (result.verdict === 'violation' || !operations.some(exceedsRegister)))
+      return result;
   }
   const decided = checks.every(({ status }) => status === 'passed');
   const verdict = violations.length > 0 ? 'violation' : decided ? 'linearizable' : 'unknown';
@@ -494,12 +450,14 @@ function checkEtcdHistory(
     ...violationMessageOf(each),
     details: each.details,
     data: each.data,
+    operations: each.operations,
   }));
   return {
     form,
     model: 'store',
     verdict,
-    operations: columnar?.count ?? operations.length,
+    operations: operations.length,
+    order: [{ key: '', operations: order() }],
     checks,
     violations: reported,
   };

@@ -126,7 +126,6 @@ function ofProperty(id: string): StructuredMessage | undefined {
         'headline/not-linearizable',
         'A response contradicts the other operations: the history is not linearizable.',
       );
-    case 'store/linearizability':
     case 'v2/linearizability':
       return msg(
         'headline/store-not-linearizable',

@@ -7,8 +7,7 @@ import { writeJsonLines } from '../../sim/services/etcd/checkers/history/json_li
 import type { KvOperation } from '../../sim/checkers/history/registers.ts';
 import { checkLinearizability, kvModelFor } from '../../sim/checkers/linearizability/keys.ts';
 import { searchByModel } from '../../sim/checkers/linearizability/wing_gong_lowe.ts';
-import { checkPacked, checkStore } from '../../sim/services/etcd/checkers/store/check.ts';
-import { PackedHistory } from '../../sim/services/etcd/checkers/store/packed_history.ts';
+import { checkStore } from '../../sim/services/etcd/checkers/store/check.ts';
 import { checkParsedHistory, parseRecorded } from '../../sim/files/history_file.ts';
 import { checkWatches } from '../../sim/services/etcd/checkers/watches.ts';
 import { drawFrom, type HistoryShape, realHistory } from '../checkers/linearizability/histories.ts';
@@ -87,57 +86,16 @@ const revisionHistories: readonly (readonly [string, number, number, number])[] 
 const million = 1_000_000;
 const usualMix = { puts: 35, gets: 45, swaps: 10, deletes: 5, rich: false };
 
-interface Packing {
-  readonly packed: PackedHistory;
-  /** The CPU time spent packing the operations into columns, excluding the time to generate them. */
-  readonly ms: number;
-}
-
-/**
- * The number of operations to generate before packing them into columns. A batch must fit into the CPU cache,
- * as freshly recorded operations do in a real run. With 10,000, cache misses take a third of the time.
- */
-const batchOperations = 500;
-
-/**
- * Generates a history and packs it into typed-array columns, as a real run records it. Generating is the most
- * expensive step, so the history is generated once and packed `times` times.
- */
-function packedHistory(
-  [operations, clients, keys, unknownPer1000]: readonly [number, number, number, number],
-  times: number,
-): Packing {
+function storeHistory(
+  operations: number,
+  clients: number,
+  keys: number,
+  unknownPer1000: number,
+): EtcdOperation[] {
+  const history: EtcdOperation[] = [];
   const size = { operations, clients, keys, unknownPer1000, values: 0, ...usualMix };
-  const written: PackedHistory[] = [];
-  const ms = Array.from({ length: times }, (_, n) =>
-    cpuMs(() => (written[n] = new PackedHistory(operations))),
-  );
-  let batch: EtcdOperation[] = [];
-  const write = (): void => {
-    written.forEach((packed, n) => {
-      const spent = cpuMs(() => {
-        for (const operation of batch) packed.add(operation);
-      });
-      ms[n] = (ms[n] as number) + spent;
-    });
-    batch = [];
-  };
-  recordStoreHistory(size, drawFrom(7), (operation) => {
-    if (batch.push(operationOf(operation)) === batchOperations) write();
-  });
-  write();
-  const [packed] = written;
-  if (packed?.count !== operations)
-    throw new Error(`expected ${operations} operations, found ${packed?.count}`);
-  return { packed, ms: Math.round(Math.min(...ms)) };
-}
-
-/** CPU time of this process, including GC. */
-function cpuMs(work: () => void): number {
-  const start = process.cpuUsage();
-  work();
-  const { user, system } = process.cpuUsage(start);
-  return (user + system) / 1000;
+  recordStoreHistory(size, drawFrom(7), (operation) => history.push(operationOf(operation)));
+  return history;
 }
 
 /** The time and memory targets for checking a history of a million operations. */
@@ -145,8 +103,7 @@ const storeTargets = { ms: 500, megabytes: 1000 } as const;
 
 function* benchStore(): Generator<Figure> {
   for (const [name, clients, keys, unknown] of revisionHistories) {
-    const { packed, ms } = packedHistory([million, clients, keys, unknown], repeats);
-    const value = checkMs(packed, repeats);
+    const value = checkMs(storeHistory(million, clients, keys, unknown), repeats);
     yield {
       name: `store: 1M operations with revisions, ${name}`,
       unit: 'ms',
@@ -154,14 +111,12 @@ function* benchStore(): Generator<Figure> {
       target: storeTargets.ms,
       lower: true,
     };
-    yield { name: '  writing them into columns beforehand (CPU time)', unit: 'ms', value: ms };
-    yield { name: '  both', unit: 'ms', value: Math.round(value + ms) };
     yield memory(storeTargets.megabytes);
   }
 }
 
-function checkMs(packed: PackedHistory, times: number): number {
-  const check = (): string => checkPacked(packed, { watches: [] }, { stepsMax }).verdict;
+function checkMs(operations: readonly EtcdOperation[], times: number): number {
+  const check = (): string => checkStore({ operations, watches: [] }, { stepsMax }).verdict;
   return milliseconds(check, 'linearizable', times);
 }
 
@@ -177,9 +132,8 @@ function heldMegabytes(): number {
 
 /** Measures how time and memory grow with the length of the hardest history. */
 function* benchStoreGrowth(): Generator<Figure> {
-  for (const operations of [million / 2, million, 2 * million, 4 * million]) {
-    const { packed } = packedHistory([operations, 50, 100, 50], 1);
-    const value = checkMs(packed, 1);
+  for (const operations of [million / 4, million / 2, million]) {
+    const value = checkMs(storeHistory(operations, 50, 100, 50), 1);
     const name = `store: ${operations / million}M operations, 50 clients, 100 keys, 5 % unknown`;
     yield { name, unit: 'ms', value };
     yield { name: '  per million', unit: 'ms', value: Math.round((value * million) / operations) };

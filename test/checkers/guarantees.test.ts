@@ -12,7 +12,7 @@ import { objects } from '../../sim/checkers/objects/models.ts';
 import { checkEtcd, historyCheckers } from '../../sim/services/etcd/checkers/etcd_checks.ts';
 import type { EtcdHistory } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { parseJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
-import { checkStore, storeGuarantee } from '../../sim/services/etcd/checkers/store/check.ts';
+import { checkStore, linearizabilityGuarantee } from '../../sim/checkers/linearizability/check.ts';
 
 const budget = { stepsMax: 100_000 };
 
@@ -56,7 +56,7 @@ const anonymousPut = { user: null, request: { kind: 'put', put: { key: fromText(
 
 /** For each property id, a history that violates it. */
 const violating: Readonly<Record<string, EtcdHistory>> = {
-  'store/linearizability': historyOf(put(3, 'a')),
+  'history/linearizability': historyOf(put(3, 'a')),
   'auth/linearizability': {
     ...historyOf(),
     auth: calls([{ client: 1, input: anonymousPut, start: 0, end: 1, output: 'permissionDenied' }]),
@@ -95,7 +95,7 @@ const violating: Readonly<Record<string, EtcdHistory>> = {
 
 describe('checkers of etcd histories', () => {
   const properties = [
-    storeGuarantee,
+    linearizabilityGuarantee,
     ...historyCheckers.flatMap(({ guarantees }) => Object.values(guarantees)),
   ];
 

@@ -17,7 +17,6 @@ import type { Operation } from '../../sim/checkers/history/operation.ts';
 import * as leases from '../../sim/services/etcd/checkers/leases.ts';
 import * as sessions from '../../sim/services/etcd/checkers/sessions.ts';
 import * as store from '../../sim/services/etcd/checkers/store/check.ts';
-import * as values from '../../sim/services/etcd/checkers/store/without_revisions.ts';
 import * as watching from '../../sim/services/etcd/checkers/watches.ts';
 
 /** Everything that clients observed in a run, and optionally what the members' disks held afterwards. */
@@ -346,13 +345,5 @@ export const checkSessions = (
   operations: readonly EtcdOperation[],
   options?: sessions.SessionOptions,
 ): ReturnType<typeof sessions.checkSessions> => sessions.checkSessions(operations.map(operationOf), options);
-
-export const checkWholeStore = (
-  operations: readonly EtcdOperation[],
-  options: Parameters<typeof values.checkWholeStore>[1],
-): ReturnType<typeof values.checkWholeStore> => values.checkWholeStore(operations.map(operationOf), options);
-
-export const isCheckedByValues = (request: EtcdRequest): boolean =>
-  values.isCheckedByValues(requestOf(request));
 
 export const writeJsonLines = (plain: EtcdHistory): string => json.writeJsonLines(historyOf(plain));

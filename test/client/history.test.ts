@@ -48,7 +48,6 @@ describe('a run with all of etcd’s API', () => {
     expect(result.passed).toBe(true);
     expect(statuses(result)).toMatchObject({
       'history/linearizability': 'passed',
-      'store/linearizability': 'passed',
       'watch/reliable': 'passed',
       'watch/bookmarkable': 'passed',
       'lease/no-early-expiry': 'passed',
@@ -110,7 +109,7 @@ describe('a corrupted history', () => {
     );
     const result = verdict();
     expect(result.passed).toBe(false);
-    expect(statuses(result)['store/linearizability']).toBe('violated');
+    expect(statuses(result)['history/linearizability']).toBe('violated');
     expect(result.violations[0]?.operations).toContain(read.id);
   });
 
@@ -136,7 +135,7 @@ describe('a corrupted history', () => {
       yield* etcd.txn({ compare: [], success: [{ kind: 'range', range }], failure: [] });
       yield* etcd.range({ ...range, sort_order: 'ASCEND' });
     });
-    expect(statuses(verdict())['store/linearizability']).toBe('passed');
+    expect(statuses(verdict())['history/linearizability']).toBe('passed');
     for (const request of cluster.history.calls.slice(-2)) {
       const { outcome } = request;
       if (outcome?.status !== 'ok') throw new Error('expected a successful outcome');
@@ -150,7 +149,7 @@ describe('a corrupted history', () => {
           ? { kind: 'txn', txn: { ...response.txn, responses: response.txn.responses.map(reversed) } }
           : reversed(response);
       request.outcome = { status: 'ok', response: corrupted };
-      expect(statuses(verdict())['store/linearizability']).toBe('violated');
+      expect(statuses(verdict())['history/linearizability']).toBe('violated');
       request.outcome = outcome;
     }
   });

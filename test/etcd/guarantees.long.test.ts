@@ -24,7 +24,7 @@ const cases: readonly Case[] = [
     scenario: 'compaction-storm',
     withinSeeds: 5,
     bug: 'partial-txn',
-    check: 'store/linearizability',
+    check: 'history/linearizability',
   },
   {
     guarantee: 'durability',

@@ -207,7 +207,7 @@ describe.for(rebuilds)('around %s', ([, rebuild]) => {
       if (when === 'after') yield* staleRead(nemesis);
     };
     const { info, state } = runRunbook(script, { spares: 2 });
-    const found = info.verdict.violations.filter(({ id }) => id === 'store/linearizability');
+    const found = info.verdict.violations.filter(({ id }) => id === 'history/linearizability');
     expect(state.restores).toHaveLength(1);
     expect(found.map(({ atNs }) => atNs / 1e6 < (state.restores[0]?.atMs ?? 0))).toEqual([when === 'before']);
   });
@@ -233,7 +233,7 @@ describe.for([0, 1000])('with a bump of %i, a run fails', (bumpRevision) => {
         loadImage(cluster.disk(at + 1), image);
       }
     });
-    expect(violated).toContain('store/linearizability');
+    expect(violated).toContain('history/linearizability');
   });
 
   it('if a stale read is among the lost calls', { tags: 'slow' }, () => {
@@ -243,7 +243,7 @@ describe.for([0, 1000])('with a bump of %i, a run fails', (bumpRevision) => {
       yield* succeed(nemesis.restoreSnapshot({ bumpRevision }));
     });
     expect(state.restores[0]?.lostWrites).toContainEqual(expect.objectContaining({ keys: ['x'] }));
-    expect(violated).toContain('store/linearizability');
+    expect(violated).toContain('history/linearizability');
   });
 });
 
@@ -256,5 +256,5 @@ it('a snapshot that lacks a write fails, even if it is never restored', { tags: 
     cluster.downloadSnapshot = (_via, _cause, receive) => receive(backend.snapshot());
     yield* succeed(nemesis.saveSnapshot());
   });
-  expect(violated).toEqual(['store/linearizability']);
+  expect(violated).toEqual(['history/linearizability']);
 });

@@ -25,7 +25,7 @@ describe('after many lost responses', () => {
 
   it('a search that runs out of steps is undecided', () => {
     const { checks } = checkWholeStore({ ...history, watches: [], persisted: [] }, stepsMax);
-    expect(checks).toMatchObject([{ id: 'store/linearizability', status: 'unknown' }]);
+    expect(checks).toMatchObject([{ id: 'history/linearizability', status: 'unknown' }]);
   });
 
   it('a late bug is found', () => {

@@ -175,7 +175,7 @@ describe('a known issue', () => {
   it('does not turn an undecided check into a pass', () => {
     const verdict = new KnownFailures([], filterOf('3.7.5').filter.knownFailures).applyTo({
       passed: false,
-      checks: [{ id: 'store/linearizability', guarantee: '', status: 'unknown' }],
+      checks: [{ id: 'history/linearizability', guarantee: '', status: 'unknown' }],
       violations: [{ ...divergence, cause: { issue: 'etcd-18055' } }],
     });
     expect(verdict).toMatchObject({ passed: false, violations: [], checks: [{ status: 'unknown' }] });

@@ -31,7 +31,7 @@ function runProgram(program: string, fields: Scenario = {}, request: Partial<Run
 
 const checkOf = ({ verdict }: RunInfo, id: string) => verdict.checks.find((check) => check.id === id);
 const statusesOf = (info: RunInfo, ...ids: string[]) => ids.map((id) => checkOf(info, id)?.status);
-const storeChecks = ['history/linearizability', 'store/linearizability'];
+const storeChecks = ['history/linearizability'];
 
 describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
   it('passes under the default nemesis', () => {
@@ -56,7 +56,7 @@ describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
       durationMs: 8000,
       nemesis: {},
     }));
-    const ids = ['store/linearizability', 'watch/reliable', 'watch/prev-kv', 'lease/renewal-holds'];
+    const ids = ['history/linearizability', 'watch/reliable', 'watch/prev-kv', 'lease/renewal-holds'];
     expect([violations, statusesOf(info, ...ids)]).toEqual([[], ids.map(() => 'passed')]);
     expect(info.faultSchedule.length).toBeGreaterThan(0);
   });
@@ -77,7 +77,7 @@ describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
   it('shows that v3.5.0 loses an acknowledged write (#14370), and that 3.6 does not', () => {
     const { violations } = runProgram(writeOnce, powerLoss, { etcd: 'v3.5.0', bugs: ['etcd-14370'] });
     expect(violations).toMatchObject([
-      { id: 'store/linearizability' },
+      { id: 'history/linearizability' },
       { id: 'etcd/accurate-status', fields: { field: 'header.revision' } },
     ]);
     expect(violations[0]?.evidence).toHaveLength(2);
@@ -118,7 +118,7 @@ describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
       await client.get(atob(key)).string();
       await client.put('key').value('value');`);
     expect([violations, statusesOf(info, ...storeChecks)]).toEqual([[], ['passed', 'not applicable']]);
-    expect(checkOf(info, 'store/linearizability')?.detail?.messageId).toBe('upstream/gap-method');
+    expect(checkOf(info, 'history/linearizability')?.detail?.messageId).toBe('upstream/gap-method');
   });
 
   it('passes, and the members converge, although a program never stops writing', () => {

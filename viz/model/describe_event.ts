@@ -235,7 +235,7 @@ export function describeRequestAndResult(model: RunModel, operation: Operation):
   const outcome = isSuccessfulGet(operation) ? ` ${operation.result}` : `: ${translated(operation.result)}`;
   const result = operation.returnEvent < 0 ? t`, no response` : t`${outcome}, after ${took}`;
   const order =
-    operation.order > 0 ? t`; number ${operation.order} of ${operation.orderOf} on ${operation.key}` : '';
+    operation.order > 0 ? t`; number ${operation.order} of ${operation.orderOf} in the linearization` : '';
   return `${laneName(model, operation.lane)}: ${operation.label}${result}${order}`;
 }
 

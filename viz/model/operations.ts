@@ -51,7 +51,7 @@ export interface Operation {
   /** The virtual time at which to draw the operation's linearization point, or -1 if it has none. */
   readonly placeNs: number;
   /**
-   * The operation's position in the linearization order of its key, counted from 1, or 0 if it has none.
+   * The operation's position in its linearization, counted from 1, or 0 if it has none.
    * `orderOf` is the length of that order.
    */
   readonly order: number;
@@ -274,7 +274,7 @@ function methodOf(trace: TraceView, invokeEvent: number): string {
 interface LinearizationPoints {
   /** The virtual time of each operation's linearization point, or -1 if it has none. */
   readonly atNs: Float64Array;
-  /** Each operation's position in the linearization order of its key, counted from 1, or 0 if it has none. */
+  /** Each operation's position in its linearization, counted from 1, or 0 if it has none. */
   readonly order: Int32Array;
   readonly of: Int32Array;
 }

@@ -143,7 +143,7 @@ const statusLabels = [translatable('ok'), translatable('failed'), translatable('
 function operationSection(session: Session, operation: Operation): HTMLElement {
   const place =
     operation.order > 0
-      ? t`number ${operation.order} of ${operation.orderOf} on ${operation.key}, at ${formatVirtualTime(Math.round(operation.placeNs))}`
+      ? t`number ${operation.order} of ${operation.orderOf} in the linearization, at ${formatVirtualTime(Math.round(operation.placeNs))}`
       : t`none`;
   return section(
     t`Operation`,
@@ -160,7 +160,7 @@ function operationSection(session: Session, operation: Operation): HTMLElement {
       [t`result`, operation.result === '' ? t`none` : translated(operation.result)],
       [t`took`, formatShortDuration(operation.endNs - operation.startNs)],
       ...deliveryFacts(session, operation),
-      ...(operation.key === '' ? [] : [[t`place`, place] as const]),
+      ...(operation.key === '' && operation.order === 0 ? [] : [[t`place`, place] as const]),
     ]),
   );
 }

@@ -159,6 +159,11 @@ export class Fields {
     return this.object[name] !== undefined && this.object[name] !== null;
   }
 
+  /** Returns a field's JSON type, for a field that allows several. */
+  typeOf(name: string): string {
+    return typeof this.object[name];
+  }
+
   isNull(name: string): boolean {
     return this.object[name] === null;
   }

@@ -29,7 +29,7 @@ import { violationMessageOf } from '../../trace/subject.ts';
 export const linearizabilityGuarantee = {
   id: 'history/linearizability',
   guarantee:
-    'Every operation on a key appears to take effect at one instant between its call and its response, and all responses are consistent with that order (etcd: KV API guarantees, strict serializability).',
+    'Every operation appears to take effect at one instant between its call and its response, and all responses are consistent with that order (etcd: KV API guarantees, strict serializability).',
 } as const;
 
 /**

@@ -6,15 +6,22 @@ import type { EtcdRequest, EtcdResponse } from '../../../sim/services/etcd/check
 const [x, value] = [fromText('x'), fromText('v')];
 
 describe('requests and responses as JSON', () => {
-  it('of a put includes ignoreValue and ignoreLease, and then always a lease', () => {
+  it('of a traced put includes ignoreValue and ignoreLease, and then always a lease', () => {
     const put = (more: object): EtcdRequest => ({ kind: 'put', put: { key: x, value, ...more } });
     expect(requestJson(put({}))).toEqual({ kind: 'put', key: 'x', value: 'v' });
-    expect(requestJson(put({ ignore_value: true }))).toMatchObject({ lease: '0', ignoreValue: true });
-    expect(requestJson(put({ ignore_lease: true }))).toMatchObject({ lease: '0', ignoreLease: true });
+    expect(requestJson(put({ ignore_value: true }), 'trace')).toMatchObject({
+      lease: '0',
+      ignoreValue: true,
+    });
+    expect(requestJson(put({ ignore_lease: true }), 'trace')).toMatchObject({
+      lease: '0',
+      ignoreLease: true,
+    });
   });
 
-  it('of a range includes its sort order and filters unless they are the defaults', () => {
-    const json = (more: object): unknown => requestJson({ kind: 'range', range: { key: x, ...more } });
+  it('of a traced range includes its sort order and filters unless they are the defaults', () => {
+    const json = (more: object): unknown =>
+      requestJson({ kind: 'range', range: { key: x, ...more } }, 'trace');
     const plain = { kind: 'range', key: 'x' };
     expect(json({ sort_order: 'ASCEND', sort_target: 'KEY', min_mod_revision: 0 })).toEqual(plain);
     expect(json({ sort_order: 'DESCEND' })).toEqual({ ...plain, sortOrder: 'descend' });
@@ -77,7 +84,7 @@ describe('requests and responses as JSON', () => {
       succeeded: true,
       revision: 5,
       term: 3,
-      results: [{ kind: 'range', kvs: [], count: 0 }, { kind: 'put' }],
+      results: [{ kind: 'range', kvs: [], count: 0, more: false }, { kind: 'put' }],
     });
   });
 });

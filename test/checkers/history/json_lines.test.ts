@@ -8,10 +8,8 @@ import { historyOf } from '../plain_history.ts';
 import { drawFrom, realHistory } from '../linearizability/histories.ts';
 import { realStoreHistory } from '../store/real_store.ts';
 import { watchedHistory } from '../watch/real_watches.ts';
-import {
-  toEtcdOperation,
-  toKvOperation,
-} from '../../../sim/services/etcd/checkers/history/register_conversion.ts';
+import { toEtcdOperation } from '../store/from_registers.ts';
+import { toKvOperation } from '../../../sim/services/etcd/checkers/history/register_conversion.ts';
 
 const shape = {
   operations: 400,
@@ -71,8 +69,12 @@ describe('histories as JSON lines', () => {
       'no field request.rangeend (known: kind, key, rangeEnd',
     ],
     [
-      '{"type":"operation","id":1,"process":1,"call":[1,1],"status":"ok","request":{"kind":"compact","revision":1},"response":{"kind":"put"}}',
-      'field response to be a response to a compact',
+      '{"type":"operation","id":1,"process":1,"call":[1,1],"status":"fail","request":{"kind":"range","key":{"hex":"8"}}}',
+      'field request.key.hex to be pairs of hexadecimal digits',
+    ],
+    [
+      '{"type":"operation","id":1,"process":1,"call":[1,1],"status":"fail","request":{"kind":"range","key":"\\udc80"}}',
+      'field request.key to be valid Unicode',
     ],
     [
       '{"type":"watch","id":1,"call":[1,1],"request":{"key":"a"},"responses":[{"kind":"events","revision":1,"at":[1,1],"events":[{"type":"put"}]}]}',

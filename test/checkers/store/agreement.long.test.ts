@@ -3,14 +3,14 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { checkLinearizability } from '../../../sim/checkers/linearizability/keys.ts';
 import * as store from '../../../sim/services/etcd/checkers/store/check.ts';
-import { PackedHistory } from '../../../sim/services/etcd/checkers/store/packed_history.ts';
+import { IndexedHistory } from '../../../sim/services/etcd/checkers/store/indexed_history.ts';
 import { runs } from '../../runs.ts';
 import { drawFrom, realHistory } from '../linearizability/histories.ts';
 import { anomalies } from '../linearizability/anomalies.ts';
 import { expectAgreement } from './agreement.ts';
 import { realStoreHistory, recordStoreHistory } from './real_store.ts';
 import { storeAnomalies } from './store_anomalies.ts';
-import { toEtcdOperation } from '../../../sim/services/etcd/checkers/history/register_conversion.ts';
+import { toEtcdOperation } from './from_registers.ts';
 
 const histories = runs(200, 20_000);
 
@@ -107,13 +107,16 @@ describe('revisions that no response claims', () => {
     'take about one step each: seed %i, %i operations, %i keys',
     (seed, operations, keys) => {
       const size = { ...shape, operations, clients: 50, keys, unknownPer1000: 50, rich: false };
-      const packed = new PackedHistory(operations);
+      const indexed = new IndexedHistory(false);
       recordStoreHistory({ ...size, puts: 35, gets: 45 }, drawFrom(seed), (operation) =>
-        packed.add(operationOf(operation)),
+        indexed.add(operationOf(operation)),
       );
-      const { verdict, steps } = store.checkPacked(packed, { watches: [] }, { stepsMax: 1_000_000 });
+      const { verdict, steps } = store.checkStore(
+        { operations: indexed.operations, watches: [] },
+        { stepsMax: 1_000_000 },
+      );
       expect(verdict).toBe('linearizable');
-      expect(steps / (packed.lastRevision - 1 - packed.writes)).toBeLessThan(2);
+      expect(steps / (indexed.lastRevision - 1 - indexed.writes)).toBeLessThan(2);
     },
   );
 

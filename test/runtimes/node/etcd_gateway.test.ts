@@ -62,7 +62,7 @@ it('the history checkers and the invariants catch an injected bug', { tags: 'slo
   expect(runClient(code, fields).violations).toEqual([]);
   const { violations } = runClient(code, fields, { bugs: ['local-reads'] });
   expect(violations.map(({ id }) => id)).toEqual(
-    expect.arrayContaining(['history/linearizability', 'store/linearizability', 'raft/read-index']),
+    expect.arrayContaining(['history/linearizability', 'raft/read-index']),
   );
 });
 

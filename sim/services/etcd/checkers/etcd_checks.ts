@@ -8,16 +8,10 @@
 import { authGuarantee, checkAuth } from './auth.ts';
 import { type EtcdHistory, onFastestClock } from './history/etcd_history.ts';
 import { checkLeases, leaseGuarantees } from './leases.ts';
+import { linearizabilityGuarantee } from '../../../checkers/linearizability/check.ts';
 import type { HistoryCheck, TimeText } from '../../../checkers/linearizability/report.ts';
 import type { Changes } from './store/changes.ts';
-import {
-  checkPacked,
-  checkStore,
-  storeGuarantee,
-  type StoreOptions,
-  type StoreReport,
-} from './store/check.ts';
-import type { PackedHistory } from './store/packed_history.ts';
+import { checkStore, type StoreOptions, type StoreReport } from './store/check.ts';
 import { checkWatches, watchGuarantees } from './watches.ts';
 import type { StructuredMessage } from '../../../base/message.ts';
 import { createViolation, type Property, type Violation } from '../../../trace/violation.ts';
@@ -85,20 +79,18 @@ export interface EtcdReport {
    * revisions.
    */
   readonly store: StoreReport['verdict'];
+  readonly order: StoreReport['order'];
   readonly checks: readonly HistoryCheck[];
   readonly violations: readonly EtcdViolation[];
 }
 
-/**
- * Runs all checkers on an etcd history. If the history has no leases and is already in columnar form, pass
- * that form as `packed`. `history` then needs to contain only the operations that the columns cannot fully
- * represent.
- */
-export function checkEtcd(history: EtcdHistory, options: StoreOptions, packed?: PackedHistory): EtcdReport {
-  const store =
-    packed !== undefined
-      ? checkPacked(packed, history, options)
-      : checkStore(onFastestClock(history, history.clocks?.fastPpm ?? 0), options, areRenewalsOpen(history));
+/** Runs all checkers on an etcd history. */
+export function checkEtcd(history: EtcdHistory, options: StoreOptions): EtcdReport {
+  const store = checkStore(
+    onFastestClock(history, history.clocks?.fastPpm ?? 0),
+    options,
+    areRenewalsOpen(history),
+  );
   const checks: HistoryCheck[] = [store.check];
   const violations: EtcdViolation[] = storeViolations(store);
   const concerned = historyCheckers.filter(({ concerns }) => concerns(history));
@@ -115,7 +107,7 @@ export function checkEtcd(history: EtcdHistory, options: StoreOptions, packed?: 
       });
     }
   }
-  return { store: store.verdict, checks, violations };
+  return { store: store.verdict, order: store.order, checks, violations };
 }
 
 /**
@@ -138,7 +130,10 @@ function storeViolations({ violation }: StoreReport): EtcdViolation[] {
   const operations = culprit === null ? others : [culprit, ...others];
   return [
     {
-      ...createViolation(storeGuarantee, violationMessageOf(violation), atNs, { details, operations }),
+      ...createViolation(linearizabilityGuarantee, violationMessageOf(violation), atNs, {
+        details,
+        operations,
+      }),
       data: violation,
     },
   ];

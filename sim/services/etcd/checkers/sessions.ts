@@ -10,7 +10,7 @@
 import { getOrInsert } from '../../../../core/base/maps.ts';
 import { type EtcdOperation, isLocalRead, revisionOf } from './history/etcd_history.ts';
 import { type HistoryCheck, type TimeText, virtualTime } from '../../../checkers/linearizability/report.ts';
-import { hasWritten } from './store/columns.ts';
+import { hasWritten } from './store/writes.ts';
 import { StoreFormatter } from './store/formatter.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { counted } from '../../../checkers/history/messages.ts';

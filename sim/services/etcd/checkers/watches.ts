@@ -238,9 +238,9 @@ class WatchReader {
     for (const { ns, response } of responses) {
       this.atNs = ns;
       const kind = watchResponseKind(response);
+      if (response.events?.length !== 0) this.onEvents(response);
       if (kind === 'progress') this.onProgress(response);
       else if (kind === 'canceled') this.onCanceled(response);
-      else if (kind === 'events') this.onEvents(response);
       if (this.violation !== null) break;
     }
     if (this.violation === null) this.atEnd();
@@ -573,9 +573,7 @@ class WatchReader {
     }
     const isPut = changes.create[due] !== 0;
     const same =
-      key === this.formatter.keyOf(due) &&
-      (event.type === 'PUT') === isPut &&
-      (!isPut || value === changes.value[due]);
+      key === this.formatter.keyOf(due) && (event.type === 'PUT') === isPut && value === changes.value[due];
     if (revision > modRevision || !same) {
       const instead =
         revision === modRevision
@@ -599,7 +597,7 @@ class WatchReader {
   private details(event: WatchEvent, due: number, changes: Changes): void {
     const { key, mod_revision: modRevision, create_revision: createRevision, version, lease } = event.kv;
     const isPut = event.type === 'PUT';
-    if (isPut && version !== undefined && version !== changes.version[due]) {
+    if (version !== undefined && version !== changes.version[due]) {
       return this.fail('reliable', modRevision, key, (context) =>
         msg(
           'watch/wrong-version',
@@ -608,7 +606,7 @@ class WatchReader {
         ),
       );
     }
-    if (isPut && lease !== undefined && lease !== changes.lease[due]) {
+    if (lease !== undefined && lease !== changes.lease[due]) {
       const what: PendingMessage<'watch' | 'time'> = (context) =>
         msg('watch/wrong-lease', '{watch}: {event} has lease {lease} instead of {expected}, at {time}', {
           ...context,
@@ -621,10 +619,7 @@ class WatchReader {
     const created = isPut && changes.create[due] === modRevision;
     const claimed =
       event.is_create ?? (createRevision === undefined || !isPut ? created : createRevision === modRevision);
-    if (
-      isPut &&
-      (claimed !== created || (createRevision !== undefined && createRevision !== changes.create[due]))
-    ) {
+    if (claimed !== created || (createRevision !== undefined && createRevision !== changes.create[due])) {
       const truth = created
         ? msg('watch/key-was-new', 'the key did not exist before')
         : msg('watch/key-existed', 'the key exists since revision {revision}', {
@@ -666,6 +661,7 @@ class WatchReader {
     }
     const right =
       before >= 0 &&
+      shown.key === key &&
       shown.value === changes.value[before] &&
       (shown.mod_revision === undefined || shown.mod_revision === changes.revision[before]) &&
       (shown.lease === undefined || shown.lease === changes.lease[before]) &&

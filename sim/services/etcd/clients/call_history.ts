@@ -167,14 +167,6 @@ export class CallHistory {
   }
 
   /**
-   * Whether the workload opened a watch or made any call other than a single-key `get`, `put`, `delete` or
-   * `compareAndSwap` on strings.
-   */
-  get isMoreThanKeys(): boolean {
-    return this.watches.length + this.authCalls.length > 0 || this.calls.some(({ isText }) => !isText);
-  }
-
-  /**
    * Saves memory when the same run is executed twice, by making both histories point to the same objects for
    * completed calls and watch responses. `further` is the other execution's history. It must have advanced at
    * least as far as this history.
@@ -515,7 +507,7 @@ export class CallRecorder implements ClientObserver {
     this.readers.set(id, { record, read: 0 });
     const cause = this.injected?.cause ?? -1;
     this.injected = null;
-    const opened = { kind: 'opened', ...watchRequestJson(request) };
+    const opened = { kind: 'opened', ...watchRequestJson(request, 'trace') };
     this.traceWatch(record, startRevisionOf(request), 0, opened, cause);
   }
 
@@ -576,7 +568,7 @@ export class CallRecorder implements ClientObserver {
 function invocationJson(request: ClientRequest): Readonly<Record<string, unknown>> {
   if (!isCheckedRequest(request))
     return { description: request.kind.replaceAll('_', ' '), method: request.kind };
-  return { description: commandText(request), ...requestJson(request) };
+  return { description: commandText(request), ...requestJson(request, 'trace') };
 }
 
 function returnText(outcome: Outcome, isText: boolean, isInjected: boolean): string {

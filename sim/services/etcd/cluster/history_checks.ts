@@ -1,18 +1,23 @@
 /**
- * Checks the history that a run's clients observed. Single keys are checked for linearizability by value. If
- * the workload used more of etcd's API, the whole store is also checked by revisions, watches and leases.
+ * Checks the history that a run's clients observed against the model of etcd's store, with its watches and
+ * leases.
  *
- * If calls are missing from the history (`CallHistory.gaps`), a checker would blame etcd for their effects.
- * The checks that they can affect are then not applicable.
+ * If calls are missing from the history (`CallHistory.gaps`, or imported data), that model would blame etcd
+ * for their effects. The keys that those calls cannot have written are then checked as registers.
  */
 import { readRaftEntry } from '../../../../core/api/raft_request.ts';
 import { EntryType } from '../../../../core/raft/entry.ts';
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
 import { authGuarantee } from '../checkers/auth.ts';
-import { checkEtcd, historyCheckers } from '../checkers/etcd_checks.ts';
+import { checkEtcd, type EtcdReport, historyCheckers } from '../checkers/etcd_checks.ts';
 import { type EtcdHistory, isCheckedRequest } from '../checkers/history/etcd_history.ts';
-import { storeGuarantee } from '../checkers/store/check.ts';
-import type { LinearizabilityReport } from '../../../checkers/linearizability/check.ts';
+import { describeMalformed } from '../checkers/store/malformed.ts';
+import { withRemark } from '../../../checkers/history/messages.ts';
+import type { KvOperation } from '../../../checkers/history/registers.ts';
+import {
+  linearizabilityGuarantee,
+  type LinearizabilityReport,
+} from '../../../checkers/linearizability/check.ts';
 import { checkLinearizability } from '../../../checkers/linearizability/keys.ts';
 import { etcdHistoryOf, registersOf } from '../clients/call_history.ts';
 import type { BaseCluster } from './base_cluster.ts';
@@ -27,13 +32,12 @@ import type { CheckResult, Property, Violation } from '../../../trace/violation.
  * not pass.
  */
 const searchStepsMax = 5_000_000;
+/** The limit of the same search if it only adds to a failure that is already certain. */
+const explainingStepsMax = 500_000;
 
-interface CheckFindings {
+export interface HistoryCheckResult {
   readonly checks: readonly CheckResult[];
   readonly violations: readonly Violation[];
-}
-
-export interface HistoryCheckResult extends CheckFindings {
   readonly linearizations: LinearizabilityReport['linearizations'];
 }
 
@@ -64,35 +68,44 @@ export function checkClusterHistory(cluster: BaseCluster): HistoryCheckResult {
 }
 
 function checkEra(cluster: BaseCluster, era: Era): HistoryCheckResult {
-  const registers = registersOf(historyIn(era, cluster.history));
-  const keys = checkLinearizability(registers, { stepsMax: searchStepsMax });
-  const { linearizations } = keys;
-  const { gaps } = cluster.history;
-  const gap = gaps.get(null) ?? [...gaps.values()][0];
-  const hasNoKeys = gap !== undefined && registers.length === 0;
-  const byKeys = hasNoKeys ? { checks: notApplicable(keys.checks, gap), violations: [] } : keys;
-  // Single-key operations are already checked per key.
-  if (!cluster.history.isMoreThanKeys && gap === undefined) return { ...byKeys, linearizations };
+  const recorded = historyIn(era, cluster.history);
   const history = wholeHistoryOf(cluster, era);
+  const { gaps } = cluster.history;
   const isImported = cluster.world.options.imported !== undefined;
-  const missing = isImported
+  const gap = isImported
     ? msg('check/imported-store', 'the writes of the imported data are not in the history')
-    : gap;
-  const ofStore =
-    missing === undefined
-      ? checkWholeStore(history)
-      : checkDespiteGaps(history, isImported || gaps.has(null), missing);
+    : (gaps.get(null) ?? [...gaps.values()][0]);
+  if (gap !== undefined)
+    return checkDespiteGaps(history, registersOf(recorded), isImported || gaps.has(null), gap);
+  const { store, order, checks, violations: found } = checkWholeStore(history);
+  const violations = found.map((each) => ({
+    ...each,
+    details: [...each.details, ...describeRenumbering(era)],
+  }));
+  if (store === 'linearizable') {
+    // The order also has lease expiries, and the writes that stand for a revision bump.
+    const ids = new Set(recorded.calls.map(({ id }) => id));
+    return {
+      checks,
+      violations,
+      linearizations: [{ key: '', operations: order().filter((id) => ids.has(id)) }],
+    };
+  }
+  // The run does not pass. If the values of one key contradict each other, that is the clearest evidence.
+  const stepsMax = store === 'violation' ? explainingStepsMax : searchStepsMax;
+  const keys = checkLinearizability(registersOf(recorded), { stepsMax });
+  const ofKey = keys.violations.filter(isLinearizability);
   return {
-    checks: [...byKeys.checks, ...ofStore.checks],
-    violations: [
-      ...byKeys.violations,
-      ...ofStore.violations.map((each) => ({
-        ...each,
-        details: [...each.details, ...describeRenumbering(era)],
-      })),
-    ],
-    linearizations,
+    checks: checks.map((check) =>
+      ofKey.length > 0 && isLinearizability(check) ? { ...check, status: 'violated' } : check,
+    ),
+    violations: [...ofKey, ...violations],
+    linearizations: keys.linearizations,
   };
+}
+
+function isLinearizability({ id }: Pick<Property, 'id'>): boolean {
+  return id === linearizabilityGuarantee.id;
 }
 
 /** Returns an era's calls and watches, with the commit order and the bounds of the members' clocks. */
@@ -121,37 +134,52 @@ const storeStepsMax = 60_000;
  * Checks the whole store. A history that contradicts the commit order may have too many other orders to
  * refute them all. The revisions that detcd's own members were seen to apply then settle it.
  */
-export function checkWholeStore(history: EtcdHistory, stepsMax = storeStepsMax): CheckFindings {
+export function checkWholeStore(history: EtcdHistory, stepsMax = storeStepsMax): EtcdReport {
   const report = checkEtcd(history, { stepsMax });
   const { persisted = [] } = history;
   if (report.store !== 'unknown' || persisted.every(({ revision }) => revision === undefined)) return report;
   const observed = persisted.map((entry) => ({ ...entry, isObserved: true as const }));
-  const { checks, violations } = checkEtcd({ ...history, persisted: observed }, { stepsMax });
+  const { violations, ...settled } = checkEtcd({ ...history, persisted: observed }, { stepsMax });
   const premise = msg(
     'check/as-applied',
     'The writes without a response are placed as the members applied them.',
   );
-  return { checks, violations: violations.map((each) => ({ ...each, details: [...each.details, premise] })) };
+  return {
+    ...settled,
+    violations: violations.map((each) => ({ ...each, details: [...each.details, premise] })),
+  };
 }
 
-/** A missing write shifts all later revisions, so at most the check of users and roles still applies. */
+/**
+ * A missing write shifts all later revisions. That leaves the registers, the form of each response, and
+ * perhaps users and roles.
+ */
 function checkDespiteGaps(
   history: EtcdHistory,
+  registers: readonly KvOperation[],
   mayAffectAuth: boolean,
   reason: StructuredMessage,
-): CheckFindings {
-  const ofAuth = checkWholeStore({
-    operations: [],
+): HistoryCheckResult {
+  const keys = checkLinearizability(registers, { stepsMax: searchStepsMax });
+  const ofKeys =
+    registers.length === 0
+      ? notApplicable(keys.checks, reason)
+      : keys.checks.map((check) => ({ ...check, detail: withRemark(check.detail, reason) }));
+  const rest = checkWholeStore({
+    operations: history.operations.filter(describeMalformed).slice(0, 1),
     watches: [],
     auth: mayAffectAuth ? [] : (history.auth ?? []),
   });
-  const applicable = ofAuth.checks.filter(({ id }) => id === authGuarantee.id);
-  const others = historyCheckers
-    .flatMap(({ concerns, guarantees }) => (concerns(history) ? Object.values(guarantees) : []))
-    .filter(({ id }) => !applicable.some((check) => check.id === id));
+  const decided = rest.checks.filter(({ id, status }) => id === authGuarantee.id || status === 'violated');
+  const others = historyCheckers.flatMap(({ concerns, guarantees }) =>
+    concerns(history) ? Object.values(guarantees) : [],
+  );
   return {
-    checks: [...applicable, ...notApplicable([storeGuarantee, ...others], reason)],
-    violations: ofAuth.violations,
+    checks: [...ofKeys, ...notApplicable(others, reason)].map(
+      (check) => decided.find(({ id }) => id === check.id) ?? check,
+    ),
+    violations: [...keys.violations, ...rest.violations],
+    linearizations: keys.linearizations,
   };
 }
 

@@ -3,7 +3,7 @@
  * violation to a recorded fact of the issue's cause. docs/reference/upstream-findings.md explains the causes.
  */
 import { errors } from '../../../../core/api/errors.ts';
-import { hasWritten } from '../checkers/store/columns.ts';
+import { hasWritten } from '../checkers/store/writes.ts';
 import { basename } from 'node:path/posix';
 import { type RaftRequest, readRaftEntry } from '../../../../core/api/raft_request.ts';
 import { bodyOf } from '../../../../core/api/wire.ts';

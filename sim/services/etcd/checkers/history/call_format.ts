@@ -2,16 +2,17 @@
  * Formats requests and responses for people. Checker messages use call syntax, `put(x, "5")`. Traces use
  * command syntax, `put x = 5`.
  */
-import type { Compare, RangeRequest } from '../../../../../core/api/kv.ts';
+import type { Compare } from '../../../../../core/api/kv.ts';
+import { rpcs } from '../../../../../core/api/rpcs.ts';
 import { type ByteString, emptyByteString, toText } from '../../../../../core/base/bytes.ts';
-import { operandOf } from './call_json.ts';
 import {
+  bodyOf,
   type EtcdRequest,
   type EtcdResponse,
   isOneKey,
   noLease,
+  operandOf,
   type Pair,
-  sortingOf,
   toTheEnd,
 } from './etcd_history.ts';
 
@@ -25,57 +26,57 @@ function keysText(key: ByteString, rangeEnd: ByteString | undefined): string {
   return rangeEnd === toTheEnd ? `${toText(key)}...` : `${toText(key)}..${toText(rangeEnd)}`;
 }
 
-/** Formats a request in call syntax: `get(x)`, `range(a..c, limit 2)`, `txn(if mod(x) = 4: put(x, "5"))`. */
+/**
+ * Formats every field of a request that is set, except for those that the caller has `shown`: `limit=2`,
+ * `keys_only`.
+ */
+export function optionsOf(request: EtcdRequest, ...shown: readonly string[]): string[] {
+  const body = bodyOf(request);
+  return rpcs[request.kind].request.fields.flatMap(({ name }) => {
+    const value = body[name] as string | number | bigint | boolean | undefined;
+    if (!value || shown.includes(name)) return [];
+    return value === true ? name : `${name}=${value}`;
+  });
+}
+
+/** Formats a request in call syntax: `get(x)`, `range(a..c, limit=2)`, `txn(if mod(x) = 4: put(x, "5"))`. */
 export function requestText(request: EtcdRequest): string {
+  const call = (name: string, first: string, ...shown: string[]): string =>
+    `${name}(${[first, ...optionsOf(request, 'key', 'range_end', ...shown)].join(', ')})`;
   switch (request.kind) {
     case 'put': {
-      const { key, value = emptyByteString, lease = noLease, ignore_lease, ignore_value } = request.put;
-      const given = lease === noLease ? '' : `, lease ${lease}`;
-      const kept = ignore_lease === true ? ', its lease kept' : given;
-      return `put(${toText(key)}, ${ignore_value === true ? 'its value kept' : quoted(value)}${kept})`;
+      const { key, value = emptyByteString, lease } = request.put;
+      return call(
+        'put',
+        `${toText(key)}, ${quoted(value)}${lease ? `, lease ${lease}` : ''}`,
+        'value',
+        'lease',
+      );
     }
     case 'range': {
-      const { key, range_end, limit = 0, revision = 0, serializable } = request.range;
-      const most = limit > 0 ? `, limit ${limit}` : '';
-      const past = revision > 0 ? `, at revision ${revision}` : '';
-      const loose = serializable === true ? ', serializable' : '';
-      const form = `${most}${past}${loose}${formText(request.range)}`;
-      return `${isOneKey(range_end) ? 'get' : 'range'}(${keysText(key, range_end)}${form})`;
+      const { key, range_end, revision } = request.range;
+      const keys = `${keysText(key, range_end)}${revision ? `, at revision ${revision}` : ''}`;
+      return call(isOneKey(range_end) ? 'get' : 'range', keys, 'revision');
     }
     case 'delete_range':
-      return `delete(${keysText(request.delete_range.key, request.delete_range.range_end)})`;
+      return call('delete', keysText(request.delete_range.key, request.delete_range.range_end));
     case 'txn': {
       const { compare, success, failure } = request.txn;
       const all = (operations: readonly EtcdRequest[]): string => operations.map(requestText).join(', ');
       const compares = compare.map(compareText).join(' and ');
       const otherwise = failure.length > 0 ? `, else ${all(failure)}` : '';
-      return `txn(${compares === '' ? '' : `if ${compares}: `}${all(success)}${otherwise})`;
+      const text = `${compares === '' ? '' : `if ${compares}: `}${all(success)}${otherwise}`;
+      return call('txn', text, 'compare', 'success', 'failure');
     }
     case 'lease_grant':
-      return `grant(lease ${request.lease_grant.ID ?? noLease})`;
+      return call('grant', `lease ${request.lease_grant.ID ?? noLease}`, 'ID');
     case 'lease_revoke':
-      return `revoke(lease ${request.lease_revoke.ID})`;
+      return call('revoke', `lease ${request.lease_revoke.ID}`, 'ID');
     case 'lease_keep_alive':
-      return `keepAlive(lease ${request.lease_keep_alive.ID})`;
+      return call('keepAlive', `lease ${request.lease_keep_alive.ID}`, 'ID');
     case 'compact':
-      return `compact(${request.compact.revision})`;
+      return call('compact', String(request.compact.revision), 'revision');
   }
-}
-
-/**
- * Formats a range request's sort order and revision filters: `, by version descending, mod revisions from 3
- * to 5`.
- */
-function formText(range: RangeRequest): string {
-  const sorting = sortingOf(range);
-  const by =
-    sorting === null ? '' : `, by ${sorting.target.toLowerCase()}${sorting.sign < 0 ? ' descending' : ''}`;
-  const only = (name: string, min = 0, max = 0): string => {
-    if (min === 0 && max === 0) return '';
-    return `, ${name} revisions${min === 0 ? '' : ` from ${min}`}${max === 0 ? '' : ` to ${max}`}`;
-  };
-  const mod = only('mod', range.min_mod_revision, range.max_mod_revision);
-  return `${by}${mod}${only('create', range.min_create_revision, range.max_create_revision)}`;
 }
 
 const signs = { EQUAL: '=', NOT_EQUAL: '!=', GREATER: '>', LESS: '<' } as const;
@@ -83,7 +84,7 @@ const signs = { EQUAL: '=', NOT_EQUAL: '!=', GREATER: '>', LESS: '<' } as const;
 function compareText(compare: Compare): string {
   const operand = operandOf(compare);
   const what = `${compare.target.toLowerCase()}(${keysText(compare.key, compare.range_end)})`;
-  return `${what} ${signs[compare.result]} ${typeof operand === 'string' ? JSON.stringify(operand) : operand}`;
+  return `${what} ${signs[compare.result]} ${typeof operand === 'string' ? quoted(operand) : operand}`;
 }
 
 const pairsShown = 4;

@@ -1,650 +1,423 @@
 /**
  * Converts requests and responses to and from the JSON of history files (docs/how-to/check-a-history.md)
- * and traces. Keys and values are strings, lease ids are decimal strings, and default values are omitted:
+ * and traces. It walks the schemas of core/api, so a new field needs no change here.
  *
  *     { kind: 'put', put: { key, value, lease: 7n } }       {"kind":"put","key":"x","value":"1","lease":"7"}
- *     { kind: 'lease_grant', lease_grant: { TTL: 10 } }     {"kind":"leaseGrant","lease":"0","ttl":10}
+ *     { kind: 'range', range: { key: '\x80' } }             {"kind":"range","key":{"hex":"80"}}
+ *
+ * A field that a request omits has its default. A field that a response omits was not recorded.
  */
-import type {
-  Compare,
-  CompareResult,
-  PutRequest,
-  RangeRequest,
-  RequestOp,
-  SortTarget,
-} from '../../../../../core/api/kv.ts';
-import type { LeaseGrantRequest } from '../../../../../core/api/lease.ts';
-import type { EventType, WatchCreateRequest, WatchFilter } from '../../../../../core/api/watch.ts';
-import { type ByteString, emptyByteString, fromText, toText } from '../../../../../core/base/bytes.ts';
+import * as kv from '../../../../../core/api/kv.ts';
+import { rpcs, tagged } from '../../../../../core/api/rpcs.ts';
 import {
+  type AnySchema,
+  bool,
+  camelCase,
+  type MessageSchema,
+  messageSchema,
+  type NamedField,
+  optional,
+  type RawMessage,
+  type ValueType,
+} from '../../../../../core/api/schema.ts';
+import * as watch from '../../../../../core/api/watch.ts';
+import { type ByteString, fromText, toHex, toText } from '../../../../../core/base/bytes.ts';
+import { getOrInsert } from '../../../../../core/base/maps.ts';
+import type { Fields } from '../../../../checkers/history/file_reading.ts';
+import {
+  bodyOf,
+  checkedKinds,
   type EtcdRequest,
   type EtcdResponse,
   firstKeyOf,
-  foundByDelete,
-  type Header,
-  headerOf,
-  isOneKey,
-  type LeaseId,
-  noLease,
-  type Pair,
-  pairBefore,
+  isBlindPut,
+  operandFields,
   type ReceivedResponse,
-  startRevisionOf,
   storeErrors,
-  type WatchEvent,
   type WatchResponse,
-  type WatchResponseKind,
   watchResponseKind,
 } from './etcd_history.ts';
-import type { Fields } from '../../../../checkers/history/file_reading.ts';
 
-/** Map etcd's enum names to their JSON names. */
-const targetNames = {
-  VALUE: 'value',
-  VERSION: 'version',
-  CREATE: 'create',
-  MOD: 'mod',
-  LEASE: 'lease',
-} as const;
-const resultNames = { EQUAL: 'equal', NOT_EQUAL: 'notEqual', GREATER: 'greater', LESS: 'less' } as const;
-const sortTargetNames = {
-  KEY: 'key',
-  VERSION: 'version',
-  CREATE: 'create',
-  MOD: 'mod',
-  VALUE: 'value',
-} as const;
-const sortOrderNames = { ASCEND: 'ascend', DESCEND: 'descend' } as const;
-const eventNames = { PUT: 'put', DELETE: 'delete' } as const;
-const kindNames = {
-  put: 'put',
-  range: 'range',
-  delete_range: 'deleteRange',
-  txn: 'txn',
-  lease_grant: 'leaseGrant',
-  lease_revoke: 'leaseRevoke',
-  lease_keep_alive: 'leaseKeepAlive',
-  compact: 'compact',
-} as const;
+type Json = Record<string, unknown>;
 
-/** The JSON name of a request's or response's kind. */
-export function kindText({ kind }: EtcdRequest | EtcdResponse): string {
-  return kind === 'error' ? kind : kindNames[kind];
+/** A file is exact. A trace is for people: it has bytes as text, and omits options that change no result. */
+type Destination = 'file' | 'trace';
+
+// --- The layout of a message in JSON
+
+/** The names that are not the camel case of the schema's. */
+const renamed: Readonly<Record<string, string>> = {
+  compare: 'compares',
+  responses: 'results',
+  raft_term: 'term',
+  ID: 'lease',
+  TTL: 'ttl',
+};
+
+/** The nested messages whose fields appear directly in their parent. */
+const inlined = ['header', 'kv'];
+
+interface Spelling<Message> {
+  /** The fields that a file must have. */
+  readonly required?: readonly (keyof Message)[];
+  /** The fields that are written first, in this order. The required ones by default. */
+  readonly first?: readonly (keyof Message)[];
+  /** The conditions under which a trace has a field, where they differ from those of a file. */
+  readonly inTrace?: { readonly [Name in keyof Message]?: (message: Message) => boolean };
+}
+
+function spell<Message>({ name }: MessageSchema<Message>, spelling: Spelling<NoInfer<Message>>) {
+  return [name, spelling as Spelling<RawMessage>] as const;
+}
+
+const spellings = new Map([
+  spell(kv.rangeRequest, {
+    required: ['key'],
+    first: ['key', 'range_end', 'limit', 'revision', 'serializable', 'count_only', 'keys_only'],
+    inTrace: {
+      limit: ({ limit = 0 }) => limit > 0,
+      revision: ({ revision = 0 }) => revision > 0,
+      sort_order: ({ sort_order: order, sort_target = 'KEY' }) =>
+        order === 'DESCEND' || (order === 'ASCEND' && sort_target !== 'KEY'),
+      sort_target: ({ sort_target }) => typeof sort_target === 'string' && sort_target !== 'KEY',
+    },
+  }),
+  spell(kv.putRequest, {
+    required: ['key', 'value'],
+    first: ['key', 'value', 'prev_kv'],
+    inTrace: { lease: (put) => !isBlindPut(put) },
+  }),
+  spell(kv.deleteRangeRequest, { required: ['key'] }),
+  spell(kv.compare, {
+    required: ['target', 'result', 'key'],
+    first: ['target', 'result', 'key', 'range_end'],
+  }),
+  spell(kv.txnRequest, { required: ['compare', 'success', 'failure'] }),
+  spell(kv.compactionRequest, { required: ['revision'], inTrace: { physical: () => false } }),
+  spell(rpcs.lease_grant.request, { required: ['ID'] }),
+  spell(rpcs.lease_revoke.request, { required: ['ID'] }),
+  spell(rpcs.lease_keep_alive.request, { required: ['ID'] }),
+  spell(kv.keyValue, { required: ['key', 'value'] }),
+  spell(kv.rangeResponse, { required: ['kvs'] }),
+  spell(kv.deleteRangeResponse, { required: ['deleted'] }),
+  spell(kv.txnResponse, { required: ['succeeded', 'responses'] }),
+  spell(rpcs.lease_keep_alive.response, { required: ['TTL'] }),
+  spell(watch.event, { required: ['type', 'kv'] }),
+  spell(watch.watchCreateRequest, {
+    required: ['key'],
+    first: ['key', 'range_end', 'start_revision', 'filters', 'prev_kv'],
+    inTrace: {
+      start_revision: ({ start_revision = 0 }) => start_revision > 0,
+      watch_id: () => false,
+      fragment: () => false,
+    },
+  }),
+]);
+
+interface JsonField extends Pick<NamedField, 'name' | 'type' | 'repeated' | 'presence'> {
+  readonly json: string;
+  readonly isRequired: boolean;
+  readonly inTrace: ((message: RawMessage) => boolean) | undefined;
+  readonly inline: Layout | null;
+}
+
+interface Layout {
+  readonly fields: readonly JsonField[];
+  /** The JSON names of the fields, including those of inlined messages. */
+  readonly names: readonly string[];
+}
+
+const layouts = new Map<object, Layout>();
+
+function layoutOf(schema: Pick<AnySchema, 'name' | 'fields'>): Layout {
+  return getOrInsert(layouts, schema, () => {
+    const { required = [], first = required, inTrace } = spellings.get(schema.name) ?? {};
+    const rank = ({ name }: NamedField): number =>
+      first.includes(name) ? first.indexOf(name) : first.length;
+    const fields = schema.fields
+      .toSorted((a, b) => rank(a) - rank(b))
+      .flatMap((field) => (field.name === 'filters' ? filterFlags.fields : field))
+      .map(({ name, camelName, type, repeated, presence }) => ({
+        name,
+        type,
+        repeated,
+        presence,
+        json: presence === 'oneof' ? 'operand' : (renamed[name] ?? camelName),
+        isRequired: presence === 'oneof' || required.includes(name),
+        inTrace: inTrace?.[name],
+        inline: type.kind === 'message' && inlined.includes(name) ? layoutOf(type.schema()) : null,
+      }));
+    return { fields, names: [...new Set(fields.flatMap(({ json, inline }) => inline?.names ?? json))] };
+  });
+}
+
+/** JSON has one flag for each of a watch's `filters`. */
+const filterFlags = messageSchema('', { no_put: optional(bool(0)), no_delete: optional(bool(0)) });
+
+const spelledNames = new Map<readonly string[], readonly string[]>();
+
+/** Returns the JSON names of kinds or of an enum's values: `deleteRange`, `notEqual`. */
+function jsonNames(names: readonly string[]): readonly string[] {
+  return getOrInsert(spelledNames, names, () => names.map((name) => camelCase(name.toLowerCase())));
+}
+
+const zeros = {
+  bool: false,
+  int64: 0,
+  uint64: 0,
+  uint32: 0,
+  int64Id: 0n,
+  uint64Id: 0n,
+  bytes: '',
+  string: '',
+  message: undefined,
+};
+
+function zeroOf(type: ValueType): unknown {
+  return type.kind === 'enum' ? type.names[0] : zeros[type.kind];
+}
+
+/** Whether a field is the operand of another target than that of this compare. */
+function isOtherOperand({ name, presence }: JsonField, compare: RawMessage): boolean {
+  return presence === 'oneof' && name !== operandFields[compare['target'] as kv.CompareTarget];
 }
 
 /**
- * Returns `{ [name]: value }` for spreading into an object. If `nothing` is true, returns null, so that the
- * field is omitted.
+ * Whether a field is a `prev_kv` that was requested. JSON has null if the key did not exist, and omits an
+ * unknown pair. In memory, it is the other way round (see `pairBefore`).
  */
-function unless<Value>(nothing: boolean, name: string, value: Value): Readonly<Record<string, Value>> | null {
-  return nothing ? null : { [name]: value };
+function isRequestedPair({ name }: JsonField, request: RawMessage | undefined): boolean {
+  return name === 'prev_kv' && request?.['prev_kv'] === true;
 }
 
-// --- Writing JSON
-
-export type Json = Readonly<Record<string, unknown>>;
-
-export function requestJson(request: EtcdRequest): Json {
-  switch (request.kind) {
-    case 'put':
-      return putJson(request.put);
-    case 'range':
-      return rangeJson(request.range);
-    case 'delete_range': {
-      const { key, range_end, prev_kv } = request.delete_range;
-      return {
-        kind: 'deleteRange',
-        ...keysJson(key, range_end),
-        ...unless(prev_kv !== true, 'prevKv', true),
-      };
-    }
-    case 'txn': {
-      const { compare, success, failure } = request.txn;
-      return {
-        kind: 'txn',
-        compares: compare.map(compareJson),
-        success: success.map(requestJson),
-        failure: failure.map(requestJson),
-      };
-    }
-    case 'compact':
-      return { kind: 'compact', revision: request.compact.revision };
-    case 'lease_grant': {
-      const { ID = noLease, TTL } = request.lease_grant;
-      return { kind: 'leaseGrant', lease: String(ID), ...unless(TTL === undefined, 'ttl', TTL) };
-    }
-    case 'lease_revoke':
-      return { kind: 'leaseRevoke', lease: String(request.lease_revoke.ID) };
-    case 'lease_keep_alive':
-      return { kind: 'leaseKeepAlive', lease: String(request.lease_keep_alive.ID) };
-  }
+/** Returns the request to which the result at an index of a txn's response belongs. */
+function requestAt(txn: RawMessage | undefined, response: RawMessage, at: number): EtcdRequest | undefined {
+  return (txn as Partial<kv.TxnRequest> | undefined)?.[response['succeeded'] ? 'success' : 'failure']?.[at];
 }
 
-function keysJson(key: ByteString, rangeEnd: ByteString | undefined): Json {
-  return isOneKey(rangeEnd)
-    ? { key: toText(key) }
-    : { key: toText(key), rangeEnd: toText(rangeEnd as ByteString) };
+// --- Writing
+
+/** Converts a request to JSON. */
+export function requestJson(request: EtcdRequest, to: Destination = 'file'): Json {
+  const kind = nameJson(checkedKinds, request.kind);
+  return write({ kind }, layoutOf(rpcs[request.kind].request), bodyOf(request), to);
 }
 
-function putJson({ key, value, lease = noLease, prev_kv, ignore_lease, ignore_value }: PutRequest): Json {
-  const keeps = ignore_lease === true || ignore_value === true;
-  return {
-    kind: 'put',
-    key: toText(key),
-    value: value === undefined ? '' : toText(value),
-    ...unless(prev_kv !== true, 'prevKv', true),
-    // A put with ignore_value or ignore_lease always includes its lease.
-    ...unless(lease === noLease && !keeps, 'lease', String(lease)),
-    ...unless(ignore_value !== true, 'ignoreValue', true),
-    ...unless(ignore_lease !== true, 'ignoreLease', true),
-  };
-}
-
-function rangeJson(range: RangeRequest): Json {
-  const { limit = 0, revision = 0, sort_order = 'NONE', sort_target = 'KEY' } = range;
-  const { min_mod_revision = 0, max_mod_revision = 0 } = range;
-  const { min_create_revision = 0, max_create_revision = 0 } = range;
-  // Ascending key order is the default.
-  const isSorted = sort_order === 'DESCEND' || (sort_order === 'ASCEND' && sort_target !== 'KEY');
-  return {
-    kind: 'range',
-    ...keysJson(range.key, range.range_end),
-    ...unless(limit <= 0, 'limit', limit),
-    ...unless(revision <= 0, 'revision', revision),
-    ...unless(range.serializable !== true, 'serializable', true),
-    ...unless(range.count_only !== true, 'countOnly', true),
-    ...unless(range.keys_only !== true, 'keysOnly', true),
-    ...unless(!isSorted, 'sortOrder', sortOrderNames[sort_order as 'ASCEND']),
-    ...unless(sort_target === 'KEY', 'sortTarget', sortTargetNames[sort_target as SortTarget]),
-    ...unless(min_mod_revision === 0, 'minModRevision', min_mod_revision),
-    ...unless(max_mod_revision === 0, 'maxModRevision', max_mod_revision),
-    ...unless(min_create_revision === 0, 'minCreateRevision', min_create_revision),
-    ...unless(max_create_revision === 0, 'maxCreateRevision', max_create_revision),
-  };
-}
-
-function compareJson(compare: Compare): Json {
-  return {
-    target: targetNames[compare.target],
-    result: resultNames[compare.result],
-    ...keysJson(compare.key, compare.range_end),
-    operand: operandOf(compare),
-  };
-}
-
-/** A compare's operand: a string for a value or a lease id, otherwise a number. */
-export function operandOf(compare: Compare): string | number {
-  switch (compare.target) {
-    case 'VALUE':
-      return toText(compare.value);
-    case 'LEASE':
-      return String(compare.lease);
-    case 'VERSION':
-      return compare.version;
-    case 'CREATE':
-      return compare.create_revision;
-    case 'MOD':
-      return compare.mod_revision;
-  }
-}
-
-/** Converts a response to JSON. The request determines which optional fields apply. */
-export function responseJson(request: EtcdRequest, response: EtcdResponse): Json {
+/** Converts the response to a request to JSON. */
+export function responseJson(request: EtcdRequest | undefined, response: EtcdResponse): Json {
   if (response.kind === 'error') return response;
-  const { revision, raft_term } = headerOf(response) ?? {};
-  return {
-    ...resultJson(request, response),
-    ...unless(revision === undefined, 'revision', revision),
-    ...unless(raft_term === undefined, 'term', raft_term),
-  };
+  const [kind, layout] = [nameJson(checkedKinds, response.kind), layoutOf(rpcs[response.kind].response)];
+  return write({ kind }, layout, bodyOf(response), 'file', request && bodyOf(request));
 }
 
-/** Converts a response without its header, as it appears inside a txn response. */
-function resultJson(request: EtcdRequest | undefined, response: EtcdResponse): Json {
-  switch (response.kind) {
-    case 'range': {
-      const { kvs, count, more } = response.range;
-      // Omit `more` if it is unknown, or if the response contains every key in the range.
-      const isPlain = more === undefined || (!more && kvs.length === count);
-      return {
-        kind: 'range',
-        kvs: kvs.map(pairJson),
-        ...unless(count === undefined, 'count', count),
-        ...unless(isPlain, 'more', more),
-      };
+/** Adds a message's fields to `json`. If the message is a response, `request` is the body of its request. */
+function write(json: Json, layout: Layout, message: RawMessage, to: Destination, request?: RawMessage): Json {
+  for (const field of layout.fields) {
+    const { type, inline } = field;
+    const value = message[field.name];
+    if (value === undefined && isRequestedPair(field, request)) json[field.json] = null;
+    else if (!isWritten(field, message, to)) continue;
+    else if (inline !== null) write(json, inline, value as RawMessage, to);
+    else if (!field.repeated) json[field.json] = valueJson(type, value ?? zeroOf(type), to);
+    else
+      json[field.json] = (value as unknown[]).map((each, at) =>
+        valueJson(type, each, to, requestAt(request, message, at)),
+      );
+  }
+  return json;
+}
+
+function isWritten(field: JsonField, message: RawMessage, to: Destination): boolean {
+  if (to === 'trace' && field.inTrace !== undefined) return field.inTrace(message);
+  if (field.isRequired) return !isOtherOperand(field, message);
+  const value = message[field.name];
+  return (
+    value !== undefined && value !== null && (field.presence === 'required' || value !== zeroOf(field.type))
+  );
+}
+
+function valueJson(type: ValueType, value: unknown, to: Destination, request?: EtcdRequest): unknown {
+  switch (type.kind) {
+    case 'bytes':
+    case 'string': {
+      const text = toText(value as ByteString);
+      return to === 'trace' || fromText(text) === value ? text : { hex: toHex(value as ByteString) };
     }
-    case 'put': {
-      const found = pairBefore(response.put, request?.kind === 'put' && request.put.prev_kv);
-      return { kind: 'put', ...unless(found === undefined, 'prevKv', found && pairJson(found)) };
-    }
-    case 'delete_range': {
-      const isRequested = request?.kind === 'delete_range' && request.delete_range.prev_kv;
-      const found = foundByDelete(response.delete_range, isRequested);
-      const { deleted } = response.delete_range;
-      return {
-        kind: 'deleteRange',
-        deleted,
-        ...unless(found === undefined, 'prevKvs', found?.map(pairJson)),
-      };
-    }
-    case 'txn': {
-      const { succeeded, responses } = response.txn;
-      const taken = takenBranch(request, succeeded);
-      return { kind: 'txn', succeeded, results: responses.map((each, at) => resultJson(taken[at], each)) };
-    }
-    case 'lease_grant': {
-      const { ID, TTL } = response.lease_grant;
-      return {
-        kind: 'leaseGrant',
-        ...unless(ID === undefined, 'lease', String(ID)),
-        ...unless(TTL === undefined, 'ttl', TTL),
-      };
-    }
-    case 'lease_keep_alive':
-      return { kind: 'leaseKeepAlive', ttl: response.lease_keep_alive.TTL };
-    case 'error':
-      return response;
+    case 'int64Id':
+    case 'uint64Id':
+      return String(value);
+    case 'enum':
+      return nameJson(type.names, value as string) ?? value;
+    case 'message':
+      if (type.schema().name === kv.requestOp.name) return requestJson(value as EtcdRequest, to);
+      if (type.schema().name === kv.responseOp.name) return responseJson(request, value as EtcdResponse);
+      return write({}, layoutOf(type.schema()), value as RawMessage, to);
     default:
-      return { kind: kindNames[response.kind] };
+      return value;
   }
 }
 
-function takenBranch(request: EtcdRequest | undefined, succeeded: boolean): readonly RequestOp[] {
-  if (request?.kind !== 'txn') return [];
-  return succeeded ? request.txn.success : request.txn.failure;
+function nameJson(names: readonly string[], name: string): string | undefined {
+  return jsonNames(names)[names.indexOf(name)];
 }
 
-function pairJson({ key, value, mod_revision, create_revision, version, lease }: Pair): Json {
-  return {
-    key: toText(key),
-    value: toText(value),
-    ...unless(mod_revision === undefined, 'modRevision', mod_revision),
-    ...unless(create_revision === undefined, 'createRevision', create_revision),
-    ...unless(version === undefined, 'version', version),
-    ...unless(lease === undefined, 'lease', String(lease)),
-  };
-}
+// --- Reading. Every function throws HistoryFormatError.
 
-// --- Reading JSON
+const txnKinds = ['put', 'range', 'delete_range', 'txn'] as const;
+const responseKinds = [...checkedKinds, 'error'] as const;
 
-// The allowed fields of each kind of object.
-const putFlags = ['prevKv', 'ignoreValue', 'ignoreLease'];
-const putFields = ['kind', 'key', 'value', 'lease', ...putFlags];
-const rangeFlags = { serializable: 'serializable', countOnly: 'count_only', keysOnly: 'keys_only' } as const;
-const rangeIntegers = {
-  limit: 'limit',
-  revision: 'revision',
-  minModRevision: 'min_mod_revision',
-  maxModRevision: 'max_mod_revision',
-  minCreateRevision: 'min_create_revision',
-  maxCreateRevision: 'max_create_revision',
-} as const;
-const rangeFlagNames = Object.entries(rangeFlags);
-const rangeIntegerNames = Object.entries(rangeIntegers);
-const rangeFields = [
-  'kind',
-  'key',
-  'rangeEnd',
-  'sortOrder',
-  'sortTarget',
-  ...Object.keys(rangeFlags),
-  ...Object.keys(rangeIntegers),
-];
-const deleteFields = ['kind', 'key', 'rangeEnd', 'prevKv'];
-const txnFields = ['kind', 'compares', 'success', 'failure'];
-const compareFields = ['target', 'result', 'key', 'rangeEnd', 'operand'];
-const pairFields = ['key', 'value', 'lease', 'modRevision', 'createRevision', 'version'];
-const requestKinds = Object.values(kindNames);
-const operationKinds = ['put', 'range', 'deleteRange', 'txn'] as const;
-
-/** Reads a JSON enum name and returns etcd's name for it. */
-function oneOf<Name extends string>(
+/** Reads a request of one of these kinds. */
+export function readRequest(
   fields: Fields,
-  field: string,
-  names: Readonly<Record<Name, string>>,
-): Name {
-  const found = fields.oneOf(field, Object.values<string>(names));
-  return (Object.keys(names) as Name[]).find((name) => names[name] === found) as Name;
+  kinds: readonly EtcdRequest['kind'][] = checkedKinds,
+): EtcdRequest {
+  const kind = readName(fields, 'kind', kinds);
+  return tagged(kind, readObject(fields, layoutOf(rpcs[kind].request), ['kind'])) as EtcdRequest;
 }
-
-export function readRequest(fields: Fields): EtcdRequest {
-  const kind = fields.oneOf('kind', requestKinds);
-  switch (kind) {
-    case 'leaseGrant': {
-      fields.refuseOthers(['kind', 'lease', 'ttl']);
-      const ID = leaseOf(fields, 'lease');
-      // The TTL is optional, because some tools that record histories do not log it.
-      const grant = fields.has('ttl') ? { ID, TTL: fields.integer('ttl') } : { ID };
-      return { kind: 'lease_grant', lease_grant: grant as LeaseGrantRequest };
-    }
-    case 'leaseRevoke':
-      fields.refuseOthers(['kind', 'lease']);
-      return { kind: 'lease_revoke', lease_revoke: { ID: leaseOf(fields, 'lease') } };
-    case 'leaseKeepAlive':
-      fields.refuseOthers(['kind', 'lease']);
-      return { kind: 'lease_keep_alive', lease_keep_alive: { ID: leaseOf(fields, 'lease') } };
-    case 'compact':
-      fields.refuseOthers(['kind', 'revision']);
-      return { kind: 'compact', compact: { revision: fields.integer('revision') } };
-    default:
-      return readOperation(fields);
-  }
-}
-
-/** Reads a 64-bit lease id from a decimal string. */
-export function leaseOf(fields: Fields, name: string): LeaseId {
-  const text = fields.text(name);
-  return /^-?\d+$/.test(text) ? BigInt(text) : fields.fail(name, 'a lease id as a string of digits');
-}
-
-function bytesOf(fields: Fields, name: string): ByteString {
-  return fromText(fields.text(name));
-}
-
-function readOperation(fields: Fields): RequestOp {
-  const kind = fields.oneOf('kind', operationKinds);
-  if (kind === 'txn') {
-    fields.refuseOthers(txnFields);
-    return {
-      kind: 'txn',
-      txn: {
-        compare: fields.children('compares').map(readCompare),
-        success: fields.children('success').map(readOperation),
-        failure: fields.children('failure').map(readOperation),
-      },
-    };
-  }
-  const key = bytesOf(fields, 'key');
-  if (kind === 'put') return { kind: 'put', put: readPut(fields, key) };
-  const range_end = fields.has('rangeEnd') ? bytesOf(fields, 'rangeEnd') : undefined;
-  const keys = range_end === undefined ? { key } : { key, range_end };
-  if (kind === 'range') return { kind: 'range', range: readRange(fields, keys) };
-  fields.refuseOthers(deleteFields);
-  const wantsPrevKv = fields.has('prevKv') && fields.flag('prevKv');
-  return { kind: 'delete_range', delete_range: wantsPrevKv ? { ...keys, prev_kv: true } : keys };
-}
-
-function readPut(fields: Fields, key: ByteString): PutRequest {
-  fields.refuseOthers(putFields);
-  const value = bytesOf(fields, 'value');
-  // Fast path: most puts have only a key and a value.
-  if (!fields.has('lease') && !putFlags.some((name) => fields.has(name))) return { key, value };
-  const lease = fields.has('lease') ? leaseOf(fields, 'lease') : noLease;
-  const [prev_kv, ignore_value, ignore_lease] = putFlags.map((name) => fields.has(name) && fields.flag(name));
-  return {
-    key,
-    value,
-    ...(lease === noLease ? {} : { lease }),
-    ...(prev_kv ? { prev_kv } : {}),
-    ...(ignore_value ? { ignore_value } : {}),
-    ...(ignore_lease ? { ignore_lease } : {}),
-  };
-}
-
-/**
- * Reads a range request's options into `keys` and returns that object. It mutates `keys` because a spread
- * would give each request its own V8 hidden class, which slows down the checkers.
- */
-function readRange(fields: Fields, keys: RangeRequest): RangeRequest {
-  fields.refuseOthers(rangeFields);
-  const range = keys as unknown as Record<string, unknown>;
-  for (const [name, own] of rangeFlagNames) if (fields.has(name) && fields.flag(name)) range[own] = true;
-  for (const [name, own] of rangeIntegerNames) {
-    const value = fields.has(name) ? fields.integer(name) : 0;
-    if (value !== 0) range[own] = value;
-  }
-  // Ascending key order is the default.
-  const target = fields.has('sortTarget') ? oneOf<SortTarget>(fields, 'sortTarget', sortTargetNames) : 'KEY';
-  const order = fields.has('sortOrder') ? oneOf(fields, 'sortOrder', sortOrderNames) : 'NONE';
-  if (order === 'DESCEND' || (order === 'ASCEND' && target !== 'KEY')) range['sort_order'] = order;
-  if (target !== 'KEY') range['sort_target'] = target;
-  return keys;
-}
-
-function readCompare(fields: Fields): Compare {
-  fields.refuseOthers(compareFields);
-  const target = oneOf<Compare['target']>(fields, 'target', targetNames);
-  const result = oneOf<CompareResult>(fields, 'result', resultNames);
-  const key = bytesOf(fields, 'key');
-  const common = fields.has('rangeEnd')
-    ? { result, key, range_end: bytesOf(fields, 'rangeEnd') }
-    : { result, key };
-  switch (target) {
-    case 'VALUE':
-      return { target, ...common, value: bytesOf(fields, 'operand') };
-    case 'LEASE':
-      return { target, ...common, lease: leaseOf(fields, 'operand') };
-    case 'VERSION':
-      return { target, ...common, version: fields.integer('operand') };
-    case 'CREATE':
-      return { target, ...common, create_revision: fields.integer('operand') };
-    case 'MOD':
-      return { target, ...common, mod_revision: fields.integer('operand') };
-  }
-}
-
-function readPair(fields: Fields): Pair {
-  fields.refuseOthers(pairFields);
-  return pairOf(fields);
-}
-
-function pairOf(fields: Fields): Pair {
-  const [key, value] = [bytesOf(fields, 'key'), bytesOf(fields, 'value')];
-  const lease = fields.has('lease') ? leaseOf(fields, 'lease') : undefined;
-  const integer = (name: string): number | undefined => (fields.has(name) ? fields.integer(name) : undefined);
-  const [mod_revision, create_revision] = [integer('modRevision'), integer('createRevision')];
-  const version = integer('version');
-  // Fast path: usually all fields are present. See `readRange` for why this avoids a spread.
-  if (
-    mod_revision !== undefined &&
-    create_revision !== undefined &&
-    version !== undefined &&
-    lease !== undefined
-  )
-    return { key, create_revision, mod_revision, version, value, lease };
-  const pair: { -readonly [Name in keyof Pair]: Pair[Name] } = { key, value };
-  if (mod_revision !== undefined) pair.mod_revision = mod_revision;
-  if (create_revision !== undefined) pair.create_revision = create_revision;
-  if (version !== undefined) pair.version = version;
-  if (lease !== undefined) pair.lease = lease;
-  return pair;
-}
-
-const responseKinds = [...requestKinds, 'error'] as const;
-/** The fields that every response may have. */
-const headerFields = ['kind', 'revision', 'term'];
-const responseFields = {
-  put: [...headerFields, 'prevKv'],
-  range: [...headerFields, 'kvs', 'count', 'more'],
-  deleteRange: [...headerFields, 'deleted', 'prevKvs'],
-  txn: [...headerFields, 'succeeded', 'results'],
-  leaseGrant: [...headerFields, 'lease', 'ttl'],
-  leaseRevoke: headerFields,
-  leaseKeepAlive: [...headerFields, 'ttl'],
-  compact: headerFields,
-  error: [...headerFields, 'error'],
-} as const;
 
 /** Reads the response to a request. */
 export function readResponse(fields: Fields, request: EtcdRequest | undefined): EtcdResponse {
-  const kind = fields.oneOf('kind', responseKinds);
-  fields.refuseOthers(responseFields[kind]);
-  const header = readHeader(fields);
-  switch (kind) {
-    case 'put':
-      return { kind: 'put', put: withHeader(readFound(fields, request), header) };
-    case 'range': {
-      const kvs = fields.children('kvs').map(readPair);
-      if (!fields.has('count')) return { kind: 'range', range: withHeader({ kvs }, header) };
-      const count = fields.integer('count');
-      if (fields.has('more'))
-        return { kind: 'range', range: withHeader({ kvs, count, more: fields.flag('more') }, header) };
-      return { kind: 'range', range: header === null ? { kvs, count } : { header, kvs, count } };
+  const kind = readName(fields, 'kind', responseKinds);
+  if (kind === 'error') {
+    readObject(fields, layoutOf(kv.responseHeader), ['kind', 'error']);
+    return { kind, error: fields.oneOf('error', storeErrors) };
+  }
+  const body = readObject(fields, layoutOf(rpcs[kind].response), ['kind'], request && bodyOf(request));
+  return tagged(kind, body) as EtcdResponse;
+}
+
+/** Reads a message from an object that has only its fields and `others`. */
+function readObject(fields: Fields, layout: Layout, others: readonly string[], request?: RawMessage): Json {
+  fields.refuseOthers([...others, ...layout.names]);
+  return read(fields, layout, request);
+}
+
+function read(fields: Fields, layout: Layout, request?: RawMessage): Json {
+  const message: Json = {};
+  for (const field of layout.fields) {
+    const { name, json, type, inline } = field;
+    if (isOtherOperand(field, message)) continue;
+    if (!field.isRequired && !(inline?.names.some((each) => fields.has(each)) ?? fields.has(json))) {
+      if (isRequestedPair(field, request) && !fields.isNull(json)) message[name] = null;
+    } else if (inline !== null) message[name] = read(fields, inline);
+    else if (field.repeated && type.kind === 'message')
+      message[name] = fields
+        .children(json)
+        .map((each, at) => readNested(each, type.schema(), requestAt(request, message, at)));
+    else {
+      const value = readValue(fields, field);
+      if (field.isRequired || field.presence === 'required' || value !== zeroOf(type)) message[name] = value;
     }
-    case 'deleteRange': {
-      const deleted = fields.integer('deleted');
-      if (!fields.has('prevKvs'))
-        return { kind: 'delete_range', delete_range: header === null ? { deleted } : { header, deleted } };
-      const prev_kvs = fields.children('prevKvs').map(readPair);
-      return { kind: 'delete_range', delete_range: withHeader({ deleted, prev_kvs }, header) };
-    }
-    case 'txn': {
-      const succeeded = fields.flag('succeeded');
-      const taken = takenBranch(request, succeeded);
-      const responses = fields.children('results').map((each, at) => readResponse(each, taken[at]));
-      return {
-        kind: 'txn',
-        txn: header === null ? { succeeded, responses } : { header, succeeded, responses },
-      };
-    }
-    case 'leaseGrant': {
-      const lease = fields.has('lease') ? { ID: leaseOf(fields, 'lease') } : {};
-      const ttl = fields.has('ttl') ? { TTL: fields.integer('ttl') } : {};
-      return { kind: 'lease_grant', lease_grant: withHeader({ ...lease, ...ttl }, header) };
-    }
-    case 'leaseRevoke':
-      return { kind: 'lease_revoke', lease_revoke: withHeader({}, header) };
-    case 'leaseKeepAlive':
-      return {
-        kind: 'lease_keep_alive',
-        lease_keep_alive: withHeader({ TTL: fields.integer('ttl') }, header),
-      };
-    case 'compact':
-      return { kind: 'compact', compact: withHeader({}, header) };
-    case 'error':
-      return { kind: 'error', error: fields.oneOf('error', storeErrors) };
+  }
+  return message;
+}
+
+function readValue(fields: Fields, { json, type, presence }: JsonField): unknown {
+  switch (type.kind) {
+    case 'bytes':
+    case 'string':
+      return readBytes(fields, json);
+    case 'int64Id':
+    case 'uint64Id':
+      return readId(fields, json);
+    case 'enum':
+      // A client can set an option to a number that the enum does not define.
+      return presence === 'optional' && fields.typeOf(json) === 'number'
+        ? (type.names[fields.integer(json)] ?? fields.integer(json))
+        : readName(fields, json, type.names);
+    case 'message':
+      return readNested(fields.child(json), type.schema());
+    case 'bool':
+      return fields.flag(json);
+    default:
+      return fields.integer(json);
   }
 }
 
-function withHeader<Body extends object>(
-  body: Body,
-  header: Header | null,
-): Body & { readonly header?: Header } {
-  return header === null ? body : Object.assign(body, { header });
+function readNested(fields: Fields, schema: AnySchema, request?: EtcdRequest): unknown {
+  if (schema.name === kv.requestOp.name) return readRequest(fields, txnKinds);
+  if (schema.name === kv.responseOp.name) return readResponse(fields, request);
+  return readObject(fields, layoutOf(schema), []);
 }
 
-function readHeader(fields: Fields): Header | null {
-  const revision = fields.has('revision') ? fields.integer('revision') : undefined;
-  const raft_term = fields.has('term') ? fields.integer('term') : undefined;
-  if (revision === undefined) return raft_term === undefined ? null : { raft_term };
-  return raft_term === undefined ? { revision } : { revision, raft_term };
+function readName<Name extends string>(fields: Fields, field: string, names: readonly Name[]): Name {
+  const spelled = jsonNames(names);
+  return names[spelled.indexOf(fields.oneOf(field, spelled))] as Name;
 }
 
-/**
- * Reads the key-value pair that a put replaced. In JSON, `prevKv` is null if the key did not exist. It is
- * omitted if the pair was not requested or is unknown.
- */
-function readFound(fields: Fields, request: EtcdRequest | undefined): { readonly prev_kv?: Pair | null } {
-  const prev_kv = readBefore(fields, request?.kind === 'put' && request.put.prev_kv);
-  return prev_kv === undefined ? {} : { prev_kv };
+function readBytes(fields: Fields, name: string): ByteString {
+  if (!fields.has(name) || fields.typeOf(name) !== 'object') {
+    const text = fields.text(name);
+    const bytes = fromText(text);
+    return bytes === text || toText(bytes) === text
+      ? bytes
+      : fields.fail(name, 'valid Unicode, or {"hex":...}');
+  }
+  const binary = fields.child(name);
+  binary.refuseOthers(['hex']);
+  const hex = binary.text('hex');
+  if (hex.length % 2 === 1 || /[^\da-f]/i.test(hex)) binary.fail('hex', 'pairs of hexadecimal digits');
+  return hex.replace(/../g, (digits) => String.fromCharCode(Number.parseInt(digits, 16))) as ByteString;
 }
 
-/**
- * Reads the `prevKv` field. If the previous pair was requested, the result is undefined when there was none
- * and null when it is unknown. `pairBefore` expects this encoding.
- */
-function readBefore(fields: Fields, isRequested: boolean | undefined): Pair | null | undefined {
-  if (fields.has('prevKv')) return readPair(fields.child('prevKv'));
-  return isRequested === true && !fields.isNull('prevKv') ? null : undefined;
+/** Reads a 64-bit id from a decimal string. */
+export function readId(fields: Fields, name: string): bigint {
+  const text = fields.text(name);
+  return /^-?\d+$/.test(text) ? BigInt(text) : fields.fail(name, 'an id as a string of digits');
 }
 
-// --- Writing and reading watches as JSON
+// --- Watches
 
-export function watchRequestJson(request: WatchCreateRequest): Json {
-  const { range_end, filters = [], prev_kv, progress_notify } = request;
-  const startRevision = startRevisionOf(request);
-  return {
-    ...keysJson(firstKeyOf(request), range_end),
-    ...unless(startRevision === 0, 'startRevision', startRevision),
-    ...unless(!filters.includes('NOPUT'), 'noPut', true),
-    ...unless(!filters.includes('NODELETE'), 'noDelete', true),
-    ...unless(prev_kv !== true, 'prevKv', true),
-    ...unless(progress_notify !== true, 'progressNotify', true),
-  };
+const watchLayout = layoutOf(watch.watchCreateRequest);
+const updateLayout = layoutOf({
+  name: '',
+  fields: watch.watchResponse.fields.filter(({ name }) => name !== 'events'),
+});
+const eventLayout = layoutOf({
+  name: watch.event.name,
+  fields: [...watch.event.fields, ...messageSchema('', { is_create: bool(0) }).fields],
+});
+
+/** Converts the request that creates a watch to JSON. */
+export function watchRequestJson(request: watch.WatchCreateRequest, to: Destination = 'file'): Json {
+  const { filters = [] } = request;
+  const flags = { no_put: filters.includes('NOPUT'), no_delete: filters.includes('NODELETE') };
+  return write({}, watchLayout, { ...request, key: firstKeyOf(request), ...flags }, to);
 }
 
-export function watchResponseJson(
-  { prev_kv }: WatchCreateRequest,
-  { ns, sequence, response }: ReceivedResponse,
-): Json {
-  const { header, compact_revision, fragment, events } = response;
-  return {
-    kind: watchResponseKind(response),
-    revision: header.revision,
-    ...unless(compact_revision === 0, 'compactRevision', compact_revision),
-    ...unless(!fragment, 'fragment', true),
-    ...unless(
-      events === null || events.length === 0,
-      'events',
-      events?.map((event) => eventJson(event, prev_kv)),
-    ),
-    at: [ns, sequence],
-  };
+/** Reads the request that creates a watch. */
+export function readWatchRequest(fields: Fields): watch.WatchCreateRequest {
+  const { no_put, no_delete, ...request } = readObject(fields, watchLayout, []);
+  const filters = [...(no_put ? ['NOPUT'] : []), ...(no_delete ? ['NODELETE'] : [])];
+  return { ...request, ...(filters.length > 0 && { filters }) } as watch.WatchCreateRequest;
 }
 
-function eventJson(event: WatchEvent, wantsPrevKv: boolean | undefined): Json {
-  const { type, kv, is_create } = event;
-  const before = pairBefore(event, wantsPrevKv);
-  return {
-    type: eventNames[type],
-    ...(type === 'PUT' ? pairJson(kv) : { key: toText(kv.key), value: '', modRevision: kv.mod_revision }),
-    ...unless(is_create === undefined, 'isCreate', is_create),
-    ...unless(before === undefined, 'prevKv', before && pairJson(before)),
-  };
+/** Converts a response to JSON. `request` has created the watch. */
+export function watchResponseJson(request: watch.WatchCreateRequest, received: ReceivedResponse): Json {
+  const { ns, sequence, response } = received;
+  const json = write({ kind: watchResponseKind(response) }, updateLayout, { ...response }, 'file');
+  const events = response.events?.map((event) =>
+    write({}, eventLayout, { ...event }, 'file', { ...request }),
+  );
+  return { ...json, events, at: [ns, sequence] };
 }
 
-export function readWatchRequest(fields: Fields): WatchCreateRequest {
-  fields.refuseOthers(['key', 'rangeEnd', 'startRevision', 'noPut', 'noDelete', 'prevKv', 'progressNotify']);
-  const flag = (name: string): boolean => fields.has(name) && fields.flag(name);
-  const key = bytesOf(fields, 'key');
-  const range_end = fields.has('rangeEnd') ? bytesOf(fields, 'rangeEnd') : emptyByteString;
-  const start_revision = fields.has('startRevision') ? fields.integer('startRevision') : 0;
-  const filters: WatchFilter[] = [];
-  if (flag('noPut')) filters.push('NOPUT');
-  if (flag('noDelete')) filters.push('NODELETE');
-  return {
-    key,
-    range_end,
-    start_revision,
-    filters,
-    prev_kv: flag('prevKv'),
-    progress_notify: flag('progressNotify'),
-  };
-}
-
-const watchResponseKinds: readonly WatchResponseKind[] = ['created', 'events', 'progress', 'canceled'];
-
-/** Reads one watch response. The second argument is the request that created the watch. */
-export function readWatchResponse(fields: Fields, { prev_kv }: WatchCreateRequest): ReceivedResponse {
-  fields.refuseOthers(['kind', 'revision', 'at', 'events', 'compactRevision', 'fragment']);
+/** Reads a response. `request` has created the watch. */
+export function readWatchResponse(fields: Fields, request: watch.WatchCreateRequest): ReceivedResponse {
+  const stated = readObject(fields, updateLayout, ['kind', 'at', 'events']);
   const [ns, sequence] = fields.timestamp('at');
-  const kind = fields.oneOf('kind', watchResponseKinds);
-  const revision = fields.integer('revision');
-  const events = fields.has('events')
-    ? fields.children('events').map((event) => readEvent(event, prev_kv))
-    : [];
-  const response: WatchResponse = {
-    header: { revision },
+  const kind = fields.oneOf('kind', ['created', 'events', 'progress', 'canceled']);
+  const events = (fields.has('events') ? fields.children('events') : []).map((each) => {
+    const event = readObject(each, eventLayout, [], { ...request });
+    return each.has('modRevision') ? event : each.fail('modRevision', 'an integer');
+  });
+  const response = {
+    header: { revision: fields.integer('revision') },
     created: kind === 'created',
     canceled: kind === 'canceled',
-    compact_revision: fields.has('compactRevision') ? fields.integer('compactRevision') : 0,
-    fragment: fields.has('fragment') && fields.flag('fragment'),
-    events: kind === 'progress' ? [] : kind === 'events' && events.length === 0 ? null : events,
+    compact_revision: 0,
+    fragment: false,
+    events: kind === 'events' && events.length === 0 ? null : events,
   };
-  return { ns, sequence, response };
-}
-
-const eventFields = [...pairFields, 'type', 'isCreate', 'prevKv'];
-
-function readEvent(fields: Fields, wantsPrevKv: boolean | undefined): WatchEvent {
-  fields.refuseOthers(eventFields);
-  const type = oneOf<EventType>(fields, 'type', eventNames);
-  const pair = pairOf(fields);
-  if (pair.mod_revision === undefined) return fields.fail('modRevision', 'an integer');
-  return {
-    type,
-    kv: pair as WatchEvent['kv'],
-    prev_kv: readBefore(fields, wantsPrevKv),
-    is_create: fields.has('isCreate') ? fields.flag('isCreate') : undefined,
-  };
+  return { ns, sequence, response: Object.assign(response, stated) as unknown as WatchResponse };
 }

@@ -12,9 +12,12 @@ import type {
   RangeRequest,
   RangeResponse,
   RequestOp,
+  ResponseHeader,
   SortTarget,
 } from '../../../../../core/api/kv.ts';
+import type { LeaseGrantResponse } from '../../../../../core/api/lease.ts';
 import type { AuthRequest, ClientRequest, SuccessResponse } from '../../../../../core/api/rpcs.ts';
+import type { RawMessage } from '../../../../../core/api/schema.ts';
 import type {
   EventType,
   WatchCreateRequest,
@@ -76,7 +79,7 @@ export interface PersistedEntry {
 
 // --- The requests that the checkers cover
 
-const checkedKinds = [
+export const checkedKinds = [
   'put',
   'range',
   'delete_range',
@@ -93,6 +96,11 @@ export type EtcdRequest = Extract<ClientRequest, { readonly kind: (typeof checke
 export function isCheckedRequest(request: ClientRequest): request is EtcdRequest {
   return (checkedKinds as readonly string[]).includes(request.kind);
 }
+
+/** A message of which the model handles `Names`. If its schema gets another field, callers fail to compile. */
+export type Modelled<Message, Names extends keyof Message> = Message & {
+  readonly [Name in Exclude<keyof Message, Names>]?: never;
+};
 
 /** Whether a put keeps the key's value or lease. Such a put fails if the key does not exist. */
 export function keepsSomething({ ignore_value, ignore_lease }: PutRequest): boolean {
@@ -124,10 +132,7 @@ export const noLease: LeaseId = 0n;
 /** A key-value pair. Its revisions, version and lease are absent if the history did not record them. */
 export type Pair = Pick<KeyValue, 'key' | 'value'> & Partial<KeyValue>;
 
-export interface Header {
-  readonly revision?: number;
-  readonly raft_term?: number;
-}
+export type Header = Partial<ResponseHeader>;
 
 interface WithHeader {
   readonly header?: Header;
@@ -176,30 +181,23 @@ export type EtcdResponse =
   | { readonly kind: 'txn'; readonly txn: TxnResult }
   | {
       readonly kind: 'lease_grant';
-      readonly lease_grant: WithHeader & { readonly ID?: LeaseId; readonly TTL?: number };
+      readonly lease_grant: WithHeader & Partial<Omit<LeaseGrantResponse, 'header'>>;
     }
   | { readonly kind: 'lease_revoke'; readonly lease_revoke: WithHeader }
-  | { readonly kind: 'lease_keep_alive'; readonly lease_keep_alive: WithHeader & { readonly TTL: number } }
+  | {
+      readonly kind: 'lease_keep_alive';
+      readonly lease_keep_alive: WithHeader & { readonly ID?: LeaseId; readonly TTL: number };
+    }
   | { readonly kind: 'compact'; readonly compact: WithHeader }
   | { readonly kind: 'error'; readonly error: StoreError };
 
 export function headerOf(response: EtcdResponse | SuccessResponse): Header | undefined {
-  switch (response.kind) {
-    case 'put':
-      return response.put.header;
-    case 'range':
-      return response.range.header;
-    case 'txn':
-      return response.txn.header;
-    case 'delete_range':
-      return response.delete_range.header;
-    default: {
-      // A response's body is the property named by its `kind`. TypeScript can't express that lookup on a
-      // union, hence the cast.
-      const bodies = response as unknown as Readonly<Record<string, WithHeader | undefined>>;
-      return bodies[response.kind]?.header;
-    }
-  }
+  return response.kind === 'error' ? undefined : (bodyOf(response) as WithHeader).header;
+}
+
+/** Returns the body of a request or a response, which is the property named by its `kind`. */
+export function bodyOf(message: { readonly kind: string }): RawMessage {
+  return (message as RawMessage)[message.kind] as RawMessage;
 }
 
 export function revisionOf(response: EtcdResponse | SuccessResponse): number | undefined {
@@ -359,25 +357,37 @@ export function inRange(key: string, from: ByteString, rangeEnd: ByteString | un
   return key >= from && (rangeEnd === toTheEnd || key < rangeEnd);
 }
 
-/** Whether a range request filters its results by mod revision or create revision. */
+/** The fields of a range request that select its state, its keys, their order and the form of the response. */
+type RangeOption =
+  | 'revision'
+  | 'serializable'
+  | 'key'
+  | 'range_end'
+  | 'limit'
+  | 'sort_order'
+  | 'sort_target'
+  | 'keys_only'
+  | 'count_only';
+type RangeFilter = Exclude<keyof RangeRequest, RangeOption>;
+type Counters = Pick<KeyValue, 'mod_revision' | 'create_revision' | 'version'>;
+
+/** Every other field is a filter. A bound of 0 turns it off. */
+const rangeFilters: Record<RangeFilter, (pair: Counters, bound: number) => boolean> = {
+  min_mod_revision: (pair, bound) => pair.mod_revision >= bound,
+  max_mod_revision: (pair, bound) => pair.mod_revision <= bound,
+  min_create_revision: (pair, bound) => pair.create_revision >= bound,
+  max_create_revision: (pair, bound) => pair.create_revision <= bound,
+};
+const filterNames = Object.keys(rangeFilters) as RangeFilter[];
+
+/** Whether a range request filters its results. */
 export function isFiltered(request: RangeRequest): boolean {
-  const { min_mod_revision = 0, max_mod_revision = 0 } = request;
-  const { min_create_revision = 0, max_create_revision = 0 } = request;
-  return (
-    min_mod_revision !== 0 || max_mod_revision !== 0 || min_create_revision !== 0 || max_create_revision !== 0
-  );
+  return filterNames.some((name) => request[name]);
 }
 
-/** Whether a pair with these revisions passes a range's filters. */
-export function passes(request: RangeRequest, mod: number, create: number): boolean {
-  return (
-    isWithin(mod, request.min_mod_revision, request.max_mod_revision) &&
-    isWithin(create, request.min_create_revision, request.max_create_revision)
-  );
-}
-
-function isWithin(revision: number, min = 0, max = 0): boolean {
-  return (min === 0 || revision >= min) && (max === 0 || revision <= max);
+/** Whether a pair passes a range's filters. */
+export function passes(request: RangeRequest, pair: Counters): boolean {
+  return filterNames.every((name) => !request[name] || rangeFilters[name](pair, request[name]));
 }
 
 /**
@@ -409,6 +419,20 @@ export function isInKeyOrder(request: RangeRequest): boolean {
 }
 
 // --- The compares of a txn
+
+/** The field that holds a compare's operand, by its target. */
+export const operandFields = {
+  VERSION: 'version',
+  CREATE: 'create_revision',
+  MOD: 'mod_revision',
+  VALUE: 'value',
+  LEASE: 'lease',
+} as const;
+
+/** Returns the value, the lease id or the number with which a compare compares. */
+export function operandOf(compare: Compare): ByteString | LeaseId | number {
+  return (compare as RawMessage)[operandFields[compare.target]] as ByteString | LeaseId | number;
+}
 
 /**
  * If a compare requires a single key to have an exact mod revision, returns that revision. Returns 0 if it

@@ -25,8 +25,8 @@ const historyVersion = 1;
 
 /** Serializes a history as JSON lines: a header line, then the operations in order. */
 export function writeJsonLines(history: EtcdHistory): string {
-  const { fastPpm = 0, slowPpm = 0 } = history.clocks ?? {};
-  const clocks = { ...(fastPpm > 0 ? { fastPpm } : {}), ...(slowPpm > 0 ? { slowPpm } : {}) };
+  const { fastPpm = 0, slowPpm = 0, electionMs } = history.clocks ?? {};
+  const clocks = { ...(fastPpm > 0 && { fastPpm }), ...(slowPpm > 0 && { slowPpm }), electionMs };
   const lines: object[] = [{ type: 'history', format: 'detcd', version: historyVersion, ...clocks }];
   for (const {
     id,
@@ -71,20 +71,15 @@ export function isJsonLines(text: string): boolean {
   return /^\s*\{\s*"type"\s*:\s*"(?:history|operation|watch|persisted)"/.test(text);
 }
 
-/** A re-iterable source of a large file in chunks of whole lines, so that the file need not fit in memory. */
-export type Pieces = () => Iterable<string>;
-
-/** Parses a history from JSON lines. Throws HistoryFormatError, which names the line and the field. */
-export function parseJsonLines(text: string | Pieces): EtcdHistory {
+/**
+ * Parses a history from JSON lines, given whole or in chunks of whole lines. `onProgress` receives the line
+ * number before each chunk. Throws HistoryFormatError, which names the line and the field.
+ */
+export function parseJsonLines(
+  whole: string | Iterable<string>,
+  onProgress?: (line: number) => void,
+): EtcdHistory {
   const operations: EtcdOperation[] = [];
-  return { ...readJsonLines(text, (operation) => operations.push(operation)), operations };
-}
-
-/** A streaming `parseJsonLines`: passes each operation to `take` and returns the rest of the history. */
-export function readJsonLines(
-  whole: string | Pieces,
-  take: (operation: EtcdOperation) => void,
-): Omit<EtcdHistory, 'operations'> {
   const watches: WatchRecord[] = [];
   const persisted: PersistedEntry[] = [];
   /** The line number of each operation, indexed by operation id. Used to report duplicate ids. */
@@ -101,7 +96,7 @@ export function readJsonLines(
         `${operation.id}, the id of the operation in line ${other}, too`,
       );
     seen[operation.id] = line;
-    take(operation);
+    operations.push(operation);
   };
   const read = (content: string): void => {
     const fields = parseLine(line, content);
@@ -123,7 +118,8 @@ export function readJsonLines(
     }
   };
   // Scan line by line instead of splitting, to avoid an array of a million strings.
-  for (const text of typeof whole === 'string' ? [whole] : whole())
+  for (const text of typeof whole === 'string' ? [whole] : whole) {
+    onProgress?.(line);
     for (let at = 0; at < text.length; line++) {
       const next = text.indexOf('\n', at);
       const end = next < 0 ? text.length : next;
@@ -133,7 +129,9 @@ export function readJsonLines(
       read(content);
       isFirst = false;
     }
+  }
   return {
+    operations,
     watches,
     ...(persisted.length === 0 ? {} : { persisted }),
     ...(clocks === null ? {} : { clocks }),
@@ -142,7 +140,7 @@ export function readJsonLines(
 
 /** Validates the header line and returns its clock drift bound, if any. */
 function readHead(line: number, fields: Fields): ClockBound | null {
-  fields.refuseOthers(['type', 'format', 'version', 'fastPpm', 'slowPpm']);
+  fields.refuseOthers(['type', 'format', 'version', 'fastPpm', 'slowPpm', 'electionMs']);
   fields.oneOf('format', ['detcd']);
   const version = fields.integer('version');
   if (version !== historyVersion) {
@@ -152,7 +150,8 @@ function readHead(line: number, fields: Fields): ClockBound | null {
     const ppm = fields.has(name) ? fields.integer(name) : 0;
     return ppm >= 0 ? ppm : fields.fail(name, 'at least 0');
   }) as [number, number];
-  return fastPpm + slowPpm > 0 ? { fastPpm, slowPpm } : null;
+  const isStated = fastPpm + slowPpm > 0 || fields.has('electionMs');
+  return isStated ? { fastPpm, slowPpm, ...fields.maybeInteger('electionMs') } : null;
 }
 
 const lineTypes = ['history', 'operation', 'watch', 'persisted'] as const;
@@ -180,9 +179,6 @@ function readOperation(fields: Fields): EtcdOperation {
   const input = readRequest(fields.child('request'));
   const outcome: OperationOutcome<EtcdResponse> =
     status === 'ok' ? { status, output: readResponse(fields.child('response'), input) } : { status };
-  if (outcome.status === 'ok' && outcome.output.kind !== 'error' && outcome.output.kind !== input.kind) {
-    fields.fail('response', `a response to a ${requestJson(input)['kind'] as string}`);
-  }
   if (status === 'ok' && end === null) fields.fail('return', 'a time, as the status is ok');
   if (status !== 'ok' && fields.has('response'))
     fields.fail('response', `left out, as the status is ${status}`);
@@ -196,7 +192,7 @@ function readOperation(fields: Fields): EtcdOperation {
     returnSequence: end === null ? null : end[1],
     outcome,
   };
-  return fields.has('client') ? { ...operation, client: fields.text('client') } : operation;
+  return fields.has('client') ? Object.assign(operation, { client: fields.text('client') }) : operation;
 }
 
 function readWatch(fields: Fields): WatchRecord {

@@ -1,6 +1,7 @@
-/** Converts between operations on single-key registers and requests of etcd's API. */
-import type { Compare, RequestOp, TxnRequest } from '../../../../../core/api/kv.ts';
-import { emptyByteString, fromText, toText } from '../../../../../core/base/bytes.ts';
+/** Converts operations of etcd's API to operations on single-key registers. */
+import type { TxnRequest } from '../../../../../core/api/kv.ts';
+import { assert } from '../../../../../core/base/assert.ts';
+import { emptyByteString, toText } from '../../../../../core/base/bytes.ts';
 import {
   type EtcdOperation,
   type EtcdRequest,
@@ -11,54 +12,8 @@ import {
   isOneKey,
   revisionOf,
 } from './etcd_history.ts';
+import { describeMalformed } from '../store/malformed.ts';
 import type { KvInput, KvOperation, KvOutput } from '../../../../checkers/history/registers.ts';
-
-/** Converts a single-key operation to etcd's API, for export or for the store check. */
-export function toEtcdOperation(operation: KvOperation): EtcdOperation {
-  const { input, outcome } = operation;
-  return {
-    ...operation,
-    input: toRequest(input),
-    outcome: outcome.status === 'ok' ? { status: 'ok', output: toResponse(input, outcome.output) } : outcome,
-  };
-}
-
-function toRequest(input: KvInput): EtcdRequest {
-  const key = fromText(input.key);
-  if (input.kind === 'get') return { kind: 'range', range: { key } };
-  if (input.kind === 'put') return { kind: 'put', put: { key, value: fromText(input.value) } };
-  if (input.kind === 'delete') return { kind: 'delete_range', delete_range: { key } };
-  const { expected } = input;
-  const compare: Compare =
-    'value' in expected && expected.value !== null
-      ? { target: 'VALUE', result: 'EQUAL', key, value: fromText(expected.value) }
-      : { target: 'MOD', result: 'EQUAL', key, mod_revision: 'value' in expected ? 0 : expected.modRevision };
-  const success: RequestOp[] = [{ kind: 'put', put: { key, value: fromText(input.value) } }];
-  return { kind: 'txn', txn: { compare: [compare], success, failure: [] } };
-}
-
-function toResponse({ key }: KvInput, output: KvOutput): EtcdResponse {
-  const withHeader = output.revision === undefined ? {} : { header: { revision: output.revision } };
-  if (output.kind === 'put') return { kind: 'put', put: withHeader };
-  if (output.kind === 'delete')
-    return { kind: 'delete_range', delete_range: { ...withHeader, deleted: output.deleted } };
-  if (output.kind === 'compareAndSwap') {
-    const { succeeded } = output;
-    return {
-      kind: 'txn',
-      txn: { ...withHeader, succeeded, responses: succeeded ? [{ kind: 'put', put: {} }] : [] },
-    };
-  }
-  const { value, modRevision, version } = output;
-  if (value === null) return { kind: 'range', range: { ...withHeader, kvs: [], count: 0 } };
-  const pair = {
-    key: fromText(key),
-    value: fromText(value),
-    ...(modRevision === undefined ? {} : { mod_revision: modRevision }),
-    ...(version === undefined ? {} : { version }),
-  };
-  return { kind: 'range', range: { ...withHeader, kvs: [pair], count: 1 } };
-}
 
 /**
  * The replacement character that `toText` produces for invalid UTF-8. Different byte strings may then look
@@ -67,16 +22,16 @@ function toResponse({ key }: KvInput, output: KvOutput): EtcdResponse {
 const noText = '\ufffd';
 
 /**
- * The inverse of `toEtcdOperation`. Returns null unless the operation is a plain get, put, delete or
- * compare-and-swap of one key. Also returns null if a key or value in the request is not valid UTF-8.
+ * Returns null unless the request is a plain get, put, delete or compare-and-swap of one key, in valid UTF-8.
+ * A register cannot express a malformed response, so the outcome is then unknown. `checkStore` reports it.
  */
 export function toKvOperation(operation: EtcdOperation): KvOperation | null {
   const { outcome } = operation;
   const input = registerInput(operation.input);
   if (input === null || !isOfText(input)) return null;
   if (outcome.status !== 'ok') return { ...operation, input, outcome };
-  const output = registerOutput(input, outcome.output);
-  return output === null ? null : { ...operation, input, outcome: { status: 'ok', output } };
+  if (describeMalformed(operation) !== null) return { ...operation, input, outcome: { status: 'unknown' } };
+  return { ...operation, input, outcome: { status: 'ok', output: registerOutput(outcome.output) } };
 }
 
 function isOfText(input: KvInput): boolean {
@@ -133,24 +88,15 @@ function swapInput({ compare: compares, success, failure }: TxnRequest): KvInput
   return { kind: 'compareAndSwap', key: toText(compare.key), expected, value };
 }
 
-function registerOutput(input: KvInput, output: EtcdResponse): KvOutput | null {
+function registerOutput(output: EtcdResponse): KvOutput {
   const revision = revisionOf(output);
   const header = revision === undefined ? {} : { revision };
-  if (input.kind === 'put' && output.kind === 'put') return { kind: 'put', ...header };
-  if (input.kind === 'delete' && output.kind === 'delete_range') {
-    const { deleted, prev_kvs } = output.delete_range;
-    return deleted > 1 || (prev_kvs?.length ?? 0) > 0 ? null : { kind: 'delete', deleted, ...header };
-  }
-  if (input.kind === 'compareAndSwap' && output.kind === 'txn') {
-    const { succeeded, responses } = output.txn;
-    const isWhole = responses.length === Number(succeeded) && responses.every(({ kind }) => kind === 'put');
-    return isWhole ? { kind: 'compareAndSwap', succeeded, ...header } : null;
-  }
-  if (input.kind !== 'get' || output.kind !== 'range') return null;
-  const { kvs, count = kvs.length } = output.range;
-  const [pair] = kvs;
-  const isOther = pair !== undefined && toText(pair.key) !== input.key;
-  if (kvs.length > 1 || count !== kvs.length || isOther) return null;
+  if (output.kind === 'put') return { kind: 'put', ...header };
+  if (output.kind === 'delete_range')
+    return { kind: 'delete', deleted: output.delete_range.deleted, ...header };
+  if (output.kind === 'txn') return { kind: 'compareAndSwap', succeeded: output.txn.succeeded, ...header };
+  assert(output.kind === 'range', 'a well-formed response has the kind of its request');
+  const [pair] = output.range.kvs;
   if (pair === undefined) return { kind: 'get', value: null, ...header };
   const { value, mod_revision: modRevision, version } = pair;
   return {

@@ -9,7 +9,7 @@
 import type { Compare, RangeRequest, RequestOp } from '../../../../../core/api/kv.ts';
 import type { LeaseGrantRequest } from '../../../../../core/api/lease.ts';
 import { type ByteString, emptyByteString, fromText } from '../../../../../core/base/bytes.ts';
-import { leaseOf } from './call_json.ts';
+import { readId } from './call_json.ts';
 import {
   type EtcdOperation,
   type EtcdRequest,
@@ -83,11 +83,11 @@ function readRequest(fields: Fields): EtcdRequest | null {
     }
     case 'leaseGrant': {
       // The suite does not record the TTL.
-      const grant = { ID: leaseOf(fields.child('LeaseGrant'), 'LeaseID') };
+      const grant = { ID: readId(fields.child('LeaseGrant'), 'LeaseID') };
       return { kind: 'lease_grant', lease_grant: grant as LeaseGrantRequest };
     }
     case 'leaseRevoke':
-      return { kind: 'lease_revoke', lease_revoke: { ID: leaseOf(fields.child('LeaseRevoke'), 'LeaseID') } };
+      return { kind: 'lease_revoke', lease_revoke: { ID: readId(fields.child('LeaseRevoke'), 'LeaseID') } };
     case 'compact':
       return { kind: 'compact', compact: { revision: fields.child('Compact').integer('Revision') } };
     case 'txn':
@@ -141,7 +141,7 @@ function readTxnOperation(fields: Fields): RequestOp {
   const put = fields.child('Put');
   put.refuseSet(['Key', 'Value', 'LeaseID']);
   const [key, value] = [fromText(put.text('Key')), readValue(put.child('Value'))];
-  const lease = put.has('LeaseID') ? leaseOf(put, 'LeaseID') : noLease;
+  const lease = put.has('LeaseID') ? readId(put, 'LeaseID') : noLease;
   return { kind: 'put', put: lease === noLease ? { key, value } : { key, value, lease } };
 }
 

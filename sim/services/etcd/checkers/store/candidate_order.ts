@@ -12,7 +12,7 @@ import type { EtcdHistory } from '../history/etcd_history.ts';
 import { type Candidate, Candidates, explainsAll, type OpenClass } from './candidates.ts';
 import { KeyFacts, type NextSeen } from './key_facts.ts';
 import { ObservedWrites } from './observed_writes.ts';
-import type { PackedHistory, PastRead } from './packed_history.ts';
+import type { IndexedHistory, PastRead } from './indexed_history.ts';
 import type { Slots } from './slots.ts';
 
 /**
@@ -56,7 +56,7 @@ const Rank = {
  * produced it.
  */
 export class CandidateOrder {
-  /** Whether some writes were added with `PackedHistory.addEffect`. `KeyFacts` does not account for them. */
+  /** Whether some writes were added with `IndexedHistory.addEffect`. `KeyFacts` does not account for them. */
   private readonly hasEffects: boolean;
   readonly candidates: Candidates;
   private readonly facts: KeyFacts;
@@ -73,7 +73,12 @@ export class CandidateOrder {
   /** The next observation of the key that was ranked last. */
   private readonly found: NextSeen = { kind: 'nothing', at: 0, changed: 0 };
 
-  constructor(plan: PackedHistory, slots: Slots, watches: EtcdHistory['watches'], past: readonly PastRead[]) {
+  constructor(
+    plan: IndexedHistory,
+    slots: Slots,
+    watches: EtcdHistory['watches'],
+    past: readonly PastRead[],
+  ) {
     this.hasEffects = plan.effects.size > 0;
     this.facts = new KeyFacts(plan, slots, new ObservedWrites(plan, slots, watches, past));
     this.candidates = new Candidates(plan, slots, this.facts);

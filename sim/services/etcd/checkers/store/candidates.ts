@@ -3,21 +3,19 @@
  * claims (an open slot). This runs before the checker's backtracking search (search.ts) and does not replay
  * the history.
  */
-import type { Compare } from '../../../../../core/api/kv.ts';
 import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
 import { addTo, getOrInsert } from '../../../../../core/base/maps.ts';
 import {
   type EtcdRequest,
   type EtcdResponse,
   expectedMod,
-  isBlindPut,
   isOneKey,
   type Pair,
 } from '../history/etcd_history.ts';
-import { isPlainSwap, mayWrite, Plain, Role } from './columns.ts';
+import { isBlindWrite, mayWrite, swapOf } from './writes.ts';
 import type { KeyFacts } from './key_facts.ts';
 import type { ObservedWrite } from './observed_writes.ts';
-import type { PackedHistory } from './packed_history.ts';
+import { type IndexedHistory, Role } from './indexed_history.ts';
 import type { Slots } from './slots.ts';
 
 /** A change that a write without a response may have made to one key. */
@@ -86,21 +84,15 @@ export class Candidates {
   readonly lowest: Float64Array;
   readonly all: readonly Candidate[];
   readonly facts: KeyFacts;
-  /**
-   * The keys that an operation always changes if it changes anything. Covers only writes without a response
-   * that are not simple single-key (plain) operations.
-   */
-  private readonly certain = new Map<number, readonly number[]>();
-  /** All changes that an operation may have made. Covers the same operations as `certain`. */
-  private readonly effects = new Map<number, readonly Effect[]>();
+  private readonly byOperation: ReadonlyMap<number, Candidate>;
   /** Per key: 1 if some operation compares its value, sorts by it, or returns it without its mod revision. */
   private readonly hasComparedValue: Uint8Array;
   /** Per operation: 1 if it is one of several operations that match the change observed at some revision. */
   private readonly wanted: Uint8Array;
-  private readonly plan: PackedHistory;
+  private readonly plan: IndexedHistory;
   private readonly slots: Slots;
 
-  constructor(plan: PackedHistory, slots: Slots, facts: KeyFacts) {
+  constructor(plan: IndexedHistory, slots: Slots, facts: KeyFacts) {
     this.plan = plan;
     this.slots = slots;
     this.facts = facts;
@@ -110,6 +102,7 @@ export class Candidates {
     this.lowest = new Float64Array(plan.count).fill(Infinity);
     const all = plan.open.map((operation) => this.candidate(operation));
     this.all = all;
+    this.byOperation = new Map(all.map((each) => [each.operation, each]));
     this.identified = this.identify(all);
     this.propagate();
     this.wanted = new Uint8Array(plan.count);
@@ -148,32 +141,11 @@ export class Candidates {
     }
   }
 
-  /**
-   * Builds the candidate for a simple single-key (plain) operation directly from the columns, without
-   * creating the operation's object.
-   */
-  private plainCandidate(i: number): Candidate {
-    const { columns } = this.plan;
-    const key = columns.key[i] as number;
-    const isDelete = columns.plain[i] === Plain.delete;
-    const lowest = this.slots.lowestSlot(i);
-    this.lowest[i] = lowest;
-    if (lowest < (this.touchedFrom[key] as number)) this.touchedFrom[key] = lowest;
-    if (isDelete && lowest < (this.deletedFrom[key] as number)) this.deletedFrom[key] = lowest;
-    const certain = (this.singleKeys[key] ??= [key]);
-    const effects = [{ key, value: isDelete ? null : (columns.value[i] as ByteString) }];
-    const expects = columns.plain[i] === Plain.swap ? (columns.operand[i] as number) : -1;
-    const highest = expects > 0 ? this.facts.nextWrite(key, expects - this.slots.initial) : Infinity;
-    return { operation: i, lowest, highest, effects, certain, expects };
-  }
-
   private candidate(i: number): Candidate {
     const { plan, slots } = this;
-    if (plan.isPlain(i)) return this.plainCandidate(i);
     const operation = plan.at(i);
     const effects: Effect[] = [];
     this.effectsOf(operation.input, effects);
-    this.effects.set(i, effects);
     const isCompleted = plan.columns.role[i] === Role.revoke;
     const own = (plan.columns.revision[i] as number) - slots.initial;
     const lowest = isCompleted ? (slots.fits(i, own) ? own : Infinity) : slots.lowestSlot(i);
@@ -184,10 +156,7 @@ export class Candidates {
     }
     const highest = isCompleted ? own : this.highestSlot(operation.input);
     const certain = this.certainKeys(operation.input);
-    this.certain.set(i, certain);
-    const { input } = operation;
-    const expects =
-      input.kind === 'txn' && isPlainSwap(input.txn) ? expectedMod(input.txn.compare[0] as Compare) : -1;
+    const expects = swapOf(operation.input)?.expects ?? -1;
     return { operation: i, lowest, highest, effects, certain, expects };
   }
 
@@ -219,29 +188,22 @@ export class Candidates {
         if (input.kind === 'txn') {
           input.txn.success.forEach(visit);
           input.txn.failure.forEach(visit);
-        } else if (input.kind === 'put') {
+        } else if (input.kind === 'put' && input.put.lease) {
           sets[leases.find(input.put.lease)]?.add(table.find(input.put.key));
         }
       };
-      for (const [, { input }] of this.plan.keptOperations()) visit(input);
+      for (const { input } of this.plan.operations) visit(input);
       this.byLease = sets;
     }
     return this.byLease[lease] ?? [];
   }
 
-  private readonly singleKeys: (readonly number[])[] = [];
-
-  private singleKey(key: ByteString): readonly number[] {
-    const id = this.plan.table.find(key);
-    return (this.singleKeys[id] ??= [id]);
-  }
-
   /** Keys that the request changes whenever it changes anything. */
   private certainKeys(input: EtcdRequest): readonly number[] {
-    if (input.kind === 'put') return this.singleKey(input.put.key);
+    if (input.kind === 'put') return [this.plan.table.find(input.put.key)];
     if (input.kind === 'delete_range') {
       const { key, range_end } = input.delete_range;
-      return isOneKey(range_end) ? this.singleKey(key) : [];
+      return isOneKey(range_end) ? [this.plan.table.find(key)] : [];
     }
     if (input.kind !== 'txn') return [];
     const { txn } = input;
@@ -271,9 +233,7 @@ export class Candidates {
 
   /** Returns the keys that a write without a response always changes if it changes anything. */
   certainOf(operation: number): readonly number[] {
-    const { plan } = this;
-    if (plan.isPlain(operation)) return this.singleKeys[plan.columns.key[operation] as number] ?? [];
-    return this.certain.get(operation) ?? [];
+    return this.byOperation.get(operation)?.certain ?? [];
   }
 
   /**
@@ -282,8 +242,7 @@ export class Candidates {
    */
   touches(entry: number, key: number): boolean {
     if (entry < 0) return this.classes[~entry]?.key === key;
-    if (this.plan.isPlain(entry)) return this.plan.columns.key[entry] === key;
-    return this.effects.get(entry)?.some((effect) => effect.key === key) === true;
+    return this.byOperation.get(entry)?.effects.some((effect) => effect.key === key) === true;
   }
 
   fits({ operation, lowest, highest, certain }: Candidate, slot: number): boolean {
@@ -377,26 +336,10 @@ export class Candidates {
     const only = certain[0];
     if (expects === 0 && only !== undefined)
       return isWanted || this.hasComparedValue[only] === 1 ? -1 : 3 * only + 2;
-    const kind = this.blindKind(operation);
-    if (kind === Plain.no || only === undefined) return -1;
-    if (kind === Plain.delete) return 3 * only;
+    const { input } = this.plan.at(operation);
+    if (!isBlindWrite(input) || only === undefined) return -1;
+    if (input.kind === 'delete_range') return 3 * only;
     return isWanted || this.hasComparedValue[only] === 1 ? -1 : 3 * only + 1;
-  }
-
-  /**
-   * Returns `Plain.put` or `Plain.delete` if the operation unconditionally puts or deletes a single key, and
-   * `Plain.no` otherwise.
-   */
-  private blindKind(operation: number): number {
-    const { plan } = this;
-    if (plan.isPlain(operation)) {
-      const plain = plan.columns.plain[operation] as number;
-      return plain === Plain.swap ? Plain.no : plain;
-    }
-    const { input } = plan.at(operation);
-    if (input.kind === 'delete_range')
-      return isOneKey(input.delete_range.range_end) ? Plain.delete : Plain.no;
-    return input.kind === 'put' && isBlindPut(input.put) ? Plain.put : Plain.no;
   }
 }
 
@@ -413,7 +356,7 @@ export function explainsAll({ effects }: Candidate, evidence: readonly ObservedW
 }
 
 /** Per key: 1 if some operation compares its value, sorts by it, or returns it without its mod revision. */
-function comparedValues(plan: PackedHistory): Uint8Array {
+function comparedValues(plan: IndexedHistory): Uint8Array {
   const { table } = plan;
   const compared = new Uint8Array(table.size);
   const mark = (key: ByteString, rangeEnd?: ByteString): void =>
@@ -432,7 +375,7 @@ function comparedValues(plan: PackedHistory): Uint8Array {
     for (const pair of pairsOf(output)) if (pair.mod_revision === undefined) mark(pair.key);
     if (output.kind === 'txn') output.txn.responses.forEach(show);
   };
-  for (const [, { input, outcome }] of plan.keptOperations()) {
+  for (const { input, outcome } of plan.operations) {
     visit(input);
     if (outcome.status === 'ok') show(outcome.output);
   }

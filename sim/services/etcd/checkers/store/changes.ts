@@ -5,7 +5,7 @@ import { lowerBound } from '../../../../../core/base/binary_search.ts';
 import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
 import { type LeaseId, noLease } from '../history/etcd_history.ts';
 import type { KeyTable } from './key_table.ts';
-import type { PackedHistory } from './packed_history.ts';
+import type { IndexedHistory } from './indexed_history.ts';
 import { Replay } from './replay.ts';
 import { ReplayStore } from './replay_store.ts';
 
@@ -77,7 +77,7 @@ class RecordingStore extends ReplayStore {
   private readonly changes: Changes;
   private readonly leases: readonly LeaseId[];
 
-  constructor({ table, leases }: PackedHistory, changes: Changes) {
+  constructor({ table, leases }: IndexedHistory, changes: Changes) {
     super(table.size, leases.size);
     this.changes = changes;
     this.leases = leases.leases;
@@ -99,13 +99,13 @@ class RecordingStore extends ReplayStore {
  * Replays a valid linearization and records its changes. `makers` gives the operation that produced each
  * revision.
  */
-export function changesOf(plan: PackedHistory, initialRevision: number, makers: Int32Array): Changes {
+export function changesOf(plan: IndexedHistory, initialRevision: number, makers: Int32Array): Changes {
   const changes = new Changes(plan.table, initialRevision);
   const store = new RecordingStore(plan, changes);
   const replay = new Replay(store, plan.table, plan.leases);
   for (let slot = 1; slot < makers.length; slot++) {
     const { input } = plan.at(makers[slot] as number);
-    replay.run(input, null, slot + initialRevision, true, -1);
+    replay.run(input, null, slot + initialRevision, true);
   }
   return changes;
 }

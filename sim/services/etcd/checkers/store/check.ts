@@ -13,9 +13,9 @@
  * - open slot: a slot that no response claims.
  * - open operation: a write with an unknown outcome, which may have produced an open slot.
  * - bucket: the operations that observed the state at one slot.
- * - plain operation: a single-key put, get, delete or swap without special options (columns.ts).
  */
 import { type EtcdHistory, grantedLease, type PersistedEntry } from '../history/etcd_history.ts';
+import { linearizabilityGuarantee } from '../../../../checkers/linearizability/check.ts';
 import { type Budget, describeSpentBudget } from '../../../../checkers/linearizability/model.ts';
 import {
   type HistoryCheck,
@@ -24,23 +24,17 @@ import {
 } from '../../../../checkers/linearizability/report.ts';
 import { CandidateOrder } from './candidate_order.ts';
 import { type Changes, changesOf } from './changes.ts';
-import { Role } from './columns.ts';
 import { checkWithoutRevision, Compactions } from './errors_and_compactions.ts';
 import { type Finding, StoreExplainer, type StoreViolation, SubHistory } from './explain.ts';
 import { leaseEndsOf } from './lease_ends.ts';
 import { checkLeases, type LeaseClash } from './lease_order.ts';
-import { comparePastReads, PackedHistory, type PastRead } from './packed_history.ts';
+import { comparePastReads, IndexedHistory, type PastRead, Role } from './indexed_history.ts';
+import { describeMalformed } from './malformed.ts';
 import { type Restrictions, StoreSearch, type StoreSearchResult, unrestricted } from './search.ts';
 import { type Guess, Slots } from './slots.ts';
 import { WatchConstraints } from './watched.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 import { counted, groupedCount, withRemark } from '../../../../checkers/history/messages.ts';
-
-export const storeGuarantee = {
-  id: 'store/linearizability',
-  guarantee:
-    'All responses fit one order of all operations on all keys, in which revisions count the changes and each operation lies between its call and its response (etcd: KV API guarantees, strict serializability).',
-} as const;
 
 /**
  * Options of the store check. The budget is counted in steps. One step is one attempt to assign a write to a
@@ -62,8 +56,8 @@ export interface StoreReport {
   readonly check: HistoryCheck;
   readonly violation: StoreViolation | null;
   /**
-   * Returns the id of the operation that produced each revision, in revision order. A lease expiry has a
-   * negative id. Empty unless the history is linearizable.
+   * Returns a linearization: the ids of the operations that produced or observed a revision, except for
+   * serializable reads. A lease expiry has a negative id. Empty unless the history is linearizable.
    */
   readonly order: () => readonly number[];
   readonly steps: number;
@@ -76,21 +70,18 @@ export interface StoreReport {
  * lease renewals are ignored and a lease may expire at any time after its initial TTL.
  */
 export function checkStore(history: EtcdHistory, options: StoreOptions, renewalsHold = false): StoreReport {
-  const packed = new PackedHistory(history.operations.length, renewalsHold);
-  for (const operation of history.operations) packed.add(operation);
-  return checkPacked(packed, history, options);
-}
-
-/**
- * Like `checkStore`, for a history that is already in columnar form. `history` supplies the watches and WAL
- * entries.
- */
-export function checkPacked(
-  plan: PackedHistory,
-  history: Observed,
-  { time = virtualTime, initialRevision = 1, ...budget }: StoreOptions,
-): StoreReport {
+  const { time = virtualTime, initialRevision = 1, ...budget } = options;
+  const plan = new IndexedHistory(renewalsHold);
+  for (const operation of history.operations) plan.add(operation);
   const explainer = new StoreExplainer(plan, initialRevision, time);
+  for (let i = 0; i < plan.count; i++) {
+    const text = describeMalformed(plan.at(i));
+    if (text === null) continue;
+    const finding = explainer.impossible({ operation: i, others: [], text });
+    const violation = explainer.violation(finding, { held: [i], smallest: true, isConfirmed: true });
+    const check = checkOf(plan, 'violation', null);
+    return { verdict: 'violation', check, violation, order: () => [], steps: 0, changes: () => null };
+  }
   const { verdict, detail, steps, finding, makers } = decide(
     plan,
     history,
@@ -104,10 +95,25 @@ export function checkPacked(
     verdict,
     check: checkOf(plan, verdict, detail),
     violation,
-    order: () => Array.from(makers?.subarray(1) ?? [], (i) => plan.columns.id[i] as number),
+    order: () => (makers === null ? [] : linearize(plan, new Slots(plan, initialRevision), makers)),
     steps,
     changes: () => (makers === null ? null : changesOf(plan, initialRevision, makers)),
   };
+}
+
+function linearize(plan: IndexedHistory, { bucket, bucketStart }: Slots, makers: Int32Array): number[] {
+  const ids: number[] = [];
+  makers.forEach((maker, slot) => {
+    if (slot > 0) ids.push(plan.at(maker).id);
+    const observers = bucket.subarray(bucketStart[slot], bucketStart[slot + 1]);
+    // They saw the same state, so only real time orders them.
+    observers.sort(
+      (a, b) => plan.at(a).callNs - plan.at(b).callNs || plan.at(a).callSequence - plan.at(b).callSequence,
+    );
+    for (const i of observers)
+      if (i !== maker && plan.columns.role[i] !== Role.stale) ids.push(plan.at(i).id);
+  });
+  return ids;
 }
 
 type Observed = Pick<EtcdHistory, 'watches' | 'persisted'>;
@@ -126,7 +132,7 @@ interface StoreVerdict {
 }
 
 function decide(
-  plan: PackedHistory,
+  plan: IndexedHistory,
   history: Observed,
   explainer: StoreExplainer,
   budget: Budget,
@@ -144,11 +150,8 @@ function decide(
   ): StoreVerdict => {
     return { verdict, detail, steps, finding: null, makers: null };
   };
-  if (plan.withoutRevision >= 0)
-    return undecided(
-      'inapplicable',
-      msg('store/missing-revision', 'a response carries no revision, or one that is too large'),
-    );
+  if (plan.lacksRevision)
+    return undecided('inapplicable', msg('store/missing-revision', 'a response carries no revision'));
   const missing = plan.lastRevision - initialRevision - plan.writes - plan.open.length;
   if (missing > 0) return violation(explainer.tooFew(missing));
   const slots = new Slots(plan, initialRevision);
@@ -170,7 +173,7 @@ function decide(
   if (found.verdict === 'violation') return violation(explainer.clash(slots, order, found), steps);
   if (found.verdict === 'unknown') return undecided('unknown', describeSpentBudget(budget), steps);
   const outOfTime = checkWithoutRevision(plan, slots, compactions, plan.past);
-  if (outOfTime !== null) return violation(explainer.outOfTime(outOfTime), steps);
+  if (outOfTime !== null) return violation(explainer.impossible(outOfTime), steps);
   const makers = fittingLeases(
     plan,
     slots,
@@ -179,7 +182,7 @@ function decide(
     budget,
   );
   if (makers === 'unknown') return undecided('unknown', describeSpentBudget(budget), steps);
-  if (!(makers instanceof Int32Array)) return violation(explainer.outOfTime(makers), steps);
+  if (!(makers instanceof Int32Array)) return violation(explainer.impossible(makers), steps);
   return { verdict: 'linearizable', detail: null, steps, finding: null, makers };
 }
 
@@ -198,7 +201,7 @@ const ruledOutMax = 500;
  * `unknown` if it cannot decide.
  */
 function fittingLeases(
-  plan: PackedHistory,
+  plan: IndexedHistory,
   slots: Slots,
   first: Int32Array,
   search: (ruledOut: readonly Guess[], stepsMax: number) => SearchOutcome,
@@ -235,14 +238,14 @@ const explainingStepsMax = 20_000;
  * revision, where it blames a bystander. If the contradiction holds without the culprit, the blame moves.
  */
 function explainFinding(
-  plan: PackedHistory,
+  plan: IndexedHistory,
   history: Observed,
   explainer: StoreExplainer,
   finding: Finding,
   initialRevision: number,
   time: TimeText,
 ): StoreViolation {
-  const decidePart = (part: PackedHistory): StoreVerdict =>
+  const decidePart = (part: IndexedHistory): StoreVerdict =>
     decide(
       part,
       history,
@@ -259,7 +262,7 @@ function explainFinding(
   if (reduced === null) return explainer.violation(finding, contradiction);
   const part = parts.holding(reduced.held);
   const again = decidePart(part).finding;
-  const blamed = reduced.held.find((i) => plan.columns.id[i] === part.columns.id[again?.culprit ?? -1]);
+  const blamed = reduced.held.find((i) => plan.at(i).id === part.operations[again?.culprit ?? -1]?.id);
   const culprit = blamed ?? (reduced.held.at(-1) as number);
   const general = explainer.unexplainedResponse(culprit);
   return explainer.violation(
@@ -281,7 +284,7 @@ interface SearchOutcome {
  * without the events, so that the watch checks can report the faulty watch.
  */
 function searchWith(
-  plan: PackedHistory,
+  plan: IndexedHistory,
   slots: Slots,
   compactions: Compactions,
   history: Observed,
@@ -315,7 +318,7 @@ function searchWith(
  * Whether a read at an explicit revision asks for a revision that did not exist yet. A txn that writes cannot
  * read the revision that it produces.
  */
-function isAhead({ columns }: PackedHistory, { by, revision }: PastRead): boolean {
+function isAhead({ columns }: IndexedHistory, { by, revision }: PastRead): boolean {
   const own = columns.role[by] === Role.write ? 1 : 0;
   return revision > (columns.revision[by] as number) - own;
 }
@@ -324,7 +327,7 @@ function isAhead({ columns }: PackedHistory, { by, revision }: PastRead): boolea
  * If operation `i` is a lease grant with no response, or with no revision in its response, records that it
  * may have created its lease at any revision that its call time allows.
  */
-function optionalGrant(plan: PackedHistory, slots: Slots, i: number): void {
+function optionalGrant(plan: IndexedHistory, slots: Slots, i: number): void {
   const { leases, columns } = plan;
   const operation = plan.at(i);
   const { input, outcome } = operation;
@@ -335,7 +338,7 @@ function optionalGrant(plan: PackedHistory, slots: Slots, i: number): void {
 }
 
 function checkOf(
-  { count, lastRevision }: PackedHistory,
+  { count, lastRevision }: IndexedHistory,
   verdict: StoreReport['verdict'],
   detail: StructuredMessage | null,
 ): HistoryCheck {
@@ -344,5 +347,5 @@ function checkOf(
     operations: counted(count, 'operation'),
     lastRevision: groupedCount(lastRevision),
   });
-  return { ...storeGuarantee, status, detail: withRemark(size, detail) };
+  return { ...linearizabilityGuarantee, status, detail: withRemark(size, detail) };
 }

@@ -16,18 +16,23 @@
 import type { Compare } from '../../../../../core/api/kv.ts';
 import { lowerBound } from '../../../../../core/base/binary_search.ts';
 import { addTo } from '../../../../../core/base/maps.ts';
-import { operandOf } from '../history/call_json.ts';
-import { type EtcdRequest, expectedMod, noLease, type PersistedEntry } from '../history/etcd_history.ts';
+import {
+  type EtcdRequest,
+  expectedMod,
+  noLease,
+  operandOf,
+  type PersistedEntry,
+} from '../history/etcd_history.ts';
 import type { Candidate, Candidates } from './candidates.ts';
-import { mayWrite } from './columns.ts';
-import type { PackedHistory } from './packed_history.ts';
+import { mayWrite } from './writes.ts';
+import type { IndexedHistory } from './indexed_history.ts';
 import type { Slots } from './slots.ts';
 
 /** The log of one search. A position is an index into the log. */
 export class CommitOrder {
   /** The slots for which the proposals are the only candidates. */
   readonly observed = new Set<number>();
-  private readonly plan: PackedHistory;
+  private readonly plan: IndexedHistory;
   private readonly slots: Slots;
   private readonly candidates: Candidates;
   private readonly positionsByShape = new Map<string, number[]>();
@@ -38,7 +43,7 @@ export class CommitOrder {
   /** Per slot: the position of the entry that produced it, as far as the search has advanced. */
   private readonly aligned: number[] = [-1];
 
-  constructor(plan: PackedHistory, slots: Slots, candidates: Candidates, log: readonly PersistedEntry[]) {
+  constructor(plan: IndexedHistory, slots: Slots, candidates: Candidates, log: readonly PersistedEntry[]) {
     this.plan = plan;
     this.slots = slots;
     this.candidates = candidates;
@@ -152,5 +157,5 @@ function fieldsOf(request: EtcdRequest): unknown {
 function conditionOf(compare: Compare): unknown {
   const { key, range_end = '', target, result } = compare;
   const mod = expectedMod(compare);
-  return mod >= 0 ? [key, mod] : [key, range_end, target, result, operandOf(compare)];
+  return mod >= 0 ? [key, mod] : [key, range_end, target, result, String(operandOf(compare))];
 }

@@ -5,8 +5,7 @@
  */
 import { partitionPoint } from '../../../../../core/base/binary_search.ts';
 import type { EtcdOperation, EtcdRequest } from '../history/etcd_history.ts';
-import { Role } from './columns.ts';
-import type { PackedHistory, PastRead } from './packed_history.ts';
+import { type IndexedHistory, type PastRead, Role } from './indexed_history.ts';
 import { calledLater, returnedBefore, type Slots } from './slots.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
@@ -25,12 +24,12 @@ export class Compactions {
   readonly chain: Compaction[] = [];
   /** Compactions without a response, which may have taken effect. */
   readonly maybe: Compaction[] = [];
-  private readonly plan: PackedHistory;
+  private readonly plan: IndexedHistory;
   private readonly slots: Slots;
   /** Entry i is the compaction that returned first among `chain[i]` and all later entries of `chain`. */
   private readonly firstReturn: EtcdOperation[] = [];
 
-  constructor(plan: PackedHistory, slots: Slots) {
+  constructor(plan: IndexedHistory, slots: Slots) {
     this.plan = plan;
     this.slots = slots;
     // The highest slot that the store can have reached. Writes without a response may have produced revisions
@@ -119,7 +118,7 @@ export interface RealTimeClash {
  * none.
  */
 export function checkWithoutRevision(
-  plan: PackedHistory,
+  plan: IndexedHistory,
   slots: Slots,
   compactions: Compactions,
   past: readonly PastRead[],
@@ -128,14 +127,14 @@ export function checkWithoutRevision(
 }
 
 class RealTimeCheck {
-  private readonly plan: PackedHistory;
+  private readonly plan: IndexedHistory;
   private readonly slots: Slots;
   private readonly compactions: Compactions;
   /** Completed reads of older revisions, sorted by the revision read. */
   private readonly past: readonly PastRead[];
   private clash: RealTimeClash | null = null;
 
-  constructor(plan: PackedHistory, slots: Slots, compactions: Compactions, past: readonly PastRead[]) {
+  constructor(plan: IndexedHistory, slots: Slots, compactions: Compactions, past: readonly PastRead[]) {
     this.plan = plan;
     this.slots = slots;
     this.compactions = compactions;

@@ -7,9 +7,9 @@ import { type EtcdOperation, type EtcdRequest, inRange } from '../history/etcd_h
 import { minimize } from '../../../../checkers/linearizability/minimize.ts';
 import type { TimeText } from '../../../../checkers/linearizability/report.ts';
 import type { CandidateOrder } from './candidate_order.ts';
-import { hasWritten, Role } from './columns.ts';
+import { hasWritten } from './writes.ts';
 import type { RealTimeClash } from './errors_and_compactions.ts';
-import { PackedHistory } from './packed_history.ts';
+import { IndexedHistory, Role } from './indexed_history.ts';
 import type { StoreSearchResult } from './search.ts';
 import { type PairClash, returnedBefore, type Slots } from './slots.ts';
 import { StoreFormatter } from './formatter.ts';
@@ -63,11 +63,11 @@ export interface Finding {
 const possibleMax = 6;
 
 export class StoreExplainer {
-  private readonly plan: PackedHistory;
+  private readonly plan: IndexedHistory;
   private readonly initial: number;
   private readonly formatter: StoreFormatter;
 
-  constructor(plan: PackedHistory, initial: number, time: TimeText) {
+  constructor(plan: IndexedHistory, initial: number, time: TimeText) {
     this.plan = plan;
     this.initial = initial;
     this.formatter = new StoreFormatter(time);
@@ -189,10 +189,7 @@ export class StoreExplainer {
   private beganLate(): boolean {
     const { columns, open } = this.plan;
     let lowest = Infinity;
-    for (let i = 0; i < columns.count; i++) {
-      const revision = columns.revision[i] as number;
-      if (revision > 0 && revision < lowest) lowest = revision;
-    }
+    for (const revision of columns.revision) if (revision > 0 && revision < lowest) lowest = revision;
     return lowest - 1 > this.initial + open.length;
   }
 
@@ -249,7 +246,7 @@ export class StoreExplainer {
     return this.finding(summary, i, [], revision);
   }
 
-  outOfTime({ operation, others, text }: RealTimeClash): Finding {
+  impossible({ operation, others, text }: RealTimeClash): Finding {
     return this.finding(
       msg('store/impossible-outcome', '{operation}: but {reason}', {
         operation: this.formatter.name(this.operation(operation)),
@@ -375,7 +372,7 @@ export interface Contradiction {
 }
 
 /** Decides whether a subset of a history is linearizable. */
-type SubHistoryChecker = (part: PackedHistory) => 'linearizable' | 'violation' | 'unknown';
+type SubHistoryChecker = (part: IndexedHistory) => 'linearizable' | 'violation' | 'unknown';
 
 /** Longer histories are not minimized, because rechecking them would take too long. */
 const operationsMax = 200_000;
@@ -387,7 +384,7 @@ const operationsMax = 200_000;
  * without them, the revisions that concurrent writes and watchers saw would be contradictions of their own.
  */
 export class SubHistory {
-  private readonly plan: PackedHistory;
+  private readonly plan: IndexedHistory;
   private readonly check: SubHistoryChecker;
   private culprit = -1;
   private readonly scope: number[] = [];
@@ -395,13 +392,12 @@ export class SubHistory {
   private left: number;
   private decided = true;
 
-  constructor(plan: PackedHistory, check: SubHistoryChecker) {
+  constructor(plan: IndexedHistory, check: SubHistoryChecker) {
     this.plan = plan;
     this.check = check;
     this.left = plan.count > operationsMax ? 0 : 400_000 + 2 * plan.count;
     // Skip lease expiries (negative ids), because adding a grant to a history adds its expiry again.
-    for (let i = 0; i < plan.count && this.left > 0; i++)
-      if ((plan.columns.id[i] as number) >= 0) this.scope.push(i);
+    for (let i = 0; i < plan.count && this.left > 0; i++) if (plan.at(i).id >= 0) this.scope.push(i);
   }
 
   /** Finds a minimal contradiction that includes the culprit, trying the suspects first. */
@@ -427,9 +423,9 @@ export class SubHistory {
   }
 
   /** Returns the history in which only these operations keep their responses and times. */
-  holding(operations: readonly number[]): PackedHistory {
+  holding(operations: readonly number[]): IndexedHistory {
     const held = new Set(operations);
-    const part = new PackedHistory(this.scope.length + 1, this.plan.renewalsHold);
+    const part = new IndexedHistory(this.plan.renewalsHold);
     for (const i of this.scope) {
       const operation = this.plan.at(i);
       if (held.has(i) || operation.outcome.status === 'unknown') part.add(operation);
@@ -466,7 +462,7 @@ export class SubHistory {
  * Adds to `part` only the effect of an operation that minimization has removed, without its call and return
  * times, so that operations that depend on it stay valid.
  */
-function addRemoved(part: PackedHistory, operation: EtcdOperation): void {
+function addRemoved(part: IndexedHistory, operation: EtcdOperation): void {
   const timeless = { ...operation, callNs: -Infinity, returnNs: null, returnSequence: null };
   const { input, outcome } = timeless;
   if (outcome.status !== 'ok') return;

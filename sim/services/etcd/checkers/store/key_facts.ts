@@ -7,9 +7,9 @@
  *
  * So x was put once between revisions 5 and 8, again at 9, and was unchanged from 10 to 12.
  */
-import { Plain } from './columns.ts';
+import { lowerBound } from '../../../../../core/base/binary_search.ts';
 import type { ObservedWrite, ObservedWrites } from './observed_writes.ts';
-import type { PackedHistory } from './packed_history.ts';
+import type { IndexedHistory } from './indexed_history.ts';
 import { Cursor, Lists } from './slot_lists.ts';
 import type { Slots } from './slots.ts';
 
@@ -45,7 +45,7 @@ export class KeyFacts {
   private readonly changes: Cursor;
   private readonly segmentPlace: Int32Array;
 
-  constructor(plan: PackedHistory, slots: Slots, seen: ObservedWrites) {
+  constructor(plan: IndexedHistory, slots: Slots, seen: ObservedWrites) {
     this.seen = seen;
     this.evidence = seen.evidence;
     const keys = plan.table.size;
@@ -156,18 +156,13 @@ interface SegmentColumns {
  * segment.
  */
 class Segments {
-  private readonly plan: PackedHistory;
+  private readonly plan: IndexedHistory;
   private readonly slots: Slots;
   private readonly seen: ObservedWrites;
-  /**
-   * For each slot (revision) that changed exactly one key: the number of known changes of that key up to and
-   * including this slot.
-   */
-  private readonly ordinal: Int32Array;
-  private readonly moreOrdinals = new Map<number, Map<number, number>>();
-  // Per key: `changes` counts its known changes so far. `at`, `version` and `create` describe its last
-  // observed version, and `base` is the value that `changes` had at that version.
-  private readonly changes: Int32Array;
+  /** Per key: the slots at which it is known to have changed, so far. */
+  private readonly changes: number[][];
+  // Per key: `at`, `version` and `create` describe its last observed version, and `base` is the number of
+  // its `changes` up to that version.
   private readonly at: Int32Array;
   private readonly version: Int32Array;
   private readonly create: Int32Array;
@@ -177,35 +172,23 @@ class Segments {
   /** For each segment in `ends`: how many puts in it are unaccounted for (see `KeyFacts.quota`). */
   private readonly quotas = new Lists();
 
-  constructor(plan: PackedHistory, slots: Slots, seen: ObservedWrites) {
+  constructor(plan: IndexedHistory, slots: Slots, seen: ObservedWrites) {
     this.plan = plan;
     this.slots = slots;
     this.seen = seen;
-    this.ordinal = new Int32Array(slots.count + 1);
+    this.changes = plan.table.keys.map(() => []);
     const perKey = (): Int32Array => new Int32Array(plan.table.size);
-    [this.changes, this.at, this.version, this.create, this.base] = [
-      perKey(),
-      perKey(),
-      perKey(),
-      perKey(),
-      perKey(),
-    ];
+    [this.at, this.version, this.create, this.base] = [perKey(), perKey(), perKey(), perKey()];
   }
 
   /** Builds the segments. Calls `calm` for each interval in which a key was unchanged, in slot order. */
   collect(calm: (key: number, from: number, until: number) => void): SegmentColumns {
-    const { slots, seen, plan, ordinal, changes } = this;
+    const { slots, seen, plan } = this;
     const { seenKey, seenUntil, seenVersion, seenCreate, seenMore, moreVersions } = seen;
-    const { plain, key: keyOf } = plan.columns;
-    const { owner } = slots;
     for (let slot = 1; slot <= slots.count; slot++) {
-      const write = owner[slot] as number;
-      if (write >= 0 && plain[write] !== Plain.no) {
-        const key = keyOf[write] as number;
-        ordinal[slot] = changes[key] = (changes[key] as number) + 1;
-      } else {
-        this.count(slot, write);
-      }
+      for (const key of seen.changedKeys[slot] ?? []) this.countKey(slot, key);
+      for (const { key, value } of seen.evidence.get(slot) ?? [])
+        if (value !== null && key >= 0) this.countKey(slot, key);
       const key = seenKey[slot] as number;
       if (key < 0) continue;
       calm(key, slot, seenUntil[slot] as number);
@@ -221,27 +204,9 @@ class Segments {
     return { start, from, to, quota: this.quotas.finish(keys).value };
   }
 
-  /**
-   * Counts a change for each key that this slot (revision) is known to have changed. Used unless a completed
-   * single-key write produced the slot.
-   */
-  private count(slot: number, write: number): void {
-    const { seen } = this;
-    if (write >= 0) {
-      for (const key of seen.changedKeys.get(slot) ?? []) this.countKey(slot, key);
-      return;
-    }
-    for (const { key, value } of seen.evidence.get(slot) ?? [])
-      if (value !== null && key >= 0) this.countKey(slot, key);
-  }
-
   private countKey(slot: number, key: number): void {
-    const known = this.moreOrdinals.get(slot);
-    if (known?.has(key) === true) return;
-    const ordinal = (this.changes[key] as number) + 1;
-    this.changes[key] = ordinal;
-    if (known === undefined) this.moreOrdinals.set(slot, new Map([[key, ordinal]]));
-    else known.set(key, ordinal);
+    const slots = this.changes[key] as number[];
+    if (slots.at(-1) !== slot) slots.push(slot);
   }
 
   /**
@@ -249,11 +214,9 @@ class Segments {
    * known to have changed at `slot`.
    */
   private ordinalAt(slot: number, key: number): number {
-    const write = this.slots.owner[slot];
-    if (write !== undefined && write >= 0 && this.plan.isPlain(write)) {
-      return this.plan.columns.key[write] === key ? (this.ordinal[slot] as number) : -1;
-    }
-    return this.moreOrdinals.get(slot)?.get(key) ?? -1;
+    const slots = this.changes[key] as number[];
+    const at = lowerBound(slots, slot);
+    return slots[at] === slot ? at + 1 : -1;
   }
 
   private versionSeen(key: number, slot: number, createRevision: number, version: number): void {

@@ -96,9 +96,14 @@ export class LeaseTable {
     return id;
   }
 
-  /** Returns the lease's number. Returns -1 for "no lease" and for an id that has no number. */
-  find(lease: LeaseId | undefined): number {
-    return lease === undefined || lease === noLease ? -1 : (this.ids.get(lease) ?? -1);
+  /** Returns the lease's number, or -1 if it has none. */
+  find(lease: LeaseId): number {
+    return this.ids.get(lease) ?? -1;
+  }
+
+  /** Returns the id of an entry of `ReplayStore.lease`. */
+  idOf(lease: number): LeaseId {
+    return lease < 0 ? noLease : (this.leases[lease] as LeaseId);
   }
 
   granted(lease: number, revision: number): void {

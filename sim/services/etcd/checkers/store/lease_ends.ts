@@ -10,7 +10,7 @@
 import { addTo, getOrInsert } from '../../../../../core/base/maps.ts';
 import { type EtcdOperation, type LeaseId } from '../history/etcd_history.ts';
 import { leaseEventOf } from './lease_order.ts';
-import type { PackedHistory } from './packed_history.ts';
+import type { IndexedHistory } from './indexed_history.ts';
 import { returnedBefore, type Slots } from './slots.ts';
 
 /** The facts that a history proves about the ends of its leases. */
@@ -33,7 +33,7 @@ interface LeaseOperations {
 }
 
 /** Finds the leases that certainly ended, and when. */
-export function leaseEndsOf(plan: PackedHistory, slots: Slots): LeaseEnds {
+export function leaseEndsOf(plan: IndexedHistory, slots: Slots): LeaseEnds {
   const bySlot = new Map<number, number[]>();
   const tooLate = new Set<number>();
   const isAfter = (earlier: readonly number[], operation: EtcdOperation): boolean =>
@@ -48,9 +48,9 @@ export function leaseEndsOf(plan: PackedHistory, slots: Slots): LeaseEnds {
   return { bySlot, tooLate };
 }
 
-function byLease(plan: PackedHistory): Map<LeaseId, LeaseOperations> {
+function byLease(plan: IndexedHistory): Map<LeaseId, LeaseOperations> {
   const leases = new Map<LeaseId, LeaseOperations>();
-  for (const [i, operation] of plan.keptOperations()) {
+  for (const [i, operation] of plan.operations.entries()) {
     const event = leaseEventOf(operation, true, plan.lives);
     if (event === null) continue;
     const [lease, input, output] = event;

@@ -14,10 +14,10 @@ import { type EtcdOperation, grantedLease, type LeaseId, noLease } from '../hist
 import type { Operation } from '../../../../checkers/history/operation.ts';
 import { impossible, isOpen, type Model } from '../../../../checkers/linearizability/model.ts';
 import { searchByModel } from '../../../../checkers/linearizability/wing_gong_lowe.ts';
-import { Role } from './columns.ts';
+import { hasFixedEffect } from './writes.ts';
 import type { RealTimeClash } from './errors_and_compactions.ts';
 import { leasesIn } from './lease_lives.ts';
-import type { PackedHistory } from './packed_history.ts';
+import { type IndexedHistory, Role } from './indexed_history.ts';
 import { type Guess, returnedBefore, type Slots } from './slots.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
@@ -64,17 +64,18 @@ export interface LeaseClash extends RealTimeClash {
  * for some lease.
  */
 export function checkLeases(
-  plan: PackedHistory,
+  plan: IndexedHistory,
   slots: Slots,
   makers: Int32Array,
 ): LeaseClash | 'unknown' | null {
   const slotOf = new Map<number, number>();
   const byLease = new Map<LeaseId, LeaseEvent[]>();
   makers.forEach((i, slot) => {
-    if (i >= 0 && !plan.isPlain(i)) slotOf.set(completedEnd(plan, slots, i, slot) ?? i, slot);
+    if (i >= 0 && !hasFixedEffect(plan.at(i).input))
+      slotOf.set(completedEnd(plan, slots, i, slot) ?? i, slot);
   });
   leaveEarliestEnds(plan, slots, slotOf);
-  for (const [i, operation] of plan.keptOperations()) {
+  for (const [i, operation] of plan.operations.entries()) {
     const events = leaseEventOf(operation, slotOf.has(i) && !plan.effects.has(i), plan.lives);
     if (events === null) continue;
     addTo(byLease, events[0], [i, events[1], events[2]]);
@@ -95,12 +96,12 @@ export function checkLeases(
  * Returns, for each lease, the index of the last read that returned one of its keys. The lease existed at
  * that time, because ending a lease deletes its keys.
  */
-function lastKeyReads(plan: PackedHistory): Map<LeaseId, number> {
+function lastKeyReads(plan: IndexedHistory): Map<LeaseId, number> {
   const { role, revision, callNs } = plan.columns;
   const isLater = (a: number, b: number): boolean =>
     ((revision[a] as number) - (revision[b] as number) || (callNs[a] as number) - (callNs[b] as number)) >= 0;
   const last = new Map<LeaseId, number>();
-  for (const [i, { input, outcome }] of plan.keptOperations()) {
+  for (const [i, { input, outcome }] of plan.operations.entries()) {
     if (role[i] !== Role.observe || input.kind !== 'range' || (input.range.revision ?? 0) > 0) continue;
     if (outcome.status !== 'ok' || outcome.output.kind !== 'range') continue;
     for (const { lease } of outcome.output.range.kvs)
@@ -144,7 +145,7 @@ function guessedClash(
  * looks for a completed revoke of the same lease whose response has that revision, because it explains the
  * revision equally well. Returns the completed revoke's index, or null.
  */
-function completedEnd(plan: PackedHistory, slots: Slots, maker: number, slot: number): number | null {
+function completedEnd(plan: IndexedHistory, slots: Slots, maker: number, slot: number): number | null {
   const { input, outcome } = plan.at(maker);
   if (input.kind !== 'lease_revoke' || outcome.status === 'ok') return null;
   for (let at = slots.bucketStart[slot] as number; at < (slots.bucketStart[slot + 1] as number); at++) {
@@ -161,9 +162,9 @@ function completedEnd(plan: PackedHistory, slots: Slots, maker: number, slot: nu
  * them to a revision. This function reassigns each such revision to the last-called operation that fits. The
  * earlier operations remain available to explain a lease that ended without keys, and so without a revision.
  */
-function leaveEarliestEnds(plan: PackedHistory, slots: Slots, slotOf: Map<number, number>): void {
+function leaveEarliestEnds(plan: IndexedHistory, slots: Slots, slotOf: Map<number, number>): void {
   const ends = new Map<LeaseId, number[]>();
-  for (const [i, { input, outcome }] of plan.keptOperations()) {
+  for (const [i, { input, outcome }] of plan.operations.entries()) {
     if (input.kind !== 'lease_revoke' || outcome.status !== 'unknown') continue;
     const { ID } = input.lease_revoke;
     ends.set(ID, [...(ends.get(ID) ?? []), i]);
@@ -195,7 +196,7 @@ function isWrong(operations: readonly LeaseOperation[]): boolean {
 export function leaseEventOf(
   operation: EtcdOperation,
   isMaker: boolean,
-  lives: PackedHistory['lives'],
+  lives: IndexedHistory['lives'],
 ): readonly [LeaseId, LeaseInput, LeaseOutput | undefined] | null {
   const { input, outcome } = operation;
   if (outcome.status === 'fail') return null;
@@ -226,11 +227,11 @@ export function leaseEventOf(
 }
 
 class Places {
-  private readonly plan: PackedHistory;
+  private readonly plan: IndexedHistory;
   private readonly slots: Slots;
   private readonly slotOf: ReadonlyMap<number, number>;
 
-  constructor(plan: PackedHistory, slots: Slots, slotOf: ReadonlyMap<number, number>) {
+  constructor(plan: IndexedHistory, slots: Slots, slotOf: ReadonlyMap<number, number>) {
     this.plan = plan;
     this.slots = slots;
     this.slotOf = slotOf;

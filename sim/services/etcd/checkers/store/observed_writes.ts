@@ -17,8 +17,8 @@ import {
   type Pair,
   type RangeResult,
 } from '../history/etcd_history.ts';
-import { Plain, Role } from './columns.ts';
-import type { PackedHistory, PastRead } from './packed_history.ts';
+import { swapOf } from './writes.ts';
+import type { IndexedHistory, PastRead } from './indexed_history.ts';
 import { Lists } from './slot_lists.ts';
 import type { Slots } from './slots.ts';
 
@@ -67,19 +67,21 @@ export class ObservedWrites {
    */
   readonly seenMore = new Map<number, Map<number, number>>();
   readonly moreVersions = new Map<number, Map<number, readonly [number, number]>>();
-  /**
-   * Per slot: the keys that its write changed, if that write is known and is not a simple single-key (plain)
-   * operation.
-   */
-  readonly changedKeys = new Map<number, number[]>();
+  /** Per slot: the keys that its write changed, if that write is known. */
+  readonly changedKeys: (number[] | undefined)[];
   // Per key: the slot most recently added to `writes`, `absent` and `present`, or -1.
   private readonly lastWrite: Int32Array;
   private readonly lastAbsent: Int32Array;
   private readonly lastPresent: Int32Array;
-  private readonly plan: PackedHistory;
+  private readonly plan: IndexedHistory;
   private readonly slots: Slots;
 
-  constructor(plan: PackedHistory, slots: Slots, watches: EtcdHistory['watches'], past: readonly PastRead[]) {
+  constructor(
+    plan: IndexedHistory,
+    slots: Slots,
+    watches: EtcdHistory['watches'],
+    past: readonly PastRead[],
+  ) {
     this.plan = plan;
     this.slots = slots;
     const keys = plan.table.size;
@@ -89,9 +91,10 @@ export class ObservedWrites {
     this.seenUntil = new Int32Array(slots.count + 1);
     this.seenCreate = new Int32Array(slots.count + 1);
     this.seenVersion = new Int32Array(slots.count + 1);
+    this.changedKeys = Array.from({ length: slots.count + 1 }, () => undefined);
     this.collect();
     for (const { by, revision, request, response } of past)
-      this.visitRange(by, request, response, revision - slots.initial, -1, -1);
+      this.visitRange(by, request, response, revision - slots.initial, -1);
     for (const { responses } of watches) {
       for (const { response } of responses) {
         for (const { type, kv } of response.events ?? []) {
@@ -117,19 +120,13 @@ export class ObservedWrites {
   private deduce(): void {
     const { plan, slots } = this;
     if (this.evidence.size === 0) return;
-    const { plain, key: keyOf, value: valueOf, operand } = plan.columns;
-    if (!plan.open.some((i) => plain[i] === Plain.swap)) return;
-    /**
-     * Per key: maps each value that a compare-and-swap without a response would write to that swap's index,
-     * or to -1 if several operations would write the value.
-     */
+    /** Per key and value: the open operation that would write it, or -1 if there are several. */
     const writers = plan.table.keys.map(() => new Map<ByteString, number>());
     /** Keys put with ignore_value. Their observed value does not identify the writer. */
     const kept = new Set<number>();
     const note = (i: number, key: number, value: ByteString): void => {
       const ofKey = writers[key] as Map<ByteString, number>;
-      if (plain[i] === Plain.swap) ofKey.set(value, ofKey.has(value) ? -1 : i);
-      else if (ofKey.has(value)) ofKey.set(value, -1);
+      ofKey.set(value, ofKey.has(value) ? -1 : i);
     };
     const visit = (i: number, input: EtcdRequest): void => {
       if (input.kind === 'put') {
@@ -141,84 +138,31 @@ export class ObservedWrites {
         for (const each of input.txn.failure) visit(i, each);
       }
     };
-    for (const i of plan.open) {
-      if (plain[i] === Plain.swap) note(i, keyOf[i] as number, valueOf[i] as ByteString);
-    }
-    for (const i of plan.open) {
-      if (plain[i] === Plain.no) visit(i, plan.at(i).input);
-      else if (plain[i] === Plain.put) note(i, keyOf[i] as number, valueOf[i] as ByteString);
-    }
+    for (const i of plan.open) visit(i, plan.at(i).input);
     for (const [slot, evidence] of this.evidence) {
       for (const { key, value } of evidence) {
         if (key < 0 || typeof value !== 'string' || kept.has(key)) continue;
         const i = writers[key]?.get(value) ?? -1;
-        if (i < 0 || plain[i] !== Plain.swap) continue;
-        this.expected(i, key, (operand[i] as number) - slots.initial, slot - 1);
+        const swap = i < 0 ? null : swapOf(plan.at(i).input);
+        if (swap !== null) this.expected(i, key, swap.expects - slots.initial, slot - 1);
       }
     }
   }
 
   private collect(): void {
-    const { slots, seenKey, seenUntil, seenCreate, seenVersion } = this;
-    const { owner, bucket, bucketStart, initial, count } = slots;
-    const { plain, key, mod, create, version } = this.plan.columns;
+    const { owner, bucket, bucketStart, count } = this.slots;
     for (let s = 0; s <= count; s++) {
       const write = owner[s] as number;
       if (write >= 0) this.visit(write, s, true);
       const end = bucketStart[s + 1] as number;
-      for (let b = bucketStart[s] as number; b < end; b++) {
-        const i = bucket[b] as number;
-        const slot = (mod[i] as number) - initial;
-        // Skip a read that repeats a known observation, as most reads do. But never skip a read whose mod
-        // revision is claimed by no response, because it may report a different value for that revision.
-        const isKnown =
-          plain[i] === Plain.get &&
-          slot > 0 &&
-          seenKey[slot] === key[i] &&
-          seenVersion[slot] === version[i] &&
-          version[i] !== 0 &&
-          seenCreate[slot] === create[i] &&
-          owner[slot] !== -1;
-        if (!isKnown) this.visit(i, s, false);
-        else if (s > (seenUntil[slot] as number)) seenUntil[slot] = s;
-      }
+      for (let b = bucketStart[s] as number; b < end; b++) this.visit(bucket[b] as number, s, false);
     }
   }
 
   private visit(i: number, at: number, isWrite: boolean): void {
-    const { plan } = this;
-    if (plan.isPlain(i)) return this.plain(i, at);
-    const { input, outcome } = plan.at(i);
+    const { input, outcome } = this.plan.at(i);
     if (outcome.status !== 'ok') return;
-    const known = plan.columns.key[i] as number;
-    this.visitResponse(i, input, outcome.output, isWrite ? at - 1 : at, known, isWrite ? at : -1);
-  }
-
-  private plain(i: number, at: number): void {
-    const { columns } = this.plan;
-    const key = columns.key[i] as number;
-    const { initial } = this.slots;
-    const mod = columns.mod[i] as number;
-    switch (columns.plain[i]) {
-      case Plain.put:
-        return this.wrote(key, at);
-      case Plain.delete:
-        if (columns.detail[i] === 0) return this.sawAbsent(key, at);
-        this.sawPresent(key, at - 1);
-        return this.wrote(key, at);
-      case Plain.swap:
-        if (columns.role[i] === Role.write) {
-          this.expected(i, key, (columns.operand[i] as number) - initial, at - 1);
-          return this.wrote(key, at);
-        }
-        this.differs.add(key, at, columns.operand[i] as number);
-        if (columns.detail[i] === 0) return;
-        break;
-      default:
-    }
-    if (mod === 0) return this.sawAbsent(key, at);
-    const slot = mod - initial;
-    this.saw(i, key, columns.value[i], slot, columns.create[i] as number, columns.version[i] as number, at);
+    this.visitResponse(i, input, outcome.output, isWrite ? at - 1 : at, isWrite ? at : -1);
   }
 
   /**
@@ -235,36 +179,31 @@ export class ObservedWrites {
    * Records what the response of operation `i` reveals. `at` is the slot whose state the operation saw, and
    * `made` is the slot that it produced, or -1.
    */
-  private visitResponse(
-    i: number,
-    input: EtcdRequest,
-    output: EtcdResponse,
-    at: number,
-    known: number,
-    made: number,
-  ): void {
+  private visitResponse(i: number, input: EtcdRequest, output: EtcdResponse, at: number, made: number): void {
     const { table } = this.plan;
     if (input.kind === 'range' && output.kind === 'range') {
-      this.visitRange(i, input.range, output.range, at, known, made);
+      this.visitRange(i, input.range, output.range, at, made);
     } else if (input.kind === 'put' && made >= 0) {
-      const key = known >= 0 ? known : table.find(input.put.key);
+      const key = table.find(input.put.key);
       this.wrote(key, made);
       if (keepsSomething(input.put)) this.sawPresent(key, made - 1);
       const found = output.kind === 'put' ? pairBefore(output.put, input.put.prev_kv) : undefined;
       if (found === null) this.sawAbsent(key, made - 1);
-      else if (found !== undefined) this.sawPair(i, found, at, made, key, false);
+      else if (found !== undefined) this.sawPair(i, found, at, made, false);
     } else if (input.kind === 'delete_range' && output.kind === 'delete_range') {
       this.visitDelete(i, input.delete_range, output.delete_range, at, made);
     } else if (input.kind === 'txn' && output.kind === 'txn') {
       const { succeeded, responses } = output.txn;
       for (const compare of succeeded ? input.txn.compare : []) {
         const mod = expectedMod(compare);
-        if (mod > 0) this.expected(i, table.find(compare.key), mod - this.slots.initial, at);
+        if (mod >= 0) this.expected(i, table.find(compare.key), mod - this.slots.initial, at);
       }
+      const swap = succeeded ? null : swapOf(input);
+      if (swap !== null) this.differs.add(table.find(swap.key), at, swap.expects);
       const operations = succeeded ? input.txn.success : input.txn.failure;
       for (let n = 0; n < operations.length; n++) {
         const response = responses[n];
-        if (response !== undefined) this.visitResponse(i, operations[n] as RequestOp, response, at, -1, made);
+        if (response !== undefined) this.visitResponse(i, operations[n] as RequestOp, response, at, made);
       }
     }
   }
@@ -277,7 +216,7 @@ export class ObservedWrites {
     made: number,
   ): void {
     const { table } = this.plan;
-    for (const pair of prev_kvs) this.sawPair(i, pair, at, made, -1, false);
+    for (const pair of prev_kvs) this.sawPair(i, pair, at, made, false);
     if (made >= 0 && deleted > 0) {
       table.visit(from, range_end, (key) => this.wrote(key, made));
       if (isOneKey(range_end)) this.sawPresent(table.find(from), made - 1);
@@ -285,58 +224,34 @@ export class ObservedWrites {
     if (made < 0 && isOneKey(range_end)) this.sawAbsent(table.find(from), at);
   }
 
-  private visitRange(
-    i: number,
-    input: RangeRequest,
-    output: RangeResult,
-    at: number,
-    known: number,
-    made: number,
-  ): void {
+  private visitRange(i: number, input: RangeRequest, output: RangeResult, at: number, made: number): void {
     // Reads of old revisions are collected separately.
     if (i >= 0 && this.isPast(input, at)) return;
-    for (const pair of output.kvs) this.sawPair(i, pair, at, made, known, input.keys_only === true);
+    for (const pair of output.kvs) this.sawPair(i, pair, at, made, input.keys_only === true);
     const isOne = isOneKey(input.range_end);
     // If the read is part of a txn that writes (`made >= 0`), an empty result proves nothing about earlier
     // slots, because the txn itself may have deleted the key.
     const isAbsent =
       output.kvs.length === 0 &&
       (output.count === 0 || (output.count === undefined && input.count_only !== true && !isFiltered(input)));
-    if (isOne && isAbsent && made < 0)
-      this.sawAbsent(known >= 0 ? known : this.plan.table.find(input.key), at);
+    if (isOne && isAbsent && made < 0) this.sawAbsent(this.plan.table.find(input.key), at);
   }
 
   private isPast({ revision = 0 }: RangeRequest, at: number): boolean {
     return revision > 0 && revision - this.slots.initial !== at;
   }
 
-  private sawPair(i: number, pair: Pair, at: number, made: number, known: number, keysOnly: boolean): void {
-    const { key, value, mod_revision, create_revision = 0, version = 0 } = pair;
-    if (mod_revision === undefined || mod_revision - this.slots.initial === made) return;
-    const id = known >= 0 ? known : this.plan.table.find(key);
-    const shown = keysOnly ? undefined : value;
-    this.saw(i, id, shown, mod_revision - this.slots.initial, create_revision, version, at);
-  }
-
-  /**
-   * Records that operation `i`, reading at slot (revision) `at`, saw the key as last put at `slot`. `create`
-   * and `version` are 0 if not reported.
-   */
-  private saw(
-    i: number,
-    key: number,
-    value: ByteString | undefined,
-    slot: number,
-    create: number,
-    version: number,
-    at: number,
-  ): void {
-    if (slot <= 0 || slot > this.slots.count) return;
-    if (key >= 0) {
-      this.calmTo(key, slot, at);
-      if (create !== 0 && version !== 0) this.sawVersion(i, key, slot, create, version);
-    }
-    if (this.slots.owner[slot] === -1) this.add(slot, { key, value, seenBy: i });
+  private sawPair(i: number, pair: Pair, at: number, made: number, keysOnly: boolean): void {
+    const { value, mod_revision, create_revision, version } = pair;
+    if (mod_revision === undefined) return;
+    const slot = mod_revision - this.slots.initial;
+    if (slot === made || slot <= 0 || slot > this.slots.count) return;
+    const key = this.plan.table.find(pair.key);
+    this.calmTo(key, slot, at);
+    if (key >= 0 && create_revision !== undefined && version !== undefined)
+      this.sawVersion(i, key, slot, create_revision, version);
+    if (this.slots.owner[slot] === -1)
+      this.add(slot, { key, value: keysOnly ? undefined : value, seenBy: i });
   }
 
   private add(slot: number, evidence: ObservedWrite): void {
@@ -382,12 +297,9 @@ export class ObservedWrites {
   }
 
   private wrote(key: number, slot: number): void {
-    const owner = this.slots.owner[slot] as number;
-    if (owner >= 0 && !this.plan.isPlain(owner)) {
-      const keys = this.changedKeys.get(slot);
-      if (keys === undefined) this.changedKeys.set(slot, [key]);
-      else if (!keys.includes(key)) keys.push(key);
-    }
+    const keys = this.changedKeys[slot];
+    if (keys === undefined) this.changedKeys[slot] = [key];
+    else if (!keys.includes(key)) keys.push(key);
     this.note(this.writes, this.lastWrite, key, slot);
   }
 

@@ -6,12 +6,13 @@ import {
   isInKeyOrder,
   isOneKey,
   fetchLimit,
+  type Modelled,
+  noLease,
   type Pair,
   passes,
   type RangeResult,
   sortingOf,
 } from '../history/etcd_history.ts';
-import type { Columns } from './columns.ts';
 import type { KeyTable, LeaseTable } from './key_table.ts';
 import type { ReplayStore } from './replay_store.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
@@ -54,199 +55,78 @@ export class Reads {
     return false;
   }
 
-  /**
-   * Fast path that checks a simple single-key read directly from the columns, without building its object.
-   */
-  plainGet(columns: Columns, i: number, key: number, revision: number): boolean {
-    const { store } = this;
-    this.revision = revision;
-    const mod = columns.mod[i] as number;
-    if (mod === 0 && store.mod[key] === 0) return true;
-    if (mod === store.mod[key] && columns.value[i] === store.value[key]) {
-      const [create, version] = [columns.create[i], columns.version[i]];
-      const same =
-        (create === 0 || create === store.create[key]) && (version === 0 || version === store.version[key]);
-      if (same && (columns.lease[i] === 0 || store.lease[key] === -1)) return true;
+  /** Whether a range response matches the state. */
+  range(request: RangeRequest, response: RangeResult): boolean {
+    const { table, store, revision } = this;
+    const { kvs, count, more } = response;
+    const existing: number[] = [];
+    let sureFrom = revision;
+    table.visit(request.key, request.range_end, (id) => {
+      sureFrom = Math.min(sureFrom, store.lastSure[id] as number);
+      if (store.mod[id] !== 0) existing.push(id);
+    });
+    const wanted = request.count_only === true ? [] : wantedKeys(request, existing, table, store);
+    const { limit = 0 } = request;
+    const shown = limit > 0 ? Math.min(limit, wanted.length) : wanted.length;
+    const target = sortingOf(request)?.target;
+    for (let at = 0; at < Math.max(shown, kvs.length); at++) {
+      const [pair, due] = [kvs[at], wanted[at]];
+      if (pair === undefined) return this.missing(request, due as number);
+      const id = table.find(pair.key);
+      if (id < 0 || store.mod[id] === 0) return this.wrongState(pair.key);
+      if (due === undefined) return this.fail(-1, 0, this.stateAt(pair.key, id));
+      // etcd may return tied keys in any order.
+      const fits =
+        id === due ||
+        (target !== undefined && compareBy(target, id, due, table, store) === 0 && wanted.includes(id));
+      if (!fits) return this.missing(request, due);
+      if (!this.pair(pair, id, request.keys_only === true)) return false;
     }
-    const name = this.table.keys[key] as ByteString;
-    const pair = columns.pair(i, name);
-    if (pair !== null && store.mod[key] !== 0) return this.pair(pair, key, false);
-    return this.fail(key, store.lastSure[key] as number, this.stateAt(name, key));
-  }
-
-  /**
-   * Whether a range response matches the state. `known` is the number of the request's key, or -1 to look it
-   * up.
-   */
-  range(request: RangeRequest, response: RangeResult, known: number): boolean {
-    if (!isInKeyOrder(request)) return this.sortedRange(request, response);
-    if (!isOneKey(request.range_end)) return this.rangeOfMany(request, response);
-    const id = known >= 0 ? known : this.table.find(request.key);
-    const exists = id >= 0 && this.store.mod[id] !== 0;
-    const { kvs, count } = response;
-    if (response.more === true) return this.wrongMore(1, true);
-    const shown = exists && request.count_only !== true ? 1 : 0;
-    const pair = kvs[0];
-    if (kvs.length !== shown || (count !== undefined && count !== (exists ? 1 : 0))) {
-      return this.fail(
-        id,
-        id < 0 ? this.revision : (this.store.lastSure[id] as number),
-        this.stateAt(request.key, id),
+    if (count !== undefined && count !== existing.length) {
+      if (isOneKey(request.range_end)) return this.wrongState(request.key);
+      const text = msg(
+        'store/wrong-count',
+        "{keys} in the range at revision {revision}, whereas the response's count is {count}",
+        { keys: keys(existing.length), revision, count },
       );
+      return this.fail(-1, sureFrom, text);
     }
-    return pair === undefined || this.pair(pair, id, request.keys_only === true);
-  }
-
-  /**
-   * Reports a range response whose `more` flag is wrong. `shown` is the number of matching keys before the
-   * limit applies.
-   */
-  private wrongMore(shown: number, more: boolean): false {
+    if (more === undefined || more === wanted.length > shown) return true;
+    const claim = more ? msg('store/are', 'are') : msg('store/are-no', 'are no');
     const text = msg(
       'store/wrong-more-flag',
       'at revision {revision} {keys} to return, whereas the response says that there {claim} more',
-      {
-        revision: this.revision,
-        keys: keys(shown),
-        claim: more ? msg('store/are', 'are') : msg('store/are-no', 'are no'),
-      },
+      { revision, keys: keys(wanted.length), claim },
     );
     return this.fail(-1, 0, text);
   }
 
-  private rangeOfMany(request: RangeRequest, { kvs, count, more }: RangeResult): boolean {
-    const { table, store } = this;
-    const order = table.inOrder();
-    const end = table.upperBound(request.range_end as ByteString);
-    const limit =
-      request.count_only === true ? 0 : (request.limit ?? 0) > 0 ? (request.limit as number) : Infinity;
-    let [found, sureFrom] = [0, this.revision];
-    for (let at = table.lowerBound(request.key); at < end; at++) {
-      const id = order[at] as number;
-      sureFrom = Math.min(sureFrom, store.lastSure[id] as number);
-      const pair = found < limit ? kvs[found] : undefined;
-      const isShown = pair?.key === table.keys[id];
-      if (store.mod[id] === 0) {
-        if (isShown)
-          return this.fail(id, store.lastSure[id] as number, this.stateAt(table.keys[id] as ByteString, id));
-        continue;
-      }
-      if (found < limit) {
-        if (pair === undefined || !isShown) {
-          // Either this key is missing, or the returned one is out of order or out of range.
-          return this.fail(
-            id,
-            store.lastSure[id] as number,
-            msg('store/missing-key', '{state}, and it is not in the response', {
-              state: this.stateAt(table.keys[id] as ByteString, id),
-            }),
-          );
-        }
-        if (!this.pair(pair, id, request.keys_only === true)) return false;
-      }
-      found++;
-    }
-    const shown = Math.min(found, limit);
-    if (kvs.length !== shown)
-      return this.fail(
-        -1,
-        sureFrom,
-        msg(
-          'store/wrong-length',
-          '{keys} in the range at revision {revision}, whereas the response has {length}',
-          {
-            keys: keys(found),
-            revision: this.revision,
-            length: kvs.length,
-          },
-        ),
-      );
-    if (count !== undefined && count !== found)
-      return this.fail(
-        -1,
-        sureFrom,
-        msg(
-          'store/wrong-count',
-          "{keys} in the range at revision {revision}, whereas the response's count is {count}",
-          {
-            keys: keys(found),
-            revision: this.revision,
-            count,
-          },
-        ),
-      );
-    const isCut = limit > 0 && found > limit;
-    return more === undefined || more === isCut || this.wrongMore(found, more);
+  /** Reports a response that is wrong about whether a key exists. */
+  private wrongState(key: ByteString): false {
+    const id = this.table.find(key);
+    return this.fail(id, this.store.lastSure[id] ?? this.revision, this.stateAt(key, id));
   }
 
-  /** Checks a range that sorts or filters. Its result depends on every key in the range. */
-  private sortedRange(request: RangeRequest, { kvs, count, more }: RangeResult): boolean {
-    const { table, store } = this;
-    const wanted = wantedKeys(request, table, store);
-    const limit = request.limit ?? 0;
-    const shown =
-      request.count_only === true ? 0 : limit > 0 ? Math.min(limit, wanted.length) : wanted.length;
-    let existing = 0;
-    table.visit(request.key, request.range_end, (id) => {
-      if (store.mod[id] !== 0) existing++;
+  /** Reports that a range response does not have a key where it is due. */
+  private missing(request: RangeRequest, id: number): false {
+    const key = this.table.keys[id] as ByteString;
+    const text = msg('store/missing-key', '{state}, and it is missing from its place in the response', {
+      state: this.stateAt(key, id),
     });
-    const at = misplaced(request, kvs, wanted, table, store);
-    const state = msg('store/range-size', 'at revision {revision} {keys} in the range', {
-      revision: this.revision,
-      keys: keys(existing),
-    });
-    if (at >= 0)
-      return this.fail(
-        -1,
-        0,
-        msg('store/wrong-position', "{state}, and {key} can't be the {position} key in the response", {
-          state,
-          key: toText((kvs[at] as Pair).key),
-          position: place(at),
-        }),
-      );
-    if (kvs.length !== shown)
-      return this.fail(
-        -1,
-        0,
-        msg('store/wrong-page-length', '{state}, so the response should have {shown}, but it has {length}', {
-          state,
-          shown,
-          length: kvs.length,
-        }),
-      );
-    if (count !== undefined && count !== existing)
-      return this.fail(
-        -1,
-        0,
-        msg('store/wrong-page-count', "{state}, whereas the response's count is {count}", { state, count }),
-      );
-    const isCut = shown > 0 && wanted.length > shown;
-    if (more !== undefined && more !== isCut) return this.wrongMore(wanted.length, more);
-    return kvs.every((pair) => this.pair(pair, table.find(pair.key), request.keys_only === true));
+    // With a filter or a sort order, the place depends on every key in the range.
+    if (!isInKeyOrder(request)) return this.fail(-1, 0, text);
+    return isOneKey(request.range_end)
+      ? this.wrongState(key)
+      : this.fail(id, this.store.lastSure[id] as number, text);
   }
 
-  pair(pair: Pair, id: number, keysOnly: boolean): boolean {
+  private pair(
+    pair: Modelled<Pair, 'key' | 'value' | 'mod_revision' | 'create_revision' | 'version' | 'lease'>,
+    id: number,
+    keysOnly: boolean,
+  ): boolean {
     const { store } = this;
     const name = this.table.keys[id] as ByteString;
-    if (pair.key !== name)
-      return this.fail(
-        -1,
-        0,
-        msg('store/wrong-key', 'it returns the key {key}, which is not the one requested', {
-          key: toText(pair.key),
-        }),
-      );
-    // No state of the store could explain a value in a keys-only response, so `from` is Infinity: no revision
-    // is to blame.
-    if (keysOnly && pair.value !== '')
-      return this.fail(
-        -1,
-        Infinity,
-        msg('store/unexpected-value', 'it shows the value of {key}, although only keys were requested', {
-          key: toText(name),
-        }),
-      );
     if (
       (pair.mod_revision !== undefined && pair.mod_revision !== store.mod[id]) ||
       (!keysOnly && pair.value !== store.value[id])
@@ -295,8 +175,8 @@ export class Reads {
       );
       return this.fail(id, from, text, this.untilLast(pair, id));
     }
-    if (pair.lease !== undefined && this.leases.find(pair.lease) !== store.lease[id]) {
-      const lease = this.leases.leases[store.lease[id] as number];
+    const lease = this.leases.idOf(store.lease[id] as number);
+    if (pair.lease !== undefined && pair.lease !== lease) {
       return this.fail(
         id,
         0,
@@ -304,7 +184,7 @@ export class Reads {
           revision: this.revision,
           key: toText(name),
           lease:
-            lease === undefined
+            lease === noLease
               ? msg('lease/none', 'no lease')
               : msg('lease/id', 'lease {lease}', { lease: String(lease) }),
         }),
@@ -359,22 +239,26 @@ export function keys(count: number): StructuredMessage {
     : msg('store/keys', 'there are {count} keys', { count });
 }
 
-function place(at: number): string {
-  return ['first', 'second', 'third'][at] ?? `${at + 1}th`;
-}
-
 /**
  * The numbers of the keys that a range matches, in its sort order and before its limit applies. Ties are
  * sorted by key.
  */
-function wantedKeys(request: RangeRequest, table: KeyTable, store: ReplayStore): number[] {
-  const found: number[] = [];
-  table.visit(request.key, request.range_end, (id) => {
-    if (store.mod[id] !== 0) found.push(id);
-  });
-  const wanted = found
+function wantedKeys(
+  request: RangeRequest,
+  existing: number[],
+  table: KeyTable,
+  store: ReplayStore,
+): number[] {
+  if (isInKeyOrder(request)) return existing;
+  const wanted = existing
     .slice(0, fetchLimit(request))
-    .filter((id) => passes(request, store.mod[id] as number, store.create[id] as number));
+    .filter((id) =>
+      passes(request, {
+        mod_revision: store.mod[id] as number,
+        create_revision: store.create[id] as number,
+        version: store.version[id] as number,
+      }),
+    );
   const sorting = sortingOf(request);
   if (sorting === null) return wanted;
   const { target, sign } = sorting;
@@ -385,7 +269,7 @@ function wantedKeys(request: RangeRequest, table: KeyTable, store: ReplayStore):
   );
 }
 
-/** Compares two keys by a range's sort target. etcd may return ties in either order. */
+/** Compares two keys by a range's sort target. */
 function compareBy(target: SortTarget, a: number, b: number, table: KeyTable, store: ReplayStore): number {
   switch (target) {
     case 'KEY':
@@ -399,23 +283,4 @@ function compareBy(target: SortTarget, a: number, b: number, table: KeyTable, st
     case 'MOD':
       return (store.mod[a] as number) - (store.mod[b] as number);
   }
-}
-
-/** The index of the first returned pair that is out of place, or -1. Tied keys may appear in any order. */
-function misplaced(
-  request: RangeRequest,
-  kvs: readonly Pair[],
-  wanted: readonly number[],
-  table: KeyTable,
-  store: ReplayStore,
-): number {
-  const target = sortingOf(request)?.target;
-  const left = new Set(wanted);
-  return kvs.findIndex(({ key }, at) => {
-    const id = table.find(key);
-    const expected = wanted[at];
-    // Each key may appear only once.
-    if (expected === undefined || !left.delete(id)) return true;
-    return id !== expected && (target === undefined || compareBy(target, id, expected, table, store) !== 0);
-  });
 }

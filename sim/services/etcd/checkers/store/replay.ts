@@ -1,6 +1,6 @@
 /**
  * Replays requests in revision order and compares each response with the store's state. A request without a
- * response is only applied.
+ * response is only applied. The responses must be well-formed (malformed.ts).
  */
 import type {
   Compare,
@@ -10,7 +10,6 @@ import type {
   TxnRequest,
 } from '../../../../../core/api/kv.ts';
 import { type ByteString, compareStrings, emptyByteString, toText } from '../../../../../core/base/bytes.ts';
-import { kindText } from '../history/call_json.ts';
 import {
   type DeleteRangeResult,
   type EtcdRequest,
@@ -20,13 +19,12 @@ import {
   holds,
   isOneKey,
   keepsSomething,
-  type LeaseId,
+  type Modelled,
   noLease,
   type PutResult,
   type RangeResult,
   type TxnResult,
 } from '../history/etcd_history.ts';
-import { type Columns, Plain, Role } from './columns.ts';
 import type { KeyTable, LeaseTable } from './key_table.ts';
 import { keys, Reads } from './reads.ts';
 import type { ReplayStore } from './replay_store.ts';
@@ -39,8 +37,7 @@ function holdsFor(compare: Compare, id: number, store: ReplayStore, leases: Leas
     case 'VALUE':
       return exists && holds(compare.result, compareStrings(store.value[id] as string, compare.value));
     case 'LEASE': {
-      const lease = exists ? (store.lease[id] as number) : -1;
-      const attached = lease < 0 ? noLease : (leases.leases[lease] as LeaseId);
+      const attached = exists ? leases.idOf(store.lease[id] as number) : noLease;
       return holds(compare.result, attached < compare.lease ? -1 : attached > compare.lease ? 1 : 0);
     }
     case 'MOD':
@@ -84,21 +81,15 @@ export class Replay {
   /**
    * Applies a write as the change at `revision`, or checks a read at that revision. Returns false and sets
    * `reads.clash` if the response is wrong. `sure` is false if the write got no response and is only assumed
-   * to have happened. `key` is the number of the request's key, or -1 to look it up.
+   * to have happened.
    */
-  run(
-    request: EtcdRequest,
-    response: EtcdResponse | null,
-    revision: number,
-    sure: boolean,
-    key: number,
-  ): boolean {
+  run(request: EtcdRequest, response: EtcdResponse | null, revision: number, sure: boolean): boolean {
     this.revision = revision;
     this.reads.revision = revision;
     this.sure = sure;
     this.changed = false;
     this.oldestRead = Infinity;
-    return this.step(request, response, key);
+    return this.step(request, response);
   }
 
   /**
@@ -106,66 +97,17 @@ export class Replay {
    */
   runPast(request: RangeRequest, response: RangeResult, revision: number): boolean {
     this.reads.revision = revision;
-    return this.reads.range(request, response, -1);
+    return this.reads.range(request, response);
   }
 
-  /** Fast path for a put without a lease. */
-  runPut(key: number, value: ByteString, revision: number): void {
-    this.store.put(key, value, -1, revision, true);
-  }
-
-  /**
-   * Fast path for a simple single-key delete. If the response is wrong, returns false without describing the
-   * mismatch.
-   */
-  runDelete(columns: Columns, i: number, key: number, revision: number): boolean {
-    const exists = this.store.mod[key] !== 0;
-    if (exists !== (columns.detail[i] === 1)) return false;
-    if (exists) this.store.remove(key, revision, true);
-    return true;
-  }
-
-  /**
-   * Fast path for a simple compare-and-swap of one key. If the response is wrong, returns false, possibly
-   * without describing the mismatch.
-   */
-  runSwap(columns: Columns, i: number, key: number, revision: number): boolean {
-    const isExpected = this.store.mod[key] === columns.operand[i];
-    if (isExpected !== (columns.role[i] === Role.write)) return false;
-    if (isExpected) this.store.put(key, columns.value[i] as ByteString, -1, revision, true);
-    else if (columns.detail[i] === 1) return this.reads.plainGet(columns, i, key, revision);
-    return true;
-  }
-
-  /**
-   * Fast path that applies a simple single-key (plain) write that got no response. Returns false if the write
-   * would change nothing.
-   */
-  runOpen(columns: Columns, i: number, revision: number): boolean {
-    const { store } = this;
-    const key = columns.key[i] as number;
-    const kind = columns.plain[i];
-    const mod = store.mod[key] as number;
-    if (kind === Plain.delete) {
-      if (mod !== 0) store.remove(key, revision, false);
-      return mod !== 0;
-    }
-    if (kind === Plain.swap && mod !== columns.operand[i]) return false;
-    store.put(key, columns.value[i] as ByteString, -1, revision, false);
-    return true;
-  }
-
-  private step(request: EtcdRequest, response: EtcdResponse | null, key: number): boolean {
-    if (response !== null && response.kind !== request.kind) {
-      return this.wrongResponseKind(request, response);
-    }
+  private step(request: EtcdRequest, response: EtcdResponse | null): boolean {
     switch (request.kind) {
       case 'put':
-        return this.put(request.put, response?.kind === 'put' ? response.put : null, key);
+        return this.put(request.put, response?.kind === 'put' ? response.put : null);
       case 'range':
         if ((request.range.revision ?? 0) > 0)
           return this.past(request.range.revision as number, response === null);
-        return response?.kind !== 'range' || this.reads.range(request.range, response.range, key);
+        return response?.kind !== 'range' || this.reads.range(request.range, response.range);
       case 'delete_range': {
         const result = response?.kind === 'delete_range' ? response.delete_range : null;
         return this.deleteRange(request.delete_range, result);
@@ -182,17 +124,6 @@ export class Replay {
     }
   }
 
-  private wrongResponseKind(request: EtcdRequest, response: EtcdResponse): false {
-    return this.reads.fail(
-      -1,
-      0,
-      msg('store/wrong-response-kind', 'a {request} got the response of a {response}', {
-        request: kindText(request),
-        response: kindText(response),
-      }),
-    );
-  }
-
   /** Notes a read of a specific revision. `runPast` checks its result when the replay is at that revision. */
   private past(revision: number, isOpen: boolean): boolean {
     // A request that reads a future revision fails. So if this request got no response, it cannot be the one
@@ -204,10 +135,13 @@ export class Replay {
 
   // --- Applying puts, deletes and lease revokes
 
-  private put(request: PutRequest, result: PutResult | null, known: number): boolean {
+  private put(
+    request: Modelled<PutRequest, 'key' | 'value' | 'lease' | 'prev_kv' | 'ignore_value' | 'ignore_lease'>,
+    result: PutResult | null,
+  ): boolean {
     const { store } = this;
     const { key } = request;
-    const id = known >= 0 ? known : this.table.find(key);
+    const id = this.table.find(key);
     const isNew = keepsSomething(request) && store.mod[id] === 0;
     if (isNew) {
       const text = msg(
@@ -217,8 +151,8 @@ export class Replay {
       );
       return this.reads.fail(id, store.lastSure[id] as number, text);
     }
-    const number =
-      request.ignore_lease === true ? (store.lease[id] as number) : this.leases.find(request.lease);
+    const named = request.lease ? this.leases.find(request.lease) : -1;
+    const number = request.ignore_lease === true ? (store.lease[id] as number) : named;
     if (number >= 0 && !this.isAlive(number)) {
       const state = msg('lease/state', 'lease {lease} {state}', {
         lease: String(this.leases.leases[number]),
@@ -253,11 +187,14 @@ export class Replay {
       : msg('lease/never-granted', 'was never granted');
   }
 
-  private deleteRange(request: DeleteRangeRequest, result: DeleteRangeResult | null): boolean {
+  private deleteRange(
+    request: Modelled<DeleteRangeRequest, 'key' | 'range_end' | 'prev_kv'>,
+    result: DeleteRangeResult | null,
+  ): boolean {
     const kvs = result === null ? undefined : foundByDelete(result, request.prev_kv);
     if (kvs !== undefined) {
       const { prev_kv: _, ...range } = request;
-      if (!this.reads.range(range, { kvs }, -1)) return false;
+      if (!this.reads.range(range, { kvs })) return false;
     }
     let deleted = 0;
     let [last, sureFrom] = [-1, this.revision];
@@ -288,7 +225,7 @@ export class Replay {
 
   private revoke(lease: number): boolean {
     const { store, leases } = this;
-    if (lease < 0 || !this.isAlive(lease)) return false;
+    if (!this.isAlive(lease)) return false;
     for (const key of this.keysOf(lease)) store.remove(key, this.revision, this.sure);
     // If the lease id was granted several times, its earlier grants must have ended unobserved, so count them
     // as ended too. If this revoke deleted no keys, do not count grants at the latest revision: the revoke
@@ -317,28 +254,19 @@ export class Replay {
     }
   }
 
-  private txn(request: TxnRequest, result: TxnResult | null): boolean {
+  private txn(
+    request: Modelled<TxnRequest, 'compare' | 'success' | 'failure'>,
+    result: TxnResult | null,
+  ): boolean {
     const succeeded = this.branches[this.nextBranch++] as boolean;
     if (result !== null && result.succeeded !== succeeded) return this.comparedWrongly(request, succeeded);
     const operations = succeeded ? request.success : request.failure;
-    if (result !== null && result.responses.length !== operations.length) {
-      return this.reads.fail(
-        -1,
-        0,
-        msg('store/wrong-result-count', 'it has {operations} operations and {responses} results', {
-          operations: operations.length,
-          responses: result.responses.length,
-        }),
-      );
-    }
     for (let i = 0; i < operations.length; i++) {
       const operation = operations[i] as EtcdRequest;
       const response = result === null ? null : (result.responses[i] as EtcdResponse);
-      if (response !== null && response.kind !== operation.kind)
-        return this.wrongResponseKind(operation, response);
       if (operation.kind === 'txn') {
         if (!this.txn(operation.txn, response?.kind === 'txn' ? response.txn : null)) return false;
-      } else if (!this.step(operation, response, -1)) {
+      } else if (!this.step(operation, response)) {
         return false;
       }
     }

@@ -13,11 +13,11 @@ import { type ByteString, toText } from '../../../../../core/base/bytes.ts';
 import { type EtcdRequest, isBlindPut, type PersistedEntry } from '../history/etcd_history.ts';
 import { type Budget, Meter } from '../../../../checkers/linearizability/model.ts';
 import type { CandidateOrder } from './candidate_order.ts';
-import { Plain, Role } from './columns.ts';
+import { hasFixedEffect } from './writes.ts';
 import { CommitOrder } from './commit_order.ts';
 import type { Compactions } from './errors_and_compactions.ts';
 import type { LeaseEnds } from './lease_ends.ts';
-import type { PackedHistory, PastRead } from './packed_history.ts';
+import { type IndexedHistory, type PastRead, Role } from './indexed_history.ts';
 import type { Clash } from './reads.ts';
 import { Replay } from './replay.ts';
 import { ReplayStore } from './replay_store.ts';
@@ -71,7 +71,7 @@ export interface StoreSearchResult {
  * no open slot can be responsible for is a violation.
  */
 export class StoreSearch {
-  private readonly plan: PackedHistory;
+  private readonly plan: IndexedHistory;
   private readonly slots: Slots;
   /** The writes that may have produced each unclaimed revision. Null if responses claim every revision. */
   private readonly candidates: CandidateOrder['candidates'] | null;
@@ -120,7 +120,7 @@ export class StoreSearch {
   readonly spent: Int32Array;
 
   constructor(
-    plan: PackedHistory,
+    plan: IndexedHistory,
     slots: Slots,
     order: CandidateOrder | null,
     compactions: Compactions,
@@ -200,7 +200,7 @@ export class StoreSearch {
    */
   private checkWatchedDeletes(slot: number, mark: number): WrongResponse | null {
     const { watched, plan, slots, store } = this;
-    if (watched === null || plan.isPlain(slots.owner[slot] as number)) return null;
+    if (watched === null || hasFixedEffect(plan.at(slots.owner[slot] as number).input)) return null;
     // Only deletes matter here. A completed put makes the same change in every linearization, so if a watch
     // missed it, the watch checker reports that.
     const hasDeleted = store.keysChangedSince(mark).some((key) => store.mod[key] === 0);
@@ -221,7 +221,8 @@ export class StoreSearch {
     const { plan, slots, candidates } = this;
     const operation = this.makers[slots.open[index] as number] as number;
     // A txn's effect depends on every key that it compared.
-    if (!plan.isPlain(operation)) this.blameFor(plan.at(operation).input, index, blame);
+    const { input } = plan.at(operation);
+    if (!hasFixedEffect(input)) this.blameFor(input, index, blame);
     const key = blame.keyOf(index);
     if (key >= 0 && candidates?.touches(operation, key) === false) (this.refuted[index] ??= []).push(key);
     blame.remove(index);
@@ -337,23 +338,20 @@ export class StoreSearch {
       return false;
     }
     if (this.isSpent(operation, slot, index)) return false;
-    const isPlain = plan.isPlain(operation);
+    const { input } = plan.at(operation);
     const revision = slot + slots.initial;
-    const runs = isPlain
-      ? replay.runOpen(plan.columns, operation, revision)
-      : replay.run(plan.at(operation).input, null, revision, false, -1) && replay.changed;
+    const runs = replay.run(input, null, revision, false) && replay.changed;
     const matchesWatches =
       runs && (this.watched?.agree(revision, store, this.marks[index] as number) ?? true);
-    if (matchesWatches && (isPlain || this.couldReadPast(operation, slot))) {
+    if (matchesWatches && this.couldReadPast(operation, slot)) {
       this.fills[operation] = index;
       this.makers[slot] = operation;
       this.spend(operation, slot, 1);
       return true;
     }
     store.rollBack(this.marks[index] as number);
-    // If a simple single-key write did change the store, its effect does not depend on earlier slots, so none
-    // of them is to blame.
-    if (!(runs && isPlain)) this.blameFor(plan.at(operation).input, index, this.blameAt(index));
+    // A fixed effect does not depend on earlier slots, so none of them is to blame if it is the wrong one.
+    if (!(runs && hasFixedEffect(input))) this.blameFor(input, index, this.blameAt(index));
     return false;
   }
 
@@ -544,7 +542,7 @@ interface WrongResponse extends Clash {
 
 /** Compares a history's responses with the replayed state, slot by slot. */
 class ResponseChecker {
-  private readonly plan: PackedHistory;
+  private readonly plan: IndexedHistory;
   private readonly slots: Slots;
   private readonly replay: Replay;
   private readonly store: ReplayStore;
@@ -552,7 +550,7 @@ class ResponseChecker {
   private readonly past: readonly PastRead[];
   private nextPast = 0;
 
-  constructor(plan: PackedHistory, slots: Slots, replay: Replay, past: readonly PastRead[]) {
+  constructor(plan: IndexedHistory, slots: Slots, replay: Replay, past: readonly PastRead[]) {
     this.plan = plan;
     this.slots = slots;
     this.replay = replay;
@@ -564,7 +562,7 @@ class ResponseChecker {
   apply(slot: number): WrongResponse | null {
     const owner = this.slots.owner[slot] as number;
     if (!this.plan.effects.has(owner)) return this.check(owner, slot, true);
-    this.replay.run(this.plan.at(owner).input, null, slot + this.slots.initial, true, -1);
+    this.replay.run(this.plan.at(owner).input, null, slot + this.slots.initial, true);
     return null;
   }
 
@@ -573,28 +571,14 @@ class ResponseChecker {
    * reads that explicitly asked for it. `maker` is the operation that produced the slot.
    */
   observe(slot: number, maker: number): WrongResponse | null {
-    const { slots, plan, replay, store } = this;
+    const { slots, plan } = this;
     const end = slots.bucketStart[slot + 1] as number;
     if (slots.bucketStart[slot] === end) return this.readLater(slot);
-    const { role, plain, key, mod, value, create, version, lease } = plan.columns;
+    const { role } = plan.columns;
     let revokes = false;
     for (let at = slots.bucketStart[slot] as number; at < end; at++) {
       const i = slots.bucket[at] as number;
       const each = role[i] as number;
-      if (plain[i] === Plain.get) {
-        const k = key[i] as number;
-        // Fast path: every returned field matches.
-        if (
-          mod[i] === store.mod[k] &&
-          version[i] === store.version[k] &&
-          create[i] === store.create[k] &&
-          (lease[i] === 0 || store.lease[k] === -1) &&
-          (mod[i] === 0 || value[i] === store.value[k])
-        )
-          continue;
-        if (replay.reads.plainGet(plan.columns, i, k, slot + slots.initial)) continue;
-        return this.wrong(i, slot, replay.reads.clash as Clash);
-      }
       if (each === Role.revoke) revokes = true;
       if (each !== Role.observe && each !== Role.stale) continue;
       const wrong = this.check(i, slot, false);
@@ -637,23 +621,9 @@ class ResponseChecker {
 
   private check(i: number, s: number, sure: boolean): WrongResponse | null {
     const { plan, replay, slots } = this;
-    const { columns } = plan;
-    const key = columns.key[i] as number;
-    switch (columns.plain[i]) {
-      case Plain.put:
-        replay.runPut(key, columns.value[i] as ByteString, s + slots.initial);
-        return null;
-      case Plain.delete:
-        if (replay.runDelete(columns, i, key, s + slots.initial)) return null;
-        break;
-      case Plain.swap:
-        if (replay.runSwap(columns, i, key, s + slots.initial)) return null;
-        break;
-      default:
-    }
     const { input, outcome } = plan.at(i);
     if (outcome.status !== 'ok') return null;
-    if (replay.run(input, outcome.output, s + slots.initial, sure, key)) {
+    if (replay.run(input, outcome.output, s + slots.initial, sure)) {
       if (replay.changed === sure) return null;
       const text = sure
         ? msg('store/no-change', 'it reports a change, yet would leave the store unchanged')
@@ -702,7 +672,7 @@ class ResponseChecker {
     }
     // Replay the revoke as of the next revision, because the lease may have been granted at this same
     // revision.
-    replay.run(input, null, revision + 1, true, -1);
+    replay.run(input, null, revision + 1, true);
     return null;
   }
 

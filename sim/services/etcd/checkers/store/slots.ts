@@ -3,8 +3,7 @@
  * respects real time.
  */
 import type { EtcdOperation } from '../history/etcd_history.ts';
-import { Role } from './columns.ts';
-import type { PackedHistory } from './packed_history.ts';
+import { type IndexedHistory, Role } from './indexed_history.ts';
 
 /** Whether `a` received its response before `b` was called. False if `a` failed or its outcome is unknown. */
 export function returnedBefore(a: EtcdOperation, b: EtcdOperation): boolean {
@@ -55,14 +54,14 @@ export class Slots {
   /** Per slot (revision): how many lower slots are claimed by no response. */
   private readonly openBelow: Int32Array;
   clash: PairClash | null = null;
-  private readonly plan: PackedHistory;
+  private readonly plan: IndexedHistory;
   /** Per slot: the first operation to return among those ordered after its write, or -1. Computed lazily. */
   private firstReturnAfter: Int32Array | null = null;
   private latest: Int32Array | null = null;
   /** The previous result of `lowestSlot`, from which its next search starts. */
   private near = 1;
 
-  constructor(plan: PackedHistory, initial: number) {
+  constructor(plan: IndexedHistory, initial: number) {
     this.plan = plan;
     this.initial = initial;
     this.count = plan.lastRevision - initial;

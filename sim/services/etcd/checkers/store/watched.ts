@@ -23,7 +23,7 @@ import {
   watchResponseKind,
 } from '../history/etcd_history.ts';
 import type { KeyTable } from './key_table.ts';
-import type { PastRead } from './packed_history.ts';
+import type { PastRead } from './indexed_history.ts';
 import type { ReplayStore } from './replay_store.ts';
 
 /** The revisions [from, until] for which a watch has received all its events. */

@@ -1,10 +1,9 @@
 /**
- * The store check's input, built one operation at a time while a history is recorded or read. Each operation
- * gets a `Role`: it produced a revision, observed one, may have produced one, or has none (errors,
- * compactions).
+ * The store check's input. Each operation gets an index and a `Role`: it produced a revision, observed one,
+ * may have produced one, or has none (errors, compactions).
  */
 import type { RangeRequest, RequestOp } from '../../../../../core/api/kv.ts';
-import type { ByteString } from '../../../../../core/base/bytes.ts';
+import { nsPerSecond } from '../../../../../core/limits.ts';
 import {
   type EtcdHistory,
   isLocalRead,
@@ -12,6 +11,7 @@ import {
   type EtcdRequest,
   type EtcdResponse,
   grantedLease,
+  grantedTtl,
   isOneKey,
   type LeaseId,
   noLease,
@@ -19,28 +19,47 @@ import {
   revisionOf,
 } from '../history/etcd_history.ts';
 import { type LeaseLife, livesOf } from './lease_lives.ts';
-import {
-  addPlainCompleted,
-  addPlainUnknown,
-  Columns,
-  expiryOf,
-  hasWritten,
-  mayWrite,
-  Plain,
-  plainOperation,
-  revisionMax,
-  Role,
-} from './columns.ts';
 import { KeyTable, LeaseTable } from './key_table.ts';
+import { hasWritten, mayWrite } from './writes.ts';
 
-/**
- * A history stored in typed arrays (`Columns`). Simple single-key operations, called plain, are stored only
- * as numbers and a value. All other operations also keep their object.
- */
-export class PackedHistory {
+/** An operation's role in the store check. */
+export const Role = {
+  /** Irrelevant: a failed operation, or a read without a response. */
+  none: 0,
+  /** Produced the revision in its response. */
+  write: 1,
+  /** Observed the state at the revision in its response. */
+  observe: 2,
+  /** Observed a possibly stale state (a serializable read). */
+  stale: 3,
+  /** Got no response, and may have produced some revision. */
+  open: 4,
+  /**
+   * A completed revoke. It produced the revision in its response if the lease had keys, and otherwise only
+   * observed it.
+   */
+  revoke: 5,
+  grant: 6,
+  /** Its response has no usable revision: errors, compactions and renewals. */
+  unnumbered: 7,
+} as const;
+
+/** The operations of a history, with their roles and with numbers for their keys and leases. */
+export class IndexedHistory {
   readonly table = new KeyTable();
   readonly leases = new LeaseTable();
-  readonly columns: Columns;
+  readonly operations: EtcdOperation[] = [];
+  /** The numbers by which `operations` are ordered. */
+  readonly columns = {
+    role: [] as number[],
+    /** The revision in the response. The role tells whether there is one. */
+    revision: [] as number[],
+    callNs: [] as number[],
+    callSequence: [] as number[],
+    /** Infinity if the operation never returned. */
+    returnNs: [] as number[],
+    returnSequence: [] as number[],
+  };
   /**
    * The indexes of the operations that can have produced a revision that no response claims: writes without a
    * response (`Role.open`) and completed lease revokes (`Role.revoke`).
@@ -60,11 +79,8 @@ export class PackedHistory {
   readonly past: PastRead[] = [];
   /** Number of operations of role `write`. */
   writes = 0;
-  /**
-   * The index of an operation whose response should carry a usable revision but does not, or -1. Such an
-   * operation makes the store check inapplicable.
-   */
-  withoutRevision = -1;
+  /** Whether a response lacks its revision, which makes the store check inapplicable. */
+  lacksRevision = false;
   lastRevision = 0;
   /** The index of the operation whose response showed `lastRevision`, or -1 if a watch event showed it. */
   lastSeenBy = -1;
@@ -78,13 +94,10 @@ export class PackedHistory {
    * `renewalsHold` is true.
    */
   lives: ReadonlyMap<LeaseId, LeaseLife> = new Map();
-  /** By index: the operations that the columns cannot fully represent. */
-  private readonly kept = new Map<number, EtcdOperation>();
   private expiries: EtcdOperation[] = [];
   private complete = false;
 
-  constructor(capacity = 1024, renewalsHold = false) {
-    this.columns = new Columns(capacity);
+  constructor(renewalsHold: boolean) {
     this.renewalsHold = renewalsHold;
   }
 
@@ -93,26 +106,18 @@ export class PackedHistory {
    * without a response.
    */
   get count(): number {
-    return this.columns.count;
+    return this.operations.length;
   }
 
   add(operation: EtcdOperation): void {
     const { input, outcome } = operation;
-    const i = this.columns.add(operation);
-    if (outcome.status === 'ok') {
-      const role = addPlainCompleted(this.columns, this.table, i, input, outcome.output);
-      if (role !== Role.none) return this.countPlain(i, role);
-    } else if (outcome.status === 'unknown' && addPlainUnknown(this.columns, this.table, i, input)) {
-      if (this.columns.role[i] === Role.open) this.open.push(i);
-      return;
-    }
-    this.kept.set(i, operation);
+    const i = this.append(operation);
     if (outcome.status === 'fail') return;
     if (input.kind === 'lease_grant') {
       const expiry = expiryOf(operation, this.expiries.length);
       if (expiry !== null) this.expiries.push(expiry);
     }
-    this.internKeys(i, input);
+    this.internKeys(input);
     if (outcome.status === 'unknown') this.addUnknown(i, input);
     else this.addCompleted(i, input, outcome.output);
   }
@@ -120,11 +125,10 @@ export class PackedHistory {
   /** Adds only a write's effect at its revision. The rest of its response is not checked. */
   addEffect(operation: EtcdOperation, output: EtcdResponse): void {
     const revision = revisionOf(output);
-    if (revision === undefined || revision > revisionMax) return;
+    if (revision === undefined) return;
     const input = takenBranch(operation.input, output);
-    const i = this.columns.add(operation);
-    this.kept.set(i, { ...operation, input, outcome: { status: 'unknown' } });
-    this.internKeys(i, input);
+    const i = this.append({ ...operation, input, outcome: { status: 'unknown' } });
+    this.internKeys(input);
     this.columns.role[i] = Role.write;
     this.columns.revision[i] = revision;
     this.writes++;
@@ -138,7 +142,7 @@ export class PackedHistory {
     this.complete = true;
     const { expiries } = this;
     this.expiries = [];
-    if (this.renewalsHold && expiries.length > 0) this.lives = livesOf([...this.kept.values()]);
+    if (this.renewalsHold && expiries.length > 0) this.lives = livesOf(this.operations);
     for (const expiry of expiries) this.add(this.postponeExpiry(expiry));
     this.past.sort(comparePastReads);
     for (const { responses } of watches) {
@@ -152,20 +156,19 @@ export class PackedHistory {
     }
   }
 
-  /** Returns operation `i`. A simple single-key operation is rebuilt from the columns. */
   at(i: number): EtcdOperation {
-    return this.isPlain(i)
-      ? plainOperation(this.columns, i, this.table.keys[this.columns.key[i] as number] as ByteString)
-      : (this.kept.get(i) as EtcdOperation);
+    return this.operations[i] as EtcdOperation;
   }
 
-  /** The operations that are not simple single-key (plain) operations, in order, with their indexes. */
-  keptOperations(): Iterable<readonly [number, EtcdOperation]> {
-    return this.kept;
-  }
-
-  isPlain(i: number): boolean {
-    return this.columns.plain[i] !== Plain.no;
+  private append(operation: EtcdOperation): number {
+    const { role, revision, callNs, callSequence, returnNs, returnSequence } = this.columns;
+    role.push(Role.none);
+    revision.push(0);
+    callNs.push(operation.callNs);
+    callSequence.push(operation.callSequence);
+    returnNs.push(operation.returnNs ?? Infinity);
+    returnSequence.push(operation.returnSequence ?? Infinity);
+    return this.operations.push(operation) - 1;
   }
 
   private postponeExpiry(expiry: EtcdOperation): EtcdOperation {
@@ -177,38 +180,22 @@ export class PackedHistory {
     return { ...expiry, callNs, callSequence };
   }
 
-  /**
-   * Updates the write count and the highest revision seen for a completed plain (simple single-key)
-   * operation.
-   */
-  private countPlain(i: number, role: number): void {
-    if (role === Role.write) this.writes++;
-    const revision = this.columns.revision[i] as number;
-    if (revision <= this.lastRevision) return;
-    this.lastRevision = revision;
-    this.lastSeenBy = i;
-  }
-
-  private internKeys(i: number, input: EtcdRequest): void {
+  private internKeys(input: EtcdRequest): void {
     switch (input.kind) {
       case 'put':
-        if (i >= 0) this.columns.key[i] = this.table.intern(input.put.key);
-        else this.table.intern(input.put.key);
+        this.table.intern(input.put.key);
         if (input.put.lease !== undefined && input.put.lease !== noLease) this.leases.intern(input.put.lease);
         return;
       case 'range':
-        if (isOneKey(input.range.range_end)) {
-          const key = this.table.intern(input.range.key);
-          if (i >= 0) this.columns.key[i] = key;
-        }
+        if (isOneKey(input.range.range_end)) this.table.intern(input.range.key);
         return;
       case 'delete_range':
         if (isOneKey(input.delete_range.range_end)) this.table.intern(input.delete_range.key);
         return;
       case 'txn':
         for (const { key } of input.txn.compare) this.table.intern(key);
-        for (const each of input.txn.success) this.internKeys(-1, each);
-        for (const each of input.txn.failure) this.internKeys(-1, each);
+        for (const each of input.txn.success) this.internKeys(each);
+        for (const each of input.txn.failure) this.internKeys(each);
         return;
       case 'lease_revoke':
         this.leases.intern(input.lease_revoke.ID);
@@ -238,11 +225,11 @@ export class PackedHistory {
       return;
     }
     const revision = revisionOf(output);
-    if (revision === undefined || revision > revisionMax) {
-      if (kind === 'lease_grant' && revision === undefined) {
+    if (revision === undefined) {
+      if (kind === 'lease_grant') {
         this.columns.role[i] = Role.unnumbered;
         this.unnumbered.push(i);
-      } else this.withoutRevision = i;
+      } else this.lacksRevision = true;
       return;
     }
     this.columns.revision[i] = revision;
@@ -271,6 +258,29 @@ export class PackedHistory {
     this.columns.role[i] = Role.open;
     this.open.push(i);
   }
+}
+
+/**
+ * Models the expiry of the lease that `operation` grants as a revoke without a response, called at the
+ * earliest time that the TTL can elapse. Returns null if the operation grants no known lease.
+ */
+function expiryOf(operation: EtcdOperation, number: number): EtcdOperation | null {
+  const { input, outcome, callNs, callSequence } = operation;
+  if (input.kind !== 'lease_grant' || outcome.status === 'fail') return null;
+  const ID = grantedLease(operation);
+  const ttl = grantedTtl(operation);
+  if (ID === null || ttl === undefined) return null;
+  return {
+    id: -1 - number,
+    process: -1,
+    client: 'its time to live',
+    input: { kind: 'lease_revoke', lease_revoke: { ID } },
+    callNs: callNs + ttl * nsPerSecond,
+    callSequence,
+    returnNs: null,
+    returnSequence: null,
+    outcome: { status: 'unknown' },
+  };
 }
 
 /** Reduces a txn to the branches that its response shows were taken. */
