@@ -122,7 +122,7 @@ export interface RunInfo {
   }[];
   /**
    * For each key, the ids of its client operations in an order that is a valid linearization. Empty if no
-   * such order exists.
+   * such order exists. An order of all keys has the key ''.
    */
   readonly linearizations: readonly { readonly key: string; readonly operations: readonly number[] }[];
   /**

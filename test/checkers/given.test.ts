@@ -20,6 +20,9 @@ it.each([
   ['lost_puts_name_expired_leases.jsonl', 'passed'],
   ['watcher_received_half_a_txn.jsonl', 'failed'],
   ['a_txn_that_only_compares_may_be_old.jsonl', 'passed'],
+  ['compare_on_an_empty_range_without_revisions.jsonl', 'inconclusive'],
+  ['key_with_version_zero.jsonl', 'failed'],
+  ['key_with_an_unknown_lease.jsonl', 'failed'],
 ])('%s: %s', (file, wanted) => {
   const text = readFileSync(new URL(`given/${file}`, import.meta.url), 'utf8');
   const { verdict, violations } = checkParsedHistory(parseRecorded(text), { stepsMax: 100_000 });

@@ -12,7 +12,8 @@ import { objects } from '../../sim/checkers/objects/models.ts';
 import { checkEtcd, historyCheckers } from '../../sim/services/etcd/checkers/etcd_checks.ts';
 import type { EtcdHistory } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { parseJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
-import { checkStore, linearizabilityGuarantee } from '../../sim/checkers/linearizability/check.ts';
+import { checkStore } from '../../sim/services/etcd/checkers/store/check.ts';
+import { linearizabilityGuarantee } from '../../sim/checkers/linearizability/check.ts';
 
 const budget = { stepsMax: 100_000 };
 

@@ -2,7 +2,7 @@
  * Formats requests and responses for people. Checker messages use call syntax, `put(x, "5")`. Traces use
  * command syntax, `put x = 5`.
  */
-import type { Compare } from '../../../../../core/api/kv.ts';
+import type { Compare, RangeRequest } from '../../../../../core/api/kv.ts';
 import { rpcs } from '../../../../../core/api/rpcs.ts';
 import { type ByteString, emptyByteString, toText } from '../../../../../core/base/bytes.ts';
 import {
@@ -13,6 +13,7 @@ import {
   noLease,
   operandOf,
   type Pair,
+  sortingOf,
   toTheEnd,
 } from './etcd_history.ts';
 
@@ -39,44 +40,86 @@ export function optionsOf(request: EtcdRequest, ...shown: readonly string[]): st
   });
 }
 
-/** Formats a request in call syntax: `get(x)`, `range(a..c, limit=2)`, `txn(if mod(x) = 4: put(x, "5"))`. */
+/** The fields that `callText` has words for, and those that it omits for brevity. */
+const worded = [
+  'key',
+  'range_end',
+  'value',
+  'lease',
+  'ignore_value',
+  'ignore_lease',
+  'limit',
+  'revision',
+  'serializable',
+  'sort_order',
+  'sort_target',
+  'min_mod_revision',
+  'max_mod_revision',
+  'min_create_revision',
+  'max_create_revision',
+  'compare',
+  'success',
+  'failure',
+  'ID',
+];
+const omitted = ['prev_kv', 'keys_only', 'count_only', 'TTL', 'physical'];
+
+/** Formats a request in call syntax: `get(x)`, `range(a..c, limit 2)`, `txn(if mod(x) = 4: put(x, "5"))`. */
 export function requestText(request: EtcdRequest): string {
-  const call = (name: string, first: string, ...shown: string[]): string =>
-    `${name}(${[first, ...optionsOf(request, 'key', 'range_end', ...shown)].join(', ')})`;
+  return `${[callText(request), ...optionsOf(request, ...worded, ...omitted)].join(', ')})`;
+}
+
+/** Formats a call up to its closing parenthesis. */
+function callText(request: EtcdRequest): string {
   switch (request.kind) {
     case 'put': {
-      const { key, value = emptyByteString, lease } = request.put;
-      return call(
-        'put',
-        `${toText(key)}, ${quoted(value)}${lease ? `, lease ${lease}` : ''}`,
-        'value',
-        'lease',
-      );
+      const { key, value = emptyByteString, lease = noLease, ignore_lease, ignore_value } = request.put;
+      const given = lease === noLease ? '' : `, lease ${lease}`;
+      const kept = ignore_lease === true ? ', its lease kept' : given;
+      return `put(${toText(key)}, ${ignore_value === true ? 'its value kept' : quoted(value)}${kept}`;
     }
     case 'range': {
-      const { key, range_end, revision } = request.range;
-      const keys = `${keysText(key, range_end)}${revision ? `, at revision ${revision}` : ''}`;
-      return call(isOneKey(range_end) ? 'get' : 'range', keys, 'revision');
+      const { key, range_end, limit = 0, revision = 0, serializable } = request.range;
+      const most = limit > 0 ? `, limit ${limit}` : '';
+      const past = revision > 0 ? `, at revision ${revision}` : '';
+      const loose = serializable === true ? ', serializable' : '';
+      const form = `${most}${past}${loose}${formText(request.range)}`;
+      return `${isOneKey(range_end) ? 'get' : 'range'}(${keysText(key, range_end)}${form}`;
     }
     case 'delete_range':
-      return call('delete', keysText(request.delete_range.key, request.delete_range.range_end));
+      return `delete(${keysText(request.delete_range.key, request.delete_range.range_end)}`;
     case 'txn': {
       const { compare, success, failure } = request.txn;
       const all = (operations: readonly EtcdRequest[]): string => operations.map(requestText).join(', ');
       const compares = compare.map(compareText).join(' and ');
       const otherwise = failure.length > 0 ? `, else ${all(failure)}` : '';
-      const text = `${compares === '' ? '' : `if ${compares}: `}${all(success)}${otherwise}`;
-      return call('txn', text, 'compare', 'success', 'failure');
+      return `txn(${compares === '' ? '' : `if ${compares}: `}${all(success)}${otherwise}`;
     }
     case 'lease_grant':
-      return call('grant', `lease ${request.lease_grant.ID ?? noLease}`, 'ID');
+      return `grant(lease ${request.lease_grant.ID ?? noLease}`;
     case 'lease_revoke':
-      return call('revoke', `lease ${request.lease_revoke.ID}`, 'ID');
+      return `revoke(lease ${request.lease_revoke.ID}`;
     case 'lease_keep_alive':
-      return call('keepAlive', `lease ${request.lease_keep_alive.ID}`, 'ID');
+      return `keepAlive(lease ${request.lease_keep_alive.ID}`;
     case 'compact':
-      return call('compact', String(request.compact.revision), 'revision');
+      return `compact(${request.compact.revision}`;
   }
+}
+
+/**
+ * Formats a range request's sort order and revision filters: `, by version descending, mod revisions from 3
+ * to 5`.
+ */
+function formText(range: RangeRequest): string {
+  const sorting = sortingOf(range);
+  const by =
+    sorting === null ? '' : `, by ${sorting.target.toLowerCase()}${sorting.sign < 0 ? ' descending' : ''}`;
+  const only = (name: string, min = 0, max = 0): string => {
+    if (min === 0 && max === 0) return '';
+    return `, ${name} revisions${min === 0 ? '' : ` from ${min}`}${max === 0 ? '' : ` to ${max}`}`;
+  };
+  const mod = only('mod', range.min_mod_revision, range.max_mod_revision);
+  return `${by}${mod}${only('create', range.min_create_revision, range.max_create_revision)}`;
 }
 
 const signs = { EQUAL: '=', NOT_EQUAL: '!=', GREATER: '>', LESS: '<' } as const;
@@ -84,7 +127,7 @@ const signs = { EQUAL: '=', NOT_EQUAL: '!=', GREATER: '>', LESS: '<' } as const;
 function compareText(compare: Compare): string {
   const operand = operandOf(compare);
   const what = `${compare.target.toLowerCase()}(${keysText(compare.key, compare.range_end)})`;
-  return `${what} ${signs[compare.result]} ${typeof operand === 'string' ? quoted(operand) : operand}`;
+  return `${what} ${signs[compare.result]} ${typeof operand === 'string' ? quoted(operand) : typeof operand === 'bigint' ? `"${operand}"` : operand}`;
 }
 
 const pairsShown = 4;

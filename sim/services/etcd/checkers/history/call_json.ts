@@ -382,14 +382,19 @@ const eventLayout = layoutOf({
 export function watchRequestJson(request: watch.WatchCreateRequest, to: Destination = 'file'): Json {
   const { filters = [] } = request;
   const flags = { no_put: filters.includes('NOPUT'), no_delete: filters.includes('NODELETE') };
-  return write({}, watchLayout, { ...request, key: firstKeyOf(request), ...flags }, to);
+  return write(
+    {},
+    watchLayout,
+    { ...request, ...flags, ...(to === 'trace' && { key: firstKeyOf(request) }) },
+    to,
+  );
 }
 
 /** Reads the request that creates a watch. */
 export function readWatchRequest(fields: Fields): watch.WatchCreateRequest {
   const { no_put, no_delete, ...request } = readObject(fields, watchLayout, []);
   const filters = [...(no_put ? ['NOPUT'] : []), ...(no_delete ? ['NODELETE'] : [])];
-  return { ...request, ...(filters.length > 0 && { filters }) } as watch.WatchCreateRequest;
+  return { ...request, ...(filters.length > 0 && { filters }) } as unknown as watch.WatchCreateRequest;
 }
 
 /** Converts a response to JSON. `request` has created the watch. */
