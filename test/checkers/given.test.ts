@@ -36,3 +36,29 @@ it('a violation is reported in the notation of its history', () => {
     ':acquire by process 1, from line 3 to line 4, has no place in any order of the operations',
   );
 });
+
+it.each([
+  [{ kvs: [{ key: 'a', value: 'x' }] }, 'passed'],
+  [{ kvs: [] }, 'failed'],
+  [{ kvs: [{ key: 'b', value: 'x' }] }, 'failed'],
+  [{ kvs: [{ key: 'a', value: 'x' }], count: 2 }, 'failed'],
+  [{ kvs: [{ key: 'a', value: 'x', lease: '7' }] }, 'inconclusive'],
+  [{ kind: 'put' }, 'failed'],
+  [{ kind: 'error', error: 'compacted' }, 'failed'],
+])('without revisions, a get that returns %j is %s', (result, wanted) => {
+  const lines = [
+    { request: { kind: 'put', key: 'a', value: 'x' }, response: { kind: 'put' } },
+    { request: { kind: 'range', key: 'a' }, response: { kind: 'range', ...result } },
+  ].map((call, id) =>
+    JSON.stringify({
+      type: 'operation',
+      id,
+      process: 1,
+      call: [id, 0],
+      return: [id, 1],
+      status: 'ok',
+      ...call,
+    }),
+  );
+  expect(checkParsedHistory(parseRecorded(lines.join('\n')), { stepsMax: 100 }).verdict).toBe(wanted);
+});

@@ -66,8 +66,10 @@ const workloads: Record<string, NonNullable<EtcdScenario['workload']>> = {
       for (const request of requests) yield* client.etcd.call(request);
     }
     yield* client.etcd.call({ kind: 'lease_revoke', lease_revoke: { ID: 7n } });
+    yield* client.sleep(1000);
     yield* client.etcd.call({ kind: 'compact', compact: { revision: 2 } });
     yield* client.put('a', 'last');
+    yield* client.sleep(1000);
   },
   *'only string methods'(client) {
     yield* client.sleep(3000);
@@ -131,7 +133,8 @@ function* corruptRun({ history, world }: BaseCluster): Generator<string> {
     }
     set(response);
   }
-  for (const received of history.watches.flatMap(({ responses }) => responses)) {
+  // Only a later event shows that one is missing, so the last response stays.
+  for (const received of history.watches.flatMap(({ responses }) => responses.slice(0, -1))) {
     const { response } = received;
     for (const [path, other] of corrupt(watchResponse as AnySchema, response, 'watch')) {
       Object.assign(received, { response: other });

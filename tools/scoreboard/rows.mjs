@@ -15,7 +15,7 @@
 
 /** @typedef {{ file: string, edits: [RegExp, string][] }} Revert */
 
-const stale = ['history/linearizability', 'history/revisions', 'store/linearizability'];
+const stale = ['history/linearizability', 'history/revisions'];
 const diverged = [...stale, 'etcd/hash-kv'];
 const missed = ['watch/resumable', 'watch/reliable', 'watch/atomic'];
 

@@ -160,8 +160,8 @@ describe('puts with ignoreValue or ignoreLease', () => {
         [keep, kept],
         [get, shows(value, 3, 2)],
       ]);
-    expect(check(steps('a')).order()).toEqual([1, 3]);
-    expect(check(steps('b')).order()).toEqual([2, 3]);
+    expect(check(steps('a')).order()).toEqual([1, 3, 4]);
+    expect(check(steps('b')).order()).toEqual([2, 3, 4]);
     expect(check(steps('c')).verdict).toBe('violation');
   });
 

@@ -132,7 +132,7 @@ describe('explanations by revisions', () => {
       .get(40, 50, 'y', 'b', 2, 3)
       .check();
     expect(seen.verdict).toBe('linearizable');
-    expect(seen.order()).toEqual([2, 1]);
+    expect(seen.order()).toEqual([2, 1, 3]);
   });
 
   it('of compactions name the revision that was not compacted', () => {

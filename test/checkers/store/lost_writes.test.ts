@@ -98,7 +98,11 @@ describe.each(cases.map((each) => [each.evidence, each] as const))(
       }
       const watches = watch === undefined ? [] : [recordOf(watch, store)];
       const { verdict, order, steps } = checkStore({ operations, watches }, { stepsMax: 10_000 });
-      expect({ verdict, writers: order(), hasSearched: steps > 0 }).toEqual({
+      const observers = operations.filter(
+        ({ input }) => input.kind === 'range' || input.kind === 'leaseGrant',
+      );
+      const found = order().filter((id) => !observers.some((each) => each.id === id));
+      expect({ verdict, writers: found, hasSearched: steps > 0 }).toEqual({
         verdict: 'linearizable',
         writers,
         hasSearched: true,

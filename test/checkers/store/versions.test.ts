@@ -63,6 +63,6 @@ describe('changes that versions require', () => {
     const { verdict, order } = checkStore({ operations, watches: [] }, { stepsMax: 100 });
     expect(verdict).toBe('linearizable');
     const [a, b, c] = [1, 2, 3];
-    expect(order()).toEqual([4, 5, b, 6, a, 7, 9, c, 11, 13]);
+    expect(order()).toEqual([4, 5, b, 6, a, 7, 8, 9, 10, c, 11, 12, 13, 14]);
   });
 });

@@ -24,7 +24,7 @@ import {
 } from '../../../../checkers/linearizability/report.ts';
 import { CandidateOrder } from './candidate_order.ts';
 import { type Changes, changesOf } from './changes.ts';
-import { checkWithoutRevision, Compactions } from './errors_and_compactions.ts';
+import { checkWithoutRevision, Compactions, type RealTimeClash } from './errors_and_compactions.ts';
 import { type Finding, StoreExplainer, type StoreViolation, SubHistory } from './explain.ts';
 import { leaseEndsOf } from './lease_ends.ts';
 import { checkLeases, type LeaseClash } from './lease_order.ts';
@@ -172,7 +172,7 @@ function decide(
   const { steps } = found;
   if (found.verdict === 'violation') return violation(explainer.clash(slots, order, found), steps);
   if (found.verdict === 'unknown') return undecided('unknown', describeSpentBudget(budget), steps);
-  const outOfTime = checkWithoutRevision(plan, slots, compactions, plan.past);
+  const outOfTime = checkWithoutRevision(plan, slots, compactions, plan.past) ?? checkRenewedTtls(plan);
   if (outOfTime !== null) return violation(explainer.impossible(outOfTime), steps);
   const makers = fittingLeases(
     plan,
@@ -184,6 +184,19 @@ function decide(
   if (makers === 'unknown') return undecided('unknown', describeSpentBudget(budget), steps);
   if (!(makers instanceof Int32Array)) return violation(explainer.impossible(makers), steps);
   return { verdict: 'linearizable', detail: null, steps, finding: null, makers };
+}
+
+/** Finds a renewal that returned another TTL than the lease's grant did. */
+function checkRenewedTtls({ lives, operations }: IndexedHistory): RealTimeClash | null {
+  for (const { holds, ttlNs } of lives.values()) {
+    const [grant, renewal] = [holds[0]?.operation, holds.find(({ forNs }) => forNs !== ttlNs)?.operation];
+    if (grant?.outcome.status !== 'ok' || renewal === undefined) continue;
+    const { output } = grant.outcome;
+    if (output.kind !== 'lease_grant' || output.lease_grant.TTL === undefined) continue;
+    const text = msg('lease/wrong-ttl', 'the lease was granted with another time to live');
+    return { operation: operations.indexOf(renewal), others: [operations.indexOf(grant)], text };
+  }
+  return null;
 }
 
 /** Each repeated search rules out one more guess, and the searches nest. This keeps the stack shallow. */
