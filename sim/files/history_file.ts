@@ -55,7 +55,7 @@ import { v2Recipes } from '../services/etcd/checkers/v2/form.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { Violation } from '../trace/violation.ts';
 import { countText, counted, withRemark } from '../checkers/history/messages.ts';
-import { toKvOperation } from '../services/etcd/checkers/history/register_conversion.ts';
+import { toKvOperation } from '../services/etcd/checkers/register_conversion.ts';
 import { violationMessageOf } from '../trace/subject.ts';
 
 /**

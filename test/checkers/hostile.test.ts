@@ -8,7 +8,7 @@ import type {
 } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { checkLeases } from '../../sim/services/etcd/checkers/leases.ts';
 import { checkStore } from '../../sim/services/etcd/checkers/store/check.ts';
-import { toKvOperation } from '../../sim/services/etcd/checkers/history/register_conversion.ts';
+import { toKvOperation } from '../../sim/services/etcd/checkers/register_conversion.ts';
 
 /** Regression tests from malformed requests. The checkers must treat edge cases exactly as etcd does. */
 

@@ -9,7 +9,7 @@ import { drawFrom, realHistory } from '../linearizability/histories.ts';
 import { realStoreHistory } from '../store/real_store.ts';
 import { watchedHistory } from '../watch/real_watches.ts';
 import { toEtcdOperation } from '../store/from_registers.ts';
-import { toKvOperation } from '../../../sim/services/etcd/checkers/history/register_conversion.ts';
+import { toKvOperation } from '../../../sim/services/etcd/checkers/register_conversion.ts';
 
 const shape = {
   operations: 400,

@@ -68,7 +68,7 @@ import { Kind, operationKindNames, statusNames, type WatchedChange } from '../..
 import { isGrpcRejection } from '../../../trace/served.ts';
 import { Attempts, type CallProblem } from '../invariants/response_invariants.ts';
 import type { World } from '../state/world.ts';
-import { toKvOperation } from '../checkers/history/register_conversion.ts';
+import { toKvOperation } from '../checkers/register_conversion.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 
 /** A key or lease request and its outcome. Auth requests use `RecordedCall<AuthCall>`. */

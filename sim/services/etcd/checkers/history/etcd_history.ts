@@ -97,7 +97,7 @@ export function isCheckedRequest(request: ClientRequest): request is EtcdRequest
   return (checkedKinds as readonly string[]).includes(request.kind);
 }
 
-/** A message of which the model handles `Names`. If its schema gets another field, callers fail to compile. */
+/** A message of which the model handles `Names`. If it gets another field, callers fail to compile. */
 export type Modelled<Message, Names extends keyof Message> = Message & {
   readonly [Name in Exclude<keyof Message, Names>]?: never;
 };
@@ -357,7 +357,7 @@ export function inRange(key: string, from: ByteString, rangeEnd: ByteString | un
   return key >= from && (rangeEnd === toTheEnd || key < rangeEnd);
 }
 
-/** The fields of a range request that select its state, its keys, their order and the form of the response. */
+/** The fields of a range that select its state, its keys, their order and the form of the response. */
 type RangeOption =
   | 'revision'
   | 'serializable'

@@ -161,8 +161,9 @@ function readResponse(input: EtcdRequest, output: Fields): EtcdResponse | null {
     const error = errorOf(clientError);
     return error === null ? null : { kind: 'error', error };
   }
-  const revision = output.has('Revision') ? output.integer('Revision') : 0;
-  const withHeader = revision > 0 ? { header: { revision } } : {};
+  // The suite writes -1 for a revision that it ignores.
+  const revision = output.has('Revision') ? output.integer('Revision') : -1;
+  const withHeader = revision !== -1 ? { header: { revision } } : {};
   switch (input.kind) {
     case 'range':
       return { kind: 'range', range: { ...withHeader, ...readRangeResult(output.child('Range')) } };
@@ -208,13 +209,12 @@ function readRangeResult(fields: Fields): RangeResult {
 }
 
 function readPair(fields: Fields, key: ByteString): Pair {
-  const version = fields.has('Version') ? fields.integer('Version') : 0;
   return {
     key,
     value: fields.has('Value') ? readValue(fields.child('Value')) : emptyByteString,
     ...(fields.has('ModRevision') ? { mod_revision: fields.integer('ModRevision') } : {}),
     // Older reports carry no versions.
-    ...(version > 0 ? { version } : {}),
+    ...(fields.has('Version') ? { version: fields.integer('Version') } : {}),
   };
 }
 

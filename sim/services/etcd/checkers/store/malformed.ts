@@ -108,7 +108,7 @@ function flawOfPairs(request: RangeRequest, pairs: readonly Pair[]): Flaw | null
 
 const counters = ['version', 'create_revision', 'mod_revision'] as const;
 
-/** An operation within a txn reports the txn's revision, or the previous one if it precedes all its writes. */
+/** An operation within a txn reports the txn's revision, or the previous one before the first write. */
 function flawOfInnerRevisions(input: EtcdRequest, output: EtcdResponse): Flaw | null {
   const last = input.kind === 'txn' ? revisionOf(output) : undefined;
   if (last === undefined) return null;

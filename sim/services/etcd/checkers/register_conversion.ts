@@ -1,7 +1,7 @@
 /** Converts operations of etcd's API to operations on single-key registers. */
-import type { TxnRequest } from '../../../../../core/api/kv.ts';
-import { assert } from '../../../../../core/base/assert.ts';
-import { emptyByteString, toText } from '../../../../../core/base/bytes.ts';
+import type { TxnRequest } from '../../../../core/api/kv.ts';
+import { assert } from '../../../../core/base/assert.ts';
+import { emptyByteString, toText } from '../../../../core/base/bytes.ts';
 import {
   type EtcdOperation,
   type EtcdRequest,
@@ -11,9 +11,9 @@ import {
   isInKeyOrder,
   isOneKey,
   revisionOf,
-} from './etcd_history.ts';
-import { describeMalformed } from '../store/malformed.ts';
-import type { KvInput, KvOperation, KvOutput } from '../../../../checkers/history/registers.ts';
+} from './history/etcd_history.ts';
+import { describeMalformed } from './store/malformed.ts';
+import type { KvInput, KvOperation, KvOutput } from '../../../checkers/history/registers.ts';
 
 /**
  * The replacement character that `toText` produces for invalid UTF-8. Different byte strings may then look
