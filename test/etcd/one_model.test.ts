@@ -51,6 +51,12 @@ it.each([
   expect(checks.filter((check) => check.id === id)).toMatchObject([{ status: 'violated' }]);
 });
 
+it('linearizability does not count as passed if a gap leaves operations unchecked', () => {
+  const { cluster } = passingRun(simple);
+  cluster.history.gaps.set(bytes('a'), verbatim('a gap'));
+  expect(checkClusterHistory(cluster).checks[0]).toMatchObject({ id, status: 'not applicable' });
+});
+
 it('the history file of a run with binary keys passes', () => {
   const { cluster } = passingRun({
     *workload(client) {

@@ -31,7 +31,7 @@ function runProgram(program: string, fields: Scenario = {}, request: Partial<Run
 
 const checkOf = ({ verdict }: RunInfo, id: string) => verdict.checks.find((check) => check.id === id);
 const statusesOf = (info: RunInfo, ...ids: string[]) => ids.map((id) => checkOf(info, id)?.status);
-const storeChecks = ['history/linearizability'];
+const storeCheck = 'history/linearizability';
 
 describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
   it('passes under the default nemesis', () => {
@@ -82,7 +82,7 @@ describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
     ]);
     expect(violations[0]?.evidence).toHaveLength(2);
     const { info } = runProgram(writeOnce, powerLoss);
-    expect([info.summary.crashes, statusesOf(info, ...storeChecks)]).toEqual([1, ['passed', 'passed']]);
+    expect([info.summary.crashes, statusesOf(info, storeCheck)]).toEqual([1, ['passed']]);
     // detcd's final read must not earn a pass for a program that never uses etcd.
     expect(info.activity?.exercised).toMatchObject({ written: ['key'], read: [] });
   });
@@ -107,9 +107,9 @@ describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
       },
     });
     expect(lines).toEqual(expect.arrayContaining(['denied', 'done']));
-    expect([violations, statusesOf(info, ...storeChecks, 'auth/linearizability')]).toEqual([
+    expect([violations, statusesOf(info, storeCheck, 'auth/linearizability')]).toEqual([
       [],
-      ['passed', 'passed', 'passed'],
+      ['passed', 'passed'],
     ]);
   });
 
@@ -117,8 +117,11 @@ describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
     const { info, violations } = runProgram(`const { key } = await post('lock/lock', { name: btoa('lock') });
       await client.get(atob(key)).string();
       await client.put('key').value('value');`);
-    expect([violations, statusesOf(info, ...storeChecks)]).toEqual([[], ['passed', 'not applicable']]);
-    expect(checkOf(info, 'history/linearizability')?.detail?.messageId).toBe('upstream/gap-method');
+    expect([violations, statusesOf(info, storeCheck)]).toEqual([[], ['not applicable']]);
+    expect(checkOf(info, 'history/linearizability')?.detail?.fields).toMatchObject({
+      first: { messageId: 'history/operations-on-keys' },
+      second: { messageId: 'upstream/gap-method' },
+    });
   });
 
   it('passes, and the members converge, although a program never stops writing', () => {
@@ -134,9 +137,9 @@ describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
       durationMs: 2000,
       recoveryMs: 0,
     }));
-    expect([violations, statusesOf(info, ...storeChecks, 'etcd/convergence', 'etcd/hash-kv')]).toEqual([
+    expect([violations, statusesOf(info, storeCheck, 'etcd/convergence', 'etcd/hash-kv')]).toEqual([
       [],
-      ['passed', 'passed', 'passed', 'passed'],
+      ['passed', 'passed', 'passed'],
     ]);
   });
 

@@ -161,10 +161,13 @@ function checkDespiteGaps(
   reason: StructuredMessage,
 ): HistoryCheckResult {
   const keys = checkLinearizability(registers, { stepsMax: searchStepsMax });
-  const ofKeys =
-    registers.length === 0
-      ? notApplicable(keys.checks, reason)
-      : keys.checks.map((check) => ({ ...check, detail: withRemark(check.detail, reason) }));
+  // A pass would claim too much if the registers leave operations out.
+  const isPartial = registers.length === 0 || registers.length < history.operations.length;
+  const ofKeys = keys.checks.map((check): CheckResult => ({
+    ...check,
+    status: isPartial && check.status === 'passed' ? 'not applicable' : check.status,
+    detail: withRemark(check.detail, reason),
+  }));
   const rest = checkWholeStore({
     operations: history.operations.filter(describeMalformed).slice(0, 1),
     watches: [],
