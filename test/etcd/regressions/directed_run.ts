@@ -14,6 +14,7 @@ import { openRun, type Run } from '../../../sim/run/run.ts';
 import type { Cluster } from '../../../sim/services/etcd/builtin/cluster.ts';
 import type { MemberProcess } from '../../../sim/services/etcd/builtin/member/process.ts';
 import { simulatorToken } from '../../../sim/services/etcd/builtin/member/transport.ts';
+import { isCheckedRequest } from '../../../sim/services/etcd/checkers/history/etcd_history.ts';
 import type { ClientActor } from '../../../sim/services/etcd/clients/client_actor.ts';
 import {
   clusterOf,
@@ -146,8 +147,9 @@ export class DirectedRun {
     expect(outcome).toEqual(expect.objectContaining({ status: 'ok' }));
   }
 
-  /** Hands n1 a request from root at this instant. It is neither a fault nor part of the history. */
+  /** Hands n1 a request from root at this instant. It is no fault, and the history has no response to it. */
   submit(request: ClientRequest): void {
+    if (isCheckedRequest(request)) this.cluster.history.addInternalRequest('n1', request, this.run.nowNs);
     const operation = this.run.world.nextOperationId();
     const envelope = { client: adminEndpoint, call: requestId(0), operation, request, token: simulatorToken };
     this.process(1).request(envelope, -1);

@@ -4,7 +4,6 @@
  */
 import type { RangeRequest } from '../../../../../core/api/kv.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
-import { operationsOf } from '../api/exchanges.ts';
 import { quoted } from '../history/call_format.ts';
 import {
   type EtcdOperation,
@@ -19,7 +18,6 @@ import {
   revisionOf,
   type StoreError,
 } from '../history/etcd_history.ts';
-import { leasesIn } from './lease_lives.ts';
 import { hasWritten } from './writes.ts';
 
 /** A field of a response, and its impossible value. */
@@ -40,18 +38,20 @@ export function describeMalformed({ input, outcome }: EtcdOperation): Structured
 
 function canFail(request: EtcdRequest, error: StoreError): boolean {
   const { kind } = request;
+  if (kind === 'txn')
+    return [...request.txn.success, ...request.txn.failure].some((each) => canFail(each, error));
   if (error === 'leaseExists') return kind === 'lease_grant';
   if (error === 'leaseNotFound')
-    return kind === 'lease_revoke' || kind === 'lease_keep_alive' || leasesIn(request).length > 0;
-  return (
-    kind === 'compact' || operationsOf(request).some((each) => each.kind === 'range' && each.range.revision)
-  );
+    return kind === 'put'
+      ? Boolean(request.put.lease)
+      : kind === 'lease_revoke' || kind === 'lease_keep_alive';
+  return kind === 'range' ? Boolean(request.range.revision) : kind === 'compact';
 }
 
 function flawOf(request: EtcdRequest, response: EtcdResponse): Flaw | null {
   if (response.kind === 'error') return ['error', response.error];
   if (request.kind === 'range' && response.kind === 'range')
-    return flawOfRange(request.range, response.range);
+    return flawOfPairs(request.range, response.range.kvs) ?? flawOfSize(request.range, response.range);
   if (request.kind === 'put' && response.kind === 'put') {
     const { prev_kv } = response.put;
     if (!prev_kv) return null;
@@ -86,14 +86,14 @@ function flawOf(request: EtcdRequest, response: EtcdResponse): Flaw | null {
   return response.kind === request.kind ? null : ['kind', response.kind];
 }
 
-function flawOfRange(request: RangeRequest, { kvs, count, more }: RangeResult): Flaw | null {
+function flawOfSize(request: RangeRequest, { kvs, count, more }: RangeResult): Flaw | null {
   const { limit = 0, count_only } = request;
   if (kvs.length > (count_only === true ? 0 : limit > 0 ? limit : Infinity))
     return ['kvs.length', kvs.length];
   if (more === true && (limit <= 0 || isOneKey(request.range_end))) return ['more', more];
   const isComplete = limit <= 0 && count_only !== true;
   const isMiscounted = count !== undefined && count !== kvs.length && isComplete && !isFiltered(request);
-  return flawOfPairs(request, kvs) ?? (isMiscounted ? ['count', count] : null);
+  return isMiscounted ? ['count', count] : null;
 }
 
 function flawOfPairs(request: RangeRequest, pairs: readonly Pair[]): Flaw | null {
