@@ -243,8 +243,8 @@ export class Nemesis implements VerbHost {
   }
 
   /**
-   * Calls `inject`, and skips those of its faults that are impossible or change nothing, without an error or a
-   * note: `nemesis.ifPossible(() => nemesis.pause('worker'))`. It does not cover a step that needs `yield*`.
+   * Calls `inject`, and silently skips those of its faults that are impossible or change nothing:
+   * `nemesis.ifPossible(() => nemesis.pause('worker'))`. It does not cover a step that needs `yield*`.
    */
   ifPossible<Result>(inject: () => Result): Result {
     checkArguments('ifPossible', { inject }, { inject: syncFunction });

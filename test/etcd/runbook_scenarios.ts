@@ -129,7 +129,8 @@ export const runbookCases: Record<string, (options: EtcdOptions) => unknown> = {
     expectLosses(
       function* (nemesis) {
         yield* force(nemesis);
-        expect([nemesis.members, nemesis.restart(1)]).toEqual([[3], false]);
+        expect(nemesis.members).toEqual([3]);
+        expect(() => nemesis.restart(1)).toThrow('n1 belongs to the old cluster');
         yield* succeed(nemesis.growCluster(), nemesis.growCluster());
         // The flag must not apply again.
         yield* nemesis.rollingRestart();

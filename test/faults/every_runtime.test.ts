@@ -359,7 +359,9 @@ describe.each(Object.entries(systems))('on %s', (runtime, system) => {
         // injected.
         expect([probe.advance().ticks, probe.latenciesMs.length, probe.count('syncDone')]).not.toContain(0);
         rows[kind](probe, probe.nemesis, probe.name);
-        if (kind !== 'upgrade') expect(probe.run.faultSchedule.map((each) => each.kind)).toContain(kind);
+        const isPossible = kind !== 'preempt' || system.hasGoroutines === true;
+        if (kind !== 'upgrade')
+          expect(probe.run.faultSchedule.some((each) => each.kind === kind)).toBe(isPossible);
         expect(probe.run.infoSoFar().verdict.violations).toEqual([]);
       } finally {
         probe.run.dispose();

@@ -13,7 +13,6 @@ import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import { etcd, type EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { LiveSession } from '../../viz/worker/live_session.ts';
 import { kindsOf, scenarioWith } from '../etcd/fault_scenario.ts';
 
 type Step = (nemesis: EtcdNemesis) => unknown;
@@ -210,17 +209,6 @@ describe('an impossible fault', () => {
       forkRun(request, [], { atNs, rest: 'nothing', faultSchedule: [{ atNs, ...action }] });
     expect(() => fork(wipe)).toThrow(ImpossibleFault);
     expect(kindsOf(fork(lie))).toEqual(['diskFaults']);
-  });
-
-  it('is refused with its reason in a live run, which goes on', () => {
-    const options = { members: 3, clients: 1, durationMs: 3000, bugs: [] };
-    const live = new LiveSession(
-      { scenario: 'leader-failover', seed: '1', options, faultSchedule: [] },
-      null,
-    );
-    live.advance(atNs);
-    expect(live.act([wipe]).refusal?.message).toContain('n2 is using its disk');
-    expect(live.act([lie]).done).toBe(1);
   });
 });
 

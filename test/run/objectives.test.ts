@@ -207,19 +207,6 @@ describe('on etcd', { tags: 'slow' }, () => {
     expect(summary.metrics?.['availability']).toBeCloseTo(0.5);
   });
 
-  it.each([true, false])('notes a restart only if it is refused (wiped: %s)', (isWiped) => {
-    const { warnings } = run({
-      ...losingLeader('kill'),
-      *nemesis(nemesis) {
-        yield* nemesis.sleep(3000);
-        nemesis.crash(3);
-        if (isWiped) nemesis.wipeDisk(3);
-        nemesis.restart(3);
-      },
-    });
-    expect(warnings.map(({ fields }) => fields)).toEqual(isWiped ? [{ machine: 'n3' }] : []);
-  });
-
   it('a logged generator asks for yield*', () => {
     expect(() =>
       run({

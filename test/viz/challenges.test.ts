@@ -278,13 +278,23 @@ describe('a score', () => {
   });
 });
 
-it('the headline of a live run leaves out an expected violation, of which it has only the id', () => {
+it('the headline of a live run leaves out the effect of a lying disk, of which it has only the id', () => {
+  const faultSchedule: ScheduledFault[] = [
+    { atNs: 2e9, kind: 'diskFaults', member: 1, faults: { lyingSync: true } },
+    { atNs: 4.5e9, kind: 'crash', member: 1, mode: 'drop' },
+    { atNs: 4.6e9, kind: 'restart', member: 1 },
+  ];
   const file = runScenario(
-    requestOf({ scenario: byId('lost-write').scenario, seed: '1', options: { durationMs: 3500 } }),
+    requestOf({
+      scenario: byId('lost-write').scenario,
+      seed: '1',
+      options: { durationMs: 5000 },
+      faultSchedule,
+    }),
   );
   const verdict = { passed: true, checks: [], violations: [] };
   const model = modelOf({ ...file, info: { ...file.info, verdict } });
-  const atNs = model.flags.find(({ label }) => label === 'raft/commit-quorum')?.atNs ?? 0;
+  const atNs = model.flags.find(({ label }) => label === 'raft/durable-state')?.atNs ?? 0;
   expect(atNs).toBeGreaterThan(0);
   expect(newsAt(model, atNs, null)).toBe(newsAt(model, atNs - 1, null));
 });

@@ -56,7 +56,7 @@ describe('a run that is saved as a test', () => {
       { atNs: 1_600_000_000, kind: 'call', client: 2, request: { kind: 'get', key: 'a', via: 2 } },
     ];
     const { info } = runScenario({ scenario, seed: '4', durationMs: 2000, faultSchedule });
-    expect(exported(info).text).toContain("nemesis.call('c1', { kind: 'put', key: 'a', value: 'it\\'s' });");
+    expect(exported(info).text).toContain("nemesis.call('c1', { kind: 'put', key: 'a', value: 'it\\'s' })");
     expect(essentialsOf(runExported(info))).toEqual({ ...essentialsOf(info), outcome: 'passed' });
   });
 

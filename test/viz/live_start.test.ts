@@ -56,3 +56,13 @@ describe('a live run', () => {
     expect(violations[0]?.id).toBe('raft/commit-quorum');
   });
 });
+
+it('a live run refuses an impossible fault with its reason, and injects an intolerable one', () => {
+  const live = new LiveSession(
+    { scenario: 'leader-failover', seed: '1', options: { members: 3 }, faultSchedule: [] },
+    null,
+  );
+  live.advance(2e9);
+  expect(live.act([{ kind: 'diskWipe', member: 2 }]).refusal?.message).toContain('n2 is using its disk');
+  expect(live.act([{ kind: 'diskFaults', member: 2, faults: { lyingSync: true } }]).done).toBe(1);
+});

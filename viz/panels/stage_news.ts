@@ -146,7 +146,7 @@ function linkNews(
 /** Describes a fault, a violation or a goal in the simulator's words. Returns '' for a logged line. */
 function flagNews({ trace, info }: RunModel, { kind, event, label, description }: Flag): string {
   if (kind === 'goal') return translated(label);
-  // An expected violation of a live run has only its id until the run is checked.
+  // In a live run, the effect of a lying disk has only its id until the run is checked.
   if (trace.kinds[event] === Kind.note) return translatedMessage(description);
   const { violations } = info.verdict;
   const violation = violations.find((each) => each === description);

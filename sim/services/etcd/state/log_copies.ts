@@ -259,8 +259,8 @@ export class LogCopies implements DiskPolicy {
   }
 
   /**
-   * Whether starting the member would void safety, although the atlas allows its damage. A lying disk can bring
-   * back entries that a leader had replaced. A heartbeat then commits them, as in etcd, in a cluster of any size.
+   * Whether starting the member would void safety, although the atlas allows its damage. A lying disk can
+   * bring back entries that a leader had replaced. A heartbeat then commits them, as in etcd.
    */
   isUnsafeToStart(member: number): boolean {
     return (
