@@ -154,21 +154,24 @@ export class Applier {
         entry.type === EntryType.normal ? 'beforeApplyOneEntryNormal' : 'beforeApplyOneConfChange',
       );
       try {
-        this.applyOne(entry, isNew);
+        const respond = this.applyOne(entry, isNew);
+        if (isNew) {
+          if (!this.skipsConsistentIndex || !isAuthChange(entry)) consistentIndex.settle();
+          this.observer?.onApply(entry, store.currentRevision, store.digest);
+        }
+        respond?.();
       } catch (error) {
         throw isStorageError(error) || error instanceof FailpointCrash ? error : new ApplyError(entry, error);
       }
-      if (!isNew) continue;
-      if (!this.skipsConsistentIndex || !isAuthChange(entry)) consistentIndex.settle();
-      this.observer?.onApply(entry, store.currentRevision, store.digest);
     }
   }
 
-  private applyOne(entry: Entry, isNew: boolean): void {
+  private applyOne(entry: Entry, isNew: boolean): Responder | null {
     if (this.host.config.skippedEntries.has(entry.index)) this.skip(entry);
-    else if (entry.type !== EntryType.normal) this.applyConfChange(entry, isNew);
-    else if (entry.data.length > 0) this.applyNormal(entry, isNew);
+    else if (entry.type !== EntryType.normal) return this.applyConfChange(entry, isNew);
+    else if (entry.data.length > 0) return this.applyNormal(entry, isNew);
     else this.host.onTermStarted(entry.term);
+    return null;
   }
 
   private skip(entry: Entry): void {
@@ -195,12 +198,12 @@ export class Applier {
     this.confState = metadata.confState;
   }
 
-  private applyConfChange(entry: Entry, isNew: boolean): void {
+  private applyConfChange(entry: Entry, isNew: boolean): Responder | null {
     const { membership, ids } = this.state;
     const change = confChangeOf(entry, ids);
     if (isV2(change)) {
       this.confState = this.node.applyConfChange(change);
-      return;
+      return null;
     }
     const refused = membership.check(change);
     // Raft expects every conf change in its log to be applied. As in etcd, a rejected change is applied as a
@@ -208,7 +211,7 @@ export class Applier {
     this.confState = this.node.applyConfChange(refused === null ? change : { ...change, nodeId: noNode });
     if (refused === null) this.withSinks(isNew, (sinks) => membership.apply(change, sinks));
     this.observer?.onMembers?.(membership.list(), entry.index, true);
-    this.host.onConfChange(this.proposer.take(change.id), change, refused);
+    return () => this.host.onConfChange(this.proposer.take(change.id), change, refused);
   }
 
   private withSinks(isNew: boolean, change: (sinks: readonly MembershipSink[]) => void): void {
@@ -258,15 +261,15 @@ export class Applier {
     }
   }
 
-  private applyNormal(entry: Entry, isNew: boolean): void {
+  private applyNormal(entry: Entry, isNew: boolean): Responder | null {
     const read = this.known.get(entry.data) ?? entryRequests.of(entry);
     // The entry stays in memory for a while, so drop the decoded copy.
     this.known.delete(entry.data);
-    if (read.kind === 'v2') this.applyV2(decodeV2Request(read.bytes), isNew);
-    else if (isNew && read.kind === 'v3') this.applyV3(entry, read);
+    if (read.kind === 'v2') return this.applyV2(decodeV2Request(read.bytes), isNew);
+    return isNew && read.kind === 'v3' ? this.applyV3(entry, read) : null;
   }
 
-  private applyV2(request: V2Request, isNew: boolean): void {
+  private applyV2(request: V2Request, isNew: boolean): Responder | null {
     const { membership, v2, ids } = this.state;
     const write = membershipWriteOf(request);
     if (write === null) {
@@ -274,7 +277,7 @@ export class Applier {
       this.host.v2MayExpire = true;
       this.observer?.onV2Applied?.(request, applied);
       const waiter = this.proposer.take(Number(request.id));
-      if (waiter?.kind === 'v2') this.host.respondV2(waiter.invocation.id, applied);
+      if (waiter?.kind === 'v2') return () => this.host.respondV2(waiter.invocation.id, applied);
     } else if (write.kind === 'clusterVersion') {
       this.withSinks(isNew, (sinks) => membership.setVersion(write.version, sinks));
     } else {
@@ -282,13 +285,14 @@ export class Applier {
       const member = ids.local(write.member);
       this.withSinks(isNew, (sinks) => membership.setAttributes(member, attributes, sinks));
     }
+    return null;
   }
 
-  private applyV3(entry: Entry, { header, request }: InternalRaftRequest): void {
+  private applyV3(entry: Entry, { header, request }: InternalRaftRequest): Responder | null {
     const { state, host } = this;
     const waiter = this.proposer.take(header.ID);
     // A read changes nothing, so only the member with the waiting client executes it.
-    if (request.kind === 'range' && waiter === undefined) return;
+    if (request.kind === 'range' && waiter === undefined) return null;
     const growth = growthBytes(request);
     const fits = growth === 0 || state.backend.sizeBytes + growth < this.quotaBytes;
     const at = { index: entry.index, nowNs: this.clock.nowNs(), isAwaited: waiter !== undefined };
@@ -309,11 +313,16 @@ export class Applier {
       if (!state.alarms.has('NOSPACE')) host.requests.raiseNoSpace();
     }
     if (response.kind === 'error') this.observer?.onRejected?.(response.message);
-    if (waiter === undefined || waiter.kind === 'v2') return;
-    if (response.kind !== 'error') this.observer?.onWriteAcknowledged(entry.index, entry.term);
-    host.onResult(waiter, response);
+    if (waiter === undefined || waiter.kind === 'v2') return null;
+    return () => {
+      if (response.kind !== 'error') this.observer?.onWriteAcknowledged(entry, waiter.invocation.id);
+      host.onResult(waiter, response);
+    };
   }
 }
+
+/** Delivers an entry's result. It is called once the entry counts as applied. */
+type Responder = () => void;
 
 /**
  * Thrown when a committed entry cannot be applied. The state is then partly updated and unusable, so the

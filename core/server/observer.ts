@@ -1,6 +1,7 @@
 import type { ConfState, Entry } from '../raft/entry.ts';
 import type { V2ApplyResult, V2Request } from '../store/v2/request.ts';
 import type { Configuration } from '../raft/membership.ts';
+import type { RequestId } from '../base/ids.ts';
 import type { ClusterMember } from './state.ts';
 import type { ByteString } from '../base/bytes.ts';
 import type { LeaseId } from '../store/mvcc/revision.ts';
@@ -10,9 +11,13 @@ import type { LeaseId } from '../store/mvcc/revision.ts';
  * never depends on an observer, and an observer must not call back into the member.
  */
 export interface MemberObserver {
+  /** The member is about to act on a Ready. Its vote, role and commit index may have changed. */
+  onReady?(): void;
+  /** Entries were written to the WAL, but not yet synced. There is at least one. */
+  onWritten?(entries: readonly Entry[]): void;
   /**
-   * Entries were appended to the log, but not yet synced. `previousTerm` is the term of the entry before
-   * them.
+   * Entries were appended to the log in memory: right after `onWritten`, or with the snapshot that they
+   * follow. `previousTerm` is the term of the entry before them.
    */
   onAppend(entries: readonly Entry[], previousTerm: number): void;
   /** An entry was applied. `revision` and `digest` describe the store after it. */
@@ -21,8 +26,8 @@ export interface MemberObserver {
   onRejected?(error: string): void;
   /** A v2 request has been applied, whether or not its client waits on this member. */
   onV2Applied?(request: V2Request, result: V2ApplyResult): void;
-  /** The member is about to acknowledge the write at (index, term) to a client. */
-  onWriteAcknowledged(index: number, term: number): void;
+  /** The member is about to acknowledge a request, whose entry it has applied. */
+  onWriteAcknowledged(entry: Entry, request: RequestId): void;
   /**
    * Called when a snapshot at (index, term) with this configuration has become durable. The log up to that
    * index may now be discarded.

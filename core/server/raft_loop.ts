@@ -100,8 +100,9 @@ export class RaftLoop {
   }
 
   private begin(ready: Ready): void {
-    const { host, node, snapshotter, tokens, failpoint } = this.parts;
+    const { host, node, snapshotter, tokens, failpoint, observer } = this.parts;
     this.current = ready;
+    observer?.onReady?.();
     if (ready.softState !== null) host.onSoftState(ready.softState);
     const readState = ready.readStates.at(-1);
     if (readState !== undefined) host.reads.onReadState(readState);
@@ -164,7 +165,7 @@ export class RaftLoop {
   }
 
   private saveLog(ready: Ready): void {
-    const { wal, tokens, bugs, failpoint } = this.parts;
+    const { wal, tokens, bugs, failpoint, observer } = this.parts;
     const { entries, hardState, snapshot } = ready;
     this.stage = 'log';
     // Write the snapshot record first. Without it, the new commit index would point past the end of the WAL.
@@ -172,6 +173,7 @@ export class RaftLoop {
     if (snapshot !== null && !recordsLate) this.saveRecord(snapshot);
     failpoint('raftBeforeSave');
     if (entries.length > 0 || hardState !== null) wal.save(hardState, entries);
+    if (entries.length > 0) observer?.onWritten?.(entries);
     if (snapshot !== null && recordsLate) this.saveRecord(snapshot);
     if (snapshot === null) this.store(ready);
     // No sync is needed if only the commit index changed, because it can be relearned (etcd: raft.MustSync).

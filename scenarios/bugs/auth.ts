@@ -13,6 +13,7 @@ import { checkLeaseHolders } from '../workloads/lease_holders.ts';
 import type { InjectedBug } from './injected_bug.ts';
 import { putAndAwaitExpiry, noFaults, putUntilOk, putAllUntilOk } from './steps.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { untilMs } from '../workloads/timetable.ts';
 
 const password = bytes('secret');
 
@@ -77,10 +78,6 @@ function noteSuccess(client: WorkloadClient, done: Omit<Attempt, 'succeeded'>): 
 /** By this time a leader is elected and the users exist. The scenarios start their steps at this time. */
 const readyMs = 4000;
 
-function* untilMs(client: WorkloadClient, ms: number): Script {
-  yield* client.sleep(Math.max(0, ms - Math.floor((yield* client.etcd.now()) / 1_000_000)));
-}
-
 /**
  * Long enough for the backend database, which commits every 100 ms, to have committed the last applied entry.
  */
@@ -89,7 +86,7 @@ const restartedMs = readyMs + committedMs + 1500;
 
 /** Crashes and restarts a follower other than n1. The first client is connected to n1. */
 function* restartFollower(nemesis: EtcdNemesis): Script {
-  yield* nemesis.sleep(readyMs + committedMs);
+  yield* untilMs(nemesis, readyMs + committedMs);
   const [follower = 0] = nemesis.followers().filter((member) => member !== 1);
   yield* nemesis.bounce(follower, 200, 'drop');
 }
@@ -170,7 +167,7 @@ const permissionsNotReloaded: InjectedBug = {
       },
       nemesis: restartFollower,
     },
-    seed: '1',
+    seed: '2',
     hunt: ['auth-churn'],
   },
 };
@@ -180,7 +177,7 @@ const ledMs = readyMs + awayMs + 2500;
 
 /** Isolates a follower until it needs a snapshot, lets it catch up, then makes it the leader. */
 function* leadAfterSnapshot(nemesis: EtcdNemesis): Script {
-  yield* nemesis.sleep(readyMs);
+  yield* untilMs(nemesis, readyMs);
   const [away = 0] = nemesis.followers().filter((member) => member !== 1);
   nemesis.isolate(away);
   yield* nemesis.sleep(awayMs);

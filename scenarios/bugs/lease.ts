@@ -16,6 +16,7 @@ import { checkLeaseHolders } from '../workloads/lease_holders.ts';
 import type { InjectedBug } from './injected_bug.ts';
 import { putWithLease, keepPutting, awaitExpiry, noFaults, putUntilOk } from './steps.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { untilMs } from '../workloads/timetable.ts';
 
 const heldMs = 2500;
 const ttlSeconds = 4;
@@ -48,14 +49,14 @@ const deposedLeaderRevokes: InjectedBug = {
       clients: 2,
       durationMs: 11_000,
       *workload(client) {
-        yield* client.sleep(heldMs);
+        yield* untilMs(client, heldMs);
         if (client.number === 2) return yield* keepPutting(client, 'a', 500);
         const lease = yield* putWithLease(client, 'held', ttlSeconds);
         if (lease !== null) yield* client.etcd.keepAlive(lease, ttlSeconds);
         yield* client.sleep(20_000);
       },
       *nemesis(nemesis) {
-        yield* nemesis.sleep(heldMs + 500);
+        yield* untilMs(nemesis, heldMs + 500);
         const leader = nemesis.leader();
         nemesis.stallDisk(leader);
         yield* nemesis.sleep(6000);
@@ -115,12 +116,12 @@ const renewsBeforeApply: InjectedBug = {
       clients: 2 * members,
       durationMs: 4500,
       *workload(client) {
-        yield* client.sleep(beginMs);
+        yield* untilMs(client, beginMs);
         if (client.number <= members) yield* keepPutting(client, `busy${client.number}`, 1);
         else yield* grantAndRenew(client);
       },
       *nemesis(nemesis) {
-        yield* nemesis.sleep(beginMs - 200);
+        yield* untilMs(nemesis, beginMs - 200);
         nemesis.slowDisk(nemesis.leader(), { syncMinMs: 300, syncMeanMs: 10 });
       },
     },
@@ -159,17 +160,16 @@ const renewsDeadLease: InjectedBug = {
       clients: 1,
       durationMs: 8000,
       *workload(client) {
-        yield* client.sleep(grantedMs);
+        yield* untilMs(client, grantedMs);
         const lease = yield* putWithLease(client, 'held', ttlSeconds);
-        const nowMs = Math.floor((yield* client.etcd.now()) / 1_000_000);
-        yield* client.sleep(endsMs - 150 - nowMs);
+        yield* untilMs(client, endsMs - 150);
         if (lease === null) return;
         yield* client.etcd.leaseKeepAlive(lease);
         yield* client.sleep(200);
         yield* client.etcd.leaseKeepAlive(lease);
       },
       *nemesis(nemesis) {
-        yield* nemesis.sleep(endsMs - 200);
+        yield* untilMs(nemesis, endsMs - 200);
         const leader = nemesis.leader();
         const followers = nemesis.others(leader);
         nemesis.hold(followers, [leader], ['MsgAppResp']);
@@ -211,11 +211,11 @@ const checkpointsEnd: InjectedBug = {
       clients: 1,
       durationMs: heldMs + leaseLifetimeMsMax(unrenewedTtlSeconds) + 500,
       *workload(client) {
-        yield* client.sleep(heldMs);
+        yield* untilMs(client, heldMs);
         yield* expireOneLease(client, 'held', unrenewedTtlSeconds);
       },
       *nemesis(nemesis) {
-        yield* nemesis.sleep(heldMs);
+        yield* untilMs(nemesis, heldMs);
         for (;;) {
           yield* nemesis.sleep(handOverMs);
           const leader = nemesis.leader();
@@ -256,7 +256,7 @@ const revokesInMapOrder: InjectedBug = {
       durationMs: 5000,
       *workload(client) {
         const { etcd } = client;
-        yield* client.sleep(heldMs);
+        yield* untilMs(client, heldMs);
         const granted = yield* etcd.leaseGrant(60);
         if (granted.status !== 'ok') return;
         const { ID: lease } = granted.response;
@@ -265,7 +265,7 @@ const revokesInMapOrder: InjectedBug = {
         yield* etcd.leaseRevoke(lease);
       },
       *nemesis(nemesis) {
-        yield* nemesis.sleep(heldMs + 500);
+        yield* untilMs(nemesis, heldMs + 500);
         const [follower = 0] = nemesis.followers().filter((member) => member !== 1);
         yield* nemesis.bounce(follower, 200);
       },

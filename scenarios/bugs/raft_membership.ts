@@ -201,7 +201,7 @@ const newLeaderForgetsConfChange: InjectedBug = {
         yield* nemesis.untilLeader(5000, next);
       },
     },
-    seed: '1',
+    seed: '2',
     hunt: ['hasty-changes'],
   },
 };
@@ -328,7 +328,12 @@ const removalCommitsNothing: InjectedBug = {
         // etcd removes a member only after all members have been connected for 5 s.
         yield* nemesis.sleep(6000);
         const [follower = 1] = nemesis.followers();
-        yield* nemesis.admin('removeMember', follower, nemesis.leader());
+        const leader = nemesis.leader();
+        const before = nemesis.commitIndex(leader);
+        yield* nemesis.until(() => nemesis.commitIndex(leader) > before, 1000);
+        // The client's next write arrives a round trip after that commit, while the removal is pending.
+        yield* nemesis.sleep(60);
+        yield* nemesis.admin('removeMember', follower, leader);
       },
       check: checkPromptResponses,
     },

@@ -5,6 +5,7 @@ import type { Script } from '../../sim/world/script.ts';
 import { checkLockRecipe, lockWorkload } from '../workloads/recipes_lock.ts';
 import type { InjectedBug } from './injected_bug.ts';
 import { key, oneRegister } from './steps.ts';
+import { untilMs } from '../workloads/timetable.ts';
 
 const localReads: InjectedBug = {
   id: 'local-reads',
@@ -129,7 +130,7 @@ const readContextByBytes: InjectedBug = {
           return (yield* client.etcd.now()) / 1_000_000;
         };
         const reads = client.number <= 3;
-        if (!reads) yield* client.sleep(writesFromMs);
+        if (!reads) yield* untilMs(client, writesFromMs);
         for (let written = 1; ; written++) {
           yield* client.sleep(1 + client.random.below(25));
           const atMs = yield* nowMs();
@@ -138,7 +139,7 @@ const readContextByBytes: InjectedBug = {
         }
       },
       *nemesis(nemesis) {
-        yield* nemesis.sleep(2000);
+        yield* untilMs(nemesis, 2000);
         const leader = nemesis.leader();
         const [requester = 1, other = 1] = nemesis.followers();
         // The requester's heartbeat responses confirm the reads. The other follower's responses are held.
@@ -311,7 +312,7 @@ const lockWithoutRecheck: InjectedBug = {
       },
       check: checkLockRecipe,
     },
-    seed: '14',
+    seed: '20',
     hunt: ['recipe-lock'],
   },
 };

@@ -4,8 +4,9 @@ import { bytes } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { untilMs } from '../workloads/timetable.ts';
 
-/** Retries a put until it succeeds, and returns its revision. Puts fail until the first leader is elected. */
+/** Retries a put until it succeeds, and returns its revision. */
 export function* putUntilOk(client: WorkloadClient, key: string, value = 'x'): Script<number> {
   for (;;) {
     const put = yield* client.etcd.put(bytes(key), bytes(value));
@@ -45,12 +46,6 @@ export function* noFaults(): Script {
 /** By this time a leader is elected and every member serves clients. */
 export const servingMs = 2500;
 
-/** Sleeps until `ms` after the start of the run. */
-export function* untilMs(client: WorkloadClient, ms: number): Script {
-  const left = ms - (yield* client.etcd.now()) / 1_000_000;
-  if (left > 0) yield* client.sleep(left);
-}
-
 /** Defragments one member's database. */
 export function* defragment({ etcd }: WorkloadClient, member: number): Script {
   yield* etcd.defragment(nodeId(member), { timeoutMs: 1000 });
@@ -67,7 +62,7 @@ export function* putNew({ etcd }: WorkloadClient, prefix: string, count: number,
  */
 export function writer(key: string, pauseMs: number): Workload {
   return function* (client): Script {
-    yield* client.sleep(servingMs);
+    yield* untilMs(client, servingMs);
     yield* keepPutting(client, key, pauseMs);
   };
 }
@@ -77,7 +72,7 @@ export function writer(key: string, pauseMs: number): Workload {
  * connected to n1, so faults on the returned follower do not disturb that client.
  */
 export function* pickFollower(nemesis: EtcdNemesis): Script<number> {
-  yield* nemesis.sleep(servingMs + 500);
+  yield* untilMs(nemesis, servingMs + 500);
   return nemesis.followers().find((member) => member !== 1) ?? 0;
 }
 

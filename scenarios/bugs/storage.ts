@@ -17,11 +17,11 @@ import {
   servingMs,
   putUntilOk,
   putAllUntilOk,
-  untilMs,
   waitForKey,
   writer,
 } from './steps.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { untilMs } from '../workloads/timetable.ts';
 
 const indexBeforeData: InjectedBug = {
   id: 'index-before-data',
@@ -50,7 +50,7 @@ const indexBeforeData: InjectedBug = {
       clients: 1,
       durationMs: 5000,
       *workload(client) {
-        yield* client.sleep(servingMs);
+        yield* untilMs(client, servingMs);
         const revision = yield* putUntilOk(client, 'a');
         yield* untilMs(client, servingMs + 600);
         yield* putNew(client, 'before', 2);
@@ -99,13 +99,13 @@ const defragForgetsIndex: InjectedBug = {
       clients: 1,
       durationMs: 4000,
       *workload(client) {
-        yield* client.sleep(servingMs + 100);
+        yield* untilMs(client, servingMs + 100);
         yield* putNew(client, 'b', 3);
         yield* client.sleep(10);
         yield* defragment(client, defragmented);
       },
       *nemesis(nemesis) {
-        yield* nemesis.sleep(servingMs);
+        yield* untilMs(nemesis, servingMs);
         nemesis.failpoint(defragmented, 'defragBeforeCopy');
         yield* restartAfterCrash(nemesis, defragmented);
       },
@@ -273,14 +273,14 @@ const defragRacesSnapshot: InjectedBug = {
       clients: 4,
       durationMs: 6000,
       *workload(client) {
-        yield* client.sleep(servingMs);
+        yield* untilMs(client, servingMs);
         if (client.number === 1) return yield* putNew(client, 'a', 1000, 'x'.repeat(1000));
         yield* untilMs(client, servingMs + 1200);
         yield* client.sleep(client.random.below(350));
         yield* defragment(client, laggard);
       },
       *nemesis(nemesis) {
-        yield* nemesis.sleep(servingMs + 500);
+        yield* untilMs(nemesis, servingMs + 500);
         nemesis.isolate(laggard);
         nemesis.slowDisk(laggard, { syncMinMs: 20, syncMeanMs: 20 });
         yield* nemesis.sleep(700);
@@ -382,7 +382,7 @@ const quotaRefusesAtApply: InjectedBug = {
       clients: 1,
       durationMs: 5000,
       *workload(client) {
-        yield* client.sleep(2500);
+        yield* untilMs(client, servingMs);
         yield* putUntilOk(client, 'a');
         yield* putNew(client, 'big', 30, largeValue);
         yield* deleteLargeValues(client);
@@ -527,7 +527,7 @@ const emptiedBufferReturns: InjectedBug = {
       },
       nemesis: noFaults,
     },
-    seed: '2',
+    seed: '1',
     hunt: ['compaction-storm', 'failpoint-swarm'],
   },
 };

@@ -8,8 +8,9 @@ import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.t
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { InjectedBug } from './injected_bug.ts';
-import { pickFollower, putNew, restartAfterCrash, servingMs, untilMs, writer } from './steps.ts';
+import { pickFollower, putNew, restartAfterCrash, servingMs, writer } from './steps.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { untilMs } from '../workloads/timetable.ts';
 
 /**
  * Builds a scenario in which a follower loses power at the given failpoint of a database commit, then
@@ -154,7 +155,7 @@ const logChainPerFile: InjectedBug = {
       clients: 3,
       durationMs: 10_000,
       *workload(client) {
-        yield* client.sleep(servingMs);
+        yield* untilMs(client, servingMs);
         const leader = yield* leaderOf(client);
         // These puts reach only the old leader. The next leader writes other entries at the same indexes.
         yield* untilMs(client, partitionMs + 50);
@@ -168,7 +169,7 @@ const logChainPerFile: InjectedBug = {
         yield* putNew(client, 'next', 5, 'x'.repeat(1000));
       },
       *nemesis(nemesis) {
-        yield* nemesis.sleep(partitionMs);
+        yield* untilMs(nemesis, partitionMs);
         const leader = nemesis.leader();
         nemesis.isolate(leader);
         yield* nemesis.sleep(healMs - partitionMs);

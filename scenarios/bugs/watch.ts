@@ -6,6 +6,7 @@ import type { Script } from '../../sim/world/script.ts';
 import type { InjectedBug } from './injected_bug.ts';
 import { keepPutting, noFaults, putUntilOk, putAllUntilOk, waitForKey } from './steps.ts';
 import { atEnd } from '../workloads/goals.ts';
+import { untilMs } from '../workloads/timetable.ts';
 
 const writer = 4;
 
@@ -15,7 +16,7 @@ const servingMs = 2500;
 /** Three clients each watch on a different member. The fourth writes. */
 function watchersAndWriter(startRevision: number): Workload {
   return function* workload(client): Script {
-    yield* client.sleep(servingMs);
+    yield* untilMs(client, servingMs);
     if (client.number === writer) return yield* keepPutting(client, 'a', 10);
     const start = startRevision === 0 ? {} : { start_revision: startRevision };
     yield* client.etcd.watch({ key: bytes('a'), ...start });
@@ -28,7 +29,7 @@ function watchersAndWriter(startRevision: number): Workload {
  * member.
  */
 function* isolateUntilSnapshot(nemesis: EtcdNemesis): Script {
-  yield* nemesis.sleep(servingMs + 300);
+  yield* untilMs(nemesis, servingMs + 300);
   const [away = 0] = nemesis.followers().filter((member) => member !== 1);
   nemesis.isolate(away);
   yield* nemesis.sleep(500);
@@ -408,8 +409,7 @@ const watchNegativeStart: InjectedBug = {
       durationMs: 5000,
       *workload(client) {
         if (client.number === 2) yield* putAllUntilOk(client, ['a', 'a', 'a']);
-        const nowMs = Math.floor((yield* client.etcd.now()) / 1_000_000);
-        yield* client.sleep(bothWatchMs - nowMs);
+        yield* untilMs(client, bothWatchMs);
         yield* client.etcd.watch({ key: bytes('a'), start_revision: client.number === 1 ? -1 : 2 });
         yield* client.sleep(500);
         if (client.number === 2) yield* putUntilOk(client, 'a');

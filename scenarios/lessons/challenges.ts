@@ -9,6 +9,7 @@ import { openSession } from '../../core/client/recipes/session.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { untilMs } from '../workloads/timetable.ts';
 
 /** Workloads start at this time, when the cluster has a leader. */
 const startMs = 2500;
@@ -29,7 +30,7 @@ function* untilNextSecond(client: WorkloadClient, offsetMs = 0): Script {
 
 /** Puts x = 1, 2, 3, ..., one value a second. */
 function* countUp(client: WorkloadClient): Script {
-  yield* client.sleep(startMs);
+  yield* untilMs(client, startMs);
   for (let value = 1; ; value++) {
     yield* untilNextSecond(client);
     yield* client.put('x', String(value));
@@ -43,7 +44,7 @@ const staleRead: EtcdScenario = {
   clients: 2,
   *workload(client) {
     if (client.number === 1) return yield* countUp(client);
-    yield* client.sleep(startMs);
+    yield* untilMs(client, startMs);
     for (;;) {
       yield* untilNextSecond(client, 500);
       yield* client.get('x');
@@ -80,7 +81,7 @@ const twoHolders: EtcdScenario = {
   description: 'Two clients take turns with a lock. Its holder works for eight seconds without checking it.',
   clients: 2,
   *workload(client) {
-    yield* client.sleep(startMs + 100 * client.number);
+    yield* untilMs(client, startMs + 100 * client.number);
     for (;;) {
       const session = yield* openSession(client.etcd, lockTtlSeconds, 3000);
       if (session.status !== 'ok') continue;
@@ -107,7 +108,7 @@ const lostWrite: EtcdScenario = {
   description: 'A client writes a key every second. No member’s fsync reaches its disk.',
   workload: countUp,
   *nemesis(nemesis) {
-    yield* nemesis.sleep(startMs);
+    yield* untilMs(nemesis, startMs);
     for (const member of nemesis.members)
       nemesis.inject({ kind: 'disk', member, syncMinNs: 100_000, syncMeanNs: 0, lyingSync: true });
   },
@@ -122,7 +123,7 @@ const liveLease: EtcdScenario = {
   clients: 2,
   *workload(client) {
     if (client.number === 1) return yield* countUp(client);
-    yield* client.sleep(startMs);
+    yield* untilMs(client, startMs);
     const granted = yield* client.etcd.leaseGrant(leaseTtlSeconds);
     if (granted.status !== 'ok') return;
     const { ID: lease } = granted.response;

@@ -7,9 +7,10 @@ import { bytes, prefixRange } from '../../core/client/keys.ts';
 import { FencedRegister, Mutex } from '../../core/client/recipes/lock.ts';
 import { openSession } from '../../core/client/recipes/session.ts';
 import { heartbeatIntervalMs, nsPerMs } from '../../core/limits.ts';
-import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { untilMs } from '../workloads/timetable.ts';
 
 /** When the part that the learner sees begins. By then the cluster has a leader. */
 export const experimentStartMs = 3000;
@@ -26,15 +27,18 @@ function basics(name: string, latencyMs: number) {
   } satisfies Partial<EtcdScenario>;
 }
 
-function untilStart(nemesis: EtcdNemesis): Script {
-  return nemesis.sleep(experimentStartMs - Math.floor(nemesis.nowNs / nsPerMs));
-}
-
 /** Three of four members start on a slow network, with election timeouts from `timeoutMs` to twice that. */
 export function electionWithTimeout(timeoutMs: number): EtcdScenario {
   return {
     ...basics('timeouts', 200),
-    machines: { etcd: etcd({ members: 4, preVote: false, electionTicks: timeoutMs / heartbeatIntervalMs }) },
+    machines: {
+      etcd: etcd({
+        members: 4,
+        preVote: false,
+        electionTicks: timeoutMs / heartbeatIntervalMs,
+        knobs: { earlyStart: 1 },
+      }),
+    },
     durationMs: 10_000,
     *nemesis(nemesis) {
       nemesis.crash(4, 'keep');
@@ -75,7 +79,7 @@ export function powerCutDuringPut(cutMs: number, mode: 'drop' | 'keep'): EtcdSce
       yield* nemesis.untilLeader();
       yield* nemesis.sleep(300);
       nemesis.call(1, { kind: 'put', key: 'x', value: '1' });
-      yield* untilStart(nemesis);
+      yield* untilMs(nemesis, experimentStartMs);
       nemesis.call(1, { kind: 'put', key: 'x', value: '2' });
       yield* nemesis.sleep(cutMs);
       nemesis.crash(1, mode);
@@ -110,7 +114,7 @@ export function readsAfterCompaction(revision: number): EtcdScenario {
     machines: { etcd: etcd({ members: 1 }) },
     durationMs: experimentStartMs + 1000,
     *workload(client) {
-      yield* client.sleep(experimentStartMs - 500);
+      yield* untilMs(client, experimentStartMs - 500);
       for (const [key, value] of writes) yield* value === null ? client.delete(key) : client.put(key, value);
       yield* client.sleep(500);
       yield* client.etcd.compact(revision, true);
@@ -141,7 +145,7 @@ export function pausedLockHolder(ttlSeconds: number, pauseMs: number): EtcdScena
     durationMs: experimentStartMs + pauseMs + 4300,
     *workload(client) {
       const isFirst = client.number === 1;
-      yield* client.sleep(experimentStartMs + (isFirst ? 0 : 200));
+      yield* untilMs(client, experimentStartMs + (isFirst ? 0 : 200));
       const opened = yield* openSession(client.etcd, ttlSeconds, 1000);
       if (opened.status !== 'ok') return;
       const session = opened.value;
@@ -187,7 +191,7 @@ export function readsAfterPut(serializable: boolean, isPartitioned: boolean): Et
       yield* nemesis.sleep(200);
       if (isPartitioned) nemesis.isolate(followers.at(-1) ?? 0);
       nemesis.call(1, { kind: 'put', key: 'x', value: '2', via: leader });
-      yield* untilStart(nemesis);
+      yield* untilMs(nemesis, experimentStartMs);
       for (const via of [leader, ...followers]) nemesis.call(2, { kind: 'get', key: 'x', via, serializable });
     },
   };

@@ -10,6 +10,7 @@ import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/et
 import type { LinkParameters } from '../../sim/world/network.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { disarmAlarms, noSpace } from '../workloads/space.ts';
+import { untilMs } from '../workloads/timetable.ts';
 
 // --- shared settings
 
@@ -189,7 +190,7 @@ const introLessons = [
       },
     ),
     *workload(client): Script {
-      yield* client.sleep(1600);
+      yield* untilMs(client, 1600);
       for (let value = 1; ; value++) {
         yield* client.sleep(800);
         yield* client.put('x', String(value));
@@ -353,12 +354,12 @@ const lessonWatchResume: EtcdScenario = {
   *nemesis(nemesis) {
     yield* nemesis.untilLeader();
     yield* nemesis.sleep(1500);
-    // With seed 1 the watch starts on n3 and resumes on n1. Crash n3's process, then cut n1's power.
-    nemesis.crash(3, 'keep', true);
+    // The watch starts on n2 and resumes on n3. Crash n2's process, then cut n3's power.
+    nemesis.crash(2, 'keep', true);
     yield* nemesis.sleep(700);
-    nemesis.restart(3);
+    nemesis.restart(2);
     yield* nemesis.sleep(1200);
-    nemesis.crash(1, 'drop');
+    nemesis.crash(3, 'drop');
   },
 };
 

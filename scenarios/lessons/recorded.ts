@@ -25,8 +25,9 @@ export function recordedScenarios(sources: readonly CompleteScenario[]): Complet
     const original = sources.find((scenario) => scenario.name === source);
     if (original === undefined) throw new Error(`${name}: unknown source scenario ${source}`);
     const machines = Object.entries(original.machines).map(([group, service]) => {
+      // A recording counts its times from 0, and may have faults during the boot.
       const fixed = isEtcdService(service)
-        ? etcd({ ...service.options, knobs, triggeredFaults: false })
+        ? etcd({ ...service.options, knobs: { ...knobs, earlyStart: 1 }, triggeredFaults: false })
         : service;
       return [group, { ...fixed, membersMin: service.members }] as const;
     });

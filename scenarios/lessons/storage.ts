@@ -6,6 +6,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import type { ClientCall } from '../../sim/services/etcd/faults/client.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { untilMs } from '../workloads/timetable.ts';
 
 /** Longer than a request and the backend commit that follows it, so that requests never overlap. */
 const requestMs = 300;
@@ -58,7 +59,7 @@ function storageScenario(
       yield* nemesis.sleep(requestMs);
       for (const [at, key] of initial.entries())
         yield* caller.put(key, initial.slice(0, at + 1).filter((each) => each === key).length, 150);
-      yield* nemesis.sleep(storageStartMs + 1 - Math.floor(nemesis.nowNs / nsPerMs));
+      yield* untilMs(nemesis, storageStartMs + 1);
       yield* script(caller);
     },
   };

@@ -48,7 +48,7 @@ function* injectOutages(
   machines: number,
   isolate: (machine: number) => void,
 ): Script {
-  let atMs = 0;
+  let atMs = Math.floor(nemesis.nowNs / 1e6);
   for (const [i, lengthMs] of lengthsMs.entries()) {
     const waitMs = calmMs + nemesis.random.below(lateMsMax);
     yield* nemesis.sleep(waitMs);

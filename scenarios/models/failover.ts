@@ -254,7 +254,9 @@ export const failover = [
 
 // --- scenarios for the viewer's lessons: a similar partition, with a single write
 
-const small = { ...common, machines: { etcd: etcd() }, clients: 2, windDownMs: 0 } as const;
+/** The models' scripts start at time 0. etcd's must too, because a lesson shows both on one time axis. */
+const knobs = { earlyStart: 1 };
+const small = { ...common, machines: { etcd: etcd({ knobs }) }, clients: 2, windDownMs: 0 } as const;
 /** By this time every system has a leader. */
 const readyMs = 4000;
 
@@ -366,7 +368,7 @@ const deadMember: EtcdScenario = {
   ...small,
   name: 'lesson-death-etcd',
   description: 'An etcd member crashes and stays down.',
-  machines: { etcd: etcd({ members }) },
+  machines: { etcd: etcd({ members, knobs }) },
   clients: 1,
   durationMs: 15_000,
   *workload() {},

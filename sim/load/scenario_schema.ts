@@ -50,7 +50,6 @@ const serviceShape = {
   numberedFirst: z.boolean().optional(),
   hasRoles: z.boolean().optional(),
   collapsed: z.boolean().optional(),
-  faultsDuringBoot: z.boolean().optional(),
   recoveryMs: milliseconds.optional(),
   faults: z.array(z.object({ kind: z.string(), apply: plainFunction })).optional(),
   bugs: z.array(z.string()).optional(),

@@ -4,7 +4,7 @@
  *     boot          the services start in order, each once the previous one is ready
  *     setup         each service prepares its data before the next one boots, and then the workload does
  *     faults        the workload and the nemesis run until `durationMs`, or until a long outage is over. If a
- *                   process has a readiness condition, `durationMs` counts from here instead of from the boot
+ *                   boot has a time limit of its own, `durationMs` counts from here instead of from time 0
  *     recovery      all faults are healed, the workload ends, and liveness deadlines run
  *     final reads   the clients and then the services read the final state
  *     checks        the history, the services' properties and the scenario's `check`
@@ -185,7 +185,7 @@ export class Run {
   private readonly readyCheck: ReadyCheck;
   private readonly livelocks: LivelockCheck;
   /** The duration of the boot and setup phases, if `durationMs` counts from their end. */
-  private bootMs = 0;
+  bootMs = 0;
   private readonly reads = new Reads();
   private readonly objectives: Objectives;
   /** The coverage goals that have a predicate. */
@@ -276,7 +276,7 @@ export class Run {
       checksOwnPhases: program?.checksOwnPhases,
     });
     this.readyCheck = new ReadyCheck(world, this.services);
-    world.faultsEndNs += this.readyCheck.limitMs * nsPerMs;
+    world.faultsEndNs += this.bootMsMax * nsPerMs;
     this.options = this.services.reduce<RunOptions>(
       (options, { instance }) => ({ ...options, ...instance.recordedOptions }),
       {
@@ -337,6 +337,11 @@ export class Run {
     return this.awaited !== null;
   }
 
+  /** The time that the boot may take in addition to `durationMs`. */
+  private get bootMsMax(): number {
+    return this.readyCheck.limitMs + (this.services.at(-1)?.instance.bootMsMax ?? 0);
+  }
+
   private get awaitsReadiness(): boolean {
     return this.readyCheck.limitMs > 0;
   }
@@ -386,7 +391,7 @@ export class Run {
   private *boot(): Script {
     const { services, world, phases, readyCheck } = this;
     for (const [index, group] of services.entries()) {
-      const { name, service, members, instance } = group;
+      const { name, members, instance } = group;
       this.awaited = name;
       const machines = this.machines.filter(({ number }) => members.includes(number));
       // A fault schedule may have started one already.
@@ -397,13 +402,14 @@ export class Run {
       if (readyCheck.hasFailed) continue;
       const isReady = (): boolean =>
         instance.isReady?.() ?? machines.every(({ booting, incarnation }) => !booting || incarnation > 1);
-      if (index < services.length - 1 || service.faultsDuringBoot !== true || phases.hasSetup)
-        while (!(yield* until(isReady, 1000)));
+      const isLast = index === services.length - 1 && !phases.hasSetup;
+      const startsEarly = (): boolean => isLast && instance.startsEarly?.() === true;
+      if (!startsEarly()) while (!(yield* until(() => isReady() || startsEarly(), 1000)));
       if (instance.setup !== undefined) yield* instance.setup();
     }
     if (!readyCheck.hasFailed) yield* phases.setup();
     this.awaited = null;
-    if (this.awaitsReadiness) {
+    if (this.bootMsMax > 0) {
       this.bootMs = Math.ceil(this.nowNs / nsPerMs);
       // The slice that is running must not outlast the phase.
       world.planFaultsEnd(this.bootMs * nsPerMs + Math.max(this.options.durationMs * nsPerMs, sliceNs));
@@ -872,7 +878,8 @@ export class Run {
         world.consensus.has(lane.group ?? '') ? { ...lane, hasTerms: true } : lane,
       ),
       ...(Object.keys(scenario.links ?? {}).length > 0 && { links: scenario.links }),
-      ...(this.awaitsReadiness && { bootMs: this.bootMs, listeners: listenersOf(world) }),
+      ...(this.bootMsMax > 0 && { bootMs: this.bootMs }),
+      ...(this.awaitsReadiness && { listeners: listenersOf(world) }),
       verdict,
       summary: {
         ...this.summarize(),

@@ -16,9 +16,14 @@ interface TimedBoundary extends Boundary {
 
 /**
  * Returns the steps without the waits, or the parts of a wait, that pass before a script starts. After a boot
- * of 300 ms, "sleep 1000 ms, kill" becomes "sleep 700 ms, kill".
+ * of 300 ms, "sleep 1000 ms, kill" becomes "sleep 700 ms, kill". Unless `isExact`, a sleep that was rounded
+ * for readers stays round.
  */
-export function fromNemesisStart(base: RunRequest, steps: readonly FaultStep[]): readonly FaultStep[] {
+export function fromNemesisStart(
+  base: RunRequest,
+  steps: readonly FaultStep[],
+  isExact = false,
+): readonly FaultStep[] {
   const boot = observeBoot(base);
   const isBootInstant = boot.endNs === 0;
   if (isBootInstant) return steps;
@@ -29,7 +34,7 @@ export function fromNemesisStart(base: RunRequest, steps: readonly FaultStep[]):
       leaderSteps.push(step);
       continue;
     }
-    const partAfterBoot = boot.consume(step);
+    const partAfterBoot = boot.consume(step, isExact);
     // A step that ends during the boot gives null, and is dropped. The script starts with the first other.
     if (partAfterBoot !== null) return [...leaderSteps, partAfterBoot, ...steps.slice(index + 1)];
   }
@@ -49,18 +54,17 @@ class RemainingBoot {
   }
 
   /** Advances past a step that ends during the boot, and returns null. Else returns the rest of the step. */
-  consume(step: FaultStep): FaultStep | null {
-    if ('sleepMs' in step) return this.consumeSleep(step.sleepMs);
+  consume(step: FaultStep, isExact: boolean): FaultStep | null {
+    if ('sleepMs' in step) return this.consumeSleep(step.sleepMs, isExact);
     // A fault is kept whole, and so lands when the script starts.
     return 'until' in step ? this.consumeWait(step.until) : step;
   }
 
   /** Returns the part of a sleep that outlasts the boot. If none does, advances to the sleep's end. */
-  private consumeSleep(durationMs: number): FaultStep | null {
+  private consumeSleep(durationMs: number, isExact: boolean): FaultStep | null {
     const wakeNs = this.nowNs + Math.round(durationMs * nsPerMs);
     const leftMs = (wakeNs - this.endNs) / nsPerMs;
-    // A sleep that was rounded for readers stays round.
-    const sleepMs = Number.isInteger(durationMs) ? Math.round(leftMs) : leftMs;
+    const sleepMs = !isExact && Number.isInteger(durationMs) ? Math.round(leftMs) : leftMs;
     if (sleepMs > 0) return { sleepMs };
     this.nowNs = wakeNs;
     this.boundaries = this.boundaries.filter(({ atNs }) => atNs >= wakeNs);

@@ -47,10 +47,13 @@ const widthMax = 90;
  *
  *     general    selects replicas by role, and repeats its faults if the scenario has the default nemesis
  *     exact      names the machines, and injects each fault once
+ *
+ * `isExact` states that the steps' times were not rounded.
  */
 export function scriptsFor(
   base: RunRequest,
   steps: readonly FaultStep[],
+  { isExact = false } = {},
 ): { general: string[]; exact: string[] } {
   const { scenario } = base;
   const registry = faultsOf(scenario);
@@ -66,7 +69,7 @@ export function scriptsFor(
   const programs = machinesThatMayFinish(base);
   const options = { registry, programs, durationMs: base.durationMs ?? scenario.durationMs };
   // The steps count from time 0, but a script starts only after the boot.
-  const afterBoot = fromNemesisStart(base, steps);
+  const afterBoot = fromNemesisStart(base, steps, isExact);
   return {
     general: nemesisScript(afterBoot, { ...options, replicas, repeats }),
     exact: nemesisScript(afterBoot, { ...options, replicas: null, repeats: false }),

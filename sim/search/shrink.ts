@@ -373,7 +373,8 @@ function runPassesAndRoundTimes(search: Search, passes: readonly Pass[], kept: r
 /** Whether a client of the current run started an operation after the run's planned duration. */
 function hasLateOperations(search: Search): boolean {
   const operations = activeClients(search.current).flatMap((client) => startedOperations(search, client));
-  return operations.some(({ atNs }) => atNs >= search.current.durationMs * nsPerMs);
+  const { bootMs = 0, durationMs } = search.current;
+  return operations.some(({ atNs }) => atNs >= (bootMs + durationMs) * nsPerMs);
 }
 
 /**

@@ -228,17 +228,19 @@ export class Timeline {
    * `close` finishes it. `recorded` is the fault schedule of this timeline's run. Throws ForkError.
    */
   fork(fork: Fork, recorded: readonly ScheduledFault[]): Run {
-    // Before the survey, `this.endNs` does not account for a `shortenFaults`.
-    const endNs = Math.min(this.endNs, faultsEndNsOf(Infinity, recorded));
-    if (fork.atNs < 1 || fork.atNs > endNs)
-      throw new ForkError(
-        `expected a time after 0 and no later than the end of the fault phase at ${endNs / 1e9} s, got ${fork.atNs / 1e9} s`,
-      );
     const justBeforeNs = fork.atNs - 1;
     const run = this.keyframesHaveFaultSourceOf(fork)
       ? this.takeNearestRun(justBeforeNs).run
       : openRun(requestBeforeFork(this.request, recorded, fork.rest));
     run.runUntil(justBeforeNs);
+    // Before the survey, `this.endNs` accounts neither for the boot nor for a `shortenFaults`.
+    const endNs = Math.min(this.endNs, run.world.faultsEndNs, faultsEndNsOf(Infinity, recorded));
+    if (fork.atNs < 1 || fork.atNs > endNs) {
+      run.dispose();
+      throw new ForkError(
+        `expected a time after 0 and no later than the end of the fault phase at ${endNs / 1e9} s, got ${fork.atNs / 1e9} s`,
+      );
+    }
     // The copies share the arrays (columns) of one trace. The fork will diverge, so it needs its own.
     run.trace.unshareColumns();
     // The nemesis has drawn its faults again. This throws if the recorded ones differ, as after shrinking.

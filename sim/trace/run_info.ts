@@ -103,7 +103,7 @@ export interface RunInfo {
   readonly lanes: readonly Lane[];
   /** The scenario's `links`: the network while no fault is active. Absent if it has the defaults. */
   readonly links?: Partial<LinkParameters>;
-  /** The time from which `options.durationMs` counts. Absent unless a process has a readiness condition. */
+  /** The time from which `options.durationMs` counts (default 0). */
   readonly bootMs?: number;
   /** The TCP ports that were listened on. Absent unless a process has a readiness condition. */
   readonly listeners?: readonly Listener[];

@@ -2,9 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { bytes } from '../../core/client/keys.ts';
 import { leaseBugs } from '../../scenarios/bugs/lease.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { testBugScripts } from './script_runs.ts';
 import { sample } from '../runs.ts';
+import { earlyEtcd } from '../etcd/early_etcd.ts';
 
 describe('injected bug scripts: lease', () => {
   testBugScripts(sample(leaseBugs, 3));
@@ -17,7 +18,12 @@ function secondsLeft(persistLeaseCheckpoints: boolean): number {
     name: 'restart',
     description: 'A member restarts while a lease is active.',
     machines: {
-      etcd: etcd({ members: 1, leaseCheckpoints: true, leaseCheckpointMs: 1000, persistLeaseCheckpoints }),
+      etcd: earlyEtcd({
+        members: 1,
+        leaseCheckpoints: true,
+        leaseCheckpointMs: 1000,
+        persistLeaseCheckpoints,
+      }),
     },
     clients: 1,
     durationMs: 11_000,

@@ -5,12 +5,13 @@ import { v2Watches } from '../../scenarios/etcd/v2_watches.ts';
 import { checkV2Watchers, watchesOf } from '../../scenarios/workloads/v2_watches.ts';
 import type { V2WatchEvent } from '../../sim/services/etcd/checkers/v2/operation.ts';
 import { openRun, type RunRequest } from '../../sim/run/run.ts';
-import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { isThorough } from '../runs.ts';
 import { type ClientLog, clientLogs } from '../../scenarios/workloads/client_logs.ts';
 import { logsOf } from '../client_lines.ts';
+import { earlyEtcd } from '../etcd/early_etcd.ts';
 
 /**
  * Returns the records that the clients logged while the workload ran. With `isWhole`, it also runs the
@@ -229,7 +230,7 @@ describe('a client that watches through the v2 API', () => {
     const scenario: EtcdScenario = {
       name: 'waiting',
       description: 'One client writes and another watches.',
-      machines: { etcd: etcd({ members: 1 }) },
+      machines: { etcd: earlyEtcd({ members: 1 }) },
       clients: 2,
       durationMs: 4000,
       *workload(client) {

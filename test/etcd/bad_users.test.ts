@@ -3,13 +3,14 @@ import { forgedMessages } from '../../scenarios/etcd/forged_messages.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
-import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { clusterOf, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
+import { earlyEtcd } from './early_etcd.ts';
 
 const calm: EtcdScenario = {
   name: 'bad-users',
   description: 'One misbehaving client.',
-  machines: { etcd: etcd({ members: 3 }) },
+  machines: { etcd: earlyEtcd({ members: 3 }) },
   clients: 2,
   durationMs: 3000,
   *workload() {},
@@ -83,7 +84,7 @@ it('adding a member at an address without a machine causes no violation', () => 
   let status = '';
   const scenario: EtcdScenario = {
     ...calm,
-    machines: { etcd: etcd({ strictReconfiguration: false }) },
+    machines: { etcd: earlyEtcd({ strictReconfiguration: false }) },
     *workload({ number, etcd }) {
       if (number > 1) return;
       yield* etcd.sleep(2000);

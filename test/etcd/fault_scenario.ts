@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { EtcdNemesis, EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { type FaultAction, withoutRecovery } from '../../sim/faults/schedule.ts';
 import { shrink } from '../../sim/search/shrink.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
@@ -11,6 +11,7 @@ import type { DropReason } from '../../sim/world/network.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { isThorough } from '../runs.ts';
 import { verbatim } from '../../sim/base/message.ts';
+import { earlyEtcd } from './early_etcd.ts';
 
 /** Three members under a light load, with a fault script that starts after the first election. */
 export function scenarioWith(
@@ -20,7 +21,7 @@ export function scenarioWith(
   return {
     name: 'one-trouble', // The name seeds the random streams, so it must not change.
     description: 'One fault script.',
-    machines: { etcd: etcd({ members: 3 }) },
+    machines: { etcd: earlyEtcd({ members: 3 }) },
     clients: 2,
     durationMs: 2600,
     workload: registers({ ...mixedRegisters, pauseMeanMs: 40 }),

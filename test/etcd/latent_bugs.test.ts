@@ -41,7 +41,6 @@ import { Attempts, TrackedTokens } from '../../sim/services/etcd/invariants/resp
 import { openRun, runScenario, type Run } from '../../sim/run/run.ts';
 import {
   clusterOf,
-  etcd,
   type EtcdNemesis,
   type EtcdOptions,
   type EtcdScenario,
@@ -49,6 +48,7 @@ import {
 import type { Script } from '../../sim/world/script.ts';
 import { scenarioWith } from './fault_scenario.ts';
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
+import { earlyEtcd } from './early_etcd.ts';
 
 const calm = scenarioWith(
   function* () {
@@ -141,7 +141,7 @@ describe('the invariants detect a latent bug', () => {
     }
   };
 
-  const oneMember = (options: EtcdOptions = {}) => ({ etcd: etcd({ members: 1, ...options }) });
+  const oneMember = (options: EtcdOptions = {}) => ({ etcd: earlyEtcd({ members: 1, ...options }) });
 
   /** Returns the violations after `seconds`, by default in a cluster with one member and one client. */
   function found(seconds: number, change: Partial<EtcdScenario>): string {
@@ -463,7 +463,7 @@ describe('the invariants detect a latent bug', () => {
 
   it('a deposed leader that keeps expiring leases', { tags: 'slow' }, () => {
     const handedOver: Partial<EtcdScenario> = {
-      machines: { etcd: etcd({ members: 3 }) },
+      machines: { etcd: earlyEtcd({ members: 3 }) },
       *nemesis(nemesis) {
         const leader = yield* nemesis.untilLeader();
         yield* nemesis.sleep(500);
@@ -563,7 +563,7 @@ describe('the invariants detect a latent bug', () => {
     vi.spyOn(RunningMember.prototype, 'send').mockImplementation(function (this: RunningMember, message) {
       if (message.type !== type || this.ports.clock.nowNs() < 2.5 * nsPerSecond) send.call(this, message);
     });
-    expect(found(4, { machines: { etcd: etcd({ members: 3 }) } })).toMatch(expected);
+    expect(found(4, { machines: { etcd: earlyEtcd({ members: 3 }) } })).toMatch(expected);
   });
 
   it('message validation that rejects genuine peer messages', () => {
@@ -581,7 +581,7 @@ describe('the invariants detect a latent bug', () => {
       yield* nemesis.sleep(1000);
       nemesis.sendAdmin('moveLeader', nemesis.followers()[0] ?? 0, nemesis.leader());
     });
-    const fields = { machines: { etcd: etcd({ members: 3 }) }, nemesis: transfer.nemesis };
+    const fields = { machines: { etcd: earlyEtcd({ members: 3 }) }, nemesis: transfer.nemesis };
     expect(found(5, fields)).toBe('');
     vi.spyOn(RawNode.prototype, 'transferLeader').mockImplementation(nothing as never);
     expect(found(5, fields)).toMatch(
@@ -595,7 +595,7 @@ describe('the invariants detect a latent bug', () => {
       if (this.role === 'follower' && this.leader !== 0) this.raft.electionElapsed += 20;
       tick.call(this);
     });
-    expect(found(3, { machines: { etcd: etcd({ members: 3 }) } })).toMatch(
+    expect(found(3, { machines: { etcd: earlyEtcd({ members: 3 }) } })).toMatch(
       /^leaderStability: n\d campaigns only \d+ ms after a message from its leader/,
     );
   });
@@ -639,16 +639,16 @@ describe('the invariants detect a latent bug', () => {
   });
 
   it('followers that send each other no link heartbeats', { tags: 'slow' }, () => {
-    expect(found(8, { machines: { etcd: etcd({ members: 3 }) } })).toBe('');
+    expect(found(8, { machines: { etcd: earlyEtcd({ members: 3 }) } })).toBe('');
     vi.spyOn(PeerLinks.prototype, 'due').mockReturnValue([]);
-    expect(found(8, { machines: { etcd: etcd({ members: 3 }) } })).toMatch(
+    expect(found(8, { machines: { etcd: earlyEtcd({ members: 3 }) } })).toMatch(
       /^liveness: for 1 s, n\d has received nothing from n\d although no fault is active/,
     );
   });
 
   describe('in a membership change', { tags: 'long' }, () => {
     const changing = (change: (nemesis: EtcdNemesis, leader: number) => Script): Partial<EtcdScenario> => ({
-      machines: { etcd: etcd({ members: 3, spares: 1 }) },
+      machines: { etcd: earlyEtcd({ members: 3, spares: 1 }) },
       *nemesis(nemesis) {
         yield* nemesis.sleep(9000);
         yield* change(nemesis, nemesis.leader());
@@ -703,7 +703,7 @@ describe('the invariants detect a latent bug', () => {
           });
         }
       };
-      expect(found(19, { machines: { etcd: etcd({ members: 3 }) }, workload })).toBe('');
+      expect(found(19, { machines: { etcd: earlyEtcd({ members: 3 }) }, workload })).toBe('');
     });
 
     it('the promotion of a learner without entries is accepted', () => {
@@ -737,7 +737,7 @@ describe('the invariants detect a latent bug', () => {
   });
 
   it('a leader that never runs the corruption check', { tags: 'slow' }, () => {
-    const comparing = { machines: { etcd: etcd({ members: 3, corruptCheckMs: 1000 }) } };
+    const comparing = { machines: { etcd: earlyEtcd({ members: 3, corruptCheckMs: 1000 }) } };
     expect(found(9, comparing)).toBe('');
     vi.spyOn(CorruptionChecker.prototype, 'onTimer').mockImplementation(nothing);
     expect(found(9, comparing)).toMatch(/^maintenance: for 5 s, n\d has not run the corruption check/);
@@ -782,7 +782,7 @@ describe('the invariants detect a latent bug', () => {
 
   it('a watch that is accepted before the cluster has a version', () => {
     const early: Partial<EtcdScenario> = {
-      machines: { etcd: etcd({ members: 3 }) },
+      machines: { etcd: earlyEtcd({ members: 3 }) },
       *workload({ etcd }) {
         yield* etcd.watch({ key: fromText('a') });
         yield* etcd.sleep(5000);
@@ -796,7 +796,7 @@ describe('the invariants detect a latent bug', () => {
   it('control: a compaction that a snapshot interrupts gets a prompt response', { tags: 'slow' }, () => {
     const overtaken: Partial<EtcdScenario> = {
       machines: {
-        etcd: etcd({
+        etcd: earlyEtcd({
           members: 3,
           snapshotCount: 10,
           catchUpEntries: 1,

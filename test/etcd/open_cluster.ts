@@ -3,7 +3,8 @@ import type { BugId } from '../../core/bugs.ts';
 import { openRun, type Run } from '../../sim/run/run.ts';
 import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
-import { clusterOf, etcd, type EtcdOptions, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { clusterOf, type EtcdOptions, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { earlyEtcd } from './early_etcd.ts';
 
 interface ClusterOptions extends EtcdOptions {
   readonly seed: string;
@@ -28,7 +29,7 @@ export function openCluster({ seed, clients, workload, bugs = [], ...options }: 
   const scenario: EtcdScenario = {
     name: 'manual',
     description: 'The test injects the faults.',
-    machines: { etcd: etcd(options) },
+    machines: { etcd: earlyEtcd(options) },
     clients,
     durationMs: 0,
     ...(workload && { workload }),

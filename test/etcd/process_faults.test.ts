@@ -5,10 +5,10 @@ import { bytes } from '../../core/client/keys.ts';
 import { failpointSites } from '../../core/server/config.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
-import { etcd } from '../../sim/services/etcd/service.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import { formatCrashOutcome } from '../../sim/world/disk/disk.ts';
 import { kindsOf, passed, rows, timeOf, scenarioWith } from './fault_scenario.ts';
+import { earlyEtcd } from './early_etcd.ts';
 
 const busy = { clients: 4, workload: registers({ ...mixedRegisters, pauseMeanMs: 4 }) };
 
@@ -48,7 +48,7 @@ describe('a graceful stop', () => {
             nemesis.stop(leader);
             if (yield* nemesis.untilDown(leader, 200)) successor = nemesis.leader();
           },
-          { machines: { etcd: etcd({ members: 5 }) } },
+          { machines: { etcd: earlyEtcd({ members: 5 }) } },
         ),
       );
       expect(successor).toBe(expected);
@@ -126,7 +126,7 @@ it.each([
         if (step !== 'a partition') nemesis[step](1);
       },
       {
-        machines: { etcd: etcd({ electionTicks: 5, knobs: {}, triggeredFaults: false }) },
+        machines: { etcd: earlyEtcd({ electionTicks: 5, knobs: {}, triggeredFaults: false }) },
         clients: 1,
         durationMs: 9500,
         *workload({ etcd: client }) {

@@ -92,7 +92,7 @@ export class CrashTestMember {
       disk: (host) => (this.disk = from?.clone(host, new RandomStream('disk')) ?? newDisk(host)),
       observer: {
         onAppend: (entries) => this.append(entries),
-        onWriteAcknowledged: (index) => (this.acked = Math.max(this.acked, index)),
+        onWriteAcknowledged: ({ index }) => (this.acked = Math.max(this.acked, index)),
         onSnapshotSaved: (index) => (this.saved = index),
         onSnapshotInstalled: (index) => this.installed(index),
         onRecovered: (facts) => this.recovered(facts),

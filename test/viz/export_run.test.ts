@@ -48,6 +48,17 @@ describe('a run that is saved as a test', () => {
     expect(essentialsOf(runExported(info))).toEqual(essentialsOf(info));
   });
 
+  it('keeps a fault during the boot, and the time at which the clients started', () => {
+    const faultSchedule = [{ atNs: 300_500_000, kind: 'kill', member: 2 }] as const;
+    const { info } = runScenario({
+      scenario: known('leader-failover'),
+      seed: '1',
+      durationMs: 2500,
+      faultSchedule,
+    });
+    expect(essentialsOf(runExported(info))).toEqual(essentialsOf(info));
+  });
+
   it('includes manual client requests, even for a scenario without a workload', () => {
     const scenario = findScenario('empty-cluster');
     if (scenario === undefined) throw new Error('no empty cluster');

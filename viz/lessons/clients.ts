@@ -16,6 +16,7 @@ import {
   type Lesson,
   nameOf,
   nsOf,
+  onItsLane,
   operationOf,
   returns,
   sent,
@@ -105,7 +106,7 @@ export const readIndex: Lesson = {
     {
       title: 'The checker’s report',
       waits: 'another read',
-      when: begins(isRead),
+      when: onItsLane(begins(isRead)),
       camera: { beforeMs: 30, afterMs: 25 },
       terms: ['A *checker* is a program that searches a run for a broken guarantee.'],
       text: ({ run }) => {
@@ -121,8 +122,7 @@ export const readIndex: Lesson = {
         ],
         right: 0,
       },
-      reveal: (run, after) =>
-        returns(({ illegal }) => illegal !== null)(run, after) < 0 ? itsReturn(run, after) : after,
+      reveal: itsReturn,
       outcome: 'The read missed an earlier write',
       answer:
         'Yes. Two concurrent operations may take effect in either order. But this write was acknowledged before the read began, so the read must see it, whichever member serves it.',

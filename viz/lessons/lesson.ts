@@ -180,7 +180,8 @@ export function endsOf({ runs }: Lesson, models: readonly RunModel[], scenes: re
   return runs.map((_, at) => {
     const last = scenes.findLast(({ run }) => run === models[at]) ?? scenes.at(-1);
     const shownNs = last === undefined ? 0 : (last.run.trace.timesNs[last.shown] as number);
-    const loadNs = (models[at]?.info.options.durationMs ?? 0) * 1_000_000;
+    const info = models[at]?.info;
+    const loadNs = ((info?.bootMs ?? 0) + (info?.options.durationMs ?? 0)) * 1_000_000;
     return Math.min(shownNs + afterNs, loadNs - afterNs);
   });
 }

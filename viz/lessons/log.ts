@@ -35,6 +35,7 @@ import {
 const isPut = ({ kind }: { readonly kind: number }): boolean => kind === 0;
 /** Finds the leader advancing its commit index. */
 const leaderCommits: EventFinder = event('commit', (run, at) => leaderAt(run, at) === laneOf(run, at));
+const applies: EventFinder = onItsLane(event('apply'));
 const followerCommits: EventFinder = event('commit', (run, at) => leaderAt(run, at) !== laneOf(run, at));
 const carriesEntries = sent('MsgApp', (run, at) => arg(run, at, 'send', 'entries') > 0);
 
@@ -94,7 +95,7 @@ export const replication: Lesson = {
         ],
         right: 0,
       },
-      reveal: (run, at) => leaderCommits(run, at - 6),
+      reveal: thereafter(leaderCommits, applies),
       outcome: 'The entry is committed',
       answer: ({ run, shown }) =>
         t`${laneNameAt(run, shown)} counts a majority, including itself, and marks the entry as committed: every later leader will have it. Then it applies the entry.`,
@@ -122,7 +123,7 @@ export const replication: Lesson = {
         ],
         right: 0,
       },
-      reveal: followerCommits,
+      reveal: thereafter(followerCommits, applies),
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} learns of the commit`,
       answer: ({ run, shown }) =>
         t`${laneNameAt(run, shown)} reads the commit index from an append and applies the entry. A follower learns of a commit later than its leader, so its copy can be *stale*: older than the newest write.`,
@@ -131,7 +132,7 @@ export const replication: Lesson = {
         holds: ({ run, shown }) => {
           const leader = leaderAt(run, shown);
           const { commit } = stateOf(run, leader, shown);
-          return leader !== laneOf(run, shown) && commit >= arg(run, shown, 'commit', 'index');
+          return leader !== laneOf(run, shown) && commit >= stateOf(run, laneOf(run, shown), shown).commit;
         },
       },
     },

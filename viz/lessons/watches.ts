@@ -35,7 +35,7 @@ export const watchResume: Lesson = {
   title: 'A watch resumes on another member',
   summary: 'How a client receives every change exactly once and in order, even if its member crashes.',
   shows: { subjects: ['watches'] },
-  runs: [{ name: 'watch', scenario: 'lesson-watch-resume', seed: '1' }],
+  runs: [{ name: 'watch', scenario: 'lesson-watch-resume', seed: '5' }],
   steps: [
     {
       title: 'A watch begins',

@@ -223,10 +223,8 @@ export class Workspace {
     stop: AbortSignal,
   ): Promise<void> {
     const { faultSchedule, ...spec } = specOf(shown.info);
-    const endNs = faultsEndNsOf(
-      (shown.info.bootMs ?? 0) + shown.info.options.durationMs,
-      shown.info.faultSchedule,
-    );
+    const { bootMs = 0 } = shown.info;
+    const endNs = faultsEndNsOf(bootMs + shown.info.options.durationMs, shown.info.faultSchedule);
     if (atNs >= endNs)
       throw new Error(t`a fork must start before the workload ends, at ${formatShortDuration(endNs)}`);
     const forkNs = Math.max(1, Math.round(atNs));
@@ -240,7 +238,7 @@ export class Workspace {
       return this.rerun(hostReplays, { kind: 'rerun', faultSchedule, fork }, { name, atNs }, stop);
     }
     await this.keepLive();
-    const durationMs = how === 'live' ? liveDurationMs : Math.ceil(endNs / 1e6);
+    const durationMs = how === 'live' ? liveDurationMs : Math.ceil(endNs / 1e6) - bootMs;
     const point: ForkPoint = { atNs: forkNs, rest, recorded: faultSchedule };
     const options = { ...spec.options, durationMs };
     const live = await openLive({ ...spec, options }, point, 0);

@@ -23,7 +23,7 @@ const aftermathMs = 10_000;
 /** Returns the run that a check of a live attempt replays. */
 export function attemptSpec(info: RunInfo): RunSpec {
   const spec = specOf(info);
-  const durationMs = Math.ceil(info.summary.virtualNs / 1e6) + aftermathMs;
+  const durationMs = Math.ceil(info.summary.virtualNs / 1e6) - (info.bootMs ?? 0) + aftermathMs;
   // A live run has not been checked, so its failure is not chosen yet.
   const { failure: _failure, ...options } = spec.options;
   return { ...spec, options: { ...options, durationMs } };

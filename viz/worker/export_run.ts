@@ -1,4 +1,5 @@
 /** Exports a run of a built-in scenario as a test or a scenario file, with the script of `detcd export`. */
+import { nsPerMs } from '../../core/limits.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { literal } from '../../sim/base/literal.ts';
 import { MessageError, msg } from '../../sim/base/message.ts';
@@ -24,7 +25,11 @@ export function exportRun({ spec, form }: ExportRequest): ExportedFile {
   const steps = anchorFaults(run, { isScripted: true, isExact: true });
   const { info } = run.close();
   const { members, clients, durationMs, bugs } = info.options;
-  const machines = scriptedEtcd(request.scenario, info.options, 'original');
+  // Only a script that starts early can inject a fault during the boot. Its clients then have to sleep.
+  const startNs = run.world.measured.fromNs;
+  const hasBootFault = startNs > 0 && run.faultSchedule.some(({ atNs }) => atNs <= startNs);
+  const knobs = hasBootFault ? { ...info.options.knobs, earlyStart: 1 } : info.options.knobs;
+  const machines = scriptedEtcd(request.scenario, { members, knobs }, 'original');
   const isTest = form === 'test';
   const name = `${info.scenario}-${info.seed}-${info.digest.slice(0, 8)}${isTest ? '.test' : ''}.ts`;
   const testOptions = { seeds: 1, from: Number(info.seed), members, ...(bugs.length > 0 && { bugs }) };
@@ -46,8 +51,18 @@ export function exportRun({ spec, form }: ExportRequest): ExportedFile {
     '  ...original,',
     ...(machines === undefined ? [] : [`  ${machines},`]),
     `  clients: ${clients},`,
-    `  durationMs: ${durationMs},`,
-    ...nemesisMethod(scriptsFor(request, steps).exact).map((line) => `  ${line}`),
+    `  durationMs: ${hasBootFault ? run.world.faultsEndNs / nsPerMs : durationMs},`,
+    ...(hasBootFault
+      ? [
+          '  *workload(client) {',
+          `    yield* client.sleep(${startNs / nsPerMs});`,
+          '    yield* original.workload(client);',
+          '  },',
+        ]
+      : []),
+    ...nemesisMethod(scriptsFor({ ...request, ...(knobs && { knobs }) }, steps, { isExact: true }).exact).map(
+      (line) => `  ${line}`,
+    ),
     '});',
     '',
     isTest

@@ -28,7 +28,6 @@ export class LiveSession {
   private readonly run: Run;
   private readonly views: ViewRecorder;
   private readonly cutter: SliceCutter;
-  private readonly endNs: number;
   private nowNs = 0;
   private over = false;
 
@@ -40,24 +39,30 @@ export class LiveSession {
     const given = requestOf(spec);
     const request = fork === null ? given : requestBeforeFork(given, fork.recorded, fork.rest);
     this.request = request;
-    this.endNs = (request.durationMs ?? request.scenario.durationMs) * nsPerMs;
-    if (fork !== null && (fork.atNs < 1 || fork.atNs >= this.endNs))
-      throw new SpecError(
-        msg(
-          'viewer/fork-too-late',
-          'expected a time before the workload ends at {endSeconds} s, got {seconds} s',
-          { endSeconds: this.endNs / 1e9, seconds: fork.atNs / 1e9 },
-        ),
-      );
     this.run = openRun(request);
     this.views = new ViewRecorder(this.run.world);
     this.cutter = new SliceCutter(this.run.trace);
     if (fork !== null) this.leave(fork);
   }
 
+  /** The planned end of the workload. During the boot, only an upper limit is known. */
+  private get endNs(): number {
+    const { run, request } = this;
+    if (run.isBooting) return run.world.faultsEndNs;
+    return (run.bootMs + (request.durationMs ?? request.scenario.durationMs)) * nsPerMs;
+  }
+
   /** Replays the parent run up to the fork point. */
   private leave({ atNs, rest, recorded }: ForkPoint): void {
     this.goTo(atNs - 1);
+    if (atNs < 1 || atNs >= this.endNs)
+      throw new SpecError(
+        msg(
+          'viewer/fork-too-late',
+          'expected a time before the workload ends at {endSeconds} s, got {seconds} s',
+          { endSeconds: this.endNs / 1e9, seconds: atNs / 1e9 },
+        ),
+      );
     if (this.nowNs < atNs - 1)
       throw new SpecError(
         msg(
@@ -114,10 +119,11 @@ export class LiveSession {
    */
   finish(): RunFile {
     const { trace } = this.run;
-    const durationMs = Math.max(1, Math.ceil(this.nowNs / nsPerMs));
+    const endMs = Math.max(1, Math.ceil(this.nowNs / nsPerMs));
     // A run's duration must be a whole number of milliseconds, so first advance to the next millisecond
     // boundary.
-    this.goTo(durationMs * nsPerMs);
+    this.goTo(endMs * nsPerMs);
+    const durationMs = Math.max(1, endMs - this.run.bootMs);
     const faultSchedule = [...this.run.faultSchedule];
     const file = runScenario({ ...this.request, durationMs, faultSchedule });
     const shared = Math.min(trace.length, file.trace.length);

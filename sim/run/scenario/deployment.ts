@@ -159,6 +159,8 @@ const combinable = new Set([
   'state',
   'invariants',
   'isReady',
+  // It is ignored: a combination waits for all its parts.
+  'startsEarly',
   'setup',
   'strategies',
   'recoveryGoals',

@@ -78,7 +78,7 @@ export interface Scenario<
   /**
    * The virtual milliseconds from the start of the run until all faults are healed (default 20,000). The
    * default nemesis extends it for a long outage, and shortens the default to 8,000 in every sixth seed. If a
-   * service has `ready`, it counts from the end of the boot and the setup.
+   * service has `ready`, or etcd is the only service, it counts from the end of the boot and the setup.
    */
   readonly durationMs?: number;
   /**

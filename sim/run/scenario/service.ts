@@ -63,8 +63,6 @@ export interface Service<State = unknown, Client = never, Methods = unknown> {
    * messages among them (default false). That suits a service that the program under test merely uses.
    */
   readonly collapsed?: boolean;
-  /** If it boots last, the workload and the faults start without waiting for it to be ready. */
-  readonly faultsDuringBoot?: boolean;
   /** The time that it needs to settle after the workload has ended (default 5,000). */
   readonly recoveryMs?: number;
   /** Its own faults. They are recorded, replayed and shrunk like the generic ones. */
@@ -239,6 +237,16 @@ export interface ServiceInstance<
 
   /** Boot phase: the next service boots once this returns true (default: once all members have started). */
   isReady?(): boolean;
+  /**
+   * Boot phase: once this returns true, the workload and the nemesis start although the service is not ready
+   * (default: never). It applies only to the service that boots last, and only if the workload has no setup.
+   */
+  startsEarly?(): boolean;
+  /**
+   * The time that its boot may take in addition to `durationMs` (default 0). If it is positive and the
+   * service boots last, `durationMs` counts from the start of the workload and the nemesis.
+   */
+  readonly bootMsMax?: number;
   /** Setup phase: runs once it is ready, before the next service boots. The script can sleep and wait. */
   setup?(): Script;
   /**
@@ -326,6 +334,8 @@ export const instanceSchema: z.ZodType = z
     boundaryKinds: z.array(z.string()),
     nemesisMethods: syncFunction,
     isReady: syncFunction,
+    startsEarly: syncFunction,
+    bootMsMax: z.number().min(0),
     setup: syncFunction,
     strategies: syncFunction,
     recoveryGoals: syncFunction,

@@ -171,7 +171,6 @@ export function callback<Running extends Program>(
     membersMin: countMin,
     ...(namePrefix !== undefined && { namePrefix }),
     hasRoles: true,
-    faultsDuringBoot: true,
     options: { ...options, program },
     create({ spawn, members, reload }) {
       const start = (machine: Machine): Running => {
@@ -180,6 +179,7 @@ export function callback<Running extends Program>(
       };
       const machines = spawn(callbackRuntime(start, members, options));
       return {
+        startsEarly: () => true,
         get state() {
           return machines.map(({ isUp, process }, i) => ({
             number: i + 1,

@@ -6,7 +6,7 @@
 import * as z from 'zod';
 import { emptyByteString } from '../../../core/base/bytes.ts';
 import { bugIds, isBugId } from '../../../core/bugs.ts';
-import { memberLimits, membersMax } from '../../../core/limits.ts';
+import { memberLimits, membersMax, nsPerMs } from '../../../core/limits.ts';
 import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { Run } from '../../run/run.ts';
@@ -67,7 +67,8 @@ export interface EtcdOptions extends MemberSettings {
   readonly triggeredFaults?: boolean;
   /**
    * Overrides for internal limits such as queue and batch sizes (default: none). With `drawn`, half of all
-   * seeds choose some overrides at random.
+   * seeds choose some overrides at random. `{ earlyStart: 1 }` starts the workload and the nemesis at time 0,
+   * instead of when the cluster is ready.
    */
   readonly knobs?: Knobs | 'drawn';
   /**
@@ -187,7 +188,6 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
     numberedFirst: true,
     hasRoles: true,
     collapsed: true,
-    faultsDuringBoot: true,
     // No fixed recovery time is needed, because the final reads wait until the cluster has recovered.
     recoveryMs: 0,
     faults: etcdFaults,
@@ -310,6 +310,8 @@ export function clusterOf(run: Pick<Run, 'world'>): Cluster {
 const allKeys = { kind: 'span', low: emptyByteString, high: null } as const;
 
 function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
+  const { scheduler, timing } = cluster.world;
+  const bootMsMax = cluster.world.knob('earlyStart') === 1 ? 0 : timing.progressMs;
   return {
     ...createInstance(cluster, triggeredFaults, {
       converge: (catchUp) => converge(cluster, catchUp),
@@ -328,6 +330,10 @@ function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
       cluster.members.every(
         (number) => typeof cluster.processes[number - 1]?.member?.state?.membership.version === 'string',
       ),
+    bootMsMax,
+    // A cluster may never become ready after a fault in its boot, or with bad settings. The run then goes on,
+    // and its checks report why the cluster does not serve.
+    startsEarly: () => cluster.injector.record.length > 0 || scheduler.nowNs >= bootMsMax * nsPerMs,
     shareWith(further) {
       const { history, world } = clusterOf({ world: further });
       cluster.history.shareWith(history);

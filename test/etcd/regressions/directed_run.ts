@@ -18,7 +18,6 @@ import { isCheckedRequest } from '../../../sim/services/etcd/checkers/history/et
 import type { ClientActor } from '../../../sim/services/etcd/clients/client_actor.ts';
 import {
   clusterOf,
-  etcd,
   type EtcdNemesis,
   type EtcdOptions,
   type EtcdScenario,
@@ -28,6 +27,7 @@ import type { WorkloadClient } from '../../../sim/services/etcd/workload/scenari
 import type { Script } from '../../../sim/world/script.ts';
 import { runs } from '../../runs.ts';
 import { authSetup, text } from '../../server/requests.ts';
+import { earlyEtcd } from '../early_etcd.ts';
 
 interface Regression {
   /** The condition in which a run used to fail. */
@@ -46,7 +46,7 @@ export function testRegressions(cases: readonly Regression[]): void {
       const scenario: EtcdScenario = {
         name: 'directed',
         description: condition,
-        machines: { etcd: etcd(options) },
+        machines: { etcd: earlyEtcd(options) },
         clients: 1,
         durationMs: 0,
         *workload() {},

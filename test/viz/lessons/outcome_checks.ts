@@ -58,7 +58,7 @@ export const outcomeChecks: Readonly<Record<string, readonly StatementChecks[]>>
   replication: [
     { 'The leader sends while it syncs': (w) => w.ms(w.shown, w.next(`${w.leader()} syncDone`, /wal/)) > 0 },
     { 'The entry is committed': isCommitted },
-    { '{} learns of the commit': (w, it) => w.is(w.shown, `${it} commit`) },
+    { '{} learns of the commit': (w, it) => w.during(`${it} commit`) },
     { 'Two of three are enough': (w) => [isCommitted(w), w.is(w.shown, 'return ok', put)] },
     { '{} has caught up': (w, it) => w.top(it, w.shown).index >= w.state(w.leader(), w.shown).commit },
   ],

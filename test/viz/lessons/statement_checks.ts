@@ -549,7 +549,7 @@ const replication: StatementChecks[] = [
     'The other follower’s response has not arrived yet.': (w) =>
       w.all('deliver MsgAppResp', undefined, w.last(`${w.leader()} append`), w.at).length === 1,
     '{} counts a majority, including itself, and marks the entry as committed: every later leader will have it.':
-      (w, it) => [w.is(w.shown, `${it} commit index=${w.top(it).index}`), w.ms() === 0],
+      (w, it) => [w.during(`${it} commit index=${w.top(it).index}`), w.ms() === 0],
     'Then it applies the entry.': (w) => w.during(`${w.leader()} apply index=${w.top(w.leader()).index}`),
   },
   {
@@ -748,7 +748,7 @@ const figure8: StatementChecks[] = [
     '{} commits up to {}, an entry of term 2, and applies it.': (w, it, index) => [
       w.is(w.shown, `${it} commit index=${index}`),
       oldEntry(w).index === number(index),
-      w.during(`${it} apply index=${index}`),
+      w.ms(w.next(`${it} apply index=${index}`)) === 0,
     ],
   },
   {
@@ -774,7 +774,7 @@ const figure8: StatementChecks[] = [
     'It commits and applies its own entry 32, although the leader before it has applied a different one.': (
       w,
     ) => [
-      w.during(`${w.leader()} apply index=32`),
+      w.ms(w.next(`${w.leader()} apply index=32`)) === 0,
       w.before(`${w.laneName(w.last('role leader', undefined, w.at - 9))} apply index=32`),
     ],
     'Raft must never allow that.': general,

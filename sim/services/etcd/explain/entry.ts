@@ -61,14 +61,10 @@ export function followEntry(account: Account, index: number, term: number): void
   for (const ack of acks.filter(isOfLoser)) if (!early.includes(ack)) account.addMessage(ack, Rank.context);
   if (commit >= 0 && elected !== undefined) followVoters(account, commit, elected);
   const lastHeld = Math.max(first, ...appends.filter((append) => append < (losses[0] ?? Infinity)));
-  const before = commit >= 0 ? past.endOfInstant(commit) : lastHeld;
+  const before = commit >= 0 ? commit : lastHeld;
   const after = elected ?? losses.at(-1);
   account.figures.push(
-    logGrid(
-      past,
-      index,
-      after === undefined ? [before] : [before, past.endOfInstant(after)].sort((a, b) => a - b),
-    ),
+    logGrid(past, index, after === undefined ? [before] : [before, after].sort((a, b) => a - b)),
   );
 }
 
@@ -92,7 +88,7 @@ export function commitOf(past: Past, index: number, term: number): number {
   const commits = (event: number): boolean =>
     past.trace.arg(event, 0) >= index &&
     !past.isAtStart(event) &&
-    past.termAt(past.laneOf(event), index, past.endOfInstant(event)) === term;
+    past.termAt(past.laneOf(event), index, event) === term;
   return past.all('commit').find(commits) ?? -1;
 }
 
@@ -109,10 +105,10 @@ function lossesOf(past: Past, index: number, term: number, since: number): numbe
 function acknowledgementOf(past: Past, append: number, index: number): number | undefined {
   const lane = past.laneOf(append);
   const ack = past.sends('MsgAppResp', lane).find((send) => {
-    const message = past.timeOf(send) >= past.timeOf(append) && past.messageOf(send);
+    const message = send > append && past.messageOf(send);
     return message !== false && !message.isRejection && message.index >= index;
   });
-  return ack !== undefined && past.sourceOf(lane, index, past.endOfInstant(ack)) === append ? ack : undefined;
+  return ack !== undefined && past.sourceOf(lane, index, ack) === append ? ack : undefined;
 }
 
 /** Adds an append. That of a membership change also names an earlier one that the leader has not applied. */
@@ -150,9 +146,9 @@ export function addAppend(account: Account, append: number, index: number, rank:
 /** Adds a commit, with the copies of the entry that were durable at that moment. */
 export function addCommit(account: Account, commit: number, index: number, rank: Rank): void {
   const { past } = account;
-  const [lane, now] = [past.laneOf(commit), past.endOfInstant(commit)];
-  const entryTerm = past.termAt(lane, index, now);
-  const term = past.trace.arg(past.lastOn('role', lane, now), 1);
+  const lane = past.laneOf(commit);
+  const entryTerm = past.termAt(lane, index, commit);
+  const term = past.trace.arg(past.lastOn('role', lane, commit), 1);
   const copies = describeCopies(past, lane, index, commit);
   const label =
     past.trace.arg(commit, 1) < term
@@ -172,14 +168,14 @@ export function addCommit(account: Account, commit: number, index: number, rank:
 
 /** States which of a member's voters had synced its entry at `index` by `order`. */
 export function describeCopies(past: Past, lane: number, index: number, order: number): StructuredMessage {
-  const now = past.endOfInstant(order);
-  const term = past.termAt(lane, index, now);
+  const term = past.termAt(lane, index, order);
   const holds = (each: number): boolean =>
     [term, inSnapshot].includes(past.termAt(each, index, order)) && past.isSynced(each, index, order);
   // The same input may have changed the voters, before the commit or because of it.
-  const [before = past.members, after = before] = [order, now].map(
-    (at) => past.statusAt(lane, at)?.configuration.voters,
-  );
+  const [before = past.members, after = before] = [
+    past.statusAt(lane, order),
+    past.statusAfter(order, lane),
+  ].map((status) => status?.configuration.voters);
   const isQuorum = (voters: readonly number[]): boolean => 2 * voters.filter(holds).length > voters.length;
   const ids: readonly number[] = isQuorum(after) && !isQuorum(before) ? after : before;
   const holders = ids.filter(holds);
@@ -288,9 +284,7 @@ function endOfLog(past: Past, lane: number, order: number) {
 /** If two quorums were counted among different voters, adds the membership changes that lie between them. */
 function followVoters(account: Account, ...events: [number, number]): void {
   const { past } = account;
-  const [one, other] = events.map((event) =>
-    past.statusAt(past.laneOf(event), past.endOfInstant(event))?.configuration.voters.join(),
-  );
+  const [one, other] = events.map((event) => past.statusAfter(event)?.configuration.voters.join());
   if (one !== other) followChanges(account, past.laneOf(events[1]), Rank.stage);
 }
 
@@ -334,7 +328,7 @@ export function followChanges(account: Account, lagging: number, rank: Rank, sin
         : msg('etcd-step/applies-change', 'applies {entry}, and its voters are {voters}', fields),
     );
     const ack = past.sends('MsgAppResp', lagging).findLast((send) => past.messageOf(send).index > index);
-    const commit = ack === undefined ? 0 : (past.statusAt(lagging, past.endOfInstant(ack))?.commit ?? 0);
+    const commit = ack === undefined ? 0 : (past.statusAfter(ack)?.commit ?? 0);
     if (isMissed && ack !== undefined && commit >= index)
       account.addMessage(ack, Rank.flaw, () =>
         msg(

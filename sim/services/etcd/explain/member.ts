@@ -46,8 +46,7 @@ export function addOrigin(account: Account, lane: number, rank: Rank, upTo = acc
 function addInstall(account: Account, install: number, rank: Rank): void {
   const { past } = account;
   const fields = { index: past.trace.arg(install, 0), revision: past.trace.arg(install, 2) };
-  const { consistentIndex = fields.index } =
-    past.statusAt(past.laneOf(install), past.endOfInstant(install)) ?? {};
+  const { consistentIndex = fields.index } = past.statusAfter(install) ?? {};
   if (consistentIndex < fields.index)
     return account.add(
       install,
@@ -258,7 +257,7 @@ function addWrites(account: Account, writes: readonly number[], end: number): vo
   const snapshots = past.records('site', lane).filter(({ site }) => site === 'raftBeforeWALSaveSnapshot');
   for (const write of own.slice(Math.max(0, middle - 1), middle + 2)) {
     const fields = { file: fileName(path), from: trace.arg(write, 1), to: endOf(write), fate: fateOf(write) };
-    const { commit = 0 } = past.statusAt(lane, past.endOfInstant(write)) ?? {};
+    const { commit = 0 } = past.statusAfter(write) ?? {};
     const isSnapshot = snapshots.some(
       ({ order, atNs }) =>
         order < write && atNs === past.timeOf(write) && own.find((each) => each > order) === write,

@@ -107,7 +107,7 @@ export function followOperations(account: Account): void {
   const { lane, order, request, index } = response;
   const isRelevant = ({ changes }: Apply): boolean =>
     changes.some(({ kv }) => isCheckedRequest(request) && touches(request, kv.key));
-  const applies = past.records('apply', lane).filter((each) => each.order <= past.endOfInstant(order));
+  const applies = past.records('apply', lane).filter((each) => each.order <= order);
   // An entry that fails must change nothing.
   for (const apply of applies
     .filter(({ error, changes }) => error !== undefined && changes.length > 0)

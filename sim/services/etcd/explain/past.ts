@@ -118,13 +118,6 @@ export class Past {
     return { ...this.placeOf(event), order: event + 1e-8 };
   }
 
-  /** The events of one input are not traced in causal order, so a query often needs the whole instant. */
-  endOfInstant(event: number): number {
-    let end = Math.floor(event);
-    while (end >= 0 && end + 1 < this.trace.length && this.timeOf(end + 1) === this.timeOf(event)) end++;
-    return end + 0.99;
-  }
-
   nameOf(lane: number): string {
     return this.cluster.world.shared.nameOf(lane);
   }
@@ -174,6 +167,12 @@ export class Past {
     return this.journal.all('status').findLast((each) => each.order <= order && each.lane === lane)?.status;
   }
 
+  /** Returns a member's status once it has finished the input that it was handling at `event`. */
+  statusAfter(event: number, lane = this.laneOf(event)): MemberStatus | undefined {
+    const atNs = this.timeOf(event);
+    return this.journal.all('status').findLast((each) => each.atNs <= atNs && each.lane === lane)?.status;
+  }
+
   /** Whether an event is in the instant in which its member started. */
   isAtStart(event: number): boolean {
     return this.timeOf(this.lastOn('boot', this.laneOf(event), event)) === this.timeOf(event);
@@ -197,10 +196,17 @@ export class Past {
         if (index > first + trace.arg(event, argument('recovered', 'snapshot'))) return -1;
         if (this.logged.has(event)) return event;
       } else if (index <= first) return event;
-      // Entries that arrive with a snapshot are appended before it is installed.
-      else if (this.timeOf(changes[at - 1] ?? 0) !== this.timeOf(event)) return -1;
+      else if (!this.continuesSnapshot(changes[at - 1] ?? -1, first, second)) return -1;
     }
     return -1;
+  }
+
+  /** Whether an event appends the entries that came with a snapshot, which is installed later. */
+  private continuesSnapshot(event: number, index: number, term: number): boolean {
+    const { trace } = this;
+    return (
+      trace.kinds[event] === Kind.append && trace.arg(event, 0) === index + 1 && trace.arg(event, 2) >= term
+    );
   }
 
   /** Returns the entry at `index` in a member's log, if the journal has it. */
@@ -230,7 +236,7 @@ export class Past {
     return (this.events.get(Kind.syncDone) ?? []).some((done) => {
       if (done < since || done > order || this.laneOf(done) !== lane) return false;
       const isWal = trace.text(done, 0).includes('.wal') && trace.arg(done, 1) === 0;
-      return isWal && this.timeOf(this.causeOf(done)) >= this.timeOf(since);
+      return isWal && this.causeOf(done) >= since;
     });
   }
 

@@ -8,7 +8,7 @@
 import type { ClientRequest, ClientResponse } from '../../../../core/api/rpcs.ts';
 import type { WatchCreateRequest, WatchResponse } from '../../../../core/api/watch.ts';
 import type { ByteString } from '../../../../core/base/bytes.ts';
-import type { NodeIdTable } from '../../../../core/base/ids.ts';
+import type { NodeIdTable, RequestId } from '../../../../core/base/ids.ts';
 import { type Entry, EntryType } from '../../../../core/raft/entry.ts';
 import { lastIndex } from '../../../../core/raft/log.ts';
 import type { Configuration } from '../../../../core/raft/membership.ts';
@@ -165,7 +165,8 @@ export class JournalWriter {
   private status: MemberStatus | undefined;
   private changes: readonly RevisionRecord[] = [];
   private error: string | undefined;
-  private acknowledged = 0;
+  /** By request, the index of the applied entry that carried it. */
+  private readonly acknowledged = new Map<RequestId, number>();
   private isPrimary = false;
   /** The client whose watch request is being handled. New watchers belong to it. */
   private client = 0;
@@ -189,8 +190,8 @@ export class JournalWriter {
     this.error = error;
   }
 
-  onAcknowledged(index: number): void {
-    this.acknowledged = index;
+  onAcknowledged(id: RequestId, index: number): void {
+    this.acknowledged.set(id, index);
   }
 
   onApply(event: number, entry: Entry): void {
@@ -200,7 +201,6 @@ export class JournalWriter {
     this.journal.add('apply', this.lane, { entry, replica, changes, error, databaseBytes }, event);
     this.changes = [];
     this.error = undefined;
-    this.acknowledged = 0;
     const request = state.lessor.isPrimary ? requestOf(entry) : undefined;
     if (request?.kind === 'lease_grant' && error === undefined)
       this.addLeaseTimer(state.lessor.lookup(request.lease_grant.ID ?? 0n), 'grant');
@@ -231,10 +231,15 @@ export class JournalWriter {
     this.journal.add('failpoint', this.lane, { site }, event);
   }
 
-  onResponse(operation: number, request: ClientRequest, response: ClientResponse): void {
+  onResponse(id: RequestId, operation: number, request: ClientRequest, response: ClientResponse): void {
     const status = this.statusNow();
     if (status === undefined) return;
-    this.journal.add('response', this.lane, { operation, request, index: this.acknowledged, status });
+    this.journal.add('response', this.lane, {
+      operation,
+      request,
+      index: this.acknowledged.get(id) ?? 0,
+      status,
+    });
     if (response.kind === 'lease_keep_alive' && status.role === 'leader')
       this.onRenewal(response.lease_keep_alive.ID, response.lease_keep_alive.TTL);
   }

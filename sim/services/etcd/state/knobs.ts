@@ -32,6 +32,7 @@ const defaults = {
   authTokenTtlSeconds: simpleTokenTtlSeconds,
   clientWatchWindow: watchWindow,
   clientTimeoutMs,
+  earlyStart: 0,
 } as const;
 
 export type KnobName = keyof typeof defaults;
@@ -80,6 +81,7 @@ const values: Readonly<Record<KnobName, readonly number[]>> = {
   clientWatchWindow: [1, 4], // members wait for clients to read
   // --- clients
   clientTimeoutMs: [300, 4000, 9000], // clients time out before or after members do
+  earlyStart: [1], // requests and faults arrive during the boot
 };
 
 export const knobNames = Object.keys(values) as readonly KnobName[];

@@ -232,6 +232,9 @@ function createUpstreamInstance(
       return subject.setAside(identified, { isOfEtcd: ownIds.has(violation.id), isFull });
     },
     isReady,
+    bootMsMax: cluster.world.timing.progressMs,
+    // The setup does the waiting.
+    startsEarly: () => true,
     // No fault lands before the cluster has formed, because upstream does not survive a crash during its
     // bootstrap (docs/reference/upstream-findings.md). That would hide every other bug in many seeds.
     *setup() {

@@ -12,6 +12,7 @@ import type { V2ApplyResult, V2Request } from '../../../../../core/store/v2/requ
 import { AssertionError } from '../../../../../core/base/assert.ts';
 import { type ByteString, toText } from '../../../../../core/base/bytes.ts';
 import { crc32c } from '../../../../../core/base/crc32c.ts';
+import type { RequestId } from '../../../../../core/base/ids.ts';
 import type { BugSwitches } from '../../../../../core/bugs.ts';
 import { nsPerMs } from '../../../../../core/limits.ts';
 import { noFailpoint } from '../../../../../core/ports.ts';
@@ -108,8 +109,8 @@ export interface WatchedProcess {
   appliedRevision: number;
 }
 
-/** The member's Raft state as of the last call of `compare`, used to detect changes. */
-interface TracedState {
+/** An earlier Raft state of the member, used to detect changes. */
+interface RaftState {
   role: RoleName;
   term: number;
   leader: number;
@@ -122,7 +123,10 @@ export class Observation implements MemberObserver {
   snapshotIndex = 0;
   private readonly world: World;
   private readonly process: WatchedProcess;
-  private readonly seen: TracedState = { role: 'follower', term: 0, leader: 0, vote: 0, commitIndex: 0 };
+  /** The state as of the last call of `compare`. */
+  private readonly seen: RaftState = { role: 'follower', term: 0, leader: 0, vote: 0, commitIndex: 0 };
+  /** The state that the trace shows. It is ahead of `seen` during an input. */
+  private readonly traced: RaftState = { ...this.seen };
   private appendedIndex = 0;
   /**
    * `appliedAtAppend` is the member's applied index at its most recent log append. `appliedBefore` is its
@@ -213,6 +217,41 @@ export class Observation implements MemberObserver {
     if (term > 0 && !logs.hasAppended(number, index, term)) ordering.onUnwrittenAcknowledged(number, index);
   }
 
+  onReady(): void {
+    if (this.process.member !== null) this.traceRaftState(this.process.member);
+  }
+
+  /**
+   * Traces the changes of the Raft state. Raft has no effect except through a Ready, so tracing before each
+   * Ready puts a commit before the applies and the messages that follow from it.
+   */
+  private traceRaftState(member: Member): void {
+    const { role, term, leader, vote, commitIndex } = member;
+    const { traced } = this;
+    const { trace } = this.world;
+    const { number, cause } = this.process;
+    if (vote !== traced.vote && vote !== 0) trace.add(kindVote, number, cause, term, vote);
+    if (role !== traced.role || term !== traced.term || leader !== traced.leader)
+      trace.add(kindRole, number, cause, roleNames.indexOf(role), term, leader);
+    if (commitIndex !== traced.commitIndex)
+      trace.add(kindCommit, number, cause, commitIndex, member.termAt(commitIndex));
+    traced.vote = vote;
+    traced.role = role;
+    traced.term = term;
+    traced.leader = leader;
+    traced.commitIndex = commitIndex;
+  }
+
+  onWritten(entries: readonly Entry[]): void {
+    const { number, cause, journal } = this.process;
+    const { index } = entries[0] as Entry;
+    const { term } = entries.at(-1) as Entry;
+    let bytes = 0;
+    for (const { data } of entries) bytes += data.length;
+    const event = this.world.trace.add(kindAppend, number, cause, index, entries.length, term, bytes);
+    journal?.onAppend(event, entries);
+  }
+
   onAppend(entries: readonly Entry[], previousTerm: number): void {
     const { world, process } = this;
     const first = entries[0];
@@ -221,13 +260,11 @@ export class Observation implements MemberObserver {
     this.hasAppended = true;
     while ((this.changes.at(-1) ?? 0) >= first.index) this.changes.pop();
     let before = previousTerm;
-    let bytes = 0;
     for (const entry of entries) {
       world.invariants.onAppend(process.number, entry.index, entry.term, before, entryHashes.of(entry));
       world.invariants.logs.onAppend(process.number, entry.index, entry.term);
       if (entry.data.length === 0 && before === entry.term) this.onEmpty(entry);
       before = entry.term;
-      bytes += entry.data.length;
       if (entry.type === EntryType.normal) continue;
       hasChange = true;
       this.onChange(entry);
@@ -249,8 +286,6 @@ export class Observation implements MemberObserver {
       this.replacedIndex = Math.min(this.replacedIndex, first.index);
     }
     this.appendedIndex = first.index + entries.length - 1;
-    world.trace.add(kindAppend, process.number, process.cause, first.index, entries.length, before, bytes);
-    process.journal?.onAppend(world.trace.length - 1, entries);
   }
 
   /**
@@ -342,14 +377,6 @@ export class Observation implements MemberObserver {
         world.invariants.logs.holds(process.number, entry.index, entry.term),
       );
     this.onLogUsed('apply');
-    // If the member has just responded to this entry's proposal, check that the proposal id is unique. Ids
-    // derive from the clock, so this is checked only while the clock is accurate.
-    const read =
-      entry.index === this.acknowledgedIndex && entry.type === EntryType.normal && process.clock.isTrue
-        ? entryRequests.of(entry)
-        : null;
-    if (read?.kind === 'v3')
-      world.invariants.ordering.onProposalDone(process.number, read.header.ID, entry.index);
     this.logFilesAtApply = process.syncsDone.newLogFiles;
     world.applied[entry.index] ??= {
       entry,
@@ -432,9 +459,14 @@ export class Observation implements MemberObserver {
     );
   }
 
-  onWriteAcknowledged(index: number, term: number): void {
-    this.world.invariants.onAcked(this.process.member?.term ?? 0, index, term);
-    this.process.journal?.onAcknowledged(index);
+  onWriteAcknowledged(entry: Entry, request: RequestId): void {
+    const { world, process } = this;
+    const { index, term } = entry;
+    world.invariants.onAcked(process.member?.term ?? 0, index, term);
+    process.journal?.onAcknowledged(request, index);
+    // Proposal ids derive from the clock, so they must be unique only while the clock is accurate.
+    const read = process.clock.isTrue ? entryRequests.of(entry) : null;
+    if (read?.kind === 'v3') world.invariants.ordering.onProposalDone(process.number, read.header.ID, index);
     if (index <= this.acknowledgedIndex) return;
     this.acknowledgedIndex = index;
     this.acknowledgedTerm = term;
@@ -536,9 +568,10 @@ export class Observation implements MemberObserver {
     const { seen, process, world } = this;
     const member = process.member;
     if (member === null) return;
+    // While a Ready waits for the disk, the state changes without another Ready.
+    this.traceRaftState(member);
     const { role, term, leader, vote, commitIndex } = member;
     if (vote !== seen.vote && vote !== 0) {
-      world.trace.add(kindVote, process.number, process.cause, term, vote);
       world.onTrigger(term === seen.term ? 'lateVote' : 'vote', process.number);
       if (vote !== process.number && !process.isLeaderTransfer && process.clock.isTrue) {
         const silenceNs = seen.leader === 0 ? Infinity : world.scheduler.nowNs - process.leaderContactNs;
@@ -559,7 +592,6 @@ export class Observation implements MemberObserver {
       const commitTerm = member.termAt(commitIndex);
       world.invariants.onCommit(term, commitIndex, commitTerm);
       if (isLeading) this.quorum(before, commitIndex, commitTerm);
-      world.trace.add(kindCommit, process.number, process.cause, commitIndex, commitTerm);
     }
     if (this.snapshotEvent === 'has saved a snapshot') this.checkLogCompacted(member);
     if (this.snapshotEvent !== null) this.testCrashRecovery(member, this.snapshotEvent);
@@ -741,7 +773,6 @@ export class Observation implements MemberObserver {
     before: Configuration | null,
   ): void {
     const { seen, process, world, configuration } = this;
-    world.trace.add(kindRole, process.number, process.cause, roleNames.indexOf(role), term, leader);
     if (role !== seen.role && (role === 'candidate' || role === 'preCandidate'))
       this.onCampaign(member, term);
     const isCampaigning = role === 'candidate' || role === 'leader';

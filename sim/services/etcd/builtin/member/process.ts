@@ -892,7 +892,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.openRequests.delete(request);
     this.world.exchanges.complete(open.exchange, response);
     this.probe?.onResponse(envelope, response);
-    this.journal?.onResponse(envelope.operation, envelope.request, response);
+    this.journal?.onResponse(request, envelope.operation, envelope.request, response);
     if (response.kind !== 'error') {
       this.succeeded = request;
       this.observeSuccess(open, response);
