@@ -41,7 +41,7 @@ it('shows the delete, the compaction and the watch that misses the delete', () =
 });
 
 it('lists the keys in which two members differ', { tags: 'slow' }, () => {
-  expect(figureRows(explainBug('txn-reads-skipped'))[0]?.at(-1)).toMatch(/^> b +absent +x @5$/);
+  expect(figureRows(explainBug('txn-reads-skipped'))[0]?.at(-1)).toMatch(/^> b +x @5 +absent$/);
 });
 
 it('draws a lease from its grant to its revocation', { tags: 'slow' }, () => {

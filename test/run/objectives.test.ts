@@ -12,6 +12,7 @@ import {
   shrink,
   unique,
 } from '../../sim/api/library.ts';
+import { untilMs } from '../../scenarios/workloads/timetable.ts';
 
 /** A store that serves reads throughout, and rejects writes while its disk is full. Client 2 only reads. */
 const store = (downMs: number) =>
@@ -196,7 +197,7 @@ describe('on etcd', { tags: 'slow' }, () => {
       clients: 2,
       workload: steadyWrites({ pinned: true, timeoutMs: 5000 }),
       *nemesis(nemesis) {
-        yield* nemesis.sleep(3000);
+        yield* untilMs(nemesis, 3000);
         yield* nemesis.moveLeader(3);
         nemesis.pause(1);
         yield* nemesis.sleep(3000);

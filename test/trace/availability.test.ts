@@ -71,7 +71,7 @@ describe('a pause of two seconds is one outage', () => {
 it('etcd serves nothing without a leader', { tags: 'slow' }, () => {
   const { summary } = run(
     scenario({
-      machines: { etcd: etcd({ members: 3 }) },
+      machines: { etcd: etcd({ members: 3, knobs: { earlyStart: 1 } }) },
       durationMs: 3000,
       *nemesis(nemesis) {
         nemesis.partition([1], [2], [3]);

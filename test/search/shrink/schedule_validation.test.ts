@@ -134,9 +134,12 @@ describe('a fault schedule', () => {
 
   it('ignores faults after the end of the fault phase', { tags: 'slow' }, () => {
     const request = { scenario: leaderIsolated, seed: '1', durationMs: 2000 };
-    const faultSchedule: ScheduledFault[] = [{ atNs: 2_000_000_001, kind: 'crash', member: 1, mode: 'drop' }];
+    const { digest, bootMs = 0 } = runScenario({ ...request, faultSchedule: [] }).info;
+    const faultSchedule: ScheduledFault[] = [
+      { atNs: (bootMs + 2000) * 1e6 + 1, kind: 'crash', member: 1, mode: 'drop' },
+    ];
     const { info } = runScenario({ ...request, faultSchedule });
-    expect(info.digest).toBe(runScenario({ ...request, faultSchedule: [] }).info.digest);
+    expect(info.digest).toBe(digest);
     expect(info.faultSchedule).toEqual([]);
   });
 });

@@ -12,8 +12,11 @@ const readers = findScenario('slow-readers') as EtcdScenario;
 
 function left(durationMs: number): { readonly lines: readonly string[]; readonly calls: number } {
   const request = { scenario: readers, seed: '1', members: 1, clients: 5, durationMs, faultSchedule: [] };
-  const file = runScenario(request);
-  return { lines: describeShrunkRun(file, caseOf(file.info)), calls: workloadCalls(file).length };
+  const file = runScenario({ ...request, knobs: { earlyStart: 1 } });
+  return {
+    lines: describeShrunkRun(file, { ...caseOf(file.info), knobs: {} }),
+    calls: workloadCalls(file).length,
+  };
 }
 
 it('lists calls and watches individually if there are few', () => {

@@ -11,7 +11,14 @@ import { withStoredFaults } from '../../fault_schedules.ts';
 import { clusterOf } from '../../../sim/services/etcd/service.ts';
 import type { ForkContinuation } from '../../../sim/trace/fork.ts';
 
-const request: RunRequest = { scenario: crashStorm, seed: '5', members: 3, clients: 2, durationMs: 3000 };
+const request: RunRequest = {
+  scenario: crashStorm,
+  seed: '5',
+  members: 3,
+  clients: 2,
+  durationMs: 3000,
+  knobs: { earlyStart: 1 },
+};
 const whole = runScenario(request);
 const recorded = whole.info.faultSchedule;
 const asList: RunRequest = { ...request, faultSchedule: recorded };
@@ -211,6 +218,15 @@ describe('a fork', () => {
         expect(timeline.seek(atNs).run.trace.digestText).toBe(straight(atNs));
       }
     }
+  });
+
+  it('counts the end of the fault phase from the end of the boot', () => {
+    const waiting = { ...request, knobs: {}, durationMs: 300, faultSchedule: [] };
+    const { bootMs = 0 } = runScenario(waiting).info;
+    const forkAt = (ms: number) => () =>
+      forkRun(waiting, [], { atNs: (bootMs + ms) * nsPerMs, rest: 'nothing', faultSchedule: [] });
+    expect(forkAt(300)).not.toThrow();
+    expect(forkAt(301)).toThrow(ForkError);
   });
 
   it('rejects faults before its time, a nemesis that did not produce the schedule, and a time after the end', () => {
