@@ -11,6 +11,7 @@ import type { LinkParameters } from '../../sim/world/network.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { disarmAlarms, noSpace } from '../workloads/space.ts';
 import { untilMs } from '../workloads/timetable.ts';
+import { oneRegister } from '../bugs/steps.ts';
 
 // --- shared settings
 
@@ -336,6 +337,23 @@ const lessonMembership: EtcdScenario = {
   },
 };
 
+// --- read index
+
+/** The load is light, because under a heavy one `local-reads` serves stale values before the partition. */
+const lessonReads: EtcdScenario = {
+  name: 'lesson-reads',
+  description:
+    'A follower is partitioned from the other members while its client reads a key that other clients write.',
+  machines: { etcd: etcd({ members: 3 }) },
+  clients: 6,
+  durationMs: 2500,
+  workload: oneRegister(3, 100),
+  *nemesis(nemesis) {
+    yield* nemesis.sleep(500);
+    nemesis.isolate(nemesis.followers()[0] ?? 1);
+  },
+};
+
 // --- watch resume
 
 function* watchAll({ etcd }: WorkloadClient): Script {
@@ -522,6 +540,7 @@ export const lessonScenarios: readonly EtcdScenario[] = [
   lessonPreVoteOn,
   lessonSnapshot,
   lessonMembership,
+  lessonReads,
   lessonWatchResume,
   lessonLeaseExpiry,
   lessonV2Watch,

@@ -424,7 +424,10 @@ export class Search {
     const violation = findViolation(file.info, this.target);
     assert(violation !== undefined, 'an accepted run must have the target violation');
     // Use the recorded fault schedule, not the candidate's, because it omits faults that had no effect.
-    this.current = { ...runCase, faultSchedule: withoutRecovery(file.info.faultSchedule) };
+    const faultSchedule = withoutRecovery(file.info.faultSchedule);
+    // The boot's length depends on the members, the knobs and the faults.
+    const { bootMs } = file.info;
+    this.current = { ...runCase, faultSchedule, ...(bootMs !== undefined && { bootMs }) };
     this.file = file;
     this.violation = violation;
   }

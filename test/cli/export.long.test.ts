@@ -58,7 +58,7 @@ describe('a run that is opened', () => {
       const { trace: part } = clusterOf(run).world;
       expect(firstDifference(whole.trace, part)).toBe(part.length);
     }
-    expect(run.runUntil(5_000_000_000)).toBe(4_000_000_000);
+    expect(run.runUntil(9_000_000_000)).toBe((run.bootMs + 4000) * 1e6);
     run.finish();
     const { trace: end, scheduler } = clusterOf(run).world;
     expect(firstDifference(whole.trace, end)).toBe(end.length);

@@ -5,10 +5,11 @@ import type { LeaseId } from '../../core/store/mvcc/revision.ts';
 import { etcdMixes, etcdTraffic } from '../../scenarios/workloads/etcd_traffic.ts';
 import { roles } from '../../scenarios/workloads/traffic.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { earlyEtcd } from './early_etcd.ts';
 
 /**
  * A workload of the operations that reach the rarer failpoints: leases, watches, compaction and
@@ -69,7 +70,13 @@ function armed(sites: readonly FailpointSite[]): EtcdScenario {
     name: 'armed',
     description: 'Members crash at one failpoint after another.',
     machines: {
-      etcd: etcd({ members: 3, spares: 1, snapshotCount: 20, catchUpEntries: 2, compactionBatchLimit: 5 }),
+      etcd: earlyEtcd({
+        members: 3,
+        spares: 1,
+        snapshotCount: 20,
+        catchUpEntries: 2,
+        compactionBatchLimit: 5,
+      }),
     },
     clients: 5,
     durationMs: (sites.some(isRare) ? 5000 : sites.length === 1 ? 8000 : 2000) * sites.length + 4500,

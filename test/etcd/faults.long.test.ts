@@ -1,12 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { EtcdNemesis, EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { describeEvent } from '../../sim/trace/json_lines.ts';
 import { argument, crashModeNames, dropReasons, Kind, type KindName } from '../../sim/trace/kinds.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { earlyEtcd } from './early_etcd.ts';
 
 const wait = 1500;
 
@@ -18,7 +19,7 @@ function runWith(script: (nemesis: EtcdNemesis) => Script): RunFile {
   const scenario: EtcdScenario = {
     name: 'one-trouble',
     description: 'One fault script.',
-    machines: { etcd: etcd({ members: 3 }) },
+    machines: { etcd: earlyEtcd({ members: 3 }) },
     clients: 2,
     durationMs: 5000,
     workload: registers({ ...mixedRegisters, pauseMeanMs: 20 }),

@@ -42,7 +42,8 @@ describe('a live run', () => {
       [true, 'crash'],
       [true, 'restart'],
     ]);
-    expect(file.info.options.durationMs).toBe(1900);
+    const durationMs = 1900 - (file.info.bootMs ?? 0);
+    expect(file.info.options.durationMs).toBe(durationMs);
     const whole = columnsOfTrace(file.trace);
     const live = trace.columns();
     expect(live.kinds).toEqual(whole.kinds.subarray(0, live.kinds.length));
@@ -56,7 +57,7 @@ describe('a live run', () => {
       seed: '3',
       members: 3,
       clients: 2,
-      durationMs: 1900,
+      durationMs,
       faultSchedule: file.info.faultSchedule,
     });
     expect(again.info.digest).toBe(file.info.digest);
@@ -73,7 +74,9 @@ describe('a live run', () => {
     expect(kinds).toContain('pause');
     expect(kinds).toContain('links');
     const [scenario, { seed, faultSchedule }] = [scenarioNamed('lossy-network'), info];
-    expect(runScenario({ scenario, seed, durationMs: 1200, faultSchedule }).info.digest).toBe(info.digest);
+    expect(
+      runScenario({ scenario, seed, durationMs: 1200 - (info.bootMs ?? 0), faultSchedule }).info.digest,
+    ).toBe(info.digest);
   });
 
   it('skips inapplicable faults and rejects invalid ones', () => {
@@ -111,8 +114,9 @@ describe('a fork', () => {
   );
 
   it('is rejected once the workload has ended', () => {
-    expect(() => new LiveSession(spec, { atNs: 1.8e9, rest: 'recorded', recorded })).toThrow(
-      /expected a time before the workload ends at 1\.8 s/,
+    const endMs = (original.info.bootMs ?? 0) + 1800;
+    expect(() => new LiveSession(spec, { atNs: endMs * ms, rest: 'recorded', recorded })).toThrow(
+      `expected a time before the workload ends at ${endMs / 1000} s`,
     );
   });
 });

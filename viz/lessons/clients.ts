@@ -68,8 +68,8 @@ export const readIndex: Lesson = {
   summary: 'Why a member can’t serve a read from its local state, and what a linearizable read costs.',
   shows: { subjects: ['values', 'reads'], keys: ['x'] },
   runs: [
-    { name: 'with the bug', scenario: 'bug-local-reads', seed: '41', bugs: ['local-reads'] },
-    { name: 'without the bug', scenario: 'bug-local-reads', seed: '41', durationMs: 3500 },
+    { name: 'with the bug', scenario: 'lesson-reads', seed: '4', bugs: ['local-reads'] },
+    { name: 'without the bug', scenario: 'lesson-reads', seed: '4' },
   ],
   steps: [
     {
