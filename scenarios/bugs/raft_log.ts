@@ -92,7 +92,7 @@ const respondBeforeFsync: InjectedBug = {
         yield* nemesis.untilLeader();
         const [follower = 1] = nemesis.followers();
         nemesis.slowDisk(follower, { syncMinMs: 100, syncMeanMs: 100 });
-        yield* nemesis.sleep(300);
+        yield* nemesis.sleep(280);
         yield* nemesis.bounce(follower, 200, 'drop');
       },
     },

@@ -179,7 +179,7 @@ describe('detcd export', () => {
       [['--member', 'n1', '--out', at('new')], "required option '--at <T>'"],
       [['--member', 'n1', '--at', 'noon', '--out', at('new')], '--at: expected a virtual time such as 12.5s'],
       [['--member', 'n1', '--at', '1.5', '--out', at('new')], '--at: expected a virtual time'],
-      [['--member', 'n1', '--at', '5s', '--out', at('new')], "--at: the run's workload ended at 4.000 s"],
+      [['--member', 'n1', '--at', '6s', '--out', at('new')], "--at: the run's workload ended at 5.725 s"],
       [
         [...good, '--crash', 'burn', '--out', at('new')],
         "'burn' is invalid. Allowed choices are keep, drop, tear",

@@ -1,12 +1,13 @@
 import { expect } from 'vitest';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { EtcdNemesis, EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { type ScheduledFault, withoutRecovery } from '../../sim/faults/schedule.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { describeEvent } from '../../sim/trace/json_lines.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { earlyEtcd } from './early_etcd.ts';
 
 export interface DiskScenarioOptions {
   readonly members?: number;
@@ -23,7 +24,7 @@ export function diskScenario(
   return {
     name: 'one-bad-disk',
     description: 'One bad disk.',
-    machines: { etcd: etcd({ members }) },
+    machines: { etcd: earlyEtcd({ members }) },
     clients: 2,
     durationMs,
     workload: registers({ ...mixedRegisters, pauseMeanMs: 40 }),

@@ -9,7 +9,7 @@ import { alwaysFailing, tiny } from './tiny.ts';
 import { violationKey } from '../../../sim/trace/violation.ts';
 import { builtInFaults } from '../../../sim/services/etcd/faults/index.ts';
 
-const failing: RunRequest = { scenario: tiny, seed: '3', bugs: ['respond-before-fsync'] };
+const failing: RunRequest = { scenario: tiny, seed: '4', bugs: ['respond-before-fsync'] };
 const always = { attempts: Infinity };
 
 function replayed({ file }: ShrinkResult) {

@@ -153,7 +153,7 @@ describe('seeking', () => {
   it('stops at the early end of a run that has a violation', { tags: 'long' }, () => {
     const broken: RunRequest = {
       scenario: tiny,
-      seed: '3',
+      seed: '2',
       durationMs: 60_000,
       bugs: ['respond-before-fsync'],
     };
