@@ -876,7 +876,7 @@ export class Nemesis implements VerbHost {
    */
   suspend(member: MachineRef): void {
     for (const each of this.machines([member])) {
-      if (this.inject({ kind: 'pause', member: each })) this.freezeClock(each);
+      if (this.isPaused(each) || this.inject({ kind: 'pause', member: each })) this.freezeClock(each);
     }
   }
 

@@ -715,12 +715,11 @@ export class Run {
     const modelReport = checkModel(scenario, () => this.clients.history());
     const finalReport = checkFinalState(world, scenario, state, this.objectives);
     const { metrics, error: metricsError } = this.objectives.metricsOf(scenario, state);
-    // Without an objective, many scripts loop until the end on purpose.
-    if (scenario.rejectsVacuousPass === true && this.isScriptRunning && this.objectives.isUsed)
+    if (scenario.rejectsVacuousPass === true && this.isScriptRunning && !this.injector.hasFailed())
       world.warn(
         msg(
-          'objective/unfinished-script',
-          'the fault phase ended before the nemesis script did. To measure the rest, increase `durationMs`',
+          'nemesis/unfinished-script',
+          'the fault phase ended before the nemesis script did. To run the rest, increase `durationMs`',
         ),
         { kind: 'leftOut' },
       );

@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
+import { verbatim } from '../../sim/base/message.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { shrink } from '../../sim/search/shrink.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';
 import { rows, scenarioWith } from './fault_scenario.ts';
-import { fsyncLoss, limitsOf, lostDataCases } from './lost_data.ts';
+import { fsyncLoss, limitsOf, lostDataCases, runScript } from './lost_data.ts';
 
 it.for(Object.entries(lostDataCases))('%s', { tags: 'slow' }, ([, test]) => test({}));
 
@@ -31,6 +32,36 @@ it('one lying disk of four fails if it brings back entries that were replaced', 
   expect(limitsOf(violations.find(({ id }) => id === 'raft/state-machine-safety'))).toEqual([
     'etcd/unsafe-disks',
   ]);
+});
+
+it(
+  'a follower that loses entries does not fail the run, even if its disk could corrupt them',
+  { tags: 'slow' },
+  () => {
+    const { violations, damage } = runScript(function* (nemesis) {
+      yield* nemesis.moveLeader(1);
+      nemesis.diskFaults(2, { lyingSync: true, misdirectPer10k: 1, mediaUnder: '' });
+      yield* nemesis.sleep(1000);
+      yield* nemesis.bounce(2, 100, 'drop');
+    }, {});
+    expect([violations, damage?.effects[0]?.id]).toEqual([[], 'raft/durable-state']);
+  },
+);
+
+it.each([
+  ['before the fault', 0, 300],
+  ['after a fault that hit nothing', 1e12, 0],
+])('a violation %s does not blame the disks', (_, atNs, lyingMs) => {
+  const violations = [{ ...verbatim('violated'), atNs }];
+  const scenario = scenarioWith(
+    function* (nemesis) {
+      nemesis.diskFaults(1, { lyingSync: true });
+      if (lyingMs > 0) yield* nemesis.sleep(lyingMs);
+      nemesis.diskFaults(1, {});
+    },
+    { check: () => [{ id: 'test/violated', guarantee: 'It never holds.', violations }] },
+  );
+  expect(limitsOf(runScenario({ scenario, seed: '1' }).info.verdict.violations[0])).toEqual([]);
 });
 
 it('the shrinker keeps a tolerable schedule tolerable', { tags: 'slow' }, () => {

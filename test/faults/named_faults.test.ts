@@ -158,13 +158,39 @@ describe.each(builtInFaults.all.map(({ kind }) => kind))('a scripted %s', { tags
 const runScript = (script: (nemesis: EtcdNemesis) => Script) =>
   runScenario({ scenario: scenarioWith(script), seed: '1' });
 
+it.each(['kill', 'stop', 'pause'] as const)('a %s keeps a starting member from running', (signal) => {
+  const indexes: number[] = [];
+  const { info } = runScript(function* (nemesis) {
+    yield* nemesis.bounce(2, 0);
+    nemesis[signal](2);
+    yield* nemesis.sleep(300);
+    indexes.push(nemesis.commitIndex(2));
+  });
+  expect([indexes, info.verdict.passed]).toEqual([[0], true]);
+});
+
+it('suspend freezes the clock of a member that is paused already', () => {
+  const file = runScript(function* (nemesis) {
+    nemesis.pause(2);
+    yield* nemesis.sleep(1);
+    nemesis.suspend(2);
+  });
+  expect(kindsOf(file)).toEqual(['pause', 'clockFreeze']);
+});
+
+it("a user's script that outlasts the fault phase gets a note", () => {
+  const scenario = { ...scenarioWith((nemesis) => nemesis.sleep(60_000)), rejectsVacuousPass: true };
+  expect(runScenario({ scenario, seed: '1' }).info.warnings).toMatchObject([
+    { messageId: 'nemesis/unfinished-script' },
+  ]);
+});
+
 describe('an impossible fault', () => {
   it.each<[string, Step]>([
     ['n2 is using its disk', (n) => n.wipeDisk(2)],
     ['n3 is using its disk', (n) => [n.crash(2), n.swapDisks(2, 3)]],
     ['n2 has no durable data there', (n) => n.rotDisk(2, { file: 'missing' })],
     ['n2 is not running', (n) => [n.crash(2), n.suspend(2)]],
-    ['n2 has not started yet', (n) => [n.crash(2), n.restart(2), n.kill(2)]],
     ['n2 is not accepting requests', (n) => [n.crash(2), n.flood(2, 1)]],
     ['with the effect sleep', (n) => n.failpoint(2, 'raftBeforeSave', 0, { sleepMs: 5 })],
   ])('is an error with its reason: %s', (reason, inject) => {

@@ -137,7 +137,7 @@ describe('an objective', () => {
 
   it.each([
     [1000, []],
-    [3000, ['objective/unfinished-script']],
+    [3000, ['nemesis/unfinished-script']],
   ])('with a script of %i ms has the notes %j', (ms, ids) => {
     const { warnings } = run({
       ...store(0),

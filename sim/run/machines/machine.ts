@@ -148,9 +148,9 @@ export abstract class VirtualMachine implements Endpoint {
   /** Whether the process exists. A paused process is up. */
   abstract get isUp(): boolean;
 
-  /** Whether `pause`, `stop` and `kill` have an effect now. */
+  /** During a boot, `pause` delays the start until `resume`, and `stop` and `kill` cancel it. */
   get acceptsSignals(): boolean {
-    return this.isUp;
+    return this.isUp || this.booting;
   }
 
   /** Whether a process has received SIGTERM and has not exited yet. */
@@ -293,7 +293,7 @@ export abstract class VirtualMachine implements Endpoint {
    * @internal
    */
   defer(kind: number, a: number, b: number, payload: unknown): boolean {
-    if (!this.paused || !this.isUp) return false;
+    if (!this.paused || !(this.isUp || kind === WorldEvent.boot)) return false;
     this.backlog.push({ kind, a, b, payload });
     return true;
   }

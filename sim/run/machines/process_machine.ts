@@ -200,11 +200,6 @@ export class ProcessMachine extends VirtualMachine {
     return true;
   }
 
-  /** During a boot, `pause` delays the start until `resume`, and `stop` and `kill` cancel it. */
-  override get acceptsSignals(): boolean {
-    return this.isUp || this.booting;
-  }
-
   override get isTerminating(): boolean {
     return this.units.some(({ isTerminating }) => isTerminating);
   }

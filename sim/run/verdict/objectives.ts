@@ -54,11 +54,6 @@ export class Objectives {
     this.kinds = kinds;
   }
 
-  /** Whether the scenario has read a figure. */
-  get isUsed(): boolean {
-    return this.reads.length > 0;
-  }
-
   /** See `RunState.measure`. */
   measure(filter: OperationFilter = {}): Measurement {
     const { isOver, sizes } = this.world;

@@ -132,7 +132,8 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
 
   private dispatchRare(kind: number, target: number, a: number, b: number, payload: unknown): void {
     if (kind === Ev.boot) {
-      if (!this.copies.postponesStart(target, b)) this.process(target).boot(b);
+      const process = this.process(target);
+      if (!process.defer(kind, a, b, payload) && !this.copies.postponesStart(target, b)) process.boot(b);
     } else if (kind === Ev.snapshot) this.deliverSnapshot(target, a, b, payload as SnapshotEnvelope);
     else if (kind === Ev.peerRequest) this.deliverPeerCall(target, a, payload as PeerCallEnvelope);
     else if (kind === Ev.peerResponse)

@@ -85,7 +85,7 @@ export function createInstance(
     query: (text, { machine }) =>
       queryKeys(text, () => inspector.readKeysOf(memberToQuery(cluster, machine))),
     identify(violation) {
-      const excess = copies.describeExcess();
+      const excess = copies.describeExcess(violation);
       if (excess === null) return violation;
       return { ...violation, details: [{ ...excess, role: 'beyondLimits' }, ...violation.details] };
     },

@@ -73,26 +73,12 @@ export function faultHooksOf(cluster: BaseCluster): FaultHooks<EtcdNemesisMethod
   };
 }
 
-/** Returns the reasons that etcd adds to those of the generic process faults. */
-function whyImpossible(
-  { world, processes }: BaseCluster,
-  action: FaultAction,
-): StructuredMessage | undefined {
-  if (!('member' in action)) return undefined;
-  const { kind, member } = action;
-  // The members that a restore has left behind could form a second cluster.
-  if (kind === 'restart' && world.roster.retired.includes(member))
-    return msg('fault/retired', 'n{member} belongs to the old cluster. Add a spare with growCluster()', {
-      member,
-    });
-  const machine = processes[member - 1];
-  if (['kill', 'stop', 'pause'].includes(kind) && machine?.booting === true && !machine.acceptsSignals)
-    return msg(
-      'fault/not-started',
-      'the process of n{member} has not started yet. Wait for it, or use crash()',
-      { member },
-    );
-  return undefined;
+/** The members that a restore has left behind must stay down, because they could form a second cluster. */
+function whyImpossible({ world }: BaseCluster, action: FaultAction): StructuredMessage | undefined {
+  if (action.kind !== 'restart' || !world.roster.retired.includes(action.member)) return undefined;
+  return msg('fault/retired', 'n{member} belongs to the old cluster. Add a spare with growCluster()', {
+    member: action.member,
+  });
 }
 
 function createNemesisMethods(cluster: BaseCluster, nemesis: Nemesis): EtcdNemesisMethods {

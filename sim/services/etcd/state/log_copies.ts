@@ -4,6 +4,7 @@ import { formatShortTime } from '../../../faults/schedule.ts';
 import type { DiskPolicy, ReplicaDamage } from '../../../faults/fault.ts';
 import { Kind } from '../../../trace/kinds.ts';
 import type { DamagedMember } from '../../../trace/run_info.ts';
+import type { Violation } from '../../../trace/violation.ts';
 import { Atlas, type DamageKind, isFaultless, isUnder } from '../../../world/disk/faults.ts';
 import type { InvariantViolation } from '../invariants/invariants.ts';
 import type { EtcdMachine } from './machine.ts';
@@ -53,8 +54,8 @@ interface DamagePeriod {
 export class LogCopies implements DiskPolicy {
   readonly mediaFolder = logFolder;
   readonly atlas: Atlas;
-  /** The first time at which disk damage voided Raft's safety, and the members that had that damage. */
-  private unsafe: { readonly fromNs: number; readonly members: readonly number[] } | null = null;
+  /** The time from which disk damage has voided Raft's safety, or Infinity. */
+  private unsafeFromNs = Infinity;
   private readonly world: World;
   private readonly processes: readonly EtcdMachine[];
   /**
@@ -115,9 +116,7 @@ export class LogCopies implements DiskPolicy {
   }
 
   private markUnsafe(): void {
-    const silent = this.atlas.damaged().filter(({ failureMode }) => failureMode !== 'stops');
-    const { fromNs = this.world.scheduler.nowNs, members = [] } = this.unsafe ?? {};
-    this.unsafe = { fromNs, members: [...new Set([...members, ...silent.map(({ member }) => member)])] };
+    this.unsafeFromNs = Math.min(this.unsafeFromNs, this.world.scheduler.nowNs);
   }
 
   /**
@@ -181,6 +180,7 @@ export class LogCopies implements DiskPolicy {
     this.owners[member] = member;
     this.damagePeriods.delete(member);
     this.atlas.repaired(member);
+    if (!this.atlas.isUnsafe) this.unsafeFromNs = Infinity;
   }
 
   /** Whether the member's disk was replaced and has no log, so that the member would start from scratch. */
@@ -242,7 +242,8 @@ export class LogCopies implements DiskPolicy {
 
   /** Whether the member may have lost acknowledged entries without being able to detect it. */
   hasForgotten(member: number): boolean {
-    return this.atlas.failureModeAt(member) === 'forgets' && this.wasHit(member);
+    const mode = this.atlas.failureModeAt(member);
+    return (mode === 'forgets' || mode === 'corrupts') && this.wasHit(member);
   }
 
   /**
@@ -264,22 +265,25 @@ export class LogCopies implements DiskPolicy {
    */
   isUnsafeToStart(member: number): boolean {
     return (
-      this.unsafe === null && this.hasForgotten(member) && this.world.invariants.logs.hasStaleTail(member)
+      this.unsafeFromNs === Infinity &&
+      this.hasForgotten(member) &&
+      this.world.invariants.logs.hasStaleTail(member)
     );
   }
 
-  /** Says how the damage exceeds what Raft tolerates, or returns null if it does not. */
-  describeExcess(): StructuredMessage | null {
+  /** Says how the damage before a violation exceeds what Raft tolerates, or returns null if it does not. */
+  describeExcess({ atNs, kind }: Violation): StructuredMessage | null {
     const namesOf = (members: readonly number[]): string[] => members.map((member) => `n${member}`);
-    if (this.unsafe !== null)
+    const forgetful = this.processes.map(({ number }) => number).filter((each) => this.hasForgotten(each));
+    if (atNs >= this.unsafeFromNs && forgetful.length > 0)
       return msg(
         'etcd/unsafe-disks',
         'These faults exceed what Raft tolerates: from {time} on, {members} could lose or corrupt synced data without noticing.',
-        { time: formatShortTime(this.unsafe.fromNs), members: namesOf(this.unsafe.members) },
+        { time: formatShortTime(this.unsafeFromNs), members: namesOf(forgetful) },
       );
     const { voters } = this.world.roster;
     const lost = this.lostMembers().filter((member) => voters.includes(member));
-    if (2 * lost.length < voters.length) return null;
+    if (kind !== 'liveness' || 2 * lost.length < voters.length) return null;
     return msg(
       'etcd/lost-quorum',
       'These faults exceed what Raft tolerates: disk damage keeps {members} down, so no quorum is left.',

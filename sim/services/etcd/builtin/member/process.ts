@@ -352,6 +352,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
    */
   terminate(cause = -1, options?: StopOptions): void {
     this.startsAfterExit = false;
+    // A process that is starting has no handler yet.
+    if (this.booting) return this.kill(cause);
     if (this.paused) this.resume(cause);
     if (this.isTerminating) return;
     this.onTerminate?.();
@@ -373,6 +375,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   /** The kernel closes the connections of a killed process, so its clients do not wait for a timeout. */
   override kill(cause: number): void {
+    if (this.booting) return super.kill(cause);
     this.transport.watches.closeAll(this.number);
     for (const { envelope } of this.openRequests.values()) {
       const { client, call, operation, respond } = envelope;
