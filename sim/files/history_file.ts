@@ -429,7 +429,8 @@ function checkAsRegisters(
 }
 
 /** Whether a response has a field that a register lacks. */
-function exceedsRegister({ outcome }: EtcdOperation): boolean {
+function exceedsRegister({ input, outcome }: EtcdOperation): boolean {
+  if (input.kind === 'txn') return input.txn.success.some((each) => each.kind === 'put' && each.put.prev_kv);
   const pairs = outcome.status === 'ok' && outcome.output.kind === 'range' ? outcome.output.range.kvs : [];
   return pairs.some(({ create_revision, version, lease }) => create_revision ?? version ?? lease);
 }

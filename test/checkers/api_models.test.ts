@@ -89,6 +89,7 @@ const n2 = { member: 2 };
 
 const member = (id: number, isLearner = false, port = 2380) => ({
   ID: BigInt(id),
+  name: settings.founders.includes(BigInt(id)) ? `n${id}` : '',
   isLearner,
   peerURLs: [`http://n${id}:${port}`],
   clientURLs: [],
@@ -144,6 +145,10 @@ const rejected = receive({ created: true, canceled: true, watch_id: -1, cancel_r
 const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step])[]>> = {
   'api/membership': {
     'an update keeps a learner': [addLearner, [update(member(7, true, 1)), update(member(7, false, 1))]],
+    'a member that has not started has no name': [
+      addLearner,
+      [update(member(7, true, 1)), update({ ...member(7, true, 1), name: 'n7' })],
+    ],
     'an update changes the URLs': [addLearner, [update(member(7, true, 1)), update(learner)]],
     'a member lags only until it applies a later request': [
       addLearner,
@@ -225,7 +230,7 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
     'a database that is still small was never full': [
       configure({ quotaBytes: 200_000 }),
       alarms(noSpace),
-      status({ dbSize: 20_000, errors: ['NOSPACE'] }),
+      status({ dbSize: 20_000, errors: ['alarm:NOSPACE'] }),
       [nothing, status({ dbSize: 20_000 }, n2)],
     ],
     'a rejection raises the alarm': [
@@ -367,6 +372,13 @@ describe.each(Object.entries(cases))('%s', (id, rows) => {
     expect(violated(history(0))).toEqual([]);
     expect(violated(history(1))).toEqual([id]);
   });
+});
+
+it("bounds a hash's compacted revision by the store's", () => {
+  const counts = [-2, -1, 5, 6].map(
+    (compact_revision) => violated([call('hash_kv', {}, { compact_revision })]).length,
+  );
+  expect(counts).toEqual([1, 0, 0, 1]);
 });
 
 it('reports a frequent violation once, and the others too', () => {

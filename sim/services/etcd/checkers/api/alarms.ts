@@ -159,6 +159,10 @@ export class AlarmsModel implements ApiModel {
       this.rejections[route.member] = exchange;
     else if (response.kind === 'status') {
       this.sizes[route.member] = { bytes: response.status.dbSize, end: exchange.end };
+      const others = response.status.errors.filter((error) => !/^(memberID:|alarm:|$)/.test(error));
+      expect('errors', `[${others.join()}]`, [
+        response.status.leader === 0n ? `[${errors.noLeader.message}]` : '[]',
+      ]);
       for (const type of ['NOSPACE', 'CORRUPT'] as const) {
         const isListed = response.status.errors.some((error) => error.includes(type));
         expect('errors', isListed, [this.isRaised(type, exchange) ?? isListed], type);

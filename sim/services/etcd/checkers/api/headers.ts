@@ -14,6 +14,11 @@ function headerIn(exchange: Exchange): ResponseHeader | undefined {
     : undefined;
 }
 
+/** Whether the store's checker verifies the revision in the response. */
+function hasExactRevision({ request }: Exchange): boolean {
+  return request.kind !== 'watch' && request.kind !== 'compact' && isCheckedRequest(request);
+}
+
 /** The headers of one run. */
 export class HeadersModel implements ApiModel {
   readonly conditions = {};
@@ -42,14 +47,21 @@ export class HeadersModel implements ApiModel {
     if (header === undefined) return;
     expect('header.cluster_id', header.cluster_id, [(this.clusterId ??= header.cluster_id)]);
     expect('header.member_id', header.member_id, [this.idOf(exchange)]);
+    if (response.kind === 'hash_kv') {
+      const { compact_revision: compacted } = response.hash_kv;
+      if (compacted < -1 || compacted > header.revision)
+        expect('compact_revision', `${compacted}`, [`-1..${header.revision}`]);
+    }
     if (isForwarded(request)) return;
     this.expectGrowth(exchange, 'raft_term', 1, expect);
     // The Cluster service has no revision, and HashKV may return the one that it has hashed.
-    if (listedMembers(response) !== undefined || request.kind === 'hash_kv') return;
-    // The store's checker verifies the revisions of its requests exactly.
-    const isChecked = request.kind !== 'watch' && isCheckedRequest(request);
+    if (listedMembers(response) !== undefined || (request.kind === 'hash_kv' && request.hash_kv.revision))
+      return;
+    const isChecked = hasExactRevision(exchange);
     const least = isChecked ? 1 : (this.revisions.findLast((each) => each.end < since)?.revision ?? 1);
-    this.expectGrowth(exchange, 'revision', least, isChecked ? null : expect);
+    // The store's checker reports a decrease between two of its own responses.
+    const isCovered = isChecked && hasExactRevision(this.highest.revision[exchange.route.member] ?? exchange);
+    this.expectGrowth(exchange, 'revision', least, isCovered ? null : expect);
     if (header.revision > (this.revisions.at(-1)?.revision ?? 0))
       this.revisions.push({ end, revision: header.revision });
   }

@@ -203,7 +203,11 @@ export class LeasesModel implements ApiModel {
     const isFound = grantedTTL > 0;
     expect('ID', ID, [request.ID]);
     expect('found', isFound, [this.exists(ID, at) ?? (isFound && !this.isOverdue(ID, at))], ID);
-    if (!isFound) return expect('TTL', TTL, [-1], ID);
+    if (!isFound) {
+      expect('grantedTTL', grantedTTL, [0], ID);
+      expect('keys.length', keys.length, [0]);
+      return expect('TTL', TTL, [-1], ID);
+    }
     expect('grantedTTL', grantedTTL, this.ttlsOf(ID) ?? [grantedTTL], ID);
     const [least, most] = this.ttlBounds(ID, grantedTTL, at);
     if (TTL < least || TTL > most) expect('TTL', `${TTL}`, [`${least}..${most}`], ID);

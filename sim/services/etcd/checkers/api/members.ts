@@ -48,7 +48,8 @@ export class MembersModel implements ApiModel {
   /** The ids that any exchange names. */
   readonly ids: readonly bigint[];
   private readonly roles: Variables<bigint, Role>;
-  private readonly urls: Variables<bigint, string>;
+  private readonly urls: Variables<bigint, string | null>;
+  private readonly founders: ApiSettings['founders'];
   private readonly published = new Variables<bigint, boolean>(() => false);
   /** By id: the start of the first request that may have removed the member. */
   private readonly removals = new Map<bigint, number>();
@@ -63,11 +64,12 @@ export class MembersModel implements ApiModel {
     idOf: MembersModel['idOf'],
   ) {
     this.idOf = idOf;
+    this.founders = founders;
     this.learnersMax = learnersMax;
     this.mayHaveJoined = mayHaveJoined;
     this.roles = new Variables((id) => (founders.includes(id) ? 'voter' : 'absent'));
     this.urls = new Variables((id) =>
-      founders.includes(id) ? `http://n${founders.indexOf(id) + 1}:2380` : '',
+      founders.includes(id) ? `http://n${founders.indexOf(id) + 1}:2380` : null,
     );
     const known = new Set(founders.filter((id) => id !== undefined));
     const ids = new Set([...known, unnamed]);
@@ -116,8 +118,8 @@ export class MembersModel implements ApiModel {
   }
 
   private isUrlTaken(at: Exchange, wanted: readonly string[]): Truth {
-    const overlaps = (urls: string): boolean =>
-      wanted.some((url) => urls.split(' ').includes(urlsText([url])));
+    const overlaps = (urls: string | null): boolean =>
+      wanted.some((url) => urls?.split(' ').includes(urlsText([url])));
     const others = this.ids.filter((id) => id !== targetOf(at.request));
     return anyHolds(
       others.map((id) => allHold([negate(this.is(id, 'absent', at)), this.urls.holds(id, overlaps, at)])),
@@ -162,6 +164,8 @@ export class MembersModel implements ApiModel {
     } else if (request.kind === 'member_add' && response.kind === 'member_add') {
       const { member } = response.member_add;
       expect('member', roleOf(member), [roleOf(request.member_add)]);
+      expect('member.name', member.name, ['']);
+      expect('member.clientURLs.length', member.clientURLs.length, [0]);
       expect('member.peerURLs', urlsText(member.peerURLs), [urlsText(request.member_add.peerURLs)]);
     }
     const listed = listedMembers(response);
@@ -174,9 +178,13 @@ export class MembersModel implements ApiModel {
       if (member === undefined || !roles.includes(roleOf(member))) continue;
       const urls = urlsText(member.peerURLs);
       expect('peerURLs', urls, this.urls.observe(id, urls, exchange), id);
+      const machine = this.founders.indexOf(id) + 1;
+      if (!this.mayHaveJoined) expect<string>('name', member.name, [machine > 0 ? `n${machine}` : ''], id);
       // A member publishes its client URLs when it starts, and they are never taken back.
-      if (member.clientURLs.length > 0) this.published.observe(id, true, exchange);
-      else expect('hasClientURLs', false, this.published.possible(id, exchange), id);
+      if (member.clientURLs.length > 0) {
+        this.published.observe(id, true, exchange);
+        expect('clientURLs', urlsText(member.clientURLs), [`http://${member.name}:2379`], id);
+      } else expect('hasClientURLs', false, this.published.possible(id, exchange), id);
     }
   }
 }

@@ -91,7 +91,7 @@ function flawOfSize(request: RangeRequest, { kvs, count, more }: RangeResult): F
   if (kvs.length > (count_only === true ? 0 : limit > 0 ? limit : Infinity))
     return ['kvs.length', kvs.length];
   if (more === true && (limit <= 0 || isOneKey(request.range_end))) return ['more', more];
-  const isComplete = limit <= 0 && count_only !== true;
+  const isComplete = (limit <= 0 || isOneKey(request.range_end)) && count_only !== true;
   const isMiscounted = count !== undefined && count !== kvs.length && isComplete && !isFiltered(request);
   return isMiscounted ? ['count', count] : null;
 }
