@@ -293,7 +293,7 @@ export abstract class VirtualMachine implements Endpoint {
    * @internal
    */
   defer(kind: number, a: number, b: number, payload: unknown): boolean {
-    if (!this.paused || !(this.isUp || kind === WorldEvent.boot)) return false;
+    if (!this.paused || !this.isUp) return false;
     this.backlog.push({ kind, a, b, payload });
     return true;
   }

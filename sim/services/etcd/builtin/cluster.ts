@@ -132,8 +132,7 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
 
   private dispatchRare(kind: number, target: number, a: number, b: number, payload: unknown): void {
     if (kind === Ev.boot) {
-      const process = this.process(target);
-      if (!process.defer(kind, a, b, payload) && !this.copies.postponesStart(target, b)) process.boot(b);
+      if (!this.copies.postponesStart(target, b)) this.process(target).onEvent(kind, a, b, payload);
     } else if (kind === Ev.snapshot) this.deliverSnapshot(target, a, b, payload as SnapshotEnvelope);
     else if (kind === Ev.peerRequest) this.deliverPeerCall(target, a, payload as PeerCallEnvelope);
     else if (kind === Ev.peerResponse)
