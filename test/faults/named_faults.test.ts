@@ -242,7 +242,9 @@ describe('the fault atlas limits', { tags: 'slow' }, () => {
   it('a built-in script, also in a copy of its scenario', () => {
     const scenario = { ...findScenario('lying-fsync'), durationMs: 5000 } as CompleteScenario;
     const lies = (members: number) =>
-      kindsOf(runScenario({ scenario, seed: '1', members })).includes('diskFaults');
+      runScenario({ scenario, seed: '1', members }).info.faultSchedule.some(
+        (fault) => fault.kind === 'diskFaults' && fault.faults.lyingSync === true,
+      );
     expect([lies(4), lies(3)]).toEqual([true, false]);
   });
 
