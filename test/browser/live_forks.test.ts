@@ -174,7 +174,7 @@ describePage('live runs and forks', (stage) => {
     );
     await page.waitForSelector('.facts');
     await page.locator('.lane-label', { hasText: 'n3' }).click({ button: 'right' });
-    expect(await page.locator('.act-head').textContent()).toMatch(/^n3from (1\.9|2\.)\d* s on, as a fork$/);
+    expect(await page.locator('.act-head').textContent()).toMatch(/^n3from 4\.\d* s on, as a fork$/);
     await page.keyboard.press('Enter');
     const whole = await shownDigest(page);
     await page.getByRole('button', { name: 'Run to the end' }).click();

@@ -9,19 +9,14 @@ import { alwaysFailing, tiny } from './tiny.ts';
 import { violationKey } from '../../../sim/trace/violation.ts';
 import { builtInFaults } from '../../../sim/services/etcd/faults/index.ts';
 
-const failing: RunRequest = {
-  scenario: tiny,
-  seed: '3',
-  knobs: { earlyStart: 1 },
-  bugs: ['respond-before-fsync'],
-};
+const failing: RunRequest = { scenario: tiny, seed: '11', bugs: ['respond-before-fsync'] };
 const always = { attempts: Infinity };
 
 function replayed({ file }: ShrinkResult) {
   const { info } = decodeRunFile(encodeRunFile(file));
-  const { members, clients, durationMs, load, knobs = {} } = info.options;
+  const { members, clients, durationMs, load } = info.options;
   const { faultSchedule } = info;
-  return runScenario({ ...failing, members, clients, durationMs, faultSchedule, knobs, load: load ?? [] });
+  return runScenario({ ...failing, members, clients, durationMs, faultSchedule, load: load ?? [] });
 }
 
 /** One fault of every kind. None of them is related to the violation. */
