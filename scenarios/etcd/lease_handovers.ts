@@ -39,7 +39,7 @@ function* stallCommits(nemesis: EtcdNemesis): Script {
 
 function* transferLeadership(nemesis: EtcdNemesis): Script {
   const leader = yield* nemesis.untilLeader();
-  if (leader === 0) return;
+  if (leader === 0 || nemesis.members.length === 1) return;
   yield* nemesis.admin('moveLeader', nemesis.random.pick(nemesis.others(leader)), leader);
 }
 

@@ -715,7 +715,10 @@ export class Run {
     const modelReport = checkModel(scenario, () => this.clients.history());
     const finalReport = checkFinalState(world, scenario, state, this.objectives);
     const { metrics, error: metricsError } = this.objectives.metricsOf(scenario, state);
-    if (scenario.rejectsVacuousPass === true && this.isScriptRunning && !this.injector.hasFailed())
+    // A failure, or an unfinished step of a service, already says why the script has not ended.
+    const isExplained = (): boolean =>
+      this.injector.hasFailed() || [...world.warnings.values()].some(({ kind }) => kind === 'lostSubject');
+    if (scenario.rejectsVacuousPass === true && this.isScriptRunning && !isExplained())
       world.warn(
         msg(
           'nemesis/unfinished-script',

@@ -38,7 +38,7 @@ describe('the script', () => {
       'if (leader2 === 0) return;',
       "nemesis.crash(leader2, 'drop');",
       'const follower = nemesis.random.pick(nemesis.peers(leader, leader2));',
-      'nemesis.pause(follower);',
+      'nemesis.ifPossible(() => nemesis.pause(follower));',
     ]);
   });
 
@@ -46,7 +46,7 @@ describe('the script', () => {
     expect(nemesisScript(steps, { ...options, replicas: null, repeats: false }).slice(-3)).toEqual([
       "nemesis.partition(['n2'], ['n1', 'n3', 'n4', 'n5', 'c1']);",
       "nemesis.crash('n3', 'drop');",
-      "nemesis.pause('n5');",
+      "nemesis.ifPossible(() => nemesis.pause('n5'));",
     ]);
   });
 

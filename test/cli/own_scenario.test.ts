@@ -30,7 +30,7 @@ it('a fork reports the injected faults that had no effect', () => {
     '--inject',
     JSON.stringify({ mode: 'drop', member: 1, kind, atMs: 600 }),
   ]);
-  const wipe = ['--inject', JSON.stringify({ kind: 'diskWipe', member: 1 })];
+  const kill = ['--inject', JSON.stringify({ kind: 'kill', member: 1, atMs: 601 })];
   const { out } = detcdHere(
     'replay',
     'split-vote',
@@ -39,9 +39,9 @@ it('a fork reports the injected faults that had no effect', () => {
     '500ms',
     '--no-out',
     ...faults,
-    ...wipe,
+    ...kill,
   );
-  expect(out).toContain('no effect   at 0.500 s  wipe the disk of n1\n');
+  expect(out).toContain('no effect   at 0.601 s  kill n1\n');
   expect(out.match(/no effect/g)).toHaveLength(1);
 });
 

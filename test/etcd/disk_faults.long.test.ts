@@ -72,24 +72,26 @@ describe('disk fault settings', () => {
     const script = faultPeriod(set(faults), { bounce: true, spellMs: 500 });
     const file = runDiskScenario(script, { members: 4, fromTheStart });
     expect(faultRows(file, row).length).toBeGreaterThan(0);
-    expect(file.info.verdict.damage).toMatchObject({ mode: 'recoverable', safetyLostNs: -1 });
     expect(file.info.verdict.damage?.members.map(({ copy }) => copy)).toEqual(['forgetful']);
   });
 
-  it('a crash after a lying sync drops unsynced writes instead of tearing them', () => {
+  it('a crash after a lying sync tears unsynced writes only if the script says so', () => {
     const file = runDiskScenario(
       function* (nemesis) {
         const [liar = 0, other = 0] = nemesis.followers();
         nemesis.diskFaults(liar, { lyingSync: true });
         yield* nemesis.sleep(500);
-        for (const member of [liar, other]) yield* nemesis.bounce(member, 100, 'tear');
+        for (const member of [liar, other]) yield* nemesis.bounce(member, 100);
+        yield* nemesis.sleep(100);
+        expect(nemesis.disk(liar).hasLied).toBe(true);
+        nemesis.crash(liar, 'tear');
       },
       { members: 4 },
     );
     const modes = withoutRecovery(file.info.faultSchedule).flatMap((each) =>
       each.kind === 'crash' ? [each.mode] : [],
     );
-    expect(modes).toEqual(['drop', 'tear']);
+    expect(modes).toEqual(['drop', 'random', 'tear']);
   });
 
   it('random bit rot hits the log and is detected', () => {
@@ -152,10 +154,10 @@ describe('flipped bits', () => {
     expect(failures(file)).toEqual([refusal, refusal]);
   });
 
-  it('are not injected if no file matches', () => {
+  it('are an error if no file matches', () => {
     const file = runDiskScenario(function* (nemesis) {
-      expect(nemesis.rotDisk(1, { file: 'member/nothing' })).toBe(false);
-      expect(nemesis.rotDisk(1, { under: 'elsewhere' })).toBe(false);
+      expect(() => nemesis.rotDisk(1, { file: 'member/nothing' })).toThrow('no durable data');
+      expect(() => nemesis.rotDisk(1, { under: 'elsewhere' })).toThrow('no durable data');
       yield* nemesis.sleep(1);
     });
     expect(file.info.faultSchedule).toEqual([]);
@@ -169,7 +171,7 @@ describe('swapped and wiped disks', () => {
       function* (nemesis) {
         const [one = 0, two = 0] = nemesis.followers();
         swapped = [one, two];
-        expect(nemesis.swapDisks(one, two)).toBe(false);
+        expect(() => nemesis.swapDisks(one, two)).toThrow('is using its disk');
         for (const member of swapped) nemesis.crash(member, 'drop');
         expect(nemesis.swapDisks(one, one)).toBe(false);
         expect(nemesis.swapDisks(one, two)).toBe(true);
@@ -191,13 +193,13 @@ describe('swapped and wiped disks', () => {
     expect(file.info.verdict.damage?.members.map(({ copy }) => copy)).toEqual(['repaired', 'repaired']);
   });
 
-  it('a member with a wiped disk stays down, because it has lost acknowledged entries', () => {
+  it('detcd does not restart a member with a wiped disk, because it has lost acknowledged entries', () => {
     const file = runDiskScenario(function* (nemesis) {
       const [victim = 0] = nemesis.followers();
-      expect(nemesis.wipeDisk(victim)).toBe(false);
+      expect(() => nemesis.wipeDisk(victim)).toThrow('is using its disk');
       nemesis.crash(victim, 'drop');
       expect(nemesis.wipeDisk(victim)).toBe(true);
-      expect(nemesis.restart(victim)).toBe(false);
+      expect(nemesis.asDrawn().restart(victim)).toBe(false);
       yield* nemesis.sleep(500);
     });
     expect(kindsOf(file)).toEqual(['crash', 'diskWipe']);

@@ -38,6 +38,8 @@ function* everything(nemesis: EtcdNemesis): Script {
   nemesis.thawClock(one);
   nemesis.disarmFailpoints();
   nemesis.restart(two);
+  // The run must pass, so the member must not start with the bug.
+  nemesis.version(one, []);
   yield* nemesis.restartGracefully(one, 50);
   nemesis.kill(two);
   nemesis.restart(two);

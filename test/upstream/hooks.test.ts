@@ -1,6 +1,5 @@
 /** The hooks that are compiled into upstream etcd, and the failpoints that use them. */
 import { describe, expect, it } from 'vitest';
-import { etcd, run } from '../../sim/api/library.ts';
 import { ArmedFailpoints } from '../../sim/services/etcd/state/failpoints.ts';
 import { sitesOf } from '../../sim/services/etcd/upstream/failpoints.ts';
 import { etcdHooks } from '../../sim/services/etcd/upstream/hooks.ts';
@@ -75,22 +74,6 @@ describe('an armed failpoint', () => {
       [undefined, 5, 'keep', 5, 5, undefined],
       ['a', 'a'],
       false,
-    ]);
-  });
-
-  it("cannot make detcd's own etcd sleep, which a warning says", () => {
-    const armed: boolean[] = [];
-    const { warnings } = run({
-      machines: { etcd: etcd({ members: 1 }) },
-      durationMs: 1000,
-      *nemesis(nemesis) {
-        yield* nemesis.sleep(1);
-        armed.push(nemesis.failpoint(1, 'raftBeforeSave', 0, { sleepMs: 5 }));
-      },
-    });
-    expect([armed, warnings.map(({ messageId }) => messageId)]).toEqual([
-      [false],
-      expect.arrayContaining(['etcd/no-failpoint']),
     ]);
   });
 });

@@ -206,9 +206,21 @@ export function triggeredStrategies(nemesis: EtcdNemesis): Strategy[] {
     const random = stream === undefined ? nemesis.random : nemesis.random.fork(stream);
     return { fault, random, isDrawn: nemesis.members.length >= membersMin && random.chance(percent, 100) };
   });
-  const rows = draws.map(({ fault, random, isDrawn }) =>
-    rowOf(fault, isDrawn, isDrawn ? random.between(0, fault.skipMax) : 0),
-  );
+  const leader = nemesis.leader();
+  const rows = draws.map(({ fault, random, isDrawn }): Strategy => {
+    // The boot's election counts as the first, because many scenarios have no other.
+    const passed = fault.trigger === 'lead' && leader !== 0 ? 1 : 0;
+    const skip = isDrawn ? random.between(0, fault.skipMax) - passed : 0;
+    if (skip >= 0) return rowOf(fault, isDrawn, skip);
+    return {
+      name: fault.script,
+      isDrawn,
+      *run() {
+        yield* nemesis.sleepBetween(1, fault.withinMs);
+        yield* scripts[fault.script](nemesis, leader);
+      },
+    };
+  });
   const hasFailpoints = nemesis.random.chance(failpointsPercent, 100);
   const restart = rowOf({ trigger: 'failpoint', script: 'failpoints', withinMs: 0 }, hasFailpoints, 0);
   return [

@@ -179,7 +179,9 @@ export class MembersModel implements ApiModel {
       const urls = urlsText(member.peerURLs);
       expect('peerURLs', urls, this.urls.observe(id, urls, exchange), id);
       const machine = this.founders.indexOf(id) + 1;
-      if (!this.mayHaveJoined) expect<string>('name', member.name, [machine > 0 ? `n${machine}` : ''], id);
+      // A snapshot keeps only the names that have been published.
+      const names = [machine > 0 ? `n${machine}` : '', ...(member.clientURLs.length === 0 ? [''] : [])];
+      if (!this.mayHaveJoined) expect<string>('name', member.name, names, id);
       // A member publishes its client URLs when it starts, and they are never taken back.
       if (member.clientURLs.length > 0) {
         this.published.observe(id, true, exchange);
