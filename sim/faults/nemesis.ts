@@ -664,6 +664,10 @@ export class Nemesis implements VerbHost {
    * changed.
    */
   partition(...groups: readonly MachineList[]): void {
+    if (groups.length < 2 && this.origin === 'named')
+      throw new UsageError(
+        "partition: expected at least two groups, each as its own argument: partition(['n1'], ['n2', 'n3']).",
+      );
     for (const from of groups) {
       for (const to of groups) if (from !== to) this.partitionOneWay(from, to);
     }

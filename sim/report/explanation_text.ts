@@ -209,9 +209,10 @@ export function formatText(explanation: Explanation, run: ExplainedRun): string 
 export function formatMarkdown(explanation: Explanation, run: RunInfo): string {
   const { test, seed, violation, reproduce } = explanation;
   const notes = runNoteLines(run);
+  const limits = violation.details.filter(({ role }) => role === 'beyondLimits');
   const blocks = [
     [`### ${code(test)} fails with seed ${code(seed)}`],
-    codeBlock(statementLines(violation, run), 'text'),
+    codeBlock([...statementLines(violation, run), ...limits.map(({ message }) => message)], 'text'),
     ...(reproduce === undefined ? [] : [codeBlock([reproduce], 'sh')]),
     codeBlock(formatMermaid(explanation), 'mermaid'),
     codeBlock([...formatExplanation(explanation), ...furtherViolationLines(run.verdict.violations)], 'text'),

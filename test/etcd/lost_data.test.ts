@@ -1,5 +1,8 @@
 import { expect, it } from 'vitest';
+import { assertDefined } from '../../core/base/assert.ts';
 import { verbatim } from '../../sim/base/message.ts';
+import { explained } from '../../sim/report/explained_run.ts';
+import { formatMarkdown } from '../../sim/report/explanation_text.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { shrink } from '../../sim/search/shrink.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';
@@ -11,6 +14,16 @@ it.for(Object.entries(lostDataCases))('%s', { tags: 'slow' }, ([, test]) => test
 it('the trace marks the loss of acknowledged writes', () => {
   const file = runScenario({ scenario: scenarioWith(fsyncLoss([1, 2]), { durationMs: 10_000 }), seed: '1' });
   expect(rows(file, 'violation').map((row) => file.trace.text(row, 0))).toContain('etcd/acknowledged-writes');
+});
+
+it('the steps show where the write was lost, and the Markdown says why', { tags: 'slow' }, () => {
+  const { scenario, file } = runScript(fsyncLoss([1, 2]), {});
+  const { info } = explained({ scenario, seed: '1' }, file, {});
+  const explanation = assertDefined(info.explanation, 'the explanation');
+  expect(explanation.steps.map(({ label }) => label.messageId)).toEqual(
+    expect.arrayContaining(['etcd-step/starts-without-synced', 'etcd-step/elected-without']),
+  );
+  expect(formatMarkdown(explanation, info).match(/exceed what Raft tolerates/g)).toHaveLength(1);
 });
 
 it('one lying disk of four fails if it brings back entries that were replaced', { tags: 'slow' }, () => {

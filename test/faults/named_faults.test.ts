@@ -190,6 +190,7 @@ describe('an impossible fault', () => {
     ['n2 is using its disk', (n) => n.wipeDisk(2)],
     ['n3 is using its disk', (n) => [n.crash(2), n.swapDisks(2, 3)]],
     ['n2 has no durable data there', (n) => n.rotDisk(2, { file: 'missing' })],
+    ['at least two groups', (n) => n.partition([1, 2])],
     ['n2 is not running', (n) => [n.crash(2), n.suspend(2)]],
     ['n2 is not accepting requests', (n) => [n.crash(2), n.flood(2, 1)]],
     ['with the effect sleep', (n) => n.failpoint(2, 'raftBeforeSave', 0, { sleepMs: 5 })],

@@ -251,10 +251,22 @@ describe.runIf(hasGo)('upstream etcd', () => {
     };
     const stalling: Partial<EtcdScenario> = {
       *nemesis(nemesis) {
-        nemesis.stallDisk(1);
+        nemesis.asDrawn().stallDisk(1);
         yield* nemesis.sleep(1);
       },
     };
+    // A fault that the user names is not avoided.
+    expect(
+      outcomeOf(
+        {},
+        {
+          *nemesis(nemesis) {
+            expect(nemesis.stallDisk(1)).toBe(true);
+            yield* nemesis.sleep(1);
+          },
+        },
+      ),
+    ).toBe('passed');
     expect([outcomeOf({}, defragmenting), outcomeOf({}, stalling), outcomeOf({ pageBytes: 1024 })]).toEqual([
       'inconclusive',
       'inconclusive',

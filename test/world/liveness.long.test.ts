@@ -319,7 +319,7 @@ describe('the recovery phase', () => {
       },
     };
     const run = openRun({ scenario, seed: '1' });
-    run.runUntil(3 * seconds);
+    run.runUntil(Infinity);
     const checks = {
       *converge() {
         yield* [];

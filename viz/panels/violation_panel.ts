@@ -30,6 +30,8 @@ function content(session: Session, reportHref: string): Child[] {
   const at = Math.max(0, session.violation);
   const shown = violations[at] as Violation;
   const headline = headlineOf(shown, violations);
+  const limits = shown.details.filter(({ role }) => role === 'beyondLimits');
+  const details = shown.details.filter((line) => !limits.includes(line));
   return [
     h('span', { class: 'violation-mark', 'aria-hidden': 'true' }, '\u2717'),
     h(
@@ -45,13 +47,14 @@ function content(session: Session, reportHref: string): Child[] {
         translatedMessage(shown),
         locationOf(shown),
       ),
-      shown.details.length === 0
+      ...limits.map((line) => h('p', {}, translatedMessage(line))),
+      details.length === 0
         ? null
         : h(
             'details',
             {},
             h('summary', {}, t`Why`),
-            h('ul', {}, ...shown.details.map((line) => h('li', {}, translatedMessage(line)))),
+            h('ul', {}, ...details.map((line) => h('li', {}, translatedMessage(line)))),
           ),
     ),
     violations.length > 1 ? turner(session, at, violations.length) : null,

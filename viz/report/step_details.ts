@@ -67,18 +67,17 @@ function contentOf({ violation }: Explanation, step: Step): Child[] {
       return payloadSections(step);
     case 'fault':
       return [];
-    case 'violation':
-      if (violation.details.length === 0) return [];
+    case 'violation': {
+      // The report's headline has the others.
+      const details = violation.details.filter(({ role }) => role !== 'beyondLimits');
+      if (details.length === 0) return [];
       return [
         section(
           t`Why`,
-          h(
-            'ul',
-            { class: 'reasons' },
-            ...violation.details.map((line) => h('li', {}, translatedMessage(line))),
-          ),
+          h('ul', { class: 'reasons' }, ...details.map((line) => h('li', {}, translatedMessage(line)))),
         ),
       ];
+    }
     default:
       return [
         step.fields === undefined || step.fields.length === 0 ? null : section(t`Fields`, facts(step.fields)),

@@ -68,7 +68,8 @@ export function followEntry(account: Account, index: number, term: number): void
   );
 }
 
-function lacks(past: Past, event: number, index: number, term: number): boolean {
+/** Whether the member of an event does not have the entry at that time. */
+export function lacks(past: Past, event: number, index: number, term: number): boolean {
   return ![term, inSnapshot].includes(past.termAt(past.laneOf(event), index, event));
 }
 

@@ -25,6 +25,7 @@ import {
   describeCopies,
   followChanges,
   followEntry,
+  lacks,
 } from './entry.ts';
 import { addDelivery, addOrigin, statusTable } from './member.ts';
 import { inSnapshot, type Past } from './past.ts';
@@ -71,7 +72,17 @@ function missedBy(
     relevant.findLast(({ entry }) => responses.some(({ index }) => index === entry.index)) ??
     relevant.at(-1) ??
     missed.at(-1);
-  return apply && { apply, isLost: isLost(apply), isRelevant: relevant.length > 0 };
+  if (apply === undefined) return undefined;
+  // A log that has lost many entries may not have reached the write's index again.
+  const { index, term } = apply.entry;
+  const isDropped = past.elections.some(
+    (event) =>
+      event < order &&
+      past.trace.arg(event, 1) > term &&
+      event > apply.order &&
+      lacks(past, event, index, term),
+  );
+  return { apply, isLost: isDropped || isLost(apply), isRelevant: relevant.length > 0 };
 }
 
 /** Adds the applies of the writes that the violation cites, which state their revisions. */
@@ -83,7 +94,7 @@ export function addCitedWrites(account: Account): void {
     .filter((each) => each.index > 0 && cited.includes(each.operation))) {
     const apply = past
       .records('apply', lane)
-      .find((each) => each.order > order && each.entry.index === index);
+      .findLast((each) => each.order <= order && each.entry.index === index);
     if (apply !== undefined) addApply(account, apply, Rank.turn);
   }
 }
@@ -316,8 +327,10 @@ export function followPermissions(account: Account): void {
 /** Draws the violation's operations from their calls to their responses. */
 export function operationBars(past: Past): BarsFigure[] {
   const { operations } = past.violation;
+  // The first is the impossible one, and the others are in the order of time.
+  const shown = [operations[0], ...operations.slice(-5)];
   const bars = past.cluster.history.calls
-    .filter(({ id }) => operations.slice(0, 6).includes(id))
+    .filter(({ id }) => shown.includes(id))
     .map(({ id, client, request, outcome, callNs, returnNs }) => {
       const result = outcome?.status === 'ok' ? responseText(request, outcome.response as EtcdResponse) : '';
       return {
