@@ -55,7 +55,7 @@ describe.runIf(hasGo).each(releases)('etcd %s', (minor, version) => {
     for (const path of paths) expectReadable(path, minor);
     const out = directoryOf({ directories: [], files: [] });
     for (const imported of [paths, paths.slice(0, 1)]) {
-      const flags = ['--etcd', version, '--duration', '4s', '--clients', '1', '--out', out];
+      const flags = ['--etcd', version, '--duration', '3s', '--clients', '1', '--out', out];
       expect(detcdHere('etcd', 'import', ...imported, ...flags)).toMatchObject({ code: 0, err: '' });
     }
   });
