@@ -16,7 +16,6 @@ import {
   type Lesson,
   nameOf,
   nsOf,
-  onItsLane,
   operationOf,
   returns,
   sent,
@@ -68,8 +67,8 @@ export const readIndex: Lesson = {
   summary: 'Why a member can’t serve a read from its local state, and what a linearizable read costs.',
   shows: { subjects: ['values', 'reads'], keys: ['x'] },
   runs: [
-    { name: 'with the bug', scenario: 'lesson-reads', seed: '4', bugs: ['local-reads'] },
-    { name: 'without the bug', scenario: 'lesson-reads', seed: '4' },
+    { name: 'with the bug', scenario: 'lesson-reads', seed: '9', bugs: ['local-reads'] },
+    { name: 'without the bug', scenario: 'lesson-reads', seed: '9' },
   ],
   steps: [
     {
@@ -105,8 +104,8 @@ export const readIndex: Lesson = {
     },
     {
       title: 'The checker’s report',
-      waits: 'another read',
-      when: onItsLane(begins(isRead)),
+      waits: 'a replay of that read',
+      when: (run) => contradiction(run).read?.invokeEvent ?? -1,
       camera: { beforeMs: 30, afterMs: 25 },
       terms: ['A *checker* is a program that searches a run for a broken guarantee.'],
       text: ({ run }) => {

@@ -958,17 +958,15 @@ const readIndex: StatementChecks[] = [
     'The checker rejects this run.': (w) => !passed(w),
     '{} had its write of x = {} acknowledged.': (w, client, value) =>
       w.before(`${client} return ok`, new RegExp(`^put x = ${value} `)),
-    'Only then did {} begin the read that returned the older value {}.': (w, client, value) => {
-      const read = w.last(`${client} return ok`, new RegExp(`^get x -> = ${value}$`));
-      return [
-        w.last('return ok', new RegExp(`^put x = ${value} `)) < w.last('return ok', put),
-        w.last('return ok', put) < (w.run.trace.causes[read] as number),
-      ];
-    },
+    'Only then did {} begin the read that returned the older value {}.': (w, client, value) => [
+      w.is(w.shown, `${client} return ok`, new RegExp(`^get x -> = ${value}$`)),
+      w.last('return ok', new RegExp(`^put x = ${value} `)) < w.last('return ok', put),
+      w.is(w.at, `${client} invoke`, get),
+    ],
     'Yes.': general,
     'Two concurrent operations may take effect in either order.': general,
     'But this write was acknowledged before the read began, so the read must see it, whichever member serves it.':
-      (w) => w.last('return ok', put) < (w.run.trace.causes[w.last('return', get)] as number),
+      (w) => w.arg(w.shown, 'revision') < w.arg(w.last('return ok', put), 'revision'),
   },
   {
     'This is the same scenario without the bug.': (w) => isSameScenario(w, 'local-reads'),
