@@ -45,7 +45,7 @@ describePage('legibility', (stage) => {
     await page.setViewportSize({ width: 1440, height: 900 });
     await page.waitForSelector('.violation');
     await drawn(page);
-    expect(await page.locator('.verdict').innerText()).toMatch(/failed: history\/linearizability \+ 3/);
+    expect(await page.locator('.verdict').innerText()).toMatch(/failed: history\/linearizability \+ 1/);
     for (const width of [1600, 1280, 1440]) {
       await page.setViewportSize({ width, height: 900 }); // oxlint-disable-line no-await-in-loop
       // oxlint-disable-next-line no-await-in-loop

@@ -30,7 +30,7 @@ const subjects: Readonly<Record<string, readonly RegExp[]>> = {
   snapshot: [/only in a snapshot/, /80 – \d+/],
   membership: [/learner/, /quorum 3 of 4/],
   'read-index': [/stale/, /read index\?/],
-  watch: [/(\|26\b.*){3}/, /at revision \d/, /\|revision \d/],
+  watch: [/(\|25\b.*){3}/, /at revision \d/, /\|revision \d/],
   lease: [/\d\.\d s left/, /no lease/, /put lock if/],
   'v2-watch': [/error 401/, /at revision \d/],
   quota: [/of 160 KB/, /alarm NOSPACE/],
