@@ -15,7 +15,8 @@ export default ({ defragment = true }) =>
       yield* nemesis.disarmAlarms();
     },
     metrics: ({ measure }) => ({
+      // These times include the boot, which takes 1 to 2 s and precedes the script.
       availabilityBefore: measure({ fromMs: 11_000, toMs: 12_000 }).availability,
-      availabilityAfter: measure({ fromMs: 13_000 }).availability,
+      availabilityAfter: measure({ fromMs: 14_500 }).availability,
     }),
   });
