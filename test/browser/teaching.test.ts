@@ -162,15 +162,21 @@ describePage('teaching features', (stage) => {
     await page.close();
   });
 
-  it.runIf(process.env['DETCD_UPDATE'] === '1')('records the clip of the documents', async () => {
-    const link = 'scenario=lesson-leader&members=5&seed=1&durationMs=7000&stage&t=0';
+  it('records the clip of the documents, which ends with a new leader', async () => {
+    const [fromMs, toMs] = [2500, 5400];
+    const link = `scenario=lesson-leader&members=5&seed=1&durationMs=7000&stage&t=${toMs * 1e6}`;
     const { page } = await stage.browser.open(`${stage.home}?theme=light#${link}`, still);
     page.setDefaultTimeout(testMsMax);
     await page.waitForSelector('.ring-view:not([aria-busy]) .ring-machines circle');
-    await page.getByRole('button', { name: /^Share/ }).click();
-    await page.getByRole('spinbutton', { name: /from second/ }).fill('2.2');
-    await page.getByRole('spinbutton', { name: /to second/ }).fill('5.1');
-    writeFileSync(new URL('../../docs/stage.gif', import.meta.url), await saved(page, 'GIF'));
+    expect(await machines(page)).toEqual(
+      expect.arrayContaining([expect.stringContaining('down'), expect.stringContaining('leader')]),
+    );
+    if (process.env['DETCD_UPDATE'] === '1') {
+      await page.getByRole('button', { name: /^Share/ }).click();
+      await page.getByRole('spinbutton', { name: /from second/ }).fill(String(fromMs / 1000));
+      await page.getByRole('spinbutton', { name: /to second/ }).fill(String(toMs / 1000));
+      writeFileSync(new URL('../../docs/stage.gif', import.meta.url), await saved(page, 'GIF'));
+    }
     await page.close();
   });
 
