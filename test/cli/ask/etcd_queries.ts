@@ -8,9 +8,9 @@ export function testEtcdQueries(...flags: string[]) {
       'scenario.mjs': `import { etcd } from 'detcd';
         export default {
           machines: { etcd: etcd({ members: 3 }) }, clients: 1, durationMs: 7000,
-          *nemesis(nemesis) { yield* nemesis.sleep(6000); nemesis.kill(2); },
+          *nemesis(nemesis) { yield* nemesis.sleep(6000 - nemesis.nowNs / 1e6); nemesis.kill(2); },
           *workload(client) {
-            yield* client.sleep(4000);
+            yield* client.sleep(4000 - (yield* client.etcd.now()) / 1e6);
             yield* client.put('a1', 'old');
             yield* client.put('b', 'other');
             yield* client.sleep(1000);
