@@ -146,6 +146,7 @@ class StepWriter {
   /** The time at which the steps so far end, and the index of the first boundary after that. */
   private nowNs = 0;
   private firstUnpassedIndex = 0;
+  private lastAwaitedIndex = -1;
   private lastNamedLeader = noLeader;
   /** Whether the last injection was a fault, which is then still active, rather than a repair or a note. */
   private wasLastEntryHarmful = false;
@@ -281,6 +282,7 @@ class StepWriter {
     };
     this.steps.push({ until });
     this.nowNs = boundary.atNs;
+    this.lastAwaitedIndex = index;
     this.firstUnpassedIndex = index + 1;
   }
 
@@ -298,9 +300,13 @@ class StepWriter {
     const occurrences = this.similarBoundaries(this.firstUnpassedIndex, index);
     // No sleep can separate the occurrences of one instant, so only earlier ones can be skipped.
     const simultaneous = occurrences.filter((each) => each.atNs === atNs);
-    const lastSkippable = occurrences.findLast((each) => each.atNs < atNs);
-    if (occurrences.length <= nthMax || lastSkippable === undefined)
-      return { wakeNs: this.nowNs, nth: occurrences.length };
+    // A boundary between two faults of one instant may follow both in a script, so it cannot be counted.
+    const possible = this.similarBoundaries(this.lastAwaitedIndex + 1, index).filter(
+      (each) => each.atNs >= this.nowNs,
+    );
+    const isCountable = possible.length === occurrences.length && possible.length <= nthMax;
+    const lastSkippable = possible.findLast((each) => each.atNs < atNs);
+    if (isCountable || lastSkippable === undefined) return { wakeNs: this.nowNs, nth: occurrences.length };
     const untilSkippedNs = lastSkippable.atNs - this.nowNs;
     const untilTargetNs = atNs - this.nowNs;
     const sleepNs = roundestBetween(untilSkippedNs, untilTargetNs);
