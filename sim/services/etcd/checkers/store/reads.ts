@@ -250,15 +250,13 @@ function wantedKeys(
   store: ReplayStore,
 ): number[] {
   if (isInKeyOrder(request)) return existing;
-  const wanted = existing
-    .slice(0, fetchLimit(request))
-    .filter((id) =>
-      passes(request, {
-        mod_revision: store.mod[id] as number,
-        create_revision: store.create[id] as number,
-        version: store.version[id] as number,
-      }),
-    );
+  const wanted = existing.slice(0, fetchLimit(request)).filter((id) =>
+    passes(request, {
+      mod_revision: store.mod[id] as number,
+      create_revision: store.create[id] as number,
+      version: store.version[id] as number,
+    }),
+  );
   const sorting = sortingOf(request);
   if (sorting === null) return wanted;
   const { target, sign } = sorting;
