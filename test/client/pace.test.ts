@@ -39,7 +39,7 @@ function lateCalls(workload: Workload, slow: boolean): number {
     ...calm,
     workload,
     *nemesis(nemesis) {
-      yield* nemesis.sleep(4000);
+      yield* nemesis.sleep(4000 - nemesis.nowNs / 1e6);
       if (slow)
         for (const member of nemesis.members) nemesis.slowDisk(member, { syncMinMs: 200, syncMeanMs: 1 });
     },
