@@ -37,6 +37,8 @@ function lateRows(trace: Trace, kind: number): number[] {
 function lateCalls(workload: Workload, slow: boolean): number {
   const scenario: EtcdScenario = {
     ...calm,
+    // Two writers would keep the disk busy in either loop.
+    clients: 1,
     workload,
     *nemesis(nemesis) {
       yield* nemesis.sleep(4000 - nemesis.nowNs / 1e6);
@@ -63,11 +65,11 @@ describe.each(tried)('%s', (_name, mixed) => {
     const [closedWell, closedSlow] = [lateCalls(mixed('closed'), false), lateCalls(mixed('closed'), true)];
     expect(closedSlow).toBeLessThan(0.6 * closedWell);
     const [openWell, openSlow] = [lateCalls(mixed('open'), false), lateCalls(mixed('open'), true)];
-    // On a slow cluster the open loop still sends more requests. Its only limit is that each of the two
-    // clients has one request in flight at a time.
+    // On a slow cluster the open loop still sends more requests. Its only limit is that the client has
+    // one request in flight at a time.
     expect(openSlow).toBeGreaterThan(closedSlow);
-    expect(openWell).toBeGreaterThan(0.8 * 120);
-    expect(openWell).toBeLessThan(1.2 * 120);
+    expect(openWell).toBeGreaterThan(0.8 * 60);
+    expect(openWell).toBeLessThan(1.2 * 60);
   });
 });
 
