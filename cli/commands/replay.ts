@@ -3,7 +3,7 @@ import { Option } from 'commander';
 import { version } from '../../core/version.ts';
 import { changesBetween } from '../../sim/load/recorded_run.ts';
 import { describeNames } from '../../sim/trace/fingerprint.ts';
-import { asRecorded } from '../../sim/run/verdict/as_recorded.ts';
+import { asRecorded } from '../../sim/run/verdict/verdict.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {

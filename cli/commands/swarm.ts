@@ -212,8 +212,7 @@ function explainFailure(
     durationMs,
     ...(faultSchedule && { faultSchedule }),
   };
-  const isSameRun = ({ info }: RunFile): boolean =>
-    info.scenario === scenario.name && info.seed === seed && info.digest === digest;
+  const isSameRun = ({ info }: RunFile): boolean => info.scenario === scenario.name && info.digest === digest;
   const repeated =
     confirmed.find(isSameRun) ??
     withProgress('explain', `repeating seed ${seed}`, () => runScenario(request));

@@ -11,7 +11,7 @@ import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import { redactorOf } from '../../sim/report/redaction.ts';
 import { openRun, type Run } from '../../sim/run/run.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
-import { findUnusedData } from '../../sim/run/verdict/exercised.ts';
+import { findUnusedData } from '../../sim/run/activity/exercised.ts';
 import { readiness } from '../../sim/run/verdict/root_cause.ts';
 import { tcpOf } from '../../sim/run/world/tcp_bridge.ts';
 import { go } from '../../sim/runtimes/go/go.ts';
@@ -51,6 +51,8 @@ export interface Boot {
   readonly statuses: readonly number[];
   readonly exercised?: Activity['exercised'];
   readonly testFiles: readonly TestFileActivity[];
+  /** The notes on the tests that skip themselves. */
+  readonly skips: readonly string[];
   /** The run's warnings, other than its obstacles. */
   readonly warnings: readonly string[];
   /** The databases that the program connected to. */
@@ -69,7 +71,7 @@ export function boot(plan: TestPlan, target: TestTarget, fields: object = {}): B
   let run: Run | undefined;
   try {
     const scenario = completeScenario({ ...evaluate(plan, target, path), ...fields }, path);
-    // Under a nemesis without faults, tests() would report the tests that fail, and not exclude them.
+    // Under a nemesis without faults, tests() would not show whether the tests can be repeated.
     run = openRun({ scenario, seed: '1', faultSchedule: [] });
     const file = run.close();
     const { world } = run;
@@ -99,6 +101,9 @@ export function boot(plan: TestPlan, target: TestTarget, fields: object = {}): B
         obstacles,
         exercised: activity?.exercised,
         testFiles: activity?.tests ?? [],
+        skips: warnings.flatMap(({ kind, fields, message }) =>
+          kind === 'leftOut' && 'file' in fields ? message : [],
+        ),
         warnings: [
           ...warnings
             .map(({ message }) => message)
@@ -122,6 +127,7 @@ export function boot(plan: TestPlan, target: TestTarget, fields: object = {}): B
       listeners: [],
       statuses: [],
       testFiles: [],
+      skips: [],
       warnings: [],
       calledDatabases: [],
       obstacles: error instanceof SetupError ? error.obstacles : [],
@@ -163,8 +169,7 @@ function statusesOf({ history }: Run): number[] {
   return [...new Set(statuses)].sort((a, b) => a - b);
 }
 
-/** Counts the tests that work without faults. */
+/** Counts the tests of the files in which every test works without faults. */
 export function usableTestsOf(files: readonly TestFileActivity[]): number {
-  return files.flatMap((file) => file.tests.filter((test) => (file.excluded ?? test.excluded) === undefined))
-    .length;
+  return files.flatMap(({ tests }) => (tests.some(({ failed }) => failed > 0) ? [] : tests)).length;
 }

@@ -116,14 +116,14 @@ class WorkloadChoice {
   }
 
   /** Returns the files whose tests work and reach a machine, and notes the reason for each of the others. */
-  private usefulFilesOf({ stage, output, testFiles }: Boot): Boot['testFiles'] {
+  private usefulFilesOf({ stage, output, testFiles, skips }: Boot): Boot['testFiles'] {
     if (stage === 'rejected') this.unused.push(output);
     const working = testFiles.filter((each) => usableTestsOf([each]) > 0);
-    this.unused.push(...testFiles.flatMap(({ skipped }) => skipped?.message ?? []));
-    for (const { file, excluded, tests } of testFiles) {
-      const failed = tests.find((test) => test.excluded !== undefined);
-      if (excluded) this.unused.push(`${file}: ${excluded.message}`);
-      else if (failed?.excluded) this.unused.push(`${file} "${failed.name}": ${failed.excluded.message}`);
+    this.unused.push(...skips);
+    for (const { file, tests } of testFiles) {
+      const { name, failure } = tests.find(({ failed }) => failed > 0) ?? {};
+      if (failure !== undefined)
+        this.unused.push(`${file}${name ? ` "${name}"` : ''}: it fails without faults: ${failure}`);
     }
     const isolated = working.filter(({ services }) => services.length === 0).map(({ file }) => file);
     if (isolated.length > 0) this.unused.push(`${isolated.join(', ')}: no usable test reaches a server.`);

@@ -25,7 +25,7 @@ import { furtherViolationLines, headlineLines, injectionLines } from '../../sim/
 import { print } from './command.ts';
 import { hasOnlyKnownFailures } from '../../sim/trace/known_failure.ts';
 import { formatZones } from '../../sim/base/lane.ts';
-import { hasSubject } from '../../sim/run/verdict/vacuity.ts';
+import { hasSubject } from '../../sim/run/verdict/tested_something.ts';
 
 /** A command's options for a run's report, and the lines that it adds. */
 export interface ReportOptions {

@@ -29,6 +29,7 @@ export function labCluster(stage: StageName, program: (machine: Machine) => Prog
   const hasRetries = includesStage(stage, 'clients');
   return {
     ...service,
+    hasOwnCheckers: true,
     create(context) {
       const { world } = context;
       const instance = service.create(context);
@@ -85,8 +86,7 @@ function reportOf({ id, guarantee }: Property, found: Violation | undefined, oth
 
 /** Adds the paper's rule to the violations of the workload's generic checks. */
 function withHelp(violation: Violation): Violation {
-  if (!['workload/progress', 'workload/serves-again', 'workload/final-reads'].includes(violation.id))
-    return violation;
+  if (!['workload/serves-again', 'workload/final-reads'].includes(violation.id)) return violation;
   const { rule, stage } = labProperties.progress;
   return { ...violation, details: [...violation.details, ...helpFor(rule, stage)] };
 }

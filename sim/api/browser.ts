@@ -15,7 +15,7 @@ export type { LogEntry } from '../checkers/consensus/published_log.ts';
 export type { Finding } from '../run/scenario/service.ts';
 export type { Explanation } from '../trace/explanation.ts';
 export type { HttpRequest, HttpResponse } from '../run/workload/http_client.ts';
-export { none, unique } from '../run/verdict/findings.ts';
+export { none, unique } from '../run/properties/findings.ts';
 export type { LogRecord } from '../run/world/logs.ts';
 export type { ReadyCondition } from '../run/machines/readiness.ts';
 export {

@@ -13,8 +13,7 @@ export { SimTestError } from '../testing/running_test.ts';
 export type { SimTestOptions } from '../testing/options.ts';
 import { checkInput, UsageError, wholeNumber } from '../base/input.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
-import { asRecorded } from '../run/verdict/as_recorded.ts';
-import { withVacuityCheck, verdictOf } from '../run/verdict/verdict.ts';
+import { asRecorded, withVacuityCheck, verdictOf } from '../run/verdict/verdict.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { Machines, Scenario } from '../run/scenario/scenario.ts';
 import {

@@ -22,6 +22,7 @@ import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import type { AnyService } from '../run/scenario/service.ts';
 import type { Fingerprint } from '../trace/fingerprint.ts';
 import { slugOf } from '../report/format.ts';
+import { baselineCacheOf, createBaselineCache } from './baseline_cache.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { findScenarioFile } from './file_option.ts';
 import { codeOfFile, TestedCode } from './fingerprint.ts';
@@ -95,7 +96,11 @@ export function namesFile(name: string): boolean {
 }
 
 function loaded(scenario: CompleteScenario, origin: LoadedScenario['origin']): LoadedScenario {
-  return withOrigin(scenario, { ...origin, fingerprintOfRun: (world: object) => origin.code.ofRun(world) });
+  return withOrigin(scenario, {
+    baselines: createBaselineCache(),
+    ...origin,
+    fingerprintOfRun: (world: object) => origin.code.ofRun(world),
+  });
 }
 
 /** Loads scenarios. Its methods throw UsageError, naming the file and the field, if a scenario is invalid. */
@@ -146,6 +151,7 @@ export class ScenarioLoader {
     return loaded(this.extended(scenario), {
       source: { file: basename(file) },
       address: test?.address ?? file,
+      baselines: baselineCacheOf(given as object),
       reference,
       code,
     });

@@ -50,6 +50,7 @@ const serviceShape = {
   numberedFirst: z.boolean().optional(),
   hasRoles: z.boolean().optional(),
   collapsed: z.boolean().optional(),
+  hasOwnCheckers: z.boolean().optional(),
   recoveryMs: milliseconds.optional(),
   faults: z.array(z.object({ kind: z.string(), apply: plainFunction })).optional(),
   bugs: z.array(z.string()).optional(),
@@ -169,7 +170,6 @@ export function withDefaults(written: Scenario, defaultName: string): CompleteSc
       given.input === undefined &&
       (typeof workload === 'function' ? workload.length > 0 : workload !== undefined),
     rejectsVacuousPass: true,
-    ...(typeof workload === 'object' && workload.operationKind && { operationKind: workload.operationKind }),
     ...given,
     name: name ?? defaultName,
     description: given.description ?? `A simulation of ${Object.keys(machines).join(', ')}.`,

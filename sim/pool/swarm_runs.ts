@@ -143,6 +143,8 @@ export function summarizeRun(
   const info = run.canary ? file.info : redactedInfo(scenario, file);
   return {
     ...resultOf({ ...file, info }, timing),
+    // The baseline may have run in the seed's place.
+    seed: run.seed,
     canary: run.canary,
     ...(run.crashPoint && { crashPoint: run.crashPoint }),
   };

@@ -1,5 +1,5 @@
 /** The line that says what a passing test did. */
-import { alwaysEmptySources, closestMatches } from '../run/verdict/vacuity.ts';
+import { alwaysEmptySources, closestMatches } from '../run/verdict/tested_something.ts';
 import { activitiesOf, type SwarmResult, tallyGoals } from '../search/swarm.ts';
 import { grouped } from '../base/format_values.ts';
 import type { Activity } from '../trace/activity.ts';

@@ -2,7 +2,7 @@
 import { groupBy } from '../base/group_by.ts';
 import { messageOf, verbatim } from '../base/message.ts';
 import { faultFamilies } from '../faults/default_nemesis.ts';
-import { hasHeldOnData } from '../run/verdict/vacuity.ts';
+import { hasHeldOnData } from '../run/verdict/tested_something.ts';
 import { groupFailures, settingsOf, type SwarmResult, tallyGoals } from '../search/swarm.ts';
 import { headlineOf } from '../trace/headline.ts';
 import { notesOf, sumNotes } from '../trace/notes.ts';

@@ -34,7 +34,7 @@ import { headlineLines } from './violation_text.ts';
 import { hasOnlyKnownFailures, type KnownFailure } from '../trace/known_failure.ts';
 import { formatEntry } from './known_failures.ts';
 import { interrupted, type TestVerdict, verdictOf } from '../run/verdict/verdict.ts';
-import { hasFaults, lostSubject } from '../run/verdict/vacuity.ts';
+import { hasFaults, lostSubject } from '../run/verdict/tested_something.ts';
 import { groupBy } from '../base/group_by.ts';
 import type { Reason } from '../trace/outcome.ts';
 import { msg } from '../base/message.ts';

@@ -13,13 +13,14 @@ import { plural, type Style } from './format.ts';
 import { formatService } from '../trace/service_text.ts';
 import { describeWarning, warningsBesidesObstacles } from './warnings.ts';
 import { templateKey } from '../base/message.ts';
-import { hasSubject } from '../run/verdict/vacuity.ts';
+import { hasSubject } from '../run/verdict/tested_something.ts';
 
 export { verdictNameOf };
 
 /** In the order in which the notes are listed. */
 const labels: Readonly<Record<Note['kind'], string>> = {
   error: 'error',
+  exit: 'exit',
   warning: 'warning',
   notApplicable: 'not applicable',
   unchecked: 'unchecked',
@@ -33,7 +34,7 @@ const itemsShown = 3;
 const errorsShown = 5;
 const namesShown = 8;
 const incompleteWritesHint =
-  "  To fail on these and see their steps, set `incompleteWrites: 'fail'`. If one is intended, set `{ '*': 'fail', 'ROUTE': 'accept' }`.";
+  "  To fail on these and see their steps, set `incompleteWrites: 'fail'`. If one is intended, set `{ 'ROUTE': 'accept' }`.";
 
 /** Formats a verdict line, such as `FAILED  raft/election-safety`. */
 export function formatVerdict(outcome: Outcome, reason: string, style: Style): string {
@@ -127,14 +128,12 @@ function exercisedLines(exercised: Exercised, shown: number): string[] {
     .map(([label, names]) => `${label}: ${abridge(names, shown)}`);
 }
 
-/** Counts the tests of `tests()` that passed, and the share of their results that was checked. */
+/** Counts the tests of `tests()` that passed at least once, and all their results. */
 function testLines(tests: VerdictNotes['tests'], verbose: boolean): string[] {
-  const { passed = [], checked = 0, unknown = 0 } = tests ?? {};
-  if (checked + unknown === 0) return [];
-  const percent = Math.floor((100 * checked) / (checked + unknown));
-  const share = `${percent}% of ${plural(checked + unknown, 'result')} checked, ${grouped(unknown)} unknown`;
+  const { passed = [], results = 0, failures = 0 } = tests ?? {};
+  if (results === 0) return [];
   return [
-    `tests: ${grouped(passed.length)} passed; ${share}`,
+    `tests: ${grouped(passed.length)} passed at least once; ${plural(failures, 'failure')} in ${plural(results, 'result')}`,
     ...(verbose ? passed : []).map((name) => `    ${name}`),
   ];
 }

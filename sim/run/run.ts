@@ -5,7 +5,7 @@
  *     setup         each service prepares its data before the next one boots, and then the workload does
  *     faults        the workload and the nemesis run until `durationMs`, or until a long outage is over. If a
  *                   boot has a time limit of its own, `durationMs` counts from here instead of from time 0
- *     recovery      all faults are healed, the workload ends, and liveness deadlines run
+ *     recovery      all faults are healed, the system returns to normal, and the workload ends
  *     final reads   the clients and then the services read the final state
  *     checks        the history, the services' properties and the scenario's `check`
  *
@@ -13,7 +13,7 @@
  * forking all rest on that.
  */
 import { fromBytes, toText } from '../../core/base/bytes.ts';
-import { durationMsMax, nsPerMs } from '../../core/limits.ts';
+import { nsPerMs } from '../../core/limits.ts';
 import { version } from '../../core/version.ts';
 import { checkInput, UsageError } from '../base/input.ts';
 import { hintFor } from '../base/near_name.ts';
@@ -23,7 +23,7 @@ import { checkStrategies } from '../faults/strategy.ts';
 import type { Nemesis } from '../faults/nemesis.ts';
 import { graceMsMax } from '../faults/process.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
-import type { Activity } from '../trace/activity.ts';
+import type { Activity, KindOutcomes } from '../trace/activity.ts';
 import { measureAvailability, readServiceEvents, summarizeAvailability } from '../trace/availability.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { msg } from '../base/message.ts';
@@ -36,36 +36,50 @@ import { deterministic, withoutGuard } from '../world/guard.ts';
 import { defaultLinks } from '../world/network.ts';
 import { type Script, ScriptRunner, until, wakeDelayNs } from '../world/script.ts';
 import { type ClientPool, ScriptClients } from './workload/clients.ts';
-import { propertiesOf, withFailedKinds } from './verdict/vacuity.ts';
-import { findDownPrograms } from './verdict/down_programs.ts';
-import { countFaultFamilies, findQuietPeriods } from './verdict/fault_counts.ts';
+import { propertiesOf, withFailedKinds, withoutUnsimulated } from './verdict/tested_something.ts';
+import { countFaultFamilies } from './activity/fault_counts.ts';
 import { FaultInjector } from './machines/fault_injector.ts';
-import { type Availability, measureImpacts } from './verdict/fault_impact.ts';
+import { type Availability, measureImpacts } from './activity/fault_impact.ts';
 import { faultGroupsOf } from '../trace/fault_groups.ts';
 import { DrawnInput } from './workload/input.ts';
 import { layoutOf, type ServiceGroup } from './scenario/layout.ts';
 import { VirtualMachine } from './machines/machine.ts';
 import { warningsOf } from './machines/obstacles.ts';
-import { Objectives } from './verdict/objectives.ts';
-import { countOperations, nameAttempts } from './verdict/operation_kinds.ts';
+import { Objectives } from './properties/objectives.ts';
+import {
+  countOperations,
+  createKindClassifier,
+  type DetailedOperation,
+  kindOf,
+  nameAttempts,
+} from './activity/operation_kinds.ts';
 import { paced } from './workload/pace.ts';
 import { limitOperations } from './workload/partial_workload.ts';
 import { ProcessMachine } from './machines/process_machine.ts';
 import {
   checkFinalState,
   checkModel,
+  Liveness,
   reportDeclared,
   watchInvariant,
-  watchLiveness,
   withEvidence,
-} from './verdict/properties.ts';
-import { listenersOf, ReadyCheck } from './verdict/ready_check.ts';
-import { Reads } from './verdict/reads.ts';
+} from './verdict/properties_hold.ts';
+import { listenersOf, ReadyCheck } from './machines/ready_check.ts';
+import { Reads } from './properties/reads.ts';
 import { awaitNetwork } from './recovery/deadline.ts';
 import { RecoveryGoals } from './recovery/goals.ts';
-import { LivelockCheck } from './recovery/livelock.ts';
-import { defaultEventsMax, describeStoppedRun } from './verdict/work_budget.ts';
-import { ServedAgain } from './verdict/served_again.ts';
+import { findNormalOutcomes } from './recovery/operations.ts';
+import { findNormalExits } from './recovery/processes.ts';
+import { findNormalTraffic, sampleTraffic, type TrafficSample } from './recovery/traffic.ts';
+import { defaultEventsMax, describeStoppedRun } from './world/work_budget.ts';
+import { ReturnToNormal } from './verdict/returns_to_normal.ts';
+import {
+  type Baseline,
+  baselineInputsOf,
+  findBaseline,
+  worksWithoutFaults,
+} from './verdict/works_without_faults.ts';
+import { groupBy } from '../base/group_by.ts';
 import type { RecoveryStep } from './recovery/steps.ts';
 import { originOf, type ScenarioOrigin } from './scenario/origin.ts';
 import { readiness, rootCauseFirst } from './verdict/root_cause.ts';
@@ -77,15 +91,15 @@ import {
   type ServiceInstance,
 } from './scenario/service.ts';
 import { WorkloadPhases } from './workload/workload_phases.ts';
-import { type ControlRuns, programScript, type WorkloadRuntime } from './workload/workload_program.ts';
+import { programScript, type WorkloadRuntime } from './workload/workload_program.ts';
 import { RunStopped, World } from './world/world.ts';
 import { withoutCombinations } from './scenario/deployment.ts';
 import { Recorder } from './world/recorder.ts';
 import { entriesBesides } from '../trace/known_failure.ts';
 import { KnownFailures } from './verdict/known_failures.ts';
-import { findExercised } from './verdict/exercised.ts';
-import { checkIncompleteWrites } from './verdict/incomplete_writes.ts';
-import { findTransactions } from './verdict/sql_transactions.ts';
+import { findExercised } from './activity/exercised.ts';
+import { checkIncompleteWrites } from './properties/incomplete_writes.ts';
+import { findTransactions } from './activity/sql_transactions.ts';
 import { withConsole } from './scenario/console.ts';
 import { type FailureSelector, selectFailure, withFailure } from '../trace/failure.ts';
 
@@ -119,12 +133,37 @@ export function runScenario(
   return run.close();
 }
 
-/** Starts a run and stops at time 0. Throws UsageError if the request does not fit the scenario. */
+/**
+ * Starts a run and stops at time 0. If the scenario's baseline does not pass, a seed is replaced by that.
+ * Throws UsageError if the request does not fit the scenario.
+ */
 export function openRun(request: RunRequest): Run {
-  const origin = originOf(request.scenario);
+  const { scenario, faultSchedule, failure, capture, console } = request;
+  const isSeed = faultSchedule === undefined && injectsFaults(scenario);
+  const isReplaced = isSeed && baselineOf(request)?.passed === false;
+  const baseline = { scenario, ...baselineInputsOf(request), failure, console, ...(capture && { capture }) };
+  return startRun(isReplaced ? baseline : request, (user) => baselineOf(request, user));
+}
+
+/** Returns the baseline of a run, if its scenario has one. See `findBaseline`. */
+export function baselineOf(request: RunRequest, user?: World): Baseline | undefined {
+  const simulate = () => {
+    const withoutProperties = { always: {}, sometimes: {} };
+    const inputs = { scenario: request.scenario, ...baselineInputsOf(request) };
+    const run = startRun(inputs, () => undefined, withoutProperties);
+    return { result: run.closeAsBaseline(), world: run.world };
+  };
+  // It may be needed in the middle of another run, whose clock is virtual.
+  return withoutGuard(() => findBaseline(request, simulate, user));
+}
+
+function startRun(request: RunRequest, baselineFor: Run['findBaseline'], changes?: object): Run {
+  const origin = originOf(request.scenario) ?? {};
   // The top level of the scenario's file has already printed when it was loaded.
-  const scenario = withConsole(undefined, () => origin?.reload?.()) ?? request.scenario;
-  return withConsole(request.console, () => deterministic(() => new Run({ ...request, scenario }, origin)));
+  const own = withConsole(undefined, () => origin.reload?.()) ?? request.scenario;
+  const scenario = changes === undefined ? own : { ...own, ...changes };
+  const create = (): Run => new Run({ ...request, scenario }, origin, baselineFor);
+  return withConsole(request.console, () => deterministic(create));
 }
 
 /** The string from which all random streams of a run derive. */
@@ -183,7 +222,10 @@ export class Run {
   private readonly knownFailures: KnownFailures;
   private readonly recovery: RecoveryGoals;
   private readonly readyCheck: ReadyCheck;
-  private readonly livelocks: LivelockCheck;
+  private readonly findBaseline: (user: World) => Baseline | undefined;
+  private knownBaseline: Baseline | undefined;
+  /** The traffic until the workload ended. */
+  private loadedTraffic: TrafficSample | undefined;
   /** The duration of the boot and setup phases, if `durationMs` counts from their end. */
   bootMs = 0;
   private readonly reads = new Reads();
@@ -192,13 +234,14 @@ export class Run {
   private readonly goals: readonly { readonly goal: string; holds(this: void, state: RunState): unknown }[];
   /** The service that the boot or setup phase is waiting for. */
   private awaited: string | null = null;
-  private servedAgain: ServedAgain | undefined;
   private woundDown = false;
   private isScriptRunning = false;
   private bootOutlastedFaults = false;
 
-  constructor(request: RunRequest, { source, reload, fingerprintOfRun }: ScenarioOrigin = {}) {
-    this.fingerprintOfRun = fingerprintOfRun;
+  constructor(request: RunRequest, origin: ScenarioOrigin, baselineFor: Run['findBaseline']) {
+    const { source, reload } = origin;
+    this.fingerprintOfRun = origin.fingerprintOfRun;
+    this.findBaseline = baselineFor;
     const { scenario, bugs = [], load = [], durationMs = scenario.durationMs } = request;
     const layout = layoutOf(scenario, request);
     const { primary } = layout;
@@ -217,10 +260,6 @@ export class Run {
     this.world = world;
     this.injector = injector;
     this.recovery = new RecoveryGoals(world, scenario, request.draftRecoveryMs !== undefined);
-    this.livelocks = new LivelockCheck(world, {
-      recoverWithinMs: scenario.recoverWithinMs,
-      isBusyWithoutFaults: (machines) => this.isBusyWithoutFaults(machines, request, reload),
-    });
     this.input = scenario.input && DrawnInput.draw(scenario.input, world.workloadRandom, request.inputPath);
     if (this.input !== undefined) world.addEvent('note', `input ${this.input.text}`);
     this.services = layout.groups.map((group) => {
@@ -267,7 +306,8 @@ export class Run {
     this.clients =
       this.services.find(({ providesClients }) => providesClients)?.instance.clients ??
       new ScriptClients(world, primary.members, scenario.consistency === 'sequential');
-    const context = { world, injector, recovery: this.recovery, control: controlRunsOf(request, reload) };
+    const settings = { durationMs: scenario.durationMs, injectsFaults: injectsFaults(scenario) };
+    const context = { world, recovery: this.recovery, settings, baseline: () => this.baseline };
     const program = typeof scenario.workload === 'object' ? scenario.workload.create(context) : undefined;
     this.program = program;
     this.phases = new WorkloadPhases(world, this.clients, {
@@ -537,34 +577,24 @@ export class Run {
           msg('service/not-ready', '{service} never became ready', { service: this.awaited }),
         );
       world.healedNs = this.nowNs;
-      const servedAgain = (this.servedAgain = this.watchWorkload());
-      this.readyCheck.watchRecovery(this.recovery, this.bootMs);
+      // After a failed boot nothing can recover, and a process that keeps restarting costs real time.
+      const hasBooted = this.awaited === null && !this.hasBootFailed;
+      const normal = hasBooted ? this.watchRecovery(recoveryMs) : undefined;
       recover('healed');
-      // Nothing can recover, and a process that keeps restarting costs real time.
-      const { hasFailed } = this.readyCheck;
-      const awaitLiveness = watchLiveness(
-        world,
-        this.recovery,
-        hasFailed ? { ...scenario, eventually: {} } : scenario,
-        this.state,
-      );
-      servedAgain?.settle();
-      if (this.hasWorkloadRun) this.program?.awaitRecovery?.();
+      const liveness = new Liveness(world, this.recovery, hasBooted ? scenario.eventually : {}, this.state);
       // With `windDownMs`, the scripts decide when they end.
-      if (windDownMs === 0) awaitLiveness();
-      servedAgain?.settleRelapses();
+      if (windDownMs === 0) liveness.awaitWithWorkload();
+      normal?.awaitWithWorkload();
+      if (hasBooted) this.program?.finish?.();
       this.woundDown = this.clients.finish(windDownMs);
       world.stopMeasuring();
-      if (recoveryMs > 0 && !hasFailed) world.run(this.nowNs + recoveryMs * nsPerMs);
+      this.loadedTraffic = sampleTraffic(world);
+      normal?.awaitWithoutWorkload();
       this.recovery.settle();
-      this.livelocks.settle();
-      if (this.awaited === null && !hasFailed) {
-        // A process may notice a fault only after it has been ready again.
-        this.readyCheck.watchRecovery(this.recovery, this.bootMs);
-        this.recovery.settle();
-        this.phases.finalReads(Math.max(this.recovery.defaultMs, this.recovery.deadlineMs));
-      }
-      this.program?.report();
+      liveness.awaitAgain();
+      if (hasBooted) this.phases.finalReads(Math.max(this.recovery.defaultMs, this.recovery.deadlineMs));
+      normal?.conclude();
+      this.program?.report?.();
       recover('final');
       for (const { instance } of services) instance.finalReads?.();
     });
@@ -599,50 +629,25 @@ export class Run {
     if (!condition()) this.world.run(this.nowNs + timeoutNs, condition);
   }
 
-  private get hasWorkloadRun(): boolean {
-    return this.request.scenario.workload !== undefined && !this.isBooting && !this.hasBootFailed;
+  private get baseline(): Baseline | undefined {
+    return (this.knownBaseline ??= this.findBaseline(this.world));
   }
 
-  /** A service that has clients of its own also states their goals. */
-  private watchWorkload(): ServedAgain | undefined {
-    const {
+  private watchRecovery(recoveryMs: number): ReturnToNormal {
+    const { world, clients, readyCheck, bootMs, program } = this;
+    const { workload, operationKind } = this.request.scenario;
+    return new ReturnToNormal({
       world,
-      clients,
-      recovery,
-      request: { scenario },
-    } = this;
-    if (!this.hasWorkloadRun || this.program?.awaitRecovery !== undefined) return undefined;
-    if (!(clients instanceof ScriptClients)) return undefined;
-    return new ServedAgain(world, recovery, clients, this.firstFaultNs, scenario.operationKind);
-  }
-
-  /** Runs `request` without faults, until a machine in one of the groups of `machines` drives a loop. */
-  private isBusyWithoutFaults(
-    machines: readonly number[],
-    request: RunRequest,
-    reload: ScenarioOrigin['reload'],
-  ): boolean {
-    if (this.firstFaultNs === Infinity) return true;
-    // A failover may have handed the loop to a standby.
-    const peers = this.services
-      .filter((group) => group.machines.some((each) => machines.includes(each)))
-      .flatMap((group) => group.machines);
-    const scenario = reload === undefined ? request.scenario : withoutGuard(reload);
-    const control = new Run(
-      { ...request, scenario, faultSchedule: [], console: undefined },
-      reload && { reload },
-    );
-    const isBusy = (): boolean => peers.some((peer) => control.livelocks.busyMachines.has(peer));
-    control.world.observe(() => {
-      if (isBusy()) control.world.stop();
+      goals: this.recovery,
+      baseline: world.hasHadFault ? this.baseline : undefined,
+      recoveryMs,
+      machines: this.supervised,
+      readyCheck,
+      bootMs,
+      clients: workload !== undefined && clients instanceof ScriptClients ? clients : undefined,
+      program,
+      ...(operationKind && { operationKind }),
     });
-    control.finish();
-    control.dispose();
-    return isBusy();
-  }
-
-  private get firstFaultNs(): number {
-    return findQuietPeriods(this.injector.record, this.injector.faults, this.world)[0].toNs;
   }
 
   // --- checks
@@ -650,15 +655,42 @@ export class Run {
   /** Runs to the end and returns the trace with the verdict. */
   close(): RunFile {
     this.finish();
-    this.livelocks.warn();
-    const info = this.guarded(() =>
+    const checked = this.guarded(() =>
       this.world.isStopped ? describeStoppedRun(this.infoSoFar(), this.world) : this.check(),
     );
+    const info = { ...checked, verdict: withoutUnsimulated(checked.verdict) };
     this.dispose();
     const fingerprint = this.fingerprintOfRun?.(this.world);
     const file = { info: fingerprint === undefined ? info : { ...info, fingerprint }, trace: this.trace };
     const failure = selectFailure(info.verdict.violations, this.request.failure);
     return failure === undefined ? file : withFailure(file, failure);
+  }
+
+  /** Runs to the end without the checks, and returns what the run shows about normal service. */
+  closeAsBaseline(): Baseline {
+    this.finish();
+    const { world } = this;
+    const baseline = this.guarded((): Baseline => {
+      const attempts = (this.clients.ended ?? []).filter(({ isScripted }) => isScripted);
+      const classify = createKindClassifier(
+        this.clients.ended === undefined ? this.operations : attempts,
+        world,
+      );
+      const { operationKind } = this.request.scenario;
+      const kinds = groupBy(attempts, (each) => kindOf(each, classify, operationKind));
+      return {
+        passed: worksWithoutFaults(world, this.infoSoFar().verdict.violations),
+        lengthNs: this.nowNs,
+        exits: findNormalExits(world),
+        traffic: findNormalTraffic(world, this.loadedTraffic),
+        classify,
+        outcomes: new Map([...kinds].map(([kind, own]) => [kind, findNormalOutcomes(own)])),
+        operations: countOperations(world, this.operations, classify, operationKind),
+        tests: this.program?.activity?.().tests ?? [],
+      };
+    });
+    this.dispose();
+    return baseline;
   }
 
   /** Releases a run that is not going to be closed. */
@@ -694,10 +726,10 @@ export class Run {
       withoutCombinations({ service }).some(({ collapsed }) => collapsed === true),
     );
     const growth = [...world.gauges].flatMap((gauge) => gauge.findGrowth());
-    const resume = world.end(servers.flatMap(({ machines }) => machines));
+    world.end(servers.flatMap(({ machines }) => machines));
     const [damage] = services.flatMap(({ instance }) => instance.damage?.() ?? []);
     if (scenario.expectsRequests === true && this.isIdle() && !this.hasBootFailed)
-      world.report(
+      world.leaveUndecided(
         notIdle,
         this.program === undefined
           ? msg('workload/idle', 'no client sent a request: is a yield* missing in the workload?')
@@ -729,7 +761,6 @@ export class Run {
     const reports: CheckReport[] = [...historyReports, modelReport, finalReport];
     this.evaluateGoals();
     const exercised = this.checkDataAccess();
-    if (reports.every(({ violations }) => violations.length === 0)) this.servedAgain?.conclude(resume);
     reports.push(
       reportDeclared(world),
       ...services.flatMap(({ instance }) => instance.report?.() ?? []),
@@ -796,7 +827,7 @@ export class Run {
 
   /** A program that only logs is idle too, unless there is a property that could read its lines. */
   private isIdle(): boolean {
-    if (this.program?.awaitRecovery !== undefined) return false;
+    if (this.program?.finish !== undefined) return false;
     const { check, always, eventually } = this.request.scenario;
     const hasProperties = check !== undefined || Object.keys({ ...always, ...eventually }).length > 0;
     if (this.program === undefined || hasProperties) return this.state.idle;
@@ -807,24 +838,10 @@ export class Run {
     const unexercised = modelReport.checks.find(({ status }) => status === 'not exercised');
     const { world, injector } = this;
     const { scenario } = this.request;
-    const { rejectsVacuousPass = false, workload, operationKind } = scenario;
-    // A write that succeeded in the setup must not hide that every write of the workload failed.
-    const outside = new Set(this.phases.operations);
-    const history =
-      rejectsVacuousPass && workload !== undefined
-        ? this.clients.history().filter(({ id }) => !outside.has(id))
-        : [];
-    const rejected = history.length > 0 ? this.clients.rejected?.() : undefined;
-    const counted = history.map((each) =>
-      rejected?.has(each.id) ? { ...each, outcome: { status: 'fail' as const } } : each,
-    );
-    const quiet = findQuietPeriods(injector.record, injector.faults, world);
+    const { rejectsVacuousPass = false } = scenario;
     const reads = this.reads.list(world);
     const { seen, tried } = injector.pairs;
-    // A property that reads `exits` decides by itself which of them are wrong.
-    const checksExits = rejectsVacuousPass && !reads.some(({ source }) => source === 'exits');
-    const downPrograms = checksExits ? findDownPrograms(world, this.supervised, quiet) : [];
-    const nearMatches = this.reads.listNearMatches(world, quiet[0].toNs);
+    const nearMatches = this.reads.listNearMatches(world);
     const reached = injector.record.filter((fault) => injector.reach.hasReached(fault));
     const faults = countFaultFamilies(reached, injector.faults, world.links);
     const injected = countFaultFamilies(injector.record, injector.faults, world.links);
@@ -834,13 +851,43 @@ export class Run {
       ...(idleFaults.length > 0 && { idleFaults }),
       expectsFaults: rejectsVacuousPass && injectsFaults(scenario),
       reads,
-      operations: countOperations(world, counted, operationKind, quiet, this.clients.ended),
+      operations: this.countOperations(),
       ...(unexercised && { unexercisedModel: unexercised.id }),
       ...(seen.size > 0 && { pairs: { seen: [...seen.keys()], tried: [...tried] } }),
-      ...(downPrograms.length > 0 && { downPrograms }),
       ...(nearMatches.length > 0 && { nearMatches }),
       ...this.program?.activity?.(),
     };
+  }
+
+  /** The workload's own operations. A write of the setup must not hide that all of the workload's failed. */
+  private get operations(): DetailedOperation[] {
+    const { clients } = this;
+    const { rejectsVacuousPass, workload } = this.request.scenario;
+    if (rejectsVacuousPass !== true || workload === undefined) return [];
+    const [outside, rejected] = [new Set(this.phases.operations), clients.rejected?.()];
+    const pending = clients instanceof ScriptClients ? clients.pending : [];
+    const attempts = new Map([...(clients.ended ?? []), ...pending].map((each) => [each.id, each]));
+    return clients
+      .history()
+      .filter(({ id }) => !outside.has(id))
+      .map((each) => ({
+        ...each,
+        attempt: attempts.get(each.id),
+        ...(rejected?.has(each.id) === true && { outcome: { status: 'fail' } }),
+      }));
+  }
+
+  /** Counts the successes of the kinds of operation that the workload performs without faults. */
+  private countOperations(): KindOutcomes[] {
+    const { world, operations } = this;
+    const baseline = world.hasHadFault && operations.length > 0 ? this.baseline : undefined;
+    const classify = baseline?.classify ?? createKindClassifier(operations, world);
+    const own = countOperations(world, operations, classify, this.request.scenario.operationKind);
+    return (baseline?.operations ?? own).map((normal) =>
+      normal.successes > 0
+        ? normal
+        : (own.find(({ kind, successes }) => kind === normal.kind && successes > 0) ?? normal),
+    );
   }
 
   /** The machines of the services that leave restarts to the runner. The others check their own recovery. */
@@ -923,7 +970,7 @@ export class Run {
         revision: 0,
         ...(this.recovery.longest &&
           this.world.violations.length === 0 &&
-          this.firstFaultNs < Infinity && { recovery: this.recovery.longest }),
+          this.world.hasHadFault && { recovery: this.recovery.longest }),
       },
     );
   }
@@ -994,30 +1041,6 @@ export class Run {
       throw error;
     }
   }
-}
-
-function controlRunsOf({ scenario }: RunRequest, reload: ScenarioOrigin['reload']): ControlRuns {
-  const { clients, durationMs, links = {}, eventsMax = defaultEventsMax(durationMs) } = scenario;
-  const settings = { clients, links, eventsMax };
-  return {
-    identity: reload ?? scenario.machines,
-    settings: { ...settings, durationMs, injectsFaults: injectsFaults(scenario) },
-    run(workload) {
-      const { machines } = reload === undefined ? scenario : withoutGuard(reload);
-      const control = {
-        ...settings,
-        name: 'control',
-        description: '',
-        machines,
-        workload,
-        durationMs: durationMsMax,
-      };
-      const run = new Run({ scenario: control, seed: '1', faultSchedule: [] }, reload && { reload });
-      run.runUntil(Infinity);
-      run.dispose();
-      return run.world;
-    },
-  };
 }
 
 function checkRequest(

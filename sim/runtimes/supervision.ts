@@ -1,8 +1,8 @@
 /**
- * The checks that all runtimes of users' programs share. exits.ts checks how a process ends.
+ * Watches the calls and the errors of users' programs, for all runtimes.
  *
  * A connection to an address where nothing ever listens is a violation, because a run with a wrong
- * address would otherwise pass without testing anything. A handled call to an outside host is only a warning.
+ * address would otherwise pass without testing anything. A call to an outside host is only a warning.
  */
 import { fromText, toBytes } from '../../core/base/bytes.ts';
 import { crc32c } from '../../core/base/crc32c.ts';
@@ -10,14 +10,13 @@ import { msg, type StructuredMessage } from '../base/message.ts';
 import type { ViolationContext } from '../trace/violation.ts';
 import type { SocketAddress } from '../world/ports.ts';
 import { fullySimulated, noFailure, type ProcessHost } from '../run/machines/process.ts';
-import type { RestartPolicy } from '../run/machines/process_machine.ts';
 import { reportObstacle } from '../run/machines/obstacles.ts';
-import { Exits, type ProgramFailure, type SupervisionContext } from './exits.ts';
+import type { ProgramFailure } from '../run/verdict/nothing_crashes.ts';
+import type { World } from '../run/world/world.ts';
 import { adviseStub, findMeantHost, type MeantHost } from './outside_hosts.ts';
 import { tcpOf } from '../run/world/tcp_bridge.ts';
 
 const errorsMax = 50;
-const linesSearched = 50;
 
 /** An attempt of the machine `caller` to reach an address. */
 export interface ConnectionAttempt {
@@ -35,41 +34,22 @@ export interface ConnectionAttempt {
 
 /** Watches the processes of one service in one run. */
 export class Supervision {
-  readonly exits: Exits;
-  private readonly context: SupervisionContext;
+  private readonly world: World;
   /** The functions that take the service's options, for advice: `go()`. */
   private readonly functions: string;
   /** The first attempt to reach each address. */
   private readonly attempts = new Map<string, ConnectionAttempt>();
-  /** The last words of the processes that failed by themselves. */
-  private readonly failures = new Set<string>();
 
-  constructor(context: SupervisionContext, functions: string, restart: RestartPolicy | undefined) {
-    this.context = context;
+  constructor(world: World, functions: string) {
+    this.world = world;
     this.functions = functions;
-    this.exits = new Exits(context, restart);
   }
 
-  /** Remembers an attempt for `conclude`. */
+  /** Remembers an attempt for `reportUnreachable`. */
   noteAttempt(attempt: ConnectionAttempt): void {
     const { name, port } = attempt;
     const address = port === null ? name : `${name}:${port}`;
     if (!this.attempts.has(address)) this.attempts.set(address, attempt);
-  }
-
-  /** Remembers why a process failed, to tell whether it handled a failed call. `texts` describe its error. */
-  noteFailure({ world, name }: ProcessHost, texts: readonly string[]): void {
-    const lines = world.logs.lines
-      .slice(-linesSearched)
-      .filter(({ machine, atNs }) => machine === name && atNs === world.scheduler.nowNs);
-    // A line before an uncaught error may be about an error that the program did handle.
-    for (const text of texts.length > 0 ? texts : lines.map((line) => line.text)) this.failures.add(text);
-  }
-
-  /** Makes the checks that need the end of the run. */
-  conclude(absent: readonly string[]): void {
-    this.exits.awaitRecovery();
-    this.reportUnreachable(absent);
   }
 
   /** Counts an error that a process has logged or thrown, for `RunInfo.errors`. */
@@ -87,8 +67,8 @@ export class Supervision {
    * Reports an obstacle for each address that the program tried to connect to but that never had a listener.
    * Addresses in `absent` are exempt.
    */
-  private reportUnreachable(absent: readonly string[]): void {
-    const { world } = this.context;
+  reportUnreachable(absent: readonly string[]): void {
+    const { world } = this;
     const tcp = tcpOf(world);
     const listening = [...tcp.everBound.values()].map(({ machine, port, isLocal }) => {
       const address = `${world.nameOf(machine)}:${port}`;
@@ -108,27 +88,19 @@ export class Supervision {
       // Machine 0 stands for an IP address that no machine has.
       const isOutside = name !== 'localhost' && machines.every((each) => each === 0);
       const meant = isOutside ? findMeantHost(world, name, caller) : undefined;
-      const [advice, isBlocking] =
-        isOutside && meant === undefined
-          ? [adviseStub(name), this.hasFailedOn(name)]
-          : [this.adviseOnAddress(name, port, meant), true];
+      const isBlocking = !isOutside || meant !== undefined;
+      const advice = isBlocking ? this.adviseOnAddress(name, port, meant) : adviseStub(name);
       const fields = { machine, address, advice };
       const message = isBlocking
         ? msg('node/unanswered', '{machine} calls {address}, where nothing ever listens: {advice}', fields)
         : msg(
             'node/outside-host',
-            '{machine} calls the outside host {address}, and handles the failure: {advice}',
+            '{machine} calls the outside host {address}, which fails: {advice}',
             fields,
           );
       const obstacle = { ...message, kind: 'host', name: address, machine, isBlocking } as const;
       reportObstacle(world, obstacle, { ...where, details: listeners });
     }
-  }
-
-  private hasFailedOn(name: string): boolean {
-    return [...this.failures].some((text) =>
-      text.split(/[^\w.-]+/).some((word) => word.replace(/\.$/, '') === name),
-    );
   }
 
   /** Returns the fix for an address inside the simulation. `meant` is the host that it may stand for. */
@@ -137,7 +109,7 @@ export class Supervision {
     port: ConnectionAttempt['port'],
     meant: MeantHost | undefined,
   ): StructuredMessage {
-    const { world } = this.context;
+    const { world } = this;
     const server = [...tcpOf(world).everBound.values()].find((each) => each.port === port && !each.isLocal);
     const other =
       meant?.name ?? (name === 'localhost' && server ? `${world.nameOf(server.machine)}:${port}` : undefined);
@@ -166,7 +138,7 @@ export class Supervision {
    * refused connection. Returns whether it did.
    */
   private blameServer(servers: readonly number[], address: string): boolean {
-    const { world } = this.context;
+    const { world } = this;
     // Replicas that fail in the same way share one violation, so any machine of the group may have it.
     const groups = servers.map((server) => world.lanes[server]?.group);
     const names = world.lanes.filter(({ group }) => groups.includes(group)).map(({ name }) => name);

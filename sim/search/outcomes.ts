@@ -10,7 +10,7 @@
  * So if such code may have reported the violation, operations are removed only from the end.
  */
 import { noFailure } from '../run/machines/process.ts';
-import { checkId } from '../run/verdict/reads.ts';
+import { checkId } from '../run/properties/reads.ts';
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { Violation } from '../trace/violation.ts';

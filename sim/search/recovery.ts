@@ -16,7 +16,7 @@ import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import { Kind } from '../trace/kinds.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { Violation } from '../trace/violation.ts';
-import { checkId } from '../run/verdict/reads.ts';
+import { checkId } from '../run/properties/reads.ts';
 
 /**
  * Whether more time or more work might prevent the violation. That depends on the code that reported it:

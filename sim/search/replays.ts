@@ -35,7 +35,7 @@ export interface RunCase {
   readonly inputPath?: readonly number[];
   /** See `RunRequest.draftRecoveryMs`. */
   readonly draftRecoveryMs?: number;
-  /** Another timing of the run's seed: see `withTiming`. */
+  /** The request's seed, that of its baseline, or another timing of either: see `withTiming`. */
   readonly seed?: string;
 }
 
@@ -43,9 +43,10 @@ export interface RunCase {
  * Returns the inputs that repeat a finished run. It omits the recovery phase's faults, which a replay injects
  * by itself.
  */
-export function caseOf({ options, faultSchedule, bootMs }: RunInfo): RunCase {
+export function caseOf({ seed, options, faultSchedule, bootMs }: RunInfo): RunCase {
   const { members, clients, durationMs, load, knobs, inputPath } = options;
   return {
+    seed,
     members,
     clients,
     durationMs,

@@ -545,7 +545,7 @@ class RunningTest {
 }
 
 function findSought({ violations }: Verdict, { finds }: SimTestOptions): Violation | undefined {
-  // If a program could not be simulated, the other violations say nothing about the known bug.
+  // If a program calls a wrong address, the other violations say nothing about the known bug.
   const unsimulated = violations.filter(({ id }) => id === fullySimulated.id);
   const candidates = unsimulated.length > 0 ? unsimulated : violations;
   return candidates.find((violation) =>

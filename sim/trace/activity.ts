@@ -1,6 +1,6 @@
 /**
  * The record of the faults, operations and reads that a run exercised. Summed over seeds, it decides whether
- * a pass is vacuous (sim/run/verdict/vacuity.ts).
+ * a test has tested something (sim/run/verdict/tested_something.ts).
  */
 import type { StructuredMessage } from '../base/message.ts';
 
@@ -24,6 +24,7 @@ export interface Activity {
    */
   readonly pairs?: { readonly seen: readonly number[]; readonly tried: readonly number[] };
   readonly reads: readonly PropertyRead[];
+  /** The kinds that the workload performs without faults, each with the baseline's counts or else the run's. */
   readonly operations: readonly KindOutcomes[];
   /** Absent if the run had no HTTP request, and used no database. */
   readonly exercised?: Exercised;
@@ -31,8 +32,6 @@ export interface Activity {
   readonly properties?: readonly string[];
   /** The id of the model's property, if the model had no successful operation to check. */
   readonly unexercisedModel?: string;
-  /** Absent if there are none. */
-  readonly downPrograms?: readonly DownProgram[];
   /** Absent if there are none. */
   readonly nearMatches?: readonly NearMatch[];
   /** Set if the workload is `tests()`. */
@@ -42,24 +41,20 @@ export interface Activity {
 /** The use that a run made of one test file. */
 export interface TestFileActivity {
   readonly file: string;
-  /** The services that its process connects to without faults. */
+  /** The services that its processes have connected to. */
   readonly services: readonly string[];
-  /** The reason why none of its tests can be used, if so. */
-  readonly excluded?: StructuredMessage;
-  /** A note on the tests that skip themselves, if any gives a reason. */
-  readonly skipped?: StructuredMessage;
+  /** The longest time in which no test started or ended. */
+  readonly longestSilenceNs: number;
   readonly tests: readonly TestOutcomes[];
 }
 
 /** The number of times that one test ended in each way. */
 export interface TestOutcomes {
   readonly name: string;
-  /** The reason why it cannot be used, if so. */
-  readonly excluded?: StructuredMessage;
   readonly passed: number;
   readonly failed: number;
-  /** The failures that a fault or another test explains. */
-  readonly unknown: number;
+  /** The summary of its failure before the first fault, if it had one. */
+  readonly failure?: string;
 }
 
 /** The routes and the data that some runs have used, each sorted. A key is a pattern, such as `user:*`. */
@@ -112,16 +107,6 @@ export type FaultImpact = readonly [
   recoveryNs: number | null,
 ];
 
-/** A program that failed, and never stayed up. */
-export interface DownProgram {
-  /** The name of its machine, with those of the process and the version if the machine has several. */
-  readonly program: string;
-  /** A description of one failure, and the fix. */
-  readonly hint: StructuredMessage;
-  /** Whether it failed while no fault was active. */
-  readonly isSuspect: boolean;
-}
-
 /** A logged line that resembles an empty topic which a property passed to `none`. */
 export interface NearMatch {
   /** The property's id. */
@@ -129,8 +114,6 @@ export interface NearMatch {
   readonly topic: string;
   /** A message that quotes the line. */
   readonly hint: StructuredMessage;
-  /** Whether the line is probably the symptom, as opposed to one that merely mentions the topic. */
-  readonly isSuspect: boolean;
 }
 
 /** One source of data that a property read. An empty source that it passed to `none` is not listed. */
@@ -144,15 +127,11 @@ export interface PropertyRead {
   readonly hasClientLines?: boolean;
   /** A possible reason why the source is empty. */
   readonly hint?: StructuredMessage;
-  /** Whether the hint shows a defect of the test, as opposed to an event that this seed did not have. */
-  readonly isSuspect?: boolean;
 }
 
 /** The outcomes of one kind of operation. */
 export interface KindOutcomes {
   readonly kind: string;
-  /** A wider kind that includes this one: `POST` for `POST /orders`. */
-  readonly parent?: string;
   readonly attempts: number;
   readonly successes: number;
   /**
@@ -160,15 +139,4 @@ export interface KindOutcomes {
    * succeeded.
    */
   readonly failure?: StructuredMessage;
-  /** Its operations while no fault was active. Absent for a route, and if there were none. */
-  readonly quiet?: QuietOutcomes;
-}
-
-/** The outcomes of the operations that began and ended while no fault was active. */
-export interface QuietOutcomes {
-  readonly attempts: number;
-  /** The number of those that timed out or threw. */
-  readonly unknown: number;
-  /** The reason for one unknown outcome. Present only if most outcomes were unknown. */
-  readonly cause?: StructuredMessage;
 }

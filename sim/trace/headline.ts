@@ -401,8 +401,6 @@ function ofProperty(id: string): StructuredMessage | undefined {
       return msg('headline/request-hangs', 'A request still hung after the faults were healed.');
     case 'workload/serves-again':
       return msg('headline/kind-fails', 'A kind of operation kept failing after the faults were healed.');
-    case 'workload/progress':
-      return msg('headline/client-progress', 'A client was not served after the faults were healed.');
     default:
       return undefined;
   }

@@ -60,9 +60,9 @@ export interface VerdictNotes {
 export interface TestTotals {
   /** The tests that have passed at least once, as `FILE: NAME`. */
   readonly passed: readonly string[];
-  /** The number of results that were a pass or a violation. */
-  readonly checked: number;
-  readonly unknown: number;
+  /** The number of times that any test ended, and the failures among those. */
+  readonly results: number;
+  readonly failures: number;
 }
 
 const kindOfStatus = [
@@ -169,15 +169,15 @@ export function sumNotes(all: readonly VerdictNotes[]): VerdictNotes {
 function totalsOf({ file, tests }: TestFileActivity): TestTotals {
   return {
     passed: tests.filter(({ passed }) => passed > 0).map(({ name }) => `${file}: ${name}`),
-    checked: sum(tests, 'passed') + sum(tests, 'failed'),
-    unknown: sum(tests, 'unknown'),
+    results: sum(tests, 'passed') + sum(tests, 'failed'),
+    failures: sum(tests, 'failed'),
   };
 }
 
 function sumTests(all: readonly TestTotals[]): Pick<VerdictNotes, 'tests'> {
   if (all.length === 0) return {};
   const passed = [...new Set(all.flatMap((each) => each.passed))];
-  return { tests: { passed, checked: sum(all, 'checked'), unknown: sum(all, 'unknown') } };
+  return { tests: { passed, results: sum(all, 'results'), failures: sum(all, 'failures') } };
 }
 
 function joinEqual(notes: readonly Note[]): Note[] {

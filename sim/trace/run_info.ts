@@ -21,12 +21,13 @@ export interface RunWarning extends StructuredMessage {
   /** The line of the program that caused it, if that is known. */
   readonly location?: SourceLine;
   /**
-   * Set if it limits what a pass means: a failure was `excused` by its cause, a part of the test was
+   * Set if it limits what a pass means: the scenario has `excused` a failure, a part of the test was
    * `leftOut`, or a property went `unchecked`. A program that is `stale` is not built from its current
    * source, and `lostSubject` says that the run lacks what its scenario is about. Both make a pass
-   * inconclusive. An `incompleteWrite` is a likely bug: see the scenario's `incompleteWrites`.
+   * inconclusive. An `incompleteWrite` is a likely bug: see the scenario's `incompleteWrites`. An `exit` after a
+   * fault is only a fact.
    */
-  readonly kind?: 'excused' | 'leftOut' | 'unchecked' | 'stale' | 'lostSubject' | 'incompleteWrite';
+  readonly kind?: 'exit' | 'excused' | 'leftOut' | 'unchecked' | 'stale' | 'lostSubject' | 'incompleteWrite';
   /** If set, the warnings of all runs with this topic are listed as one, whatever their messages. */
   readonly topic?: string;
   /** Set if a program leaks these. `location` is then the line that created them. */

@@ -25,7 +25,9 @@ const sourceLine = z.object({
 /** A `RunWarning`. */
 export const warningSchema = message.extend({
   location: z.optional(sourceLine),
-  kind: z.enum(['excused', 'leftOut', 'unchecked', 'stale', 'lostSubject', 'incompleteWrite']).optional(),
+  kind: z
+    .enum(['exit', 'excused', 'leftOut', 'unchecked', 'stale', 'lostSubject', 'incompleteWrite'])
+    .optional(),
   topic: text.optional(),
   leaked: z.enum(['socket', 'acceptedSocket', 'file', 'goroutine']).optional(),
   evidence: z.optional(arrayOf(integer)),
@@ -91,17 +93,14 @@ export const activitySchema = z.object({
       isEmpty: flag,
       hint: message.optional(),
       hasClientLines: flag.optional(),
-      isSuspect: flag.optional(),
     }),
   ),
   operations: arrayOf(
     z.object({
       kind: text,
-      parent: text.optional(),
       attempts: count,
       successes: count,
       failure: message.optional(),
-      quiet: z.object({ attempts: count, unknown: count, cause: message.optional() }).optional(),
     }),
   ),
   tests: z.optional(
@@ -109,21 +108,19 @@ export const activitySchema = z.object({
       z.object({
         file: text,
         services: arrayOf(text),
-        excluded: message.optional(),
+        longestSilenceNs: count,
         tests: arrayOf(
           z.object({
             name: text,
-            excluded: message.optional(),
             passed: count,
             failed: count,
-            unknown: count,
+            failure: text.optional(),
           }),
         ),
       }),
     ),
   ),
-  downPrograms: z.optional(arrayOf(z.object({ program: text, hint: message, isSuspect: flag }))),
-  nearMatches: z.optional(arrayOf(z.object({ property: text, topic: text, hint: message, isSuspect: flag }))),
+  nearMatches: z.optional(arrayOf(z.object({ property: text, topic: text, hint: message }))),
 });
 
 /** The schema of a list of `ClientLoad` in a trace file or a viewer link. */

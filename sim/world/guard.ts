@@ -83,9 +83,12 @@ export function deterministic<Result>(work: () => Result): Result {
     Reflect.set(holder, name, new Proxy(original, { apply, construct }));
     replaced.push(() => Reflect.set(holder, name, original));
   }
+  const wasSuspended = isSuspended;
+  isSuspended = false;
   try {
     return work();
   } finally {
+    isSuspended = wasSuspended;
     for (const restore of replaced) restore();
   }
 }

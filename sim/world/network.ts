@@ -252,6 +252,12 @@ export class VirtualNetwork {
     };
   }
 
+  /** Calls `visit` for each link that has been used, with the number of messages sent on it. */
+  forEachLink(visit: (from: number, to: number, sent: number) => void): void {
+    const width = this.endpoints + 1;
+    this.links.forEach((link, at) => link && visit(Math.floor(at / width), at % width, link.counts.sent));
+  }
+
   hold(from: number, to: number, message: HeldMessage, trafficClass = otherTraffic): void {
     this.link(from, to).hold(trafficClass, message);
   }

@@ -340,7 +340,6 @@ export class TcpSockets {
     const address = { machine, port: port === 0 ? ports.allocate(machine) : port };
     const onAccept = (socket: TcpSocket): void => {
       this.tcp.everCalled.add(machine);
-      this.owner.onAccept?.(address, socket.remote);
       socket.tap = this.tapAccepted?.(socket);
       accept(socket);
     };

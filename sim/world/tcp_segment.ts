@@ -74,18 +74,8 @@ export interface TcpOwner {
   onConnect?(local: SocketAddress, remote: SocketAddress): ConnectionTap | undefined;
   /** Is called when the process has started to listen. */
   onListen?(port: SocketAddress['port'], ip: string): void;
-  /** Is called when a listener of the process gets a connection. */
-  onAccept?(local: SocketAddress, remote: SocketAddress): void;
-  /** Is called when a connection fails, or the process reads an EOF that a dead peer or a proxy caused. */
-  onBroken?(local: SocketAddress, remote: SocketAddress): void;
   /** Returns a further delay before it notices data from its own machine (default: none). */
   readonly drawLoopbackDelayNs?: (() => number) | undefined;
-  /**
-   * Is called when the process closes a connection that has stalled in the middle of a response. `parts`
-   * counts the times at which the peer has written since the request.
-   */
-  onAbandoned?(local: SocketAddress, remote: SocketAddress, parts: number): void;
-  readonly hasEnded?: boolean;
   /** Is called for each new socket, with a function that returns its state at any later time. */
   readonly onSocket?: ((inspect: () => SocketState) => void) | undefined;
   /** Is called when the keep-alive probes of a socket start. */

@@ -125,9 +125,6 @@ export class TcpSocket {
   private bufferedBytes = 0;
   private isBlocked = false;
   private isShutDown = false;
-  private writtenNs = -1;
-  /** The number of different times at which this end has written since its peer last did. */
-  private parts = 0;
 
   private receivedCount = 0;
   /** How many bytes of the next segment have arrived ahead of the rest. */
@@ -223,7 +220,6 @@ export class TcpSocket {
   takeError(): TcpErrorCode | null {
     const { error } = this;
     this.error = null;
-    if (error !== null) this.sockets.owner.onBroken?.(this.local, this.remote);
     return error;
   }
 
@@ -243,11 +239,7 @@ export class TcpSocket {
     if (!this.isReadable) return 'EAGAIN';
     if (this.unread.length > 0 || this.hasPeerEnded) this.boundary('receive');
     const { tcp, local, peer } = this;
-    if (this.unread.length === 0) {
-      if (this.isClosedByProxy || peer?.sockets.owner.hasEnded === true)
-        this.sockets.owner.onBroken?.(local, this.remote);
-      return this.hasPeerEnded ? null : this.takeError();
-    }
+    if (this.unread.length === 0) return this.hasPeerEnded ? null : this.takeError();
     let bytes = takeBytes(this.unread, bytesMax);
     let delayNs = this.wakeNs;
     const mode = tcp.segmentation.get(local.machine);
@@ -278,9 +270,6 @@ export class TcpSocket {
     this.bufferedBytes += count;
     this.isBlocked = count < bytes.length;
     if (count > 0) {
-      if (this.writtenNs < this.tcp.host.nowNs()) this.parts++;
-      this.writtenNs = this.tcp.host.nowNs();
-      if (this.peer !== null) this.peer.parts = 0;
       this.step.onWrite(this.isAccepted ? 'server' : 'client', bytes, this.tcp.host.nowNs());
       this.tap?.onWrite(bytes.subarray(0, count));
       this.sockets.owner.onTransfer?.(this.local, this.remote, 'write', bytes.subarray(0, count));
@@ -304,20 +293,8 @@ export class TcpSocket {
    */
   close(how: 'close' | 'reset' = 'close'): void {
     const hasEffect = this.isEstablished && !this.isShutDown;
-    if (this.peer !== null && this.hasStalled(this.peer))
-      this.sockets.owner.onAbandoned?.(this.local, this.remote, this.peer.parts);
     this.release(how);
     if (hasEffect) this.boundary('close');
-  }
-
-  /** Whether a response has begun, and more of it is lost or its streaming peer has stopped. */
-  private hasStalled(peer: TcpSocket): boolean {
-    const { lastHeardNs } = this;
-    if (this.isReadable || lastHeardNs < this.writtenNs || lastHeardNs === this.tcp.host.nowNs())
-      return false;
-    if (peer.bufferedBytes > 0)
-      return this.partBytes > 0 || !peer.isEstablished || peer.unsent.length > 0 || peer.retries > 0;
-    return peer.parts > 2 && (!peer.isEstablished || peer.sockets.owner.machine.paused === true);
   }
 
   /** Enables keep-alive probes, or disables them for null. They are disabled by default. */

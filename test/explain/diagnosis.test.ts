@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { runScenario } from '../../sim/run/run.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
-import { unique } from '../../sim/run/verdict/findings.ts';
+import { unique } from '../../sim/run/properties/findings.ts';
 import type { Client } from '../../sim/run/workload/clients.ts';
 import { nodeWorkload } from '../../sim/runtimes/node/workload.ts';
 import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';

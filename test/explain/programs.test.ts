@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { expect, it } from 'vitest';
 import { formatStatement } from '../../cli/shared/run_report.ts';
 import { formatMarkdown, formatMermaid } from '../../sim/report/explanation_text.ts';
-import { none, unique } from '../../sim/run/verdict/findings.ts';
+import { none, unique } from '../../sim/run/properties/findings.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
 import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
 import { jsonLines, JsonLinesReader } from '../../sim/trace/json_lines.ts';

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { etcd } from '../../sim/api/library.ts';
-import { none, unique } from '../../sim/run/verdict/findings.ts';
+import { none, unique } from '../../sim/run/properties/findings.ts';
 import { jsonLines } from '../../sim/trace/json_lines.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 import { root } from '../tidy/sources.ts';

@@ -1,6 +1,6 @@
 /** The stacks of steps, and the frames that label them. */
 import { describe, expect, it } from 'vitest';
-import { none } from '../../sim/run/verdict/findings.ts';
+import { none } from '../../sim/run/properties/findings.ts';
 import type { Action } from '../../sim/explain/action.ts';
 import { StackLabels } from '../../sim/explain/stacks.ts';
 import { type CallSite, callSiteOf } from '../../sim/run/world/location.ts';

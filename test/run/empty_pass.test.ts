@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { callback, type Client, none, run, type Scenario } from '../../sim/api/library.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import { inconclusiveReasons } from '../../sim/run/verdict/vacuity.ts';
+import { inconclusiveReasons } from '../../sim/run/verdict/tested_something.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 
 const short = { durationMs: 3000, recoveryMs: 100, nemesis: { faults: [] } };

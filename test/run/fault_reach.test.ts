@@ -1,7 +1,7 @@
 /** A run counts only the faults that reached something. */
 import { expect, it } from 'vitest';
 import { httpStub, type Nemesis } from '../../sim/api/library.ts';
-import { inconclusiveReasons } from '../../sim/run/verdict/vacuity.ts';
+import { inconclusiveReasons } from '../../sim/run/verdict/tested_something.ts';
 import type { Activity } from '../../sim/trace/activity.ts';
 import { simulated } from '../runtimes/node/project.ts';
 

@@ -3,7 +3,7 @@ import type { ReadyCondition } from '../../sim/run/machines/readiness.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { processes, versions } from '../../sim/run/scenario/deployment.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
-import { inconclusiveReasons } from '../../sim/run/verdict/vacuity.ts';
+import { inconclusiveReasons } from '../../sim/run/verdict/tested_something.ts';
 import type { Client } from '../../sim/run/workload/clients.ts';
 import { node } from '../../sim/runtimes/node/node.ts';
 import type { Violation } from '../../sim/trace/violation.ts';

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { httpWorkload, postgres, processes, redis } from '../../sim/api/library.ts';
 import type { ReadyCondition } from '../../sim/run/machines/readiness.ts';
-import { findUnusedData } from '../../sim/run/verdict/exercised.ts';
+import { findUnusedData } from '../../sim/run/activity/exercised.ts';
 import { withGateway } from '../../sim/services/etcd/gateway/gateway.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';
 import { canUseEngine } from '../engines.ts';

@@ -12,7 +12,7 @@ import { type WatchResponse, watchResponse } from '../../core/api/watch.ts';
 import { zeroMessage } from '../../core/api/wire.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
-import { Run } from '../../sim/run/run.ts';
+import { openRun } from '../../sim/run/run.ts';
 import { KnownFailures } from '../../sim/run/verdict/known_failures.ts';
 import { CallHistory, type RecordedCall } from '../../sim/services/etcd/clients/call_history.ts';
 import { timingOf } from '../../sim/services/etcd/invariants/timing.ts';
@@ -162,7 +162,7 @@ describe('a known issue', () => {
   });
 
   it('leaves room for a new panic, however often it has panicked', () => {
-    const cluster = findCluster(new Run({ scenario: loader.load('calm-days'), seed: '1' }));
+    const cluster = findCluster(openRun({ scenario: loader.load('calm-days'), seed: '1' }));
     if (cluster !== null) cluster.isKnownPanic = ({ members }) => members.includes(1);
     const broken = [1, 1, 1, 1, 2].map((member) => {
       cluster?.world.invariants.onPanic(member, 'sample');

@@ -6,6 +6,7 @@ import { formatCount, t, translatable, translated, translatedMessage } from '../
 
 const labels: Readonly<Record<Note['kind'], string>> = {
   error: translatable('error'),
+  exit: translatable('exit'),
   warning: translatable('warning'),
   notApplicable: translatable('not applicable'),
   unchecked: translatable('unchecked'),

@@ -385,7 +385,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
       this.reach.settle(action);
       const event = rules.isAnnotation === true ? -1 : world.addEvent('fault', JSON.stringify(placed));
       rules.apply(context, action, event);
-      if (isRecorded) this.reach.watch(entry, event, rules.hitCounter?.(context, action));
+      if (isRecorded) this.reach.watch(entry, rules.hitCounter?.(context, action));
     };
     // A restart must not overtake the SIGTERM before it.
     const followsStop = action.kind === 'restart' && this.deferred.some(({ kind }) => kind === 'stop');

@@ -405,7 +405,6 @@ class DiskBridge implements DiskHost {
     );
     if (data === undefined) return;
     this.world.recorder?.onFileWrite(event, data);
-    this.world.loops.onWrite(event, path, offsetBytes, data);
   }
 
   onSyncStart(id: number, path: string, bytes: number): void {

@@ -14,7 +14,10 @@ export function reportObstacle(world: World, obstacle: Obstacle, context: Violat
   const known = world.obstacles.get(key);
   if (known === undefined || (isBlocking && !known.isBlocking))
     world.obstacles.set(key, { ...obstacle, ...(location && { location }) });
-  if (isBlocking) world.report(fullySimulated, messageOf(obstacle), context);
+  if (!isBlocking) return;
+  // A wrong address is an error in the scenario. Any other obstacle is a limit of detcd.
+  const subject = kind === 'host' ? undefined : ({ kind: 'unsupportedCall' } as const);
+  world.report(fullySimulated, messageOf(obstacle), { ...context, ...(subject && { subject }) });
 }
 
 /** Returns the warnings of a run, with those of its obstacles. */

@@ -15,7 +15,7 @@ import type { DiskErrorCode, LogLevel, Token } from '../../../core/ports.ts';
 import { UsageError } from '../../base/usage_error.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
 import { Kind, logLevelNames, processChangeNames, roleNames } from '../../trace/kinds.ts';
-import { verbatim } from '../../base/message.ts';
+import { type MessageField, verbatim } from '../../base/message.ts';
 import type { MachineView } from '../../trace/machine_view.ts';
 import type { SourceLine, Property, Violation, ViolationContext } from '../../trace/violation.ts';
 import type { BoundaryKind } from '../../world/boundaries.ts';
@@ -28,11 +28,10 @@ import { TcpSockets } from '../../world/tcp.ts';
 import type { ConnectionTap, KeepAlive, TcpOwner } from '../../world/tcp_segment.ts';
 import { copyData, ProgramError, sendMessage, typeNameOf } from './datagrams.ts';
 import { formatUserFrames, locate } from '../world/location.ts';
-import type { Recorder } from '../world/recorder.ts';
+import type { CallFacts, Recorder } from '../world/recorder.ts';
 import type { ProcessSnapshot, RuntimeWaits } from '../world/snapshot.ts';
 import { VirtualMachine } from './machine.ts';
-import type { StartIo } from './start_io.ts';
-import { assertionOf, isBug, reportAssertion } from './thrown.ts';
+import { assertionOf, reportAssertion } from './thrown.ts';
 import { checkStatus, type NodeStatus, onStatus, statusInLog } from './status.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import { type World, WorldEvent } from '../world/world.ts';
@@ -96,7 +95,7 @@ export const sigtermCode = 128 + 15;
 export const noFailure: Property = {
   id: 'process/no-failure',
   scope: 'process',
-  guarantee: 'No process throws an uncaught error, or exits with an error without a fault.',
+  guarantee: 'No process crashes, and none exits with an error before the first fault.',
 };
 
 /**
@@ -179,6 +178,26 @@ interface ReadinessObserver {
   onLog(text: string): void;
 }
 
+/**
+ * The outcome of a traced call.
+ * @internal
+ */
+export interface CallEnd extends NonNullable<CallFacts['outcome']> {
+  readonly httpStatus: number | undefined;
+  /** Whether its failure is an ordinary response, such as a 404. */
+  readonly isRejection: boolean;
+}
+
+/**
+ * Follows the calls of a process and its descendants.
+ * @internal
+ */
+export interface CallObserver {
+  onConnect(remote: SocketAddress): void;
+  /** Called for each request, statement and command. Returns the observer of its end. */
+  onCall(description: string, facts: CallFacts): ((end: CallEnd) => void) | undefined;
+}
+
 /** An event that waits for a paused process. */
 interface PausedEvent {
   readonly cause: number;
@@ -216,10 +235,10 @@ export class ProcessHost {
   /** Whether this process alone is paused. `machine.paused` tells whether all of them are. */
   isPaused = false;
   /**
-   * Whether it or a descendant has sent or received data, or has changed a file.
+   * The error with which a supervised process has exited, if its runtime knows one.
    * @internal
    */
-  hasDoneIo = false;
+  exitCause: { readonly reason: MessageField; readonly context: ViolationContext } | undefined;
   /**
    * The machine that it last connected to or exchanged data with, or 0.
    * @internal
@@ -251,10 +270,10 @@ export class ProcessHost {
    */
   readiness: ReadinessObserver | undefined;
   /**
-   * A runtime may set it on a supervised process. Its descendants use that of `root`.
+   * A workload may set it on a client's process. Its descendants use that of `root`.
    * @internal
    */
-  io: StartIo | undefined;
+  callObserver: CallObserver | undefined;
   /**
    * Runs as a part of each of its callbacks, at the end.
    * @internal
@@ -380,12 +399,8 @@ export class ProcessHost {
    */
   boundary(kind: BoundaryKind, target: string | number = '', text = ''): void {
     const { world, machine } = this;
-    if (kind !== 'log' && kind !== 'boot' && kind !== 'connect') this.root.hasDoneIo = true;
     const connected = kind === 'connect' ? tcpOf(world).atBoundary : null;
-    if (connected !== null) {
-      world.timeouts.onIo(connected.local, 'connect');
-      this.root.io?.onEstablished(connected.local);
-    }
+    if (connected !== null) world.timeouts.onIo(connected.local, 'connect');
     if (this.hasEnded || !world.boundaries.isWatched) return;
     const boundary = {
       machine: machine.number,
@@ -402,7 +417,7 @@ export class ProcessHost {
   /** @internal */
   onConnect(local: SocketAddress, remote: SocketAddress): ConnectionTap | undefined {
     this.lastPeer = remote.machine;
-    this.root.io?.onConnect(local, remote, false);
+    this.root.callObserver?.onConnect(remote);
     // The recorder lists the client's direction first, even if the server is the first to write.
     this.world.recorder?.streamOf(local, remote);
     const serviceTap = connectionTaps.get(this.world)?.get(`${remote.machine}:${remote.port}`);
@@ -412,37 +427,6 @@ export class ProcessHost {
   /** @internal */
   onListen(port: SocketAddress['port'], ip: string): void {
     this.root.readiness?.onListen(this, port, ip);
-    if (typeof port === 'number' && this.root.io) this.root.io.hasListened = true;
-  }
-
-  /** @internal */
-  onAccept(local: SocketAddress, remote: SocketAddress): void {
-    this.root.io?.onConnect(local, remote, true);
-  }
-
-  /** @internal */
-  onBroken(local: SocketAddress, remote: SocketAddress): void {
-    this.root.io?.onBroken(local, remote);
-  }
-
-  /** @internal */
-  onAbandoned(local: SocketAddress, remote: SocketAddress, parts: number): void {
-    this.root.io?.onAbandoned(local, remote, parts);
-  }
-
-  /** @internal */
-  onFile(file: object, isRead: boolean): void {
-    this.root.io?.onFile(file, isRead);
-  }
-
-  /**
-   * Reports that the program has looked up a host name. It does not change the run.
-   * @internal
-   */
-  noteLookUp(name: string): void {
-    // Any other lookup is followed by a connection, or is not that of a dependency.
-    if (this.world.resolver.modes.has(this.machine.number))
-      this.root.io?.onCall(this.world.dns.resolve(name)[0] ?? 0);
   }
 
   /** @internal */
@@ -454,8 +438,6 @@ export class ProcessHost {
   ): void {
     this.lastPeer = remote.machine;
     this.world.timeouts.onIo(local, direction);
-    this.root.io?.onTransfer(local, remote, direction === 'write', bytes);
-    if (direction === 'write') this.world.loops.onSend(this.machine, remote.machine, bytes);
     if (direction === 'write') this.world.recorder?.onWrite(this.machine, local, remote, bytes);
     else this.world.recorder?.onRead(this.machine, remote, local, bytes.length);
   }
@@ -478,7 +460,6 @@ export class ProcessHost {
         'endless loop: timers keep firing with zero delay, so virtual time cannot advance',
       );
     const fire = (): void => {
-      if (this.root.io) this.root.io.input = 'other';
       if (this.isPaused) this.backlog.push({ cause, callback, isTimer: true });
       else this.enter(cause, callback);
     };
@@ -525,7 +506,6 @@ export class ProcessHost {
       );
     const payload = copyData(message);
     const type = typeNameOf(payload);
-    world.loops.onSend(machine, target, payload);
     sendMessage(world, machine, receiver, payload, description, (event) => {
       // A copy for each delivery, because the same datagram may arrive twice.
       receiver.onDatagram?.(copyData(payload), machine.number, event);
@@ -656,18 +636,11 @@ export class ProcessHost {
     return { cause: { service: group ?? kind ?? '', ...(process !== undefined && { process }), ...values } };
   }
 
-  /**
-   * Reports an uncaught error as a violation, with the user's line. After SIGTERM an error that is no bug is
-   * only logged, because the process was going to end anyway.
-   */
+  /** Reports an uncaught error as a violation, with the user's line. */
   reportUncaught(error: Pick<Error, 'name' | 'message' | 'stack'>): void {
     const { name, message, stack } = error;
     const assertion = this.machine.isClient && assertionOf(error);
     if (assertion) return reportAssertion(this.world, this.machine.number, assertion, stack);
-    if (this.isTerminating && !isBug(error)) {
-      this.world.recorder?.crashLines.add(this.world.trace.length);
-      return this.log(`Uncaught ${name}: ${message}`, { level: 'error' });
-    }
     const { cause } = this.machine;
     this.world.report(
       noFailure,

@@ -21,10 +21,9 @@ import { typeNameOf } from './datagrams.ts';
 import { bootDelayNs, VirtualMachine } from './machine.ts';
 import { noFailure, type Process, ProcessHost, type Runtime, sigkillCode, sigtermCode } from './process.ts';
 import { type GatedProcess, Readiness, type ReadyCondition } from './readiness.ts';
-import { type FailedStart, StartRecord } from './start_record.ts';
 import { checkView } from './view_recorder.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
-import { type World, WorldEvent } from '../world/world.ts';
+import { type ProcessExit, type World, WorldEvent } from '../world/world.ts';
 
 /** Whether a process that exited by itself is restarted, one second later. */
 export type RestartPolicy = 'on-failure' | 'always' | 'never';
@@ -61,6 +60,21 @@ export interface SpawnedProcess<Running extends Process = Process> {
   readonly process: Running | null;
 }
 
+/** A process that a machine supervises, through all its starts. */
+export interface SupervisedProcess {
+  /** Its name on its machine. */
+  readonly name: string;
+  /** Null unless it is running. */
+  readonly host: ProcessHost | null;
+  /** That of its current or last start, if that has a condition. */
+  readonly readiness: Readiness | undefined;
+  readonly startCount: number;
+  /** Whether it has exited and will not be restarted. */
+  readonly isFinished: boolean;
+  /** Its last exit by itself, if any. */
+  readonly lastExit: (ProcessExit & { readonly host: ProcessHost }) | undefined;
+}
+
 const defaultGraceMs = 10_000;
 const mainName = 'main';
 
@@ -83,7 +97,6 @@ const absentChild: ProcessTarget = {
 /** One version of a process. */
 interface Program extends SpawnOptions {
   readonly runtime: Runtime;
-  readonly starts: StartRecord;
 }
 
 /** A machine whose processes belong to runtimes. */
@@ -101,7 +114,7 @@ export class ProcessMachine extends VirtualMachine {
     options: SpawnOptions = {},
   ): SpawnedProcess<Running> {
     const { process: name = mainName, version } = options;
-    const program = { ...options, runtime, starts: new StartRecord() };
+    const program = { ...options, runtime };
     const known = this.units.find((each) => each.name === name);
     if (known?.programs.some((each) => each.version === version) === true)
       throw new UsageError(
@@ -136,16 +149,9 @@ export class ProcessMachine extends VirtualMachine {
     return this.units.flatMap(({ host }) => host ?? []);
   }
 
-  /** The programs that have failed and never stayed up, by names such as `api-1` or `box/proxy@v2`. */
-  get downPrograms(): { readonly program: string; readonly failures: readonly FailedStart[] }[] {
-    return this.units.flatMap(({ name, programs, running, host }) =>
-      programs.flatMap((each) => {
-        const { starts, version } = each;
-        if (!starts.neverStayedUp(each === running ? host : null)) return [];
-        const suffix = (this.isShared ? `/${name}` : '') + (version === undefined ? '' : `@${version}`);
-        return { program: this.sharedWorld.nameOf(this.number) + suffix, failures: starts.failures };
-      }),
-    );
+  /** @internal */
+  get supervised(): readonly SupervisedProcess[] {
+    return this.units;
   }
 
   /** The processes whose current version has a readiness condition. */
@@ -289,7 +295,7 @@ export class ProcessMachine extends VirtualMachine {
 }
 
 /** The time between an exit and the next start. */
-export const restartDelayNs = nsPerSecond;
+const restartDelayNs = nsPerSecond;
 const restartDelayNsMax = 16 * nsPerSecond;
 
 /** One supervised process through all its starts, like a unit of systemd. */
@@ -310,6 +316,7 @@ class Unit implements ProcessTarget {
   /** That of its current or last start, if that has a condition. */
   readiness: Readiness | undefined;
   startCount = 0;
+  lastExit: SupervisedProcess['lastExit'];
   private restartDelayNs = restartDelayNs;
   private readonly world: World;
   private readonly machine: ProcessMachine;
@@ -436,9 +443,10 @@ class Unit implements ProcessTarget {
       atMs: nowNs / nsPerMs,
       code,
     };
+    if (terminatedAtNs === null) this.lastExit = { ...exit, host };
     if (terminatedAtNs === null) world.exits.push(exit);
     else world.shutdowns.push({ ...exit, durationMs: (nowNs - terminatedAtNs) / nsPerMs, wasKilled });
-    const wasLast = this.end(isTerminating ? null : code);
+    const wasLast = this.end();
     if (machine.isShared) host.record(wasKilled ? 'killed' : 'exited', machine.cause, code);
     const signal = wasKilled ? 'killed' : isTerminating && code === sigtermCode ? 'SIGTERM' : null;
     if (wasLast) this.recordLastEnd(machine.cause, signal ?? (code === 0 ? null : `exit code ${code}`));
@@ -470,15 +478,14 @@ class Unit implements ProcessTarget {
     else trace.add(Kind.failed, this.machine.number, cause, trace.string(failure));
   }
 
-  /** Returns whether no process runs on the machine afterwards. `code` is that of an exit by itself. */
-  private end(code: number | null = null): boolean {
+  /** Returns whether no process runs on the machine afterwards. */
+  private end(): boolean {
     this.host?.end(false);
-    this.discard(code);
+    this.discard();
     return this.machine.onUnitEnded();
   }
 
-  discard(code: number | null = null): void {
-    if (this.host !== null) this.running?.starts.add(this.host, code);
+  discard(): void {
     this.host = this.process = this.running = null;
     this.startsAs = 0;
     this.startsAfterExit = false;

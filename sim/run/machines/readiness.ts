@@ -6,7 +6,7 @@
  *     log    it logs a matching line           likewise
  *     url    it responds with 200 to 399       probed from its own machine, like a container's health check
  *
- * verdict/ready_check.ts waits for these conditions, and reports those that do not hold in time.
+ * ready_check.ts waits for these conditions, and reports those that do not hold in time.
  */
 import * as z from 'zod';
 import { durationMsMax, nsPerMs } from '../../../core/limits.ts';
@@ -83,6 +83,9 @@ export class Readiness {
   private readonly target: HttpTarget | null;
   private readonly listeners: (BoundPort & { readonly owner: ProcessHost })[] = [];
   private isProbing = false;
+  /** When it last became ready. */
+  private readyNs = -Infinity;
+  private hasProbeFailed = false;
 
   constructor(host: ProcessHost, condition: ReadyCondition) {
     this.host = host;
@@ -101,6 +104,12 @@ export class Readiness {
   get holds(): boolean {
     if (!this.wasReached || this.host.hasEnded || this.isProbing) return false;
     return !('port' in this.condition) || this.ports.some(({ port }) => this.isAwaited(port));
+  }
+
+  /** The last time at which it was not ready. A request of the URL counts only once it has failed. */
+  get notReadyNs(): number {
+    const isUndecided = this.wasReached && this.isProbing && !this.hasProbeFailed;
+    return this.holds || isUndecided ? this.readyNs : this.host.world.scheduler.nowNs;
   }
 
   onListen(owner: ProcessHost, port: SocketAddress['port'], ip: string): void {
@@ -124,7 +133,8 @@ export class Readiness {
     this.isProbing = true;
     const attempt = (delayNs: number): void =>
       this.request(target, (isHealthy) => {
-        this.isProbing = !isHealthy;
+        if (isHealthy && this.hasProbeFailed) this.readyNs = host.world.scheduler.nowNs;
+        this.isProbing = this.hasProbeFailed = !isHealthy;
         if (isHealthy) this.reach();
         else host.post(() => attempt(Math.min(2 * delayNs, probeDelayNsMax)), delayNs);
       });
@@ -138,6 +148,7 @@ export class Readiness {
   private reach(): void {
     if (this.wasReached) return;
     this.wasReached = true;
+    this.readyNs = this.host.world.scheduler.nowNs;
     this.host.world.addServiceEvent(this.host.machine.number, msg('ready/reached', 'becomes ready'));
   }
 

@@ -12,8 +12,7 @@ import { Kind, logLevelNames, operationKindNames, statusNames } from '../../trac
 import { dispositionOf, isGrpcRejection } from '../../trace/served.ts';
 import type { CallFacts, RecordedCall } from '../world/recorder.ts';
 import type { World } from '../world/world.ts';
-import type { ProcessHost } from './process.ts';
-import type { CallEnd } from './start_io.ts';
+import type { CallEnd, ProcessHost } from './process.ts';
 
 type Status = (typeof statusNames)[number];
 
@@ -46,7 +45,7 @@ export class TracedCall {
       const text = trace.string(JSON.stringify({ kind: 'other', description }));
       this.event = trace.add(Kind.invoke, lane, machine.cause, world.nextOperationId(), lane, kind, text);
     }
-    this.onEnd = host.root.io?.onTracedCall?.(description, facts);
+    this.onEnd = host.root.callObserver?.onCall(description, facts);
     // A client's request stands for the operation that it has just begun, but a statement is only a part.
     this.recorded = recorder?.beginCall(machine, facts.sql === undefined ? undefined : this.event);
     this.addFacts(facts);

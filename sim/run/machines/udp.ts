@@ -83,7 +83,6 @@ export class UdpSocket {
   send(bytes: Uint8Array, to: SocketAddress): void {
     const { host, table, address } = this;
     const { port, ip = '' } = to;
-    host.world.loops.onSend(host.machine, to.machine, bytes);
     if (isBroadcast(ip) || isMulticast(ip)) {
       const receivers = (machine: number): UdpSocket[] =>
         table.find({ machine, port, ip }).filter(({ groups }) => isBroadcast(ip) || groups.has(ip));

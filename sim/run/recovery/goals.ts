@@ -11,6 +11,9 @@
  *
  * The last two restart whenever the goal's backlog reaches a new low. That happens only finitely often, so a
  * system that is busy without recovering still misses them.
+ *
+ * A lasting goal is met only once it has held for a while without a break. That time may end after the
+ * deadline, but the goal is missed if it breaks from the deadline on.
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
@@ -38,8 +41,26 @@ export interface RecoveryGoal {
   onMissed(waitedMs: number): void;
 }
 
+/** A condition that must hold again, and keep holding. Its deadline counts from the healing. */
+export interface LastingGoal extends Pick<RecoveryGoal, 'subject' | 'defaultMs'> {
+  /** Returns the last time at which it was seen not to hold: -Infinity if never, and Infinity if for good. */
+  brokenNs(): number;
+  /** Whether it is known to have held until `lastedNs`. It must return true in the end, or break again. */
+  isConfirmed(lastedNs: number): boolean;
+  /** Reports the violation. */
+  onMissed(): void;
+}
+
+/** The progress of a goal that is being watched. */
+export interface GoalStatus {
+  readonly status: 'pending' | 'met' | 'missed';
+}
+
 /** Goals to reach one after the other. In a generator, `yield goal` returns whether the goal was met. */
 export type RecoveryScript<Result = unknown> = Iterable<RecoveryGoal, Result, boolean>;
+
+/** The time between two looks at a lasting goal. */
+const lookNs = 250 * nsPerMs;
 
 interface WatchedGoal {
   readonly goal: RecoveryGoal;
@@ -47,7 +68,7 @@ interface WatchedGoal {
   /** When the backlog reached `lowestBacklog`. */
   progressNs: number;
   lowestBacklog: number;
-  status: 'pending' | 'met' | 'missed';
+  status: GoalStatus['status'];
 }
 
 /** The recovery goals of one run. */
@@ -58,6 +79,7 @@ export class RecoveryGoals {
   private readonly limits: { readonly durationMs: number; readonly recoverWithinMs?: number };
   private readonly isDraft: boolean;
   private readonly pending = new Set<WatchedGoal>();
+  private readonly held: GoalStatus[] = [];
   private readonly pollAll = (): void => this.pending.forEach((each) => this.poll(each));
 
   constructor(world: World, limits: RecoveryGoals['limits'], isDraft = false) {
@@ -105,12 +127,12 @@ export class RecoveryGoals {
   }
 
   /** Records the time that something needed to recover. */
-  record(subject: string, durationNs: number): void {
+  private record(subject: string, durationNs: number): void {
     if (durationNs > (this.longest?.durationNs ?? -1)) this.longest = { subject, durationNs };
   }
 
   /** Starts a goal's deadline now, without running the world. */
-  watch(goal: RecoveryGoal): Readonly<Pick<WatchedGoal, 'status'>> {
+  watch(goal: RecoveryGoal): GoalStatus {
     const { world, pending } = this;
     const { nowNs } = world.scheduler;
     const watched: WatchedGoal = {
@@ -124,6 +146,27 @@ export class RecoveryGoals {
     pending.add(watched);
     this.expire(watched);
     return watched;
+  }
+
+  /** Starts to watch a goal that must hold for `lastsMs`, from `sinceNs` at the earliest (default: now). */
+  hold(goal: LastingGoal, lastsMs: number, sinceNs = this.world.scheduler.nowNs): GoalStatus {
+    const { world, limits } = this;
+    const held = { status: 'pending' as GoalStatus['status'] };
+    const look = (): void => {
+      const [{ nowNs }, brokenNs] = [world.scheduler, goal.brokenNs()];
+      const lastedNs = Math.max(sinceNs, brokenNs + 1) + lastsMs * nsPerMs;
+      const deadlineMs = limits.recoverWithinMs ?? goal.defaultMs ?? this.defaultMs;
+      if (brokenNs >= world.healedNs + deadlineMs * nsPerMs) {
+        held.status = 'missed';
+        goal.onMissed();
+      } else if (nowNs >= lastedNs && goal.isConfirmed(lastedNs)) {
+        held.status = 'met';
+        if (goal.subject !== undefined) this.record(goal.subject, Math.max(0, brokenNs - world.healedNs));
+      } else world.after(lookNs, look);
+    };
+    this.held.push(held);
+    look();
+    return held;
   }
 
   /** Runs the world until each goal in turn is met or has missed its deadline. */
@@ -141,11 +184,13 @@ export class RecoveryGoals {
     }
   }
 
-  /** Runs the world until none of these goals is pending (default: all). The list may grow meanwhile. */
-  settle(goals: Iterable<Pick<WatchedGoal, 'status'>> = this.pending, untilNs = Infinity): boolean {
-    const isSettled = (): boolean => [...goals].every(({ status }) => status !== 'pending');
-    if (!isSettled()) this.world.run(untilNs, isSettled);
-    return isSettled();
+  /** Runs the world until none of these goals is pending (default: all), or until `isOver`. */
+  settle(
+    goals: readonly GoalStatus[] = [...this.pending, ...this.held],
+    isOver = (): boolean => false,
+  ): void {
+    const isSettled = (): boolean => goals.every(({ status }) => status !== 'pending') || isOver();
+    if (!isSettled()) this.world.run(Infinity, isSettled);
   }
 
   private poll(watched: WatchedGoal): void {

@@ -22,6 +22,17 @@ export interface ScenarioOrigin {
   readonly reload?: () => CompleteScenario;
   /** Returns `RunInfo.fingerprint` for the finished run that had this world. */
   readonly fingerprintOfRun?: (world: object) => Fingerprint | undefined;
+  /** @internal */
+  readonly baselines?: BaselineCache;
+}
+
+/**
+ * Keeps the results of a scenario's runs without faults.
+ * @internal
+ */
+export interface BaselineCache {
+  /** `simulate` returns a finished run. What that has read becomes an input of the run with the world `user`. */
+  get<Result>(key: string, simulate: () => { result: Result; world: object }, user?: object): Result;
 }
 
 /** Returns a copy of the scenario that has this origin. */

@@ -82,8 +82,9 @@ export interface Scenario<
    */
   readonly durationMs?: number;
   /**
-   * The virtual milliseconds from the end of the workload until the final reads. The default is the most that
-   * a service needs, such as 10,000 for `node` and `go`, and 0 for `etcd`.
+   * The virtual milliseconds for which normal service must last after the faults. The programs then run for as
+   * long again without the workload. The default is the most that a service needs, such as 10,000 for `node`
+   * and `go`, and 0 for `etcd`.
    */
   readonly recoveryMs?: number;
   /**
@@ -145,12 +146,12 @@ export interface Scenario<
    */
   readonly consistency?: 'linearizable' | 'sequential';
   /**
-   * Names the kind of an operation from its input. A test is inconclusive if some kind never succeeds. Return
-   * null for an operation that need not succeed. The default goes by the HTTP method and route, a field such
-   * as `op` or `type`, the first word, or else the names of the fields.
+   * Names the kind of an operation. Each kind must succeed at least once, and must do as well after the faults
+   * as without them. Return null for an operation that need not. `kind` is the default, which goes by the HTTP
+   * method and route, a field such as `op` or `type`, the first word, or else the names of the fields.
    */
   // oxlint-disable-next-line typescript/no-explicit-any
-  operationKind?(this: void, input: any): string | null;
+  operationKind?(this: void, input: any, kind: string): string | null;
 
   /**
    * A fault script, or options for the default nemesis (default: random faults). `{ faults: [] }` turns
@@ -164,8 +165,8 @@ export interface Scenario<
    */
   readonly always?: Readonly<Record<string, Callback<RunState<Of, Input>, Finding>>>;
   /**
-   * Liveness properties by name (default: none). Each must return true at some time after the faults. The id
-   * is `eventually/NAME`.
+   * Liveness properties by name (default: none). Each must return true at some time after the faults, and
+   * again after the workload has ended. The id is `eventually/NAME`.
    */
   readonly eventually?: Readonly<
     Record<string, Callback<RunState<Of, Input>, boolean | string> | Liveness<Of, Input>>
@@ -191,7 +192,7 @@ export interface Scenario<
   metrics?(this: void, state: RunState<Of, Input>): Readonly<Record<string, number>>;
   /**
    * The treatment of an HTTP request that succeeds although one of its SQL writes fails or is lost, or that a
-   * fault leaves half done (default `warn`). It applies to Node servers that use pg or SQLite. In a map from
+   * fault leaves half done (default: `fail` for the first, and `warn` for the second). It applies to Node servers that use pg or SQLite. In a map from
    * routes, the longest pattern that matches decides: `{ '*': 'fail', 'POST /events/*': 'accept' }`.
    */
   readonly incompleteWrites?: WritePolicy | Readonly<Record<string, WritePolicy>>;
@@ -227,7 +228,7 @@ export interface CompleteScenario<Of extends Machines = Machines> extends Scenar
   // `Of`. Otherwise a scenario of specific services is not assignable to `CompleteScenario`.
   /** The coverage goals. */
   readonly sometimes?: NonNullable<Scenario<Of>['sometimes']>;
-  /** Whether a workload that only sleeps violates `workload/not-idle` (default false). */
+  /** Whether a workload that only sleeps makes the run inconclusive (default false). */
   readonly expectsRequests?: boolean;
   /**
    * Whether empty reads, failing operations or a lack of faults make the scenario inconclusive. It is true

@@ -63,7 +63,12 @@ export interface Service<State = unknown, Client = never, Methods = unknown> {
    * messages among them (default false). That suits a service that the program under test merely uses.
    */
   readonly collapsed?: boolean;
-  /** The time that it needs to settle after the workload has ended (default 5,000). */
+  /**
+   * Whether its checkers decide a run alone, so that it needs no baseline (default false).
+   * @internal
+   */
+  readonly hasOwnCheckers?: boolean;
+  /** Its default for the scenario's `recoveryMs` (default 5,000). */
   readonly recoveryMs?: number;
   /** Its own faults. They are recorded, replayed and shrunk like the generic ones. */
   readonly faults?: readonly AnyFaultType[];

@@ -1,6 +1,16 @@
 /**
  * The one function that turns the results of runs into a verdict, for every command, test and page. The scope
  * says whether the runs are all seeds of a test (`test`), or only some (`sample`).
+ *
+ * Five rules decide, each in the module of its name. docs/reference/verdicts.md states them for users:
+ *
+ *     1  works_without_faults.ts     the baseline passes
+ *     2  nothing_crashes.ts          no error escapes, and no programming error ends a process
+ *     3  returns_to_normal.ts        after the faults, it does as well as the baseline
+ *     4  properties_hold.ts          `always`, `eventually`, `model` and `check`
+ *     5  tested_something.ts         otherwise it is inconclusive
+ *
+ * The only excuses are the user's own: see known_failures.ts.
  */
 import { groupBy } from '../../base/group_by.ts';
 import { msg } from '../../base/message.ts';
@@ -8,15 +18,7 @@ import type { RunFile } from '../../trace/codec.ts';
 import { factsOf, notesOf, type RunFacts, sumNotes, type VerdictNotes } from '../../trace/notes.ts';
 import { type Outcome, outcomeOf, precedence, type Reason } from '../../trace/outcome.ts';
 import { type RunInfo, verdictNameOf } from '../../trace/run_info.ts';
-import {
-  type InconclusiveReason,
-  inconclusiveReasons,
-  lostSubject,
-  markVacuousChecks,
-  findNeverHeld,
-  type Scope,
-  currentBuild,
-} from './vacuity.ts';
+import { inconclusiveReasons, markVacuousChecks, type Scope } from './tested_something.ts';
 import { hasKnownFailure } from '../../trace/known_failure.ts';
 
 /** The result of one run. */
@@ -100,6 +102,11 @@ export function withVacuityCheck(file: RunFile): RunFile {
   return { ...file, info: { ...file.info, verdict: { ...verdict, passed: outcome === 'passed', checks } } };
 }
 
+/** Gives a replay the vacuity check if that may have made the recorded run inconclusive. */
+export function asRecorded(recorded: RunFile, replayed: RunFile): RunFile {
+  return verdictNameOf(recorded.info.verdict) === 'inconclusive' ? withVacuityCheck(replayed) : replayed;
+}
+
 function describeRuns(outcome: Reason['outcome'], count: number, runs: number) {
   if (outcome === 'failed')
     return msg('swarm/runs-failed', '{failedRuns} of {runs} runs failed', { failedRuns: count, runs });
@@ -108,29 +115,11 @@ function describeRuns(outcome: Reason['outcome'], count: number, runs: number) {
     : msg('verdict/aborted', '{count} of {runs} runs could not be completed', { count, runs });
 }
 
-/**
- * Returns the reasons why passing runs have tested too little. Each scenario is checked on its own runs:
- *
- * - A program was not built from its current source.
- * - A run left out the scenario's subject: the settings, faults or requests that it is about.
- * - The runs' activities (their operations, faults and reads) meet a rule of vacuity.ts.
- * - No property ever held, and the runs passed only because their failures were tolerated.
- */
+/** Returns the reasons of rule 5. Each scenario is checked on its own runs. */
 function findVacuity(runs: readonly RunResult[], scope: Scope): Reason[] {
   const outcome = 'inconclusive';
   if (runs.length === 0) return [{ outcome, ...msg('earned/no-run', 'no seed ran') }];
-  return [...groupBy(runs, ({ scenario }) => scenario)].flatMap(([scenario, own]) => {
-    const activities = own.map(({ activity }) => activity).filter((each) => each !== undefined);
-    const reasons = [...findStaleBuild(own), ...lostSubject(own), ...inconclusiveReasons(activities, scope)];
-    // In a sample, a property that never held may still hold in the other seeds.
-    if (scope === 'test') reasons.push(...findNeverHeld(own));
-    return reasons.map((reason): Reason => ({ ...reason, outcome, scenario }));
-  });
-}
-
-/** Returns a reason if a run has warned that a program was not built from its current source. */
-function findStaleBuild(runs: readonly RunResult[]): InconclusiveReason[] {
-  const isStale = runs.some(({ warnings = [] }) => warnings.some(({ kind }) => kind === 'stale'));
-  const reason = msg('verdict/stale', 'the program that ran is not built from the current source');
-  return isStale ? [{ id: currentBuild.id, ...reason }] : [];
+  return [...groupBy(runs, ({ scenario }) => scenario)].flatMap(([scenario, own]) =>
+    inconclusiveReasons(own, scope).map((reason): Reason => ({ ...reason, outcome, scenario })),
+  );
 }

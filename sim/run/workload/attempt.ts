@@ -6,16 +6,16 @@ export interface Attempt {
   readonly id: number;
   /** The client's name. */
   readonly client: string;
-  /** Whether the workload itself performed it, as opposed to its setup, its final reads or a repetition. */
+  /** Whether the workload itself performed it, as opposed to its setup or its final reads. */
   readonly isScripted: boolean;
   readonly input: unknown;
   /** The trace event of its invocation. */
   readonly event: number;
   readonly startNs: number;
-  /** Set if the workload generated it from a route. */
+  /** Set if it is a request of `httpWorkload`. */
   readonly route: RouteFacts | undefined;
-  /** Sends one like it outside the history, to this machine of its service (0 for any). Only for HTTP. */
-  readonly repeat: ((server: number) => void) | undefined;
+  /** Whether a test sent it. Only the test knows which outcome is right. */
+  readonly isObserved: boolean;
   /** The machine that it went to, or 0. */
   server: number;
   endNs: number;
@@ -26,11 +26,9 @@ export interface Attempt {
   outcome?: string | undefined;
 }
 
-/** The facts that a workload knows about a request that it generated. */
+/** The facts that a workload knows about its own request. */
 export interface RouteFacts {
   readonly name: string;
-  /** Whether the workload's own data may make it fail in time. */
-  readonly mayUseUpQuota: boolean;
-  /** Whether the route has shown that it accepts generated requests, including duplicates. */
-  isRepeatable(): boolean;
+  /** Whether it was generated from a schema, so that no single route can be expected to succeed. */
+  readonly isGenerated: boolean;
 }

@@ -138,8 +138,6 @@ export interface OperationWait {
   readonly route?: RouteFacts;
   /** Whether the program has already sent it. It then has no timeout, and the shrinker cannot remove it. */
   readonly isObserved?: boolean;
-  /** Returns another one like it: see `Attempt.repeat`. */
-  readonly repeat?: (server: number) => OperationWait;
   /** It may return a function that cleans up when the operation ends. */
   readonly send: (host: ProcessHost, operation: PendingOperation) => (() => void) | void;
 }
@@ -307,19 +305,17 @@ export class ScriptClients implements ClientPool<Client> {
           ...(headers && { headers: { ...headers } }),
           ...(body !== undefined && { body }),
         };
-        const waitFor = (server?: number): OperationWait => ({
+        return perform({
           kind: 'operation',
           input,
           options,
-          repeat: waitFor,
           send(host, { event, complete }) {
             host.machine.cause = event;
-            return sendHttp(host, input, server, (response) =>
+            return sendHttp(host, input, (response) =>
               complete(typeof response === 'string' ? { status: response } : { status: 'ok', response }),
             );
           },
         });
-        return perform(waitFor());
       },
       sleep,
       log: (topic, fields) =>
@@ -366,28 +362,22 @@ export class ScriptClients implements ClientPool<Client> {
     proceed(runner.resume(scheduler.nowNs, undefined));
   }
 
-  /** Sends an operation that no script waits for. */
-  private repeat(state: ClientState, wait: OperationWait): void {
-    const [host] = this.machines[this.states.indexOf(state)]?.hosts ?? [];
-    host?.post(() => this.invoke(host, state, { ...wait, options: { ...wait.options, inHistory: false } }));
-  }
-
   /** Records an operation in the history and the trace, sends it, and calls back with its outcome. */
   private invoke(
     host: ProcessHost,
     state: ClientState,
     wait: OperationWait,
-    then?: (result: RequestResult) => void,
+    then: (result: RequestResult) => void,
   ): void {
     const { trace, scheduler, counts } = this.world;
     const {
       input,
       route,
-      repeat,
+      isObserved = false,
       options: { inHistory = true, timeoutMs = 1000 },
     } = wait;
     const { number: lane, cause } = host.machine;
-    const isScripted = this.phase === 'workload' && then !== undefined;
+    const isScripted = this.phase === 'workload';
     this.requested ||= isScripted;
     if (isScripted) this.world.activeClients.add(lane);
     // In a history, the operations of one process must not overlap. So a concurrent one gets a new process
@@ -415,7 +405,7 @@ export class ScriptClients implements ClientPool<Client> {
     const index = this.operations.length;
     if (inHistory)
       this.operations.push({ ...call, returnNs: null, returnSequence: null, outcome: { status: 'unknown' } });
-    if (then === undefined || wait.isObserved === true) this.unscriptedOperations.push(id);
+    if (isObserved) this.unscriptedOperations.push(id);
     const attempt: Attempt = {
       id,
       client: host.name,
@@ -424,7 +414,7 @@ export class ScriptClients implements ClientPool<Client> {
       event,
       startNs: scheduler.nowNs,
       route,
-      repeat: repeat && ((server) => this.repeat(state, repeat(server))),
+      isObserved,
       server: wait.server ?? 0,
       endNs: Infinity,
       disposition: 'pending',
@@ -473,10 +463,10 @@ export class ScriptClients implements ClientPool<Client> {
         );
         // Under sequential consistency, a client's program order still applies after an unknown outcome.
         if (result.status === 'unknown' && !this.isSequential) state.process += this.states.length;
-        then?.(result);
+        then(result);
       });
     };
-    if (wait.isObserved !== true) host.setTimer(timeoutMs * nsPerMs, () => complete({ status: 'unknown' }));
+    if (!isObserved) host.setTimer(timeoutMs * nsPerMs, () => complete({ status: 'unknown' }));
     const cleanUp = wait.send(host, { id, event, complete });
   }
 }

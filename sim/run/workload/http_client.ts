@@ -28,12 +28,11 @@ export interface HttpResponse {
 /**
  * Sends a request. `then` gets `refused` if no connection was made, and `unknown` if it ended without a
  * complete response. Returns a function that closes the connection. Throws UsageError if no machine has the
- * URL's host. `server` replaces that host by a machine, or if it is 0 by any machine of the same service.
+ * URL's host.
  */
 export function sendHttp(
   host: ProcessHost,
   { url, ...request }: HttpRequest,
-  server: number | undefined,
   then: (result: HttpResponse | 'refused' | 'unknown') => void,
 ): () => void {
   const target = parseHttpUrl(url);
@@ -44,12 +43,11 @@ export function sendHttp(
     );
   const {
     machine,
-    world: { recorder, dns, lanes },
+    world: { recorder },
   } = host;
-  const candidates = server === 0 ? dns.resolve(lanes[machines[0] ?? 0]?.group ?? target.name) : machines;
   const stream = startExchange(
     host,
-    { machine: server || host.random.pick(candidates), port: target.port },
+    { machine: host.random.pick(machines), port: target.port },
     { ...target, ...request },
     {
       onData: (responses, hasEnded) => void (hasEnded && then(readResponse(responses) ?? 'unknown')),

@@ -48,8 +48,6 @@ export interface TestFailure {
   /** The runner's message. Its first line is the summary. */
   readonly lines: readonly string[];
   readonly location?: SourceLocation;
-  /** Whether the runner's time limit ended it. */
-  readonly isTimeout?: boolean;
   /** The feature of the runner that the test needs and the simulation lacks, such as `jest.mock()`. */
   readonly unsupported?: string;
   /** An option of the runner's configuration that was not applied, and so may be the cause. */

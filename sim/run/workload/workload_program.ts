@@ -29,8 +29,7 @@ import {
 import { pacedStartNs } from './pace.ts';
 import { OperationLimit } from './partial_workload.ts';
 import type { ProcessHost } from '../machines/process.ts';
-import type { FaultInjector } from '../machines/fault_injector.ts';
-import type { RecoveryGoals } from '../recovery/goals.ts';
+import type { LastingGoal, RecoveryGoals } from '../recovery/goals.ts';
 import { type World } from '../world/world.ts';
 
 /** A scenario's `workload` that is a program on each client's machine, such as `nodeWorkload` or `tests`. */
@@ -44,11 +43,6 @@ export interface WorkloadProgram {
    * @internal
    */
   readonly options?: object;
-  /**
-   * The default of the scenario's `operationKind`.
-   * @internal
-   */
-  readonly operationKind?: (input: unknown) => string | null;
   /**
    * The defaults of a scenario that has no `machines`, if the workload needs none.
    * @internal
@@ -69,19 +63,11 @@ export interface WorkloadProgram {
 /** The parts of a run that a workload program uses. */
 export interface WorkloadContext {
   readonly world: World;
-  readonly injector: FaultInjector;
   readonly recovery: RecoveryGoals;
-  readonly control: ControlRuns;
-}
-
-/** Runs a scenario's machines with another workload, without faults, properties or a time limit. */
-export interface ControlRuns {
-  /** Runs whose `identity` is the same, and whose `settings` are equal, have equal control runs. */
-  readonly identity: object;
   /** The scenario's own settings, whatever the shrinker or a flag has changed in this run. */
   readonly settings: { readonly durationMs: number; readonly injectsFaults: boolean };
-  /** Returns the world of the finished run. The workload must end it with `world.stop()`. */
-  run(workload: WorkloadProgram): World;
+  /** Returns the baseline, unless this run is the baseline. Do not call it from the code of a process. */
+  readonly baseline: () => { readonly passed: boolean; readonly tests: Activity['tests'] } | undefined;
 }
 
 /** Executes a workload program in one run. */
@@ -93,17 +79,18 @@ export interface WorkloadRuntime {
    * tells the program that the phase is over. Both are called from a callback of the host.
    */
   run(host: ProcessHost, phase: WorkloadPhase, client: ProgramClient): () => void;
-  /**
-   * Runs the world until the workload has checked the recovery. A workload that has this method also checks
-   * by itself that it was not idle.
-   */
-  awaitRecovery?(): void;
+  /** Returns its own goals for the time in which it still runs after the faults. */
+  recoveryGoals?(): LastingGoal[];
+  /** Returns its own goals for the time after it has ended. */
+  finalGoals?(): LastingGoal[];
+  /** Runs the world until it has come to rest. Such a workload also checks by itself that it was not idle. */
+  finish?(): void;
   /** Returns its rows for the default nemesis's table of strategies. Not called in a replay. */
   strategies?(nemesis: Nemesis): readonly Strategy[];
   /** Returns its part of the record of what the run exercised. */
   activity?(): Partial<Activity>;
-  /** Reports the violations that show only at the end of the run. It may call `world.run`. */
-  report(): void;
+  /** Reports the violations that show only at the end of the run. */
+  report?(): void;
   /** Releases the runtime's resources outside the simulation. */
   dispose(): void;
 }
@@ -165,7 +152,7 @@ export class ProgramClient {
     options: RequestOptions,
     start: (complete: PendingOperation['complete']) => void,
     then: (status: RequestResult['status']) => void,
-    facts: Pick<OperationWait, 'server' | 'route' | 'repeat'> = {},
+    facts: Pick<OperationWait, 'server' | 'route'> = {},
   ): void {
     checkInput(requestOptions, options, 'client.operation()');
     if (this.isStopped) return;

@@ -55,7 +55,6 @@ function createTcp(world: World): TcpNetwork {
     return event;
   };
   /** The event of the last `connect` segment that was delivered. */
-  let lastConnect: number | undefined;
   return new TcpNetwork({
     network,
     random: world.random,
@@ -65,15 +64,11 @@ function createTcp(world: World): TcpNetwork {
       const { type, bytes, messages } = segment;
       if (messages !== undefined) return messages.reduce((_, message) => send(segment, message), -1);
       const details = [0, 0, 0, 0, 0, 0, crc32c(0, bytes), bytes.length];
-      const sent = send(segment, { type: world.messageTypeNumber(type), details });
-      if (type === 'reset' && segment.cause === lastConnect) world.loops.refusals.add(sent);
-      return sent;
+      return send(segment, { type: world.messageTypeNumber(type), details });
     },
     onDeliver(segment, sent) {
       for (const message of segment.messages ?? []) if ('type' in message) message.onArrival?.();
-      const delivered = end(segment, sent);
-      if (segment.type === 'connect') lastConnect = delivered;
-      return delivered;
+      return end(segment, sent);
     },
     onDrop: (segment, sent, reason) => end(segment, sent, dropReasons.indexOf(reason)),
   });

@@ -40,7 +40,6 @@ import { Scheduler } from '../../world/time.ts';
 import { Timeouts } from '../../world/timeouts.ts';
 import type { GroupConsensus } from './consensus.ts';
 import { Logs } from './logs.ts';
-import { Loops } from './loops.ts';
 import type { CallDescriber } from '../../protocols/grpc.ts';
 import type { Recorder } from './recorder.ts';
 import { toExactJson } from '../../trace/literals.ts';
@@ -167,8 +166,6 @@ export class World implements Topology {
   readonly timeouts = new Timeouts(this.scheduler);
   /** @internal */
   readonly network: VirtualNetwork;
-  /** @internal */
-  readonly loops: Loops;
   /** The parameters of a link without faults. */
   readonly links: LinkParameters;
   /**
@@ -302,6 +299,11 @@ export class World implements Topology {
    * @internal
    */
   readonly activeClients = new Set<number>();
+  /**
+   * Whether a fault has been injected.
+   * @internal
+   */
+  hasHadFault = false;
   /** When all faults were healed. Infinity until then. */
   healedNs = Infinity;
   /**
@@ -347,7 +349,6 @@ export class World implements Topology {
     this.links = links;
     const farthestNs = Math.max(0, ...zoneDelaysNs.map((row) => Math.max(...row)));
     this.slowestLinks = { ...links, delayMinNs: links.delayMinNs + farthestNs };
-    this.loops = new Loops(this.trace, sizes.machines);
     this.random = rootStream(seed);
     this.workloadRandom = workloadStream(seed);
     this.resolver = new Resolver(dns, this.random, () => this.scheduler.nowNs);
@@ -451,24 +452,15 @@ export class World implements Topology {
 
   /**
    * Ends the run. A check may still query a server, which takes events and time. So that the check sees one
-   * instant of the run, only the `servers` handle events from now on, and no observer is called. Returns a
-   * function that lets all machines go on, unseen by the scenario's properties.
+   * instant of the run, only the `servers` handle events from now on, and no observer is called.
    * @internal
    */
-  end(servers: readonly number[]): () => void {
-    const { scheduler, routes } = this;
+  end(servers: readonly number[]): void {
     if (this.violations.length === 0) this.recorder?.takeSnapshot('');
     this.isOver = true;
-    const observers = this.observers.splice(0);
-    const [before, deferred] = [[...routes], [] as Parameters<Endpoint['onEvent']>[]];
+    this.observers.length = 0;
     for (const { id } of this.lanes)
-      if (!servers.includes(id)) routes[id] = { onEvent: (...event) => deferred.push(event) };
-    return () => {
-      this.observers.push(...observers);
-      routes.splice(0, routes.length, ...before);
-      for (const [kind, a, b, payload, target] of deferred)
-        scheduler.schedule(scheduler.nowNs, kind, target, a, b, payload);
-    };
+      if (!servers.includes(id)) this.routes[id] = { onEvent: () => undefined };
   }
 
   /**
@@ -562,11 +554,11 @@ export class World implements Topology {
   }
 
   /**
-   * Leaves the operations from now on out of the run's metrics.
+   * Leaves the operations from `atNs` on out of the run's metrics.
    * @internal
    */
-  stopMeasuring(): void {
-    this.measured.toNs = Math.min(this.measured.toNs, this.scheduler.nowNs);
+  stopMeasuring(atNs = this.scheduler.nowNs): void {
+    this.measured.toNs = Math.min(this.measured.toNs, atNs);
   }
 
   /**

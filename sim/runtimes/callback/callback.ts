@@ -248,10 +248,7 @@ function callbackRuntime<Running extends Program>(
           host.noteTimeout(ms * nsPerMs);
           storms.onTimer();
           let pending: (() => void) | null = then;
-          host.setTimer(ms * nsPerMs, () => {
-            if (ms > 0 && pending) host.world.loops.onTimer(host.machine.cause);
-            return pending?.();
-          });
+          host.setTimer(ms * nsPerMs, () => pending?.());
           return { cancel: () => void (pending = null) };
         },
         send(to, message) {

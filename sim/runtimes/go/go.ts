@@ -14,6 +14,7 @@ import type { RestartPolicy } from '../../run/machines/process_machine.ts';
 import type { ReadyCondition } from '../../run/machines/readiness.ts';
 import type { Service, ServiceContext, ServiceInstance } from '../../run/scenario/service.ts';
 import { programOptionsSchema } from '../program_options.ts';
+import { checkExit, notePrintedError } from '../../run/verdict/nothing_crashes.ts';
 import { Supervision } from '../supervision.ts';
 import { forwardPorts } from '../forwarded_ports.ts';
 import { findProgram, writeFiles } from '../node/node.ts';
@@ -76,8 +77,8 @@ export interface GoOptions {
    */
   readonly openFilesMax?: number;
   /**
-   * Allows all panics and error exits, which also hides real crashes (default false). An exit that a fault
-   * explains does not need it: that is excused if a restart recovers.
+   * Allows all panics and error exits, which also hides real crashes (default false). A program that exits on
+   * purpose after a fault does not need it.
    */
   readonly mayFail?: boolean;
   /**
@@ -172,7 +173,7 @@ function createInstance(
       return [name, checkInput(z.object(perMachineSchemas), values, `${subject} on ${name}`)];
     }),
   );
-  const supervision = new Supervision(context, 'go()', restart);
+  const supervision = new Supervision(world, 'go()');
   const build = buildGo(program);
   for (const warning of describeSubstitutions(context.name, build.substitutions)) world.warn(warning);
   const runtime = new GoRuntime(world, {
@@ -182,21 +183,18 @@ function createInstance(
     watchesLeaks: true,
     onAttempt: (attempt) => supervision.noteAttempt(attempt),
     onExit(host, code, crash) {
-      if (code !== 0 && !host.isTerminating)
-        supervision.noteFailure(host, crash === null ? [] : [crash.text]);
       const failure = crash === null ? undefined : describeCrash(host, crash);
       if (failure !== undefined) supervision.countError(host, failure);
-      if (!mayFail) supervision.exits.check(host, code, failure);
+      if (!mayFail) checkExit(host, { code, uncaught: failure });
     },
     onStart(host) {
       mountModule(host, build);
       host.defaultTap = tapHttp;
-      supervision.exits.watch(host);
     },
-    onError(host, error, handling) {
+    onError(host, error, isPanic) {
       const failure = describeCrash(host, error);
-      if (handling === undefined || handling.loggedTo !== undefined) supervision.countError(host, failure);
-      if (handling !== undefined) supervision.exits.onError(host, failure, handling);
+      supervision.countError(host, failure);
+      if (isPanic) notePrintedError(host, failure);
     },
   });
   for (const { machine, number } of context.spawn(runtime, {
@@ -218,7 +216,7 @@ function createInstance(
         machines.filter((machine) => generic.includes(machine)),
       );
     },
-    finalReads: () => supervision.conclude(absent),
+    finalReads: () => supervision.reportUnreachable(absent),
     dispose: () => releaseGoProcesses(world),
   };
 }

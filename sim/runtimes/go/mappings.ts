@@ -214,6 +214,7 @@ export class Mappings {
           '{machine} has mapped {path}, which has outgrown the {mebibytes} MiB that a mapping can show: store less data',
           { machine: host.name, path, mebibytes: windowBytesMax / 2 ** 20 },
         ),
+        { subject: { kind: 'unsupportedCall' } },
       );
       if (!host.hasEnded) host.exit(1);
     };

@@ -5,7 +5,6 @@
  */
 import { msg } from '../../base/message.ts';
 import { fullySimulated, noFailure, type Process, type ProcessHost } from '../../run/machines/process.ts';
-import type { Handling } from '../exits.ts';
 import type { ConnectionAttempt } from '../supervision.ts';
 import { withLoopLimit } from '../../world/open_call.ts';
 import { handleSdkOutput } from './assertions.ts';
@@ -44,7 +43,7 @@ export interface GoStart {
   readonly survivedCalls: Set<string>;
   readonly observer: ProcessObserver | undefined;
   /** See `GoRuntimeOptions.onError`. */
-  onError(error: GoCrash, handling?: Handling): void;
+  onError(error: GoCrash, isPanic: boolean): void;
   /** Called just before the process exits by itself. */
   onExit(exit: GoExit): void;
 }
@@ -102,8 +101,7 @@ export class GoProcess implements Process, Kernel {
   /** Go prints this line before it begins to die. */
   private fatalError: string | null = null;
   /** The last panic that the program has recovered from, until it logs `text`. */
-  private recovered: { readonly text: string; readonly crash: GoCrash; readonly isCatchAll: boolean } | null =
-    null;
+  private recovered: { readonly text: string; readonly crash: GoCrash } | null = null;
   /** The lines of the write in progress, for the observer. */
   private readonly writtenLines: string[] = [];
   private readonly dispositions = new Map<number, number>();
@@ -244,7 +242,7 @@ export class GoProcess implements Process, Kernel {
           "{machine} nests more calls than V8's stack holds, which is far less than Go's: end the recursion earlier, or use a loop",
           { machine },
         );
-        world.report(fullySimulated, message, { ...location });
+        world.report(fullySimulated, message, { ...location, subject: { kind: 'unsupportedCall' } });
         this.host.exit(crashCode);
         this.host.checkRunning();
       }
@@ -288,8 +286,9 @@ export class GoProcess implements Process, Kernel {
     const level = crashReport === null ? levelOf(line) : 'error';
     if (recovered !== null && line.includes(recovered.text)) {
       this.recovered = null;
-      this.start.onError(recovered.crash, { isCatchAll: recovered.isCatchAll, loggedTo: 'stderr' });
-    } else if (crashReport === null && level === 'error') this.start.onError({ text: line, stack: [] });
+      this.start.onError(recovered.crash, true);
+    } else if (crashReport === null && level === 'error')
+      this.start.onError({ text: line, stack: [] }, false);
     if (line !== '') this.host.log(line, { level });
   }
 
@@ -297,11 +296,9 @@ export class GoProcess implements Process, Kernel {
   private onHandledPanic(value: string, stack: string, isExiting: boolean): void {
     const [[text = ''], lines] = [value.split('\n', 1), stack.split('\n')];
     const crash = parseCrash(this.start.build, [`panic: ${text}`, ...lines]);
-    // The deferred function comes right before the call of `panic`.
-    const deferred = lines[lines.findIndex((line) => line.startsWith('panic(')) - 2] ?? '';
-    const isCatchAll = isExiting || (crash.isMain === true && /^main\.main\.func\d+\(/.test(deferred));
-    this.recovered = { text, crash, isCatchAll };
-    if (isCatchAll) this.start.onError(crash, { isCatchAll, mayExit: isExiting });
+    this.recovered = { text, crash };
+    // A deferred call of `os.Exit` ends the process before Go can print the panic.
+    if (isExiting) this.start.onError(crash, true);
   }
 
   private exit(code: number, crash: GoCrash | null = null): void {

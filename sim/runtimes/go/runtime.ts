@@ -6,7 +6,7 @@ import { msg, verbatim } from '../../base/message.ts';
 import { fullySimulated, type Process, type ProcessHost, type Runtime } from '../../run/machines/process.ts';
 import type { ConnectionAttempt } from '../supervision.ts';
 import type { World } from '../../run/world/world.ts';
-import type { Handling, ProgramFailure } from '../exits.ts';
+import type { ProgramFailure } from '../../run/verdict/nothing_crashes.ts';
 import { declareAssertion } from './assertions.ts';
 import type { GoBuild } from './build.ts';
 import type { GoCrash } from './output.ts';
@@ -35,8 +35,8 @@ export interface GoRuntimeOptions {
   readonly observer?: ProcessObserver;
   /** Called just before a process starts. */
   onStart?(host: ProcessHost): void;
-  /** Called for a panic that a process handles and, without `handling`, for a line at the level `error`. */
-  onError?(host: ProcessHost, error: GoCrash, handling?: Handling): void;
+  /** Called when a process prints a panic from which it has recovered, or a line at the level `error`. */
+  onError?(host: ProcessHost, error: GoCrash, isPanic: boolean): void;
   /** Called just before a process exits by itself, unless for an unsupported call. `crash` is its panic. */
   onExit?(host: ProcessHost, code: number, crash: GoCrash | null): void;
   /** Called for each connection that a process starts, and for each name that it cannot find. */
@@ -93,7 +93,7 @@ export class GoRuntime implements Runtime {
       imports: (memory) => options.imports?.(host, memory) ?? {},
       observer: options.observer,
       survivedCalls: this.survivedCalls,
-      onError: (error, handling) => options.onError?.(host, error, handling),
+      onError: (error, isPanic) => options.onError?.(host, error, isPanic),
       onExit({ code, crash, isUnsupported }) {
         if (!isUnsupported) options.onExit?.(host, code, crash);
       },
@@ -116,7 +116,7 @@ export function describeCrash(host: ProcessHost, crash: GoCrash): ProgramFailure
   return {
     text,
     stack,
-    origin: bugText.test(text) ? 'bug' : 'own',
+    isBug: bugText.test(text),
     hasEscaped: crash.isMain !== true,
     message: msg('go/crash', '{machine} crashed with {text}', { machine: host.name, text }),
     context: { ...host.causeOfFailure(crash), details: stack.map(verbatim) },

@@ -253,7 +253,6 @@ export class GoScheduler {
     const { scheduler } = this.host.world;
     const dueNs = scheduler.nowNs + stallNs;
     this.onStall(stallNs);
-    this.host.world.loops.onIo(this.host.machine.cause, stallNs);
     this.host.post(() => (scheduler.nowNs > dueNs ? this.waitForCpu(stallNs, proceed) : proceed()), stallNs);
   }
 

@@ -238,7 +238,6 @@ export function socketCalls(
         respond(['127.0.0.1']);
         return 0;
       }
-      host.noteLookUp(name);
       const { result, delayNs } = world.resolver.lookUp(machine, name);
       if (result === 'EAI_NONAME' && wantsAddresses !== 0)
         onAttempt({ caller: machine, name, port: null, machines: [] });
@@ -248,7 +247,6 @@ export function socketCalls(
         for (const ip of result) namesByIp.set(ip, (namesByIp.get(ip) ?? new Set<string>()).add(name));
       }
       const errno = result === 'EAI_AGAIN' ? Errno.EAGAIN : result === 'EAI_NONAME' ? Errno.ENOENT : 0;
-      host.world.loops.onIo(host.machine.cause, delayNs);
       return kernel.block((finish) => host.post(() => finish(errno), delayNs));
     },
   };

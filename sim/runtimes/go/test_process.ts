@@ -10,12 +10,13 @@
  * of the writing goroutine does.
  */
 import { nsPerMs } from '../../../core/limits.ts';
-import type { ProcessHost } from '../../run/machines/process.ts';
+import { noFailure, type ProcessHost } from '../../run/machines/process.ts';
 import type { TestFailure, TestListener } from '../../run/workload/test_runner.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import { goroutinesOn } from './goroutines.ts';
 import type { GoCrash } from './output.ts';
 import type { ProcessObserver } from './process.ts';
+import { describeCrash } from './runtime.ts';
 import { withoutVersion } from './symbols.ts';
 
 /** A test or a subtest that has started and not ended. */
@@ -77,7 +78,7 @@ export class TestProcess implements ProcessObserver {
   }
 
   onUnsupported(feature: string): void {
-    this.current.unsupported ??= `the use of ${feature}`;
+    this.current.unsupported ??= feature;
   }
 
   onStall(stallNs: number): void {
@@ -94,14 +95,19 @@ export class TestProcess implements ProcessObserver {
     const running = [...this.open.values()].filter(({ isPaused }) => !isPaused);
     const innermost = running.filter((test) => !running.some((each) => isSubtestOf(test, each)));
     const culprit = this.panicking ?? (innermost.length === 1 ? innermost[0] : undefined);
-    const { output, unsupported } = culprit ?? this.outside;
-    const failure: TestFailure = {
-      ...(crash === null ? { lines: [`exit status ${code}`, ...output] } : this.describeCrash(crash)),
-      ...(unsupported !== undefined && { unsupported }),
-    };
+    const test = culprit ?? this.outside;
+    const failure = withHint(
+      test,
+      crash === null ? { lines: [`exit status ${code}`, ...test.output] } : this.describeCrash(crash),
+    );
+    // A test's own panic only fails that test, as when it has ignored an error.
+    if (crash !== null && crash.isMain !== true && this.panicking === undefined && !isHang(crash)) {
+      const { message, context } = describeCrash(this.host.root, crash);
+      this.host.world.report(noFailure, message, context);
+    }
     if (culprit === undefined) return this.listener.onFileFailure(failure);
     this.listener.onTestEnd(culprit.name, failure);
-    // If that test is left out, the report must still say that it takes others with it.
+    // If that test is a known failure, the report must still say that it takes others with it.
     this.listener.onFileFailure({
       lines: [`${culprit.name} ends the process, so no later test runs: add it to -skip in \`goArgs\``],
     });
@@ -122,7 +128,7 @@ export class TestProcess implements ProcessObserver {
     else if (action === 'PASS') this.end(test, 'passed');
     else if (action === 'SKIP') this.end(test, 'skipped');
     else if (action === 'FAIL' && isPanicking) this.panicking ??= test;
-    else if (action === 'FAIL') this.end(test, failureOf(test));
+    else if (action === 'FAIL') this.end(test, withHint(test, failureOf(test)));
   }
 
   private end(test: OpenTest, result: 'passed' | 'skipped' | TestFailure): void {
@@ -132,14 +138,26 @@ export class TestProcess implements ProcessObserver {
     this.listener.onTestEnd(test.name, result, test.skipReason);
   }
 
-  private describeCrash({ text, stack, location }: GoCrash): TestFailure {
-    const isTimeout = stack.some((call) => call.startsWith('testing.(*M).startAlarm'));
-    if (!isTimeout && !text.includes('all goroutines are asleep'))
+  private describeCrash(crash: GoCrash): TestFailure {
+    const { text, stack, location } = crash;
+    if (!isHang(crash))
       return { lines: [text, ...stack.map((call) => `at ${call}`)], ...(location && { location }) };
     // Go's stack is that of its timer or of `main`. The cause is where the tests' goroutines wait.
     const waits = describeWaits(this.host);
-    return { ...waits, lines: [text, ...waits.lines], isTimeout };
+    return { ...waits, lines: [text, ...waits.lines] };
   }
+}
+
+/** Whether the runner's time limit or a deadlock has ended the process. */
+function isHang({ text, stack }: GoCrash): boolean {
+  const isTimeout = stack.some((call) => call.startsWith('testing.(*M).startAlarm'));
+  return isTimeout || text.includes('all goroutines are asleep');
+}
+
+/** A call that is not simulated may be the cause of a failure, or only a probe. */
+function withHint({ unsupported }: OpenTest, failure: TestFailure): TestFailure {
+  if (unsupported === undefined) return failure;
+  return { ...failure, lines: [...failure.lines, `It tried to use ${unsupported}, which is not simulated.`] };
 }
 
 /** Lists the lines at which goroutines wait. The location is that of the newest test. */
@@ -166,7 +184,7 @@ const isInTestFile = ({ file }: SourceLine): boolean => file.endsWith('_test.go'
 const openTest = (name: string): OpenTest => ({ name, errors: [], output: [], isPaused: false });
 const isSubtestOf = (parent: OpenTest, test: OpenTest): boolean => test.name.startsWith(`${parent.name}/`);
 
-function failureOf({ errors, output, inherited, unsupported }: OpenTest): TestFailure {
+function failureOf({ errors, output, inherited }: OpenTest): TestFailure {
   if (errors.length === 0 && inherited !== undefined) return inherited;
   const [first = 'FAIL', ...rest] = errors.length > 0 ? errors : output;
   const [, file, line, summary = first] = locatedLine.exec(first) ?? [];
@@ -176,6 +194,5 @@ function failureOf({ errors, output, inherited, unsupported }: OpenTest): TestFa
   return {
     lines: lines.slice(Math.max(0, start)).filter((each) => each !== ''),
     ...(file !== undefined && { location: { file: withoutVersion(file), line: Number(line) } }),
-    ...(unsupported !== undefined && { unsupported }),
   };
 }

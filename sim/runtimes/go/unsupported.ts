@@ -1,10 +1,7 @@
 /**
  * Tells a probe from a need. A call that is not simulated fails with an ordinary error, and the run gets a
- * warning. If the process then crashes or exits with an error because of it, that violates
- * `process/fully-simulated`, and is not the program's failure. It counts as the reason if either holds:
- *
- *     the process's last words quote the error
- *     the process fails at once, and no process has ever survived that call from that line
+ * warning. If the process then fails at once, and no process has ever survived that call from that line, the
+ * failure is not the program's, and the run is inconclusive. After any other failure, the warnings are hints.
  *
  * A process has survived a call once 1 ms has passed, not counting stalls, or once `main` has begun.
  */
@@ -29,15 +26,7 @@ const immediateNs = nsPerMs;
 const lastWordsNs = 500 * nsPerMs;
 const lastLinesMax = 5;
 
-/** The errors of the features that do not fail with ENOSYS. */
-const errorTexts: Readonly<Record<string, RegExp>> = {
-  'child processes': /executable file not found|fork\/exec/,
-  '/proc': /\/proc\b/,
-  '/sys': /\/sys\/(?!unix)/,
-};
-const enosysText = /function not implemented/i;
-
-/** The errors that reveal a missing feature although the program made no call that the simulator saw. */
+/** The errors that hint at a missing feature although the program made no call that the simulator saw. */
 const symptoms: readonly (readonly [feature: string, text: RegExp])[] = [
   ['cgo', /CGO_ENABLED=0|requires cgo/],
   ['plugins', /plugin: not implemented/],
@@ -113,10 +102,8 @@ export class UnsupportedCalls {
     const words = crash === null ? recent.map(({ text }) => text) : [crash.text];
     const calls = [...this.calls.values()];
     const symptom = symptoms.find(([, text]) => text.test(words.at(-1) ?? ''));
-    const cause =
-      calls.findLast(({ feature }) => words.some((each) => (errorTexts[feature] ?? enosysText).test(each))) ??
-      (symptom && { feature: symptom[0], site: null }) ??
-      calls.findLast((call) => !this.survived.has(keyOf(call)));
+    const cause = calls.findLast((call) => !this.survived.has(keyOf(call)));
+    if (cause === undefined && symptom !== undefined) this.add(symptom[0], null);
     if (cause === undefined) return false;
     const { world, name: machine } = this.host;
     const { feature, site } = cause;
@@ -135,7 +122,6 @@ export class UnsupportedCalls {
       {
         ...(crash?.location && { location: crash.location }),
         ...at(site),
-        subject: { kind: 'unsupportedCall' },
         details: words.map(verbatim),
       },
     );

@@ -146,8 +146,7 @@ export class EventLoop implements ActiveHandle {
         return ++lastId;
       },
       emitBefore: (id: number, ...rest: unknown[]): void => {
-        const isImmediate = '_onImmediate' in (rest[1] as object);
-        send.restoreCause(id, isImmediate);
+        send.restoreCause(id);
         this.isCauseKept = false;
         this.watcher?.onTimerFired(rest[1] as Timer);
         asyncHooks.emitBefore(id, ...rest);

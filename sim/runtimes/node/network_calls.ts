@@ -31,7 +31,6 @@ export function networkCalls(process: RemoteProcess) {
   return {
     lookUp(name: string): Lookup {
       world.recorder?.lookups.push({ ...world.recorder.now(machine), lane: machine.number, name });
-      process.host.noteLookUp(name);
       return world.resolver.lookUp(machine.number, name);
     },
     /** Returns the machines with this name or IP address, whatever faults DNS has. */

@@ -82,8 +82,8 @@ export interface NodeOptions {
    */
   readonly openFilesMax?: number;
   /**
-   * Allows all uncaught errors and error exits, which also hides real crashes (default false). An exit that a
-   * fault explains does not need it: that is excused if a restart recovers.
+   * Allows all uncaught errors and error exits, which also hides real crashes (default false). A program that
+   * exits on purpose after a fault does not need it.
    */
   readonly mayFail?: boolean;
   /**
@@ -169,7 +169,7 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
       const steps = start.stepsIn(world);
       for (const { executable } of steps) session.compile(executable.program, { ...executable, files });
       world.declare(fullySimulated);
-      const runtime = new NodeRuntime(context, steps, { mayFail, restart });
+      const runtime = new NodeRuntime(world, steps, { mayFail });
       for (const { machine } of context.spawn(runtime, {
         restart,
         graceMs,
@@ -178,7 +178,7 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
       }))
         writeFiles('node', new ProcessHost(world, machine, () => undefined), files);
       return {
-        finalReads: () => runtime.supervision.conclude(absent),
+        finalReads: () => runtime.supervision.reportUnreachable(absent),
         dispose: () => session.close(),
       };
     },

@@ -34,8 +34,8 @@ import {
 } from './protocol.ts';
 import type { Escape, Located, SystemCalls } from './system_calls.ts';
 import { creationOf, keepOrigin, trackCallSites, withCallSite } from './call_sites.ts';
-import { CaughtErrors } from './caught_errors.ts';
 import { internalBinding } from './internals.ts';
+import { PrintedErrors } from './printed_errors.ts';
 
 /** A function of the program or of Node, whose arguments are only passed on. */
 export type Callback = (...args: unknown[]) => unknown;
@@ -98,7 +98,9 @@ const operationNs = 100_000;
 export class NodeProcess {
   readonly spec: ProcessSpec;
   readonly system = this.remote<SystemCalls>();
-  readonly errors = new CaughtErrors(this.system.send, realStackOf);
+  readonly errors = new PrintedErrors(this.system.send, realStackOf);
+  /** The promises that the entry module's top level has created, such as that of `main()`. */
+  readonly mainPromises = new WeakSet<object>();
   readonly name: string;
   readonly random: RandomStream;
   /** The start time, on the machine's clock. */
@@ -202,7 +204,7 @@ export class NodeProcess {
   /** Writes to stdout (`info`) or stderr. Binary data and parts of a character must stay bytes. */
   print(level: LogLevel, bytes: Buffer): void {
     const data = isUtf8(bytes) ? bytes.toString() : new Uint8Array(bytes);
-    if (typeof data === 'string') this.errors.onOutput(level, data);
+    if (typeof data === 'string') this.errors.onOutput(data);
     this.system.send.print(level, data);
   }
 
@@ -278,7 +280,7 @@ export class NodeProcess {
 
   onUncaught(error: unknown, escape: Escape = 'throw', origin = 'uncaughtException'): void {
     if (this.isOver) return;
-    this.errors.onSeen(error, { isCatchAll: true, escape });
+    this.errors.onSeen(error);
     try {
       // As in Node, the handlers get an Error for a rejection with any other value.
       const shown =
@@ -306,8 +308,8 @@ export class NodeProcess {
     if (this.isOver) return;
     this.attempt(() => {
       const mode = this.rejectionMode;
-      const escape = this.errors.mainPromises.has(promise) ? 'main' : 'rejection';
-      this.errors.onSeen(reason, { isCatchAll: true, escape });
+      const escape = this.mainPromises.has(promise) ? 'main' : 'rejection';
+      this.errors.onSeen(reason);
       if ((mode !== 'strict' && this.api.emit('unhandledRejection', reason, promise)) || mode === 'none')
         return;
       if (mode.startsWith('warn')) {
@@ -339,7 +341,6 @@ export class NodeProcess {
 
   exit(code: number, thrown?: Error, escape: Escape = 'throw'): void {
     if (this.isOver) return;
-    if (!this.hasRunOutOfWork) this.errors.onExit();
     this.api.exitCode = code;
     if (this.api._exiting !== true) {
       this.api._exiting = true;
@@ -473,7 +474,6 @@ export function takeTurns<Result>(
       hadActivity = false;
       if (running !== null && idleCount < running.idleIterations) return void nextRound(round);
       try {
-        running?.errors.stopWatching();
         running = null;
         onTurn();
         const step = turns.next();
@@ -500,28 +500,6 @@ export function installTurns(): void {
   thread.on('unhandledRejection', (reason, promise) => running?.onUnhandled(reason, promise));
   thread.on('rejectionHandled', (promise) => running?.api.emit('rejectionHandled', promise));
   thread.removeAllListeners('warning');
-  // loader/handlers.ts inserts the calls of these three.
-  const { apply } = Reflect;
-  const onCaught = (error: unknown, isCatchAll: boolean, mayExit: boolean): void =>
-    running?.errors.onSeen(error, { isCatchAll, mayExit });
-  // The `catch` method of another object may compare its argument, which is often a class of errors.
-  const wrap = (handler: unknown, isCatchAll: boolean, mayExit: boolean, receiver?: unknown): unknown =>
-    typeof handler === 'function' &&
-    handler !== Error &&
-    !(handler.prototype instanceof Error) &&
-    (receiver === undefined || 'then' in Object(receiver))
-      ? new Proxy(handler, {
-          apply: (_, self, args): unknown => (
-            onCaught(args[0], isCatchAll, mayExit),
-            apply(handler, self, args)
-          ),
-        })
-      : handler;
-  Object.defineProperties(globalThis, {
-    __detcdCaught: { value: onCaught },
-    __detcdLoop: { value: (loop: number, error?: unknown) => running?.errors.onLoop(loop, error) },
-    __detcdHandler: { value: wrap },
-  });
 }
 
 // --- Helpers for replacing Node's APIs

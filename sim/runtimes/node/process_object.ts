@@ -92,7 +92,6 @@ function sendSignal(process: NodeProcess, pid: number, number: number): number {
   const { api, spec } = process;
   if (pid !== spec.pid || name === undefined || name === 'SIGSTOP' || spec.child?.thread !== undefined)
     return process.remote<TaskCalls>().call.signal(pid, number) ? 0 : -errnos.ESRCH;
-  if (name === 'SIGTERM' || name === 'SIGINT') process.errors.onOwnSignal();
   // A signal to the process itself takes effect before the call returns.
   if (name !== 'SIGKILL' && api.listenerCount(name) > 0) process.later(() => api.emit(name, name, number), 0);
   else handleSignal(process, number);
@@ -395,7 +394,7 @@ function consoleOf(process: NodeProcess): object {
       const fields = args.find((each): each is object => typeof each === 'object' && each !== null);
       const text = formatWithOptions({ breakLength: Infinity }, ...args);
       for (const each of args) process.errors.onSeen(each);
-      process.errors.onOutput(level, text);
+      process.errors.onOutput(text);
       process.system.send.log(level, text, jsonOf(fields));
     };
   const [log, begun] = [line('info'), new Map<string, number>()];

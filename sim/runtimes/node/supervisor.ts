@@ -1,9 +1,9 @@
 /** Starts and stops a user's Node program, and reports its failures. */
 import { formatUserFrames, framesOf, locate } from '../../run/world/location.ts';
 import type { Process, ProcessHost, Runtime } from '../../run/machines/process.ts';
-import type { RestartPolicy } from '../../run/machines/process_machine.ts';
 import { reportAssertion } from '../../run/machines/thrown.ts';
-import type { ProgramFailure, SupervisionContext } from '../exits.ts';
+import { checkExit, notePrintedError, type ProgramFailure } from '../../run/verdict/nothing_crashes.ts';
+import type { World } from '../../run/world/world.ts';
 import { Supervision } from '../supervision.ts';
 import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
 import { signals } from './linux_constants.ts';
@@ -19,7 +19,6 @@ const linesShown = 5;
 /** The options of `node` that decide which failures are violations. */
 interface FailurePolicy {
   readonly mayFail: boolean;
-  readonly restart: RestartPolicy | undefined;
   /** The functions that take these options, for advice. */
   readonly functions?: string;
 }
@@ -36,19 +35,14 @@ export class NodeRuntime implements Runtime {
   private readonly steps: readonly ChainStep[];
   private readonly policy: FailurePolicy;
 
-  constructor(context: SupervisionContext, steps: readonly ChainStep[], policy: FailurePolicy) {
-    this.supervision = new Supervision(
-      context,
-      policy.functions ?? 'node() or nodeWorkload()',
-      policy.restart,
-    );
+  constructor(world: World, steps: readonly ChainStep[], policy: FailurePolicy) {
+    this.supervision = new Supervision(world, policy.functions ?? 'node() or nodeWorkload()');
     this.steps = steps;
     this.policy = policy;
   }
 
   /** `createCalls` adds to the process's system calls, or replaces some. */
   start(host: ProcessHost, createCalls?: (process: RemoteProcess) => object): Process {
-    this.supervision.exits.watch(host);
     return startChain(host, this.steps, (own, step) => this.startStep(own, step, createCalls));
   }
 
@@ -70,13 +64,13 @@ export class NodeRuntime implements Runtime {
     const { host, process } = task;
     const own = createSystemCalls(process, (text, options) => host.log(text, options));
     const calls = { ...own, ...task.createCalls(own) };
+    // A command of a script stands for the supervised process.
+    const owner = task.parent === null ? host.root : host;
     const supervisor: Supervisor = {
       exit: (given, thrown, bySignal = false) => {
         const code = task.isThread ? given : given & 255;
         if (thrown !== undefined) logUncaught(host, thrown, (text) => calls.log('error', text));
-        if (code !== 0 && !host.isTerminating)
-          this.supervision.noteFailure(host, thrown === undefined ? [] : [thrown.message, ...thrown.causes]);
-        const failure = thrown && describeError(task, thrown);
+        const failure = thrown && describeError(owner, thrown);
         if (failure !== undefined) this.supervision.countError(host, failure);
         const isChild = task.parent !== null;
         const isChecked = thrown !== undefined || !(task.isThread || (isChild && bySignal));
@@ -84,15 +78,14 @@ export class NodeRuntime implements Runtime {
         if (thrown?.assertion !== undefined && isWorkload)
           reportAssertion(host.world, host.machine.number, thrown.assertion, thrown.stack);
         else if (isChecked && !this.policy.mayFail && step.onFailure === undefined)
-          this.supervision.exits.check(host, code, failure, isChild);
+          checkExit(host, { code, uncaught: failure, isChild });
         task.end(code, bySignal);
       },
-      handled: (error, handling, isNew) => {
-        const failure = describeError(task, error);
+      printedError: (error, isNew) => {
+        const failure = describeError(owner, error);
         if (isNew) this.supervision.countError(host, failure);
-        if (!this.policy.mayFail) this.supervision.exits.onError(host, failure, handling);
+        notePrintedError(host, failure);
       },
-      carriedOn: (isSameLoop) => this.supervision.exits.onCarriedOn(host, isSameLoop),
       unreachable: (name, port, machines, where) =>
         this.supervision.noteAttempt({ caller: host.machine.number, name, port, machines, where }),
       outlivedGrace: (handles) => logKill(host, handles),
@@ -111,10 +104,9 @@ function logUncaught({ world }: ProcessHost, thrown: ThrownError, print: (text: 
   if (world.trace.length === event) world.recorder?.crashLines.delete(event);
 }
 
-function describeError(task: Task, thrown: ThrownError): ProgramFailure {
-  // A command of a script stands for the supervised process.
-  const host = task.parent === null ? task.host.root : task.host;
-  const { name, origin, escape, emitted } = thrown;
+/** Describes an error of `host`, which is the supervised process unless the program has started it. */
+export function describeError(host: ProcessHost, thrown: ThrownError): ProgramFailure {
+  const { name, isBug, escape, emitted } = thrown;
   const text = thrown.message.split('\n')[0] ?? '';
   const stack = formatUserFrames(thrown.stack).slice(0, linesShown);
   const crashKinds = describeEscape(thrown);
@@ -127,7 +119,7 @@ function describeError(task: Task, thrown: ThrownError): ProgramFailure {
   const details = crashKinds.map((each): ViolationDetail => ({ ...each, role: 'crashKind' }));
   details.push(...stack.map(verbatim));
   // An operation catches only the errors of the promise that it awaits.
-  if (escape === 'workload' && emitted === undefined && origin !== 'bug')
+  if (escape === 'workload' && emitted === undefined && !isBug)
     details.push(
       msg(
         'node/workload-failure-hint',
@@ -138,7 +130,7 @@ function describeError(task: Task, thrown: ThrownError): ProgramFailure {
   return {
     text: `${name}: ${text}`,
     stack,
-    origin,
+    isBug,
     hasEscaped: escape !== 'main',
     message: about('uncaughtError').msg('process/uncaught-error', '{machine} threw {name}: {text}{escape}', {
       machine: host.name,

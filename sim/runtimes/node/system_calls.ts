@@ -13,7 +13,6 @@ import type { StructuredMessage } from '../../base/message.ts';
 import type { SourceLine, SourceLocation } from '../../trace/violation.ts';
 import { FileError } from '../../world/disk/inodes.ts';
 import type { SocketAddress } from '../../world/ports.ts';
-import type { Handling, ProgramFailure } from '../exits.ts';
 import { hitCollectors, type LoadedSource, type RawHit } from './breakpoint/hit_collector.ts';
 import { Mounts } from './host/mounts.ts';
 import { inputsOf } from './host/inputs.ts';
@@ -48,11 +47,10 @@ export type Escape = 'main' | 'throw' | 'rejection' | 'workload';
 /** An error of a program, as plain data. */
 export interface ThrownError extends Pick<NodeJS.ErrnoException, 'name' | 'message' | 'stack' | 'code'> {
   readonly escape: Escape;
-  readonly origin: ProgramFailure['origin'];
+  /** See `ProgramFailure.isBug`. */
+  readonly isBug: boolean;
   /** The result of `assertionOf`. */
   readonly assertion: readonly string[] | undefined;
-  /** The messages of the errors that it wraps. */
-  readonly causes: readonly string[];
   /** Set for an `error` event without a listener: the emitter's class, and the stack of the `emit`. */
   readonly emitted?: { readonly emitter: string; readonly stack: string } | undefined;
 }
@@ -67,12 +65,8 @@ export interface Supervisor {
    * ended it, if any. If `bySignal`, the code is 128 plus the signal's number.
    */
   exit(code: number, thrown?: ThrownError, bySignal?: boolean): void;
-  /** Called when the process has caught or logged an error. `isNew` is set when it first logs that error. */
-  handled(error: ThrownError, handling: Handling, isNew: boolean): void;
-  /**
-   * Reports that other work has outlived the handled errors, or that a loop that one has ended runs again.
-   */
-  carriedOn(isSameLoop: boolean): void;
+  /** Called when the process prints an error that it has caught. `isNew` is set the first time. */
+  printedError(error: ThrownError, isNew: boolean): void;
   /**
    * Called when `host` did not resolve (`port` is then null), or when none of its `machines` accepted a
    * connection.
@@ -150,8 +144,7 @@ export function startBuiltIn(
     },
     // Nothing needs reporting here: a built-in program connects only to its own peers, and has no SIGTERM
     // handler.
-    handled: () => undefined,
-    carriedOn: () => undefined,
+    printedError: () => undefined,
     unreachable: () => undefined,
     outlivedGrace: () => undefined,
   };
@@ -169,13 +162,11 @@ function timerCalls(process: RemoteProcess) {
       if (cause !== causes.at(-1)?.cause) causes.push({ firstTimer, cause });
     },
     /** Gives what the process does next the cause that was kept for this timer. */
-    restoreCause(timer: number, isImmediate: boolean): void {
+    restoreCause(timer: number): void {
       const count = partitionPoint(causes, ({ firstTimer }) => firstTimer <= timer);
       host.machine.cause = causes[Math.max(0, count - 1)]?.cause ?? -1;
-      if (!isImmediate) host.world.loops.onTimer(host.machine.cause);
     },
     post(callback: CallbackId, delayNs: number): void {
-      host.world.loops.onIo(host.machine.cause, delayNs);
       host.post(() => process.invoke(callback), delayNs);
     },
     setTimer(callback: CallbackId, delayNs: number): void {

@@ -73,7 +73,7 @@ export function nodeWorkload(program: string, options: NodeWorkloadOptions = {})
       session.compile(file, { replace, env });
       context.world.declare(fullySimulated);
       const executable = { program: file, args: [], env, replace, isWorkload: true };
-      const runtime = new NodeRuntime(context, [{ executable }], { mayFail: false, restart: 'never' });
+      const runtime = new NodeRuntime(context.world, [{ executable }], { mayFail: false });
       const processes = new WeakMap<ProcessHost, WorkloadProcess>();
       return {
         run(host, phase, client) {
@@ -82,7 +82,7 @@ export function nodeWorkload(program: string, options: NodeWorkloadOptions = {})
           process.run(phase, client);
           return () => process.command('over', phase);
         },
-        report: () => runtime.supervision.conclude(absent),
+        report: () => runtime.supervision.reportUnreachable(absent),
         dispose: () => session.close(),
       };
     },

@@ -188,6 +188,7 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
     numberedFirst: true,
     hasRoles: true,
     collapsed: true,
+    hasOwnCheckers: true,
     // No fixed recovery time is needed, because the final reads wait until the cluster has recovered.
     recoveryMs: 0,
     faults: etcdFaults,

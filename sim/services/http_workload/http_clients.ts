@@ -1,11 +1,10 @@
 /**
- * The clients of `httpWorkload` in one run. They know nothing of the application, so they learn what it can
- * do before any fault, and demand only that afterwards:
+ * The clients of `httpWorkload` in one run. They know nothing of the application, so only the baseline says
+ * how well each route must do after the faults:
  *
- *     setup         c1 logs in, requests each route from each machine, and notes those that are served
+ *     setup         c1 logs in, and requests each route once
  *     workload      every client requests random routes, and leaves slow requests open
- *     recovery      the runner repeats each served route, until it is served again (served_again.ts)
- *     report        the requests that are still open get until their deadline
+ *     afterwards    the requests that are still open get until their deadline
  *
  * No status is wrong while faults are active.
  */
@@ -14,6 +13,7 @@ import { UsageError } from '../../base/input.ts';
 import { headerOf } from '../../protocols/hpack.ts';
 import type { HttpTarget } from '../../run/machines/http_exchange.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
+import type { LastingGoal } from '../../run/recovery/goals.ts';
 import type { OperationWait, PendingOperation, WorkloadPhase } from '../../run/workload/clients.ts';
 import type { ProgramClient, WorkloadContext, WorkloadRuntime } from '../../run/workload/workload_program.ts';
 import type { World } from '../../run/world/world.ts';
@@ -61,7 +61,6 @@ const setupRoutesMax = 40;
 const methodOrder = ['POST', 'PUT', 'GET', 'HEAD', 'PATCH', 'DELETE'];
 
 const isFixed = ({ serverPath }: Route): boolean => serverPath === undefined;
-const isRead = ({ method }: Route): boolean => method === 'GET' || method === 'HEAD';
 const statusOf = (response: HttpResponse | undefined): number => response?.status ?? Infinity;
 const responseOf = (sent: SentRequest | undefined): HttpResponse | undefined =>
   sent?.outcome && 'body' in sent.outcome ? sent.outcome : undefined;
@@ -82,13 +81,10 @@ function inOrder(routes: Iterable<Route>): Route[] {
 export class HttpClients implements WorkloadRuntime {
   readonly checksOwnPhases = true;
   private readonly world: World;
-  private readonly random: RandomStream;
   private readonly plan: HttpPlan;
   private readonly servers: readonly number[];
   private readonly verdict: HttpVerdict;
   private readonly ids = new KnownIds();
-  /** The routes that must be served again after the faults. */
-  private readonly served = new Set<Route>();
   /** The requests that have no outcome yet, oldest first. */
   private readonly open = new Set<SentRequest>();
   private readonly documentRoute: Route | undefined;
@@ -99,7 +95,6 @@ export class HttpClients implements WorkloadRuntime {
 
   constructor({ world, recovery }: WorkloadContext, plan: HttpPlan) {
     this.world = world;
-    this.random = world.workloadRandom.fork('http/repeats');
     this.plan = plan;
     this.routes = plan.routes;
     this.documentRoute = plan.documentPath === undefined ? undefined : routeOfPath(plan.documentPath);
@@ -118,8 +113,8 @@ export class HttpClients implements WorkloadRuntime {
     return () => undefined;
   }
 
-  report(): void {
-    this.verdict.conclude(this.open);
+  finalGoals(): LastingGoal[] {
+    return [this.verdict.noHangGoal(this.open)];
   }
 
   dispose(): void {
@@ -179,36 +174,27 @@ export class HttpClients implements WorkloadRuntime {
       if (this.nowNs > startNs + (this.hasResponse ? setupNsMax : firstResponseNs)) break;
       const status = yield* this.tryRoute(caller, route, random);
       if (status === Infinity && this.lastSent?.outcome?.status === 'refused') break;
-      this.verdict.noteBaseline(route, status);
       if (status === 401 && !isFixed(route) && !session.rejections.has(route)) locked ??= route;
     }
     if (locked !== undefined && !session.isLoggedIn) this.verdict.noteNoLogin(locked, session.rejections);
   }
 
-  /** Notes whether a route is served, and returns its status. */
+  /** Requests a route, and returns its status. */
   private *tryRoute(caller: Caller, route: Route, random: RandomStream): Steps<number> {
-    const { session, served } = this;
+    const { session } = this;
     let request = session.draw(route, random);
-    const [server, ...others] = random.shuffle([...this.servers]) as [number, ...number[]];
-    const sendTo = (machine: number): ReturnType<Send> =>
-      session.request(this.sender(caller, machine, patienceMs.other), route, request, random);
-    let response = yield* sendTo(server);
+    const send = this.sender(caller, random.pick(this.servers), patienceMs.other);
+    let response = yield* session.request(send, route, request, random);
     if (isInvalid(response) && !isFixed(route)) {
       request = route.draw(random, this.ids, { isTypical: true });
-      response = yield* sendTo(server);
+      response = yield* session.request(send, route, request, random);
     }
-    const status = statusOf(response);
-    if (isRead(route) && status < 500) served.add(route);
-    // Many servers reject a duplicate with 500. Such a route may fail at any later time without a fault.
-    if (!isRead(route) && status < 300 && statusOf(yield* sendTo(server)) < 500) served.add(route);
-    for (const other of served.has(route) ? others : []) yield* sendTo(other);
-    return status;
+    return statusOf(response);
   }
 
   private *workload(caller: Caller, streams: RandomStream): Steps {
     const { routes, session } = this;
     if (routes.length === 0) return;
-    this.verdict.noteWorkloadStart();
     // Rows should accumulate, and the hash of a password takes much CPU time.
     const weighted = routes.flatMap((route) =>
       route.method === 'DELETE' || session.isEntry(route) ? [route] : [route, route, route],
@@ -221,8 +207,7 @@ export class HttpClients implements WorkloadRuntime {
       const sleepMs =
         random.between(...pauseMs) + Math.max(0, this.nowNs - this.world.healedNs) / nsPerMs / 20;
       const send = this.sender(caller, server, patienceMs.workload);
-      const response = yield* session.request(send, route, session.draw(route, random), random);
-      if (isRead(route) && statusOf(response) < 300) this.served.add(route);
+      yield* session.request(send, route, session.draw(route, random), random);
       yield (resume) => caller.client.sleep(sleepMs, resume);
     }
   }
@@ -260,35 +245,6 @@ export class HttpClients implements WorkloadRuntime {
     return responseOf(sent);
   }
 
-  /**
-   * Returns a request that the runner sends after the faults. A 401 would count as served, and hide a broken
-   * route behind a lost session. So any new login is a part of this operation.
-   */
-  private probeOf(route: Route, server: number): OperationWait {
-    const { session, random } = this;
-    const request = session.draw(route, random);
-    const operationOf = (each: Route, sent: RouteRequest): RouteOperation =>
-      this.operationOf(each, sent, server, patienceMs.other);
-    return {
-      ...operationOf(route, request),
-      send(host, { event, complete }) {
-        let lastResult: Parameters<typeof complete>;
-        const send: Send = function* (each, outgoing) {
-          let sent: SentRequest | undefined;
-          yield (resume) => {
-            sent = operationOf(each, outgoing).open(host, (...result) => {
-              lastResult = result;
-              resume();
-            });
-          };
-          return responseOf(sent);
-        };
-        const steps = session.request(send, route, request, random);
-        host.post(() => runSteps(steps, () => complete(...lastResult)), 0, event);
-      },
-    };
-  }
-
   private operationOf(route: Route, request: RouteRequest, server: number, waitMs: number): RouteOperation {
     const { target } = this.plan;
     const { method } = route;
@@ -320,12 +276,7 @@ export class HttpClients implements WorkloadRuntime {
       },
       options: { timeoutMs: operationTimeoutMs },
       server,
-      route: {
-        name: nameOf(route),
-        isRepeatable: () => this.served.has(route),
-        mayUseUpQuota: !isRead(route),
-      },
-      repeat: (to) => this.probeOf(route, to || this.random.pick(this.servers)),
+      route: { name: nameOf(route), isGenerated: !isFixed(route) },
       open,
     };
   }
@@ -339,7 +290,7 @@ export class HttpClients implements WorkloadRuntime {
     if ('reason' in outcome) return complete({ status: outcome.status }, outcome.reason);
     const { status, body } = outcome;
     this.hasResponse = true;
-    if (route !== this.documentRoute) this.verdict.noteStatus(route, status);
+    if (route !== this.documentRoute) this.verdict.noteResponse(route);
     if (status < 300) request.onSuccess?.(body, headerOf(outcome.headers, 'location'));
     complete({ status: 'ok', response: { status, body } });
   }

@@ -1,13 +1,12 @@
 /** The properties of `httpWorkload`, with their violations and warnings. */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
+import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { HttpTarget } from '../../run/machines/http_exchange.ts';
-import type { RecoveryGoals } from '../../run/recovery/goals.ts';
-import { explainNoListener } from '../../run/verdict/operation_kinds.ts';
-import { readiness } from '../../run/verdict/root_cause.ts';
+import type { LastingGoal, RecoveryGoals } from '../../run/recovery/goals.ts';
+import { explainNoListener } from '../../run/activity/operation_kinds.ts';
 import { setupCompletes } from '../../run/workload/workload_phases.ts';
 import type { World } from '../../run/world/world.ts';
-import { dispositionOf, isServed } from '../../trace/served.ts';
 import type { Property } from '../../trace/violation.ts';
 import type { OpenRequest, Outcome } from './open_request.ts';
 import { nameOf, type Route } from './routes.ts';
@@ -30,11 +29,6 @@ const noHang: Property = {
     'Once all faults have ended, the server responds to every request that reached it, or closes its connection (liveness).',
 };
 
-const pathsServed: Property = {
-  id: 'http/paths-served',
-  guarantee: 'Each of `paths` that responds is served at least once.',
-};
-
 const bodyCharsMax = 120;
 
 /** Collects what the clients of one run observe, and reports it. */
@@ -42,11 +36,8 @@ export class HttpVerdict {
   private readonly world: World;
   private readonly target: HttpTarget;
   private readonly recovery: RecoveryGoals;
-  private readonly statuses = new Set<number>();
-  /** The lowest status of each route that has had a response. */
-  private readonly responsive = new Map<Route, number>();
-  private hasStarted = false;
-  private hasFailingPath = false;
+  /** The routes that have had a response. */
+  private readonly responsive = new Set<Route>();
 
   constructor(world: World, target: HttpTarget, recovery: RecoveryGoals) {
     this.world = world;
@@ -54,22 +45,8 @@ export class HttpVerdict {
     this.recovery = recovery;
   }
 
-  noteStatus(route: Route, status: number): void {
-    this.responsive.set(route, Math.min(status, this.responsive.get(route) ?? status));
-    if (this.world.healedNs === Infinity) this.statuses.add(status);
-  }
-
-  /** Warns about a path of the user's that fails before any fault. */
-  noteBaseline(route: Route, status: number): void {
-    if (route.serverPath !== undefined || status < 400 || status === Infinity) return;
-    this.hasFailingPath = true;
-    this.world.warn(
-      msg(
-        'http/failing-path',
-        'httpWorkload: {route} had the status {status} before any fault, so it tests little. Pass `paths` that succeed, `headers` with credentials, or `openApi`, or add its data in the `setup` of the database.',
-        { route: nameOf(route), status },
-      ),
-    );
+  noteResponse(route: Route): void {
+    this.responsive.add(route);
   }
 
   /** Warns of a route that needs credentials. `rejections` are the responses to the attempts to get some. */
@@ -125,58 +102,22 @@ export class HttpVerdict {
     );
   }
 
-  /** Runs the world until the open requests have ended or missed their deadline, and reports the results. */
-  conclude(open: ReadonlySet<SentRequest>): void {
-    const { world } = this;
-    if (!this.hasStarted || world.violations.some(({ id }) => id === readiness.id)) return;
+  /** Returns the goal that each of the open requests ends. Its deadline counts from the healing at the earliest. */
+  noHangGoal(open: ReadonlySet<SentRequest>): LastingGoal {
+    const { world, recovery } = this;
     world.declare(noHang);
-    const reported = new Set<Route | null>();
-    for (let hung; (hung = this.awaitHung(open, reported)).length > 0;) {
-      reported.add(this.suspectOf(hung[0] as SentRequest));
-      this.reportHang(hung);
-    }
-    for (const [route, status] of this.responsive)
-      if (route.serverPath === undefined && !isServed(dispositionOf({ status })))
-        world.leaveUndecided(
-          pathsServed,
-          msg(
-            'http/never-served',
-            '{route} always had a status such as {status}, even before any fault. Fix it, or pass other `paths`',
-            { route: nameOf(route), status },
-          ),
-        );
-    if (!this.hasFailingPath && [...this.statuses].every((status) => status >= 400))
-      world.warn(
-        msg(
-          'http/no-success',
-          'httpWorkload: no request succeeded, so the run tested little. The statuses were {statuses}. Check the base path, or pass `headers` with credentials.',
-          { statuses: [...this.statuses].sort((a, b) => a - b) },
-        ),
-      );
-  }
-
-  /** Call it when the faults begin. */
-  noteWorkloadStart(): void {
-    this.hasStarted = true;
-  }
-
-  /** Returns the requests that still wait for the server when the oldest of them misses its deadline. */
-  private awaitHung(open: ReadonlySet<SentRequest>, reported: ReadonlySet<Route | null>): SentRequest[] {
-    const { world } = this;
-    for (;;) {
-      const waiting = [...open].filter(
-        (each) =>
-          each.route.isEventStream !== true &&
-          each.connection.awaitsServer &&
-          !reported.has(this.suspectOf(each)),
-      );
-      const oldest = waiting[0]?.connection;
-      if (oldest === undefined) return [];
-      // The deadline can grow meanwhile, because the server may set a longer timeout.
-      const dueNs = Math.max(world.healedNs, oldest.startedNs) + this.recovery.deadlineMs * nsPerMs;
-      if (world.scheduler.nowNs >= dueNs) return waiting;
-      world.run(Math.min(dueNs, world.scheduler.nowNs + nsPerSecond));
-    }
+    const waiting = (): SentRequest[] =>
+      [...open].filter(({ route, connection }) => route.isEventStream !== true && connection.awaitsServer);
+    const isOverdue = ({ connection }: SentRequest): boolean =>
+      world.scheduler.nowNs >= Math.max(world.healedNs, connection.startedNs) + recovery.deadlineMs * nsPerMs;
+    return {
+      brokenNs: () => (waiting().some(isOverdue) ? Infinity : -Infinity),
+      isConfirmed: () => waiting().length === 0,
+      onMissed: () => {
+        const bySuspect = groupBy(waiting(), (each) => this.suspectOf(each) ?? 'any');
+        for (const alike of bySuspect.values()) if (alike.some(isOverdue)) this.reportHang(alike);
+      },
+    };
   }
 
   /**

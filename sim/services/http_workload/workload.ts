@@ -48,7 +48,7 @@ const optionsSchema = z
  * A workload for any HTTP service. Its clients send requests while faults are injected, and it checks that:
  *
  * - `http/no-hang`: after the faults, every request that reached the server gets a response or is closed.
- * - `workload/serves-again`: after the faults, every route that was served before is served again.
+ * - `workload/serves-again`: after the faults, every route does as well as without faults.
  *
  * No status is wrong while faults are active. Give the service `ready`, so that the workload waits for it.
  * Throws UsageError if the URL, an option or the OpenAPI document is invalid.
@@ -87,8 +87,6 @@ export function httpWorkload(baseUrl: string, options: HttpWorkloadOptions = {})
     runtime: 'http',
     env: headers,
     options: { ...options, baseUrl, openApi: file ?? openApi },
-    // The workload cannot know which requests ought to succeed. It warns if none does.
-    operationKind: () => null,
     create(context) {
       const { world } = context;
       if (world.dns.resolve(name).length === 0) {

@@ -22,22 +22,16 @@ export interface Step {
   readonly isSideBySide?: boolean;
   /** Whether each test is an operation, because the file sends no requests (default false). */
   readonly recordsTests?: boolean;
-  /** Kills the process after this many of `Traffic.writes` (default: never). */
-  readonly writesMax?: number;
-  /** The time after which a test is given up in a run that has had a fault (default: `hangNs`). */
-  readonly patienceNs?: number;
+  /** Returns the time after which a test is given up in a run that has had a fault (default: `hangNs`). */
+  readonly patienceNs?: () => number;
   /** Gets each result in an event of its own, outside any process. */
-  readonly onResult?: (result: TestResult, execution: Execution) => void;
+  readonly onResult: (result: TestResult, execution: Execution) => void;
 }
 
 /** The result of one test in one execution. */
 export interface TestResult {
   readonly name: string;
   readonly failure: TestFailure | undefined;
-  /** The value of `Traffic.isDisturbed` when it ended. */
-  readonly isDisturbed: boolean;
-  /** Whether it, or a hook before it, got the status 429. */
-  readonly wasRateLimited: boolean;
   /** The trace events that lead up to a failure. */
   readonly evidence: readonly number[];
 }
@@ -52,6 +46,9 @@ export class Execution {
   readonly step: Step;
   readonly host: ProcessHost;
   readonly traffic: Traffic;
+  readonly startNs: number;
+  /** Whether an earlier step has executed the same file. */
+  readonly isRepetition: boolean;
   readonly results: TestResult[] = [];
   /** The reason of each test that skipped itself and gave one. */
   readonly skipReasons: string[] = [];
@@ -65,12 +62,13 @@ export class Execution {
   private readonly timeline: { readonly fromEvent: number; readonly test: string | undefined }[] = [];
 
   /** `host` is the client's own process. */
-  constructor(host: ProcessHost, client: ProgramClient, step: Step) {
+  constructor(host: ProcessHost, client: ProgramClient, step: Step, isRepetition: boolean) {
+    this.isRepetition = isRepetition;
     this.step = step;
     this.host = host;
     this.client = client;
     this.traffic = new Traffic(host, client);
-    this.progressNs = host.world.scheduler.nowNs;
+    this.startNs = this.progressNs = host.world.scheduler.nowNs;
   }
 
   get failures(): TestResult[] {
@@ -83,7 +81,7 @@ export class Execution {
   }
 
   /** Starts the process. `onEnd` is called after the last `onResult`. */
-  start(runner: TestRunner, hasHadFault: () => boolean, onEnd: () => void): void {
+  start(runner: TestRunner, onEnd: () => void): void {
     const { host, traffic, step } = this;
     const { world, machine } = host;
     let exitCode: number | undefined;
@@ -94,8 +92,7 @@ export class Execution {
     const random = child.host.forkRandom().fork('timing');
     const meanNs = random.pick(loopbackMeansNs);
     child.host.drawLoopbackDelayNs = () => random.exponential(meanNs);
-    host.io = traffic;
-    traffic.onWrite = () => traffic.writes === step.writesMax && world.after(0, killAll);
+    host.callObserver = traffic;
     child.host.onEnd(() =>
       world.after(0, () => {
         killAll();
@@ -105,13 +102,12 @@ export class Execution {
     );
     const watch = (): void => {
       if (child.host.hasEnded) return;
-      const limitNs = hasHadFault() ? (step.patienceNs ?? hangNs) : hangNs;
+      const limitNs = world.hasHadFault ? (step.patienceNs?.() ?? hangNs) : hangNs;
       if (world.scheduler.nowNs - this.progressNs < limitNs) return world.after(nsPerSecond, watch);
       const waits = runner.describeHang?.(child.host);
       this.abort({
         ...waits,
         lines: [`it did not end within ${Math.round(limitNs / nsPerSecond)} s`, ...(waits?.lines ?? [])],
-        isTimeout: true,
       });
       killAll();
     };
@@ -138,27 +134,21 @@ export class Execution {
   private onTestEnd(name: string, outcome: 'passed' | 'skipped' | TestFailure, skipReason = ''): void {
     const { world, machine } = this.host;
     const failure = typeof outcome === 'string' ? undefined : outcome;
-    this.traffic.hasSeenError ||=
-      failure !== undefined && (failure.isTimeout === true || this.traffic.isDisturbed);
-    const { isDisturbed, wasRateLimited } = this.traffic;
     const complete = this.running.get(name);
-    if (failure !== undefined && isDisturbed) complete?.({ status: 'unknown' }, failure.lines[0]);
-    else complete?.({ status: 'ok', response: { ok: failure === undefined } });
+    complete?.({ status: 'ok', response: failure === undefined ? 'passed' : { error: failure.lines[0] } });
     this.running.delete(name);
     if (skipReason !== '') this.skipReasons.push(skipReason);
     this.noteProgress();
     if (outcome === 'skipped') return;
     const evidence = failure === undefined ? [] : lastResponsesOf(world, machine.number);
-    const result = { name, failure, isDisturbed, wasRateLimited, evidence };
-    this.traffic.wasRateLimited = false;
+    const result = { name, failure, evidence };
     this.results.push(result);
-    world.after(0, () => this.step.onResult?.(result, this));
+    world.after(0, () => this.step.onResult(result, this));
   }
 
   /** `code` is undefined if a fault has ended the client itself. */
   private onExit(code: number | undefined): void {
     const { world, name } = this.host;
-    this.traffic.hasSeenError ||= code === undefined;
     const isExplained = this.running.size === 0 && (code === 0 || this.failures.length > 0);
     if (isExplained) return;
     const lastLine = world.logs.lastLineOf(name, world.scheduler.nowNs / nsPerMs);

@@ -3,7 +3,7 @@ import { nsPerMs } from '../../../core/limits.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import type { WorkloadPhase } from '../../run/workload/clients.ts';
 import type { TestRunner, TestSuite } from '../../run/workload/test_runner.ts';
-import type { ProgramClient, WorkloadContext, WorkloadRuntime } from '../../run/workload/workload_program.ts';
+import type { ProgramClient, WorkloadContext } from '../../run/workload/workload_program.ts';
 import { Execution, type Step } from './execution.ts';
 import { forwardLocalhost } from './traffic.ts';
 
@@ -14,9 +14,8 @@ const pollNs = 100 * nsPerMs;
 /** The most steps during a long outage, which would otherwise boot hundreds of processes. */
 const stepsPerSlowdown = 8;
 
-/** A workload that follows a plan, once all clients have started. */
-export class Executor implements WorkloadRuntime {
-  readonly checksOwnPhases = true;
+/** Follows a plan, once all clients have started. */
+export class Executor {
   /** All that have started. */
   readonly executions: Execution[] = [];
   private readonly running = new Set<Execution>();
@@ -47,7 +46,8 @@ export class Executor implements WorkloadRuntime {
     return () => undefined;
   }
 
-  awaitRecovery(): void {
+  /** Runs the world until the plan has ended. */
+  finish(): void {
     if (this.state !== 'done') this.context.world.run(Infinity, () => this.state === 'done');
   }
 
@@ -76,12 +76,13 @@ export class Executor implements WorkloadRuntime {
   }
 
   private execute(step: Step): void {
-    const { world, injector } = this.context;
+    const { world } = this.context;
+    const isRepetition = this.executions.some((each) => each.step.file === step.file);
     const [first, ...others] = [...this.clients.values()]
       .filter(({ host }) => !host.hasEnded)
       .sort((a, b) => a.client.number - b.client.number)
       .slice(0, step.isSideBySide === true ? undefined : 1)
-      .map(({ host, client }) => new Execution(host, client, step));
+      .map(({ host, client }) => new Execution(host, client, step, isRepetition));
     // A script may have crashed every client.
     if (first === undefined) return world.after(pollNs, () => this.execute(step));
     for (const execution of [first, ...others]) {
@@ -92,7 +93,7 @@ export class Executor implements WorkloadRuntime {
         this.running.delete(execution);
         if (this.running.size === 0) this.advance(this.plan.next([first, ...others]));
       };
-      execution.start(this.runner, () => injector.reach.hasAny, onEnd);
+      execution.start(this.runner, onEnd);
     }
   }
 }

@@ -1,9 +1,9 @@
 /** The test files of a Node project. Their processes start at sim/runtimes/node/test_runners/main.ts. */
 import { dirname, relative, sep } from 'node:path';
 import { UsageError } from '../../base/input.ts';
-import { fullySimulated } from '../../run/machines/process.ts';
+import { fullySimulated, noFailure } from '../../run/machines/process.ts';
 import type { TestRunner, TestSuite } from '../../run/workload/test_runner.ts';
-import type { WorkloadContext } from '../../run/workload/workload_program.ts';
+import type { World } from '../../run/world/world.ts';
 import { hostFiles } from '../../runtimes/node/host/inputs.ts';
 import type { HostPaths } from '../../runtimes/node/host_paths.ts';
 import type { TestSettings } from '../../runtimes/node/launch/executable.ts';
@@ -11,7 +11,8 @@ import { findInstalled } from '../../runtimes/node/launch/project.ts';
 import type { NodeOptions } from '../../runtimes/node/node.ts';
 import { ProgramStart } from '../../runtimes/node/program_start.ts';
 import { sessionOf } from '../../runtimes/node/session.ts';
-import { NodeRuntime } from '../../runtimes/node/supervisor.ts';
+import { describeError, NodeRuntime } from '../../runtimes/node/supervisor.ts';
+import type { TestCalls } from '../../runtimes/node/test_runners/test_process.ts';
 import { findConfig, findRunner, findTestFiles } from './node_files.ts';
 
 /** The options of `tests` for Node. Those that `node` has too mean the same. */
@@ -72,18 +73,17 @@ export function nodeSuite(
   return {
     files: [...files.keys()],
     env: [...files.values()][0]?.start.env ?? {},
-    createRunner: (context) => createRunner(context, files, options.absent ?? []),
+    createRunner: ({ world }) => createRunner(world, files, options.absent ?? []),
   };
 }
 
 function createRunner(
-  context: WorkloadContext,
+  world: World,
   files: ReadonlyMap<string, TestFile>,
   absent: readonly string[],
 ): TestRunner {
-  const { world } = context;
   const session = sessionOf(world);
-  const runtime = new NodeRuntime(context, [], { mayFail: true, restart: 'never', functions: 'tests()' });
+  const runtime = new NodeRuntime(world, [], { mayFail: true, functions: 'tests()' });
   world.declare(fullySimulated);
   return {
     start(host, name, listener, pauseMs) {
@@ -91,10 +91,17 @@ function createRunner(
       for (const { executable } of start.stepsIn(world)) {
         const test = { runner, config, pauseMs, env: executable.env };
         const env = { ...runnerVariables[runner], ...executable.env };
-        runtime.startStep(host, { executable: { ...executable, env, test } }, () => listener);
+        const onCrash: TestCalls['onCrash'] = (thrown) => {
+          const { message, context } = describeError(host.root, thrown);
+          world.report(noFailure, message, context);
+        };
+        runtime.startStep(host, { executable: { ...executable, env, test } }, () => ({
+          ...listener,
+          onCrash,
+        }));
       }
     },
-    report: () => runtime.supervision.conclude(absent),
+    report: () => runtime.supervision.reportUnreachable(absent),
     dispose: () => session.close(),
   };
 }

@@ -6,7 +6,6 @@ import type { WorkloadProgram } from '../../run/workload/workload_program.ts';
 import { goSuite, isGoPattern } from '../../runtimes/go/test_suite.ts';
 import { recordIn } from '../../runtimes/node/host/inputs.ts';
 import { HostPaths } from '../../runtimes/node/host_paths.ts';
-import { Calibration } from './calibration.ts';
 import { Executor } from './executor.ts';
 import { nodeSuite, type NodeTestOptions } from './node_suite.ts';
 import { describeRunning, TestReport } from './test_report.ts';
@@ -17,7 +16,7 @@ import { resetAtWriteStrategy } from './write_faults.ts';
 export interface TestsOptions extends NodeTestOptions {
   /**
    * Declares that the tests share no data (default false). All clients then run each file at the same time,
-   * and every failure counts. By default, such a failure counts only if the test then fails alone too.
+   * which finds races in the service.
    */
   readonly sideBySide?: boolean;
   /**
@@ -63,11 +62,10 @@ function idleMachines(): Machines {
 /**
  * A workload that runs unchanged tests of vitest, Jest, node:test or Go, again and again. It checks that:
  *
- * - `tests/pass`: a test fails only after a 5xx, a connection error or a timeout under faults.
- * - `tests/pass-again`: the tests pass again after the faults.
+ * - `tests/pass`: every test passes until the first fault.
+ * - `tests/pass-again`: every test passes again after the faults. A failure in between is only counted.
  *
- * Tests that fail without faults are left out with a note. With `nemesis: { faults: [] }` they fail the run
- * instead, which finds flaky tests. `localhost` reaches the machine that listens on the port.
+ * With `nemesis: { faults: [] }`, each seed runs the tests once, which finds flaky tests. `localhost` reaches the machine that listens on the port.
  *
  * Each pattern is a file, a directory or a glob, relative to the calling file. Throws UsageError if one
  * matches no file, or if an option is invalid. For Go, it is a package's directory or `DIRECTORY/...`.
@@ -88,34 +86,34 @@ export function tests(patterns: string | readonly string[], options: TestsOption
   const isGo = list.some((pattern) => isGoPattern(paths, pattern));
   checkInput<unknown>(isGo ? goOptionsSchema : optionsSchema, options, call);
   const suite = recordIn(null, () => (isGo ? goSuite : nodeSuite)(call, paths, list, options));
-  const identity = { ...options, files: suite.files };
   return {
     runtime: 'tests',
     env: suite.env,
-    options: identity,
-    // A test may expect any status.
-    operationKind: () => null,
+    options: { ...options, files: suite.files },
     withoutMachines: { machines: idleMachines(), clients: 1, nemesis: { faults: [] } },
     prepare: () => suite.prepare?.(),
     create(context) {
-      const calibration = new Calibration(context, suite, identity);
-      const report = new TestReport(context, calibration.profiles);
-      const run = new TestRun(context, calibration, report, options.sideBySide ?? false);
+      const report = new TestReport(context);
+      const run = new TestRun(context, suite.files, report, options.sideBySide ?? false);
       const executor = new Executor(context, suite, run.plan());
       context.world.describeWorkload = (origin) => describeRunning(executor.executions, origin);
       return {
         checksOwnPhases: true,
         run: (...args) => executor.run(...args),
         strategies: (nemesis) => [
-          ...(suite.strategies?.(nemesis, context.control.settings.injectsFaults) ?? []),
+          ...(suite.strategies?.(nemesis, context.settings.injectsFaults) ?? []),
           resetAtWriteStrategy(context.world, nemesis),
         ],
-        awaitRecovery: () => executor.awaitRecovery(),
+        recoveryGoals: () => run.recoveryGoals(),
+        finish() {
+          run.isOver = true;
+          executor.finish();
+        },
         report() {
           executor.report();
-          report.conclude();
+          report.conclude(executor.executions);
         },
-        activity: () => ({ tests: report.activity() }),
+        activity: () => ({ tests: report.activity(executor.executions) }),
         dispose: () => executor.dispose(),
       };
     },

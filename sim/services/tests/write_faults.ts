@@ -6,7 +6,7 @@ import { type NemesisOptions, targetsOf } from '../../faults/default_nemesis.ts'
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { Strategy } from '../../faults/strategy.ts';
 import { dataAccessOf } from '../../run/machines/data_access.ts';
-import { routeOf } from '../../run/verdict/operation_kinds.ts';
+import { routeOf } from '../../run/activity/operation_kinds.ts';
 import type { World } from '../../run/world/world.ts';
 import { tablesWrittenBy, templateOf } from '../../trace/sql.ts';
 import type { SocketAddress } from '../../world/ports.ts';

@@ -96,8 +96,6 @@ export interface FileSystemOwner {
   post(callback: () => unknown, delayNs: number, cause: number): void;
   onEnd(callback: () => void): void;
   boundary(kind: BoundaryKind, path: string): void;
-  /** Is called when the process reads or writes a file that is not the lower layer's. */
-  onFile?(file: object, isRead: boolean): void;
 }
 
 interface OpenFile {
@@ -260,7 +258,6 @@ export class FileSystem {
   }
 
   private readFile(file: VirtualFile, offset: number, length: number): Uint8Array {
-    if (inodeOf(file).lowerFile === null) this.owner.onFile?.(file, true);
     if (offset >= sizeOf(file)) return new Uint8Array(0);
     const lower = lowerBytesOf(file);
     if (lower !== null) return new Uint8Array(lower.subarray(offset, offset + length));
@@ -293,7 +290,6 @@ export class FileSystem {
     if (error !== null && !isShort) throw new FileError(error, 'write');
     for (const mapping of node.mappings) mapping.show(written, start);
     this.onWrite?.(diskPathOf(node), start, written);
-    this.owner.onFile?.(node, false);
     if (offset < 0) open.offset = start + written.length;
     this.changed(node);
     this.owner.boundary('write', pathOf(node));

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Nemesis } from '../../../sim/faults/nemesis.ts';
-import { unique } from '../../../sim/run/verdict/findings.ts';
+import { unique } from '../../../sim/run/properties/findings.ts';
 import type { Runtime } from '../../../sim/run/machines/process.ts';
 import { openRun, runScenario } from '../../../sim/run/run.ts';
 import type { Scenario } from '../../../sim/run/scenario/scenario.ts';

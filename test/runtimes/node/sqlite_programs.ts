@@ -1,5 +1,5 @@
 import type { Scenario } from '../../../sim/run/scenario/scenario.ts';
-import { unique } from '../../../sim/run/verdict/findings.ts';
+import { unique } from '../../../sim/run/properties/findings.ts';
 
 /** The start of a program that opens a database as `db`, and can `count()` the rows of its table `t`. */
 export const opening = (pragmas: string, timeoutMs = 0): string => `

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { CompleteScenario, Scenario } from '../../../sim/run/scenario/scenario.ts';
-import { inconclusiveReasons } from '../../../sim/run/verdict/vacuity.ts';
+import { inconclusiveReasons } from '../../../sim/run/verdict/tested_something.ts';
 import { node } from '../../../sim/runtimes/node/node.ts';
 import { httpWorkload } from '../../../sim/services/http_workload/workload.ts';
 import { postgres } from '../../../sim/services/postgres/service.ts';

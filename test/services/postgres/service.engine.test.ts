@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../../sim/base/input.ts';
 import { processes } from '../../../sim/run/scenario/deployment.ts';
-import { unique } from '../../../sim/run/verdict/findings.ts';
+import { unique } from '../../../sim/run/properties/findings.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { node } from '../../../sim/runtimes/node/node.ts';
 import type { PostgresState } from '../../../sim/services/postgres/queries.ts';

@@ -1,6 +1,6 @@
 /**
  * Compiles a module's source to a function. ES modules are rewritten first (esm_transform.ts), and TypeScript
- * and JSX go through SWC before that. The user's own modules then get the insertions of handlers.ts.
+ * and JSX go through SWC before that.
  *
  * A compiled function has no state, so all processes and runs share it, along with V8's optimized code. The
  * output of the two transforms is also cached on disk.
@@ -18,7 +18,6 @@ import { globalsMentionedIn, outsideProcesses } from '../isolation.ts';
 import { type Callback, sendHeartbeat } from '../process.ts';
 import { babelParser, parserDirectory } from './babel_parser.ts';
 import { EsmTransform, type ModuleRecord } from './esm_transform.ts';
-import { handlerReports, type Insertion } from './handlers.ts';
 
 /** A module's text and what determines its meaning. */
 export interface Source {
@@ -35,7 +34,6 @@ export interface Source {
 export interface CompiledModule {
   /** Takes `commonJsParameters`. An ES module takes `$detcd`, and then those only if `isTypeScript`. */
   readonly run: Callback;
-  readonly insertions: readonly Insertion[];
   /** Present for an ES module. */
   readonly record?: ModuleRecord;
   /** Whether SWC compiled it, which also applies to JSX. */
@@ -124,12 +122,12 @@ function compileJavaScript(source: Source): CompiledModule {
     const record = outsideProcesses(() =>
       cachedOnDisk([...transformInputs(), text], () => transformEsm(filename, text)),
     );
-    return { ...traits, record, ...toFunction(source, record.code, ['$detcd'], record.headerLength) };
+    return { ...traits, record, run: toFunction(source, record.code, ['$detcd'], record.headerLength) };
   };
   const isCjs = filename.endsWith('.cjs');
   if (filename.endsWith('.mjs') || (packageType === 'module' && !isCjs)) return asModule();
   try {
-    return { ...traits, ...toFunction(source, text, commonJsParameters) };
+    return { ...traits, run: toFunction(source, text, commonJsParameters) };
   } catch (error) {
     // Like Node, detect the syntax of a file whose package has no `type`.
     if (isCjs || packageType === 'commonjs') throw error;
@@ -159,9 +157,9 @@ function compileTypeScript(source: Source): CompiledModule {
     : '';
   let sourceMap: SourceMap | undefined;
   return {
-    ...(record
+    run: record
       ? toFunction(source, record.code + comment, ['$detcd', ...commonJsParameters], record.headerLength)
-      : toFunction(source, code + comment, commonJsParameters)),
+      : toFunction(source, code + comment, commonJsParameters),
     ...(record && { record }),
     isTypeScript: true,
     importsTypes: options.emitDecoratorMetadata === true,
@@ -279,12 +277,7 @@ export function syntaxError(filename: string, line: number, problem: string): Sy
   return error;
 }
 
-function toFunction(source: Source, code: string, parameters: string[], headerLength = 0) {
-  const insertions = source.filename.includes('/node_modules/') ? [] : handlerReports(code, headerLength > 0);
-  const parts = insertions.map(([at, text], index) => code.slice(insertions[index - 1]?.[0], at) + text);
-  const run = compileFunction(parts.join('') + code.slice(insertions.at(-1)?.[0]), parameters, {
-    filename: scriptNameOf(source),
-    columnOffset: 0 - headerLength,
-  }) as Callback;
-  return { run, insertions };
+function toFunction(source: Source, code: string, parameters: string[], headerLength = 0): Callback {
+  const options = { filename: scriptNameOf(source), columnOffset: 0 - headerLength };
+  return compileFunction(code, parameters, options) as Callback;
 }

@@ -2,7 +2,7 @@
  * Moves V8's ranges from the code that ran to the user's source. It undoes the loader's transforms
  * (compile.ts), the last one first:
  *
- *     the code that ran --`insertions`, `ModuleRecord.shifts`--> SWC's output --its source map--> the source
+ *     the code that ran --`ModuleRecord.shifts`--> SWC's output --its source map--> the source
  *
  * The functions that a transform has added have no place in the source, and are left out.
  */
@@ -14,14 +14,13 @@ type Range = Profiler.CoverageRange;
 
 /** Returns a function that moves the ranges of a module whose source is `text`. */
 export function sourceRangesOf(
-  { record, insertions, translation, sourceMap }: CompiledModule,
+  { record, translation, sourceMap }: CompiledModule,
   text: string,
 ): (functions: readonly Profiler.FunctionCoverage[]) => Profiler.FunctionCoverage[] {
   const code = translation ?? text;
   const offsets = sourceMap && new SourceOffsets({ code, map: sourceMap(), source: text });
   const shifts = record?.shifts ?? [[0, 0]];
   const unshift = (offset: number): number => {
-    for (const [at, { length }] of insertions) if (offset > at) offset = Math.max(at, offset - length);
     const index = shifts.findLastIndex(([inCode]) => inCode <= offset);
     const [inCode = offset, inSource = 0] = shifts[index] ?? [];
     // Inserted code has no width in the source.

@@ -157,7 +157,7 @@ async function onEvent(
 ): Promise<void> {
   const { listener } = test;
   if (event.name === 'test_start') await test.pause();
-  else if (event.name === 'error') test.warnOfUncaught(event.error);
+  else if (event.name === 'error') test.onUncaught(event.error);
   else if (event.name === 'test_started') listener.onTestStart(nameOf(event.test));
   else if (event.name === 'test_done') {
     const { errors } = event.test;
@@ -171,7 +171,7 @@ function failureOf(test: TestProcess, errors: unknown) {
   if (typeof error !== 'string') return test.failureOf(error);
   // A timeout is thrown as a string, without a code or a stack.
   const { stack } = Object(declaration) as Error;
-  return test.failureOf({ name: 'Error', message: error, stack }, error.startsWith('Exceeded timeout'));
+  return test.failureOf({ name: 'Error', message: error, stack });
 }
 
 function nameOf({ name, parent }: Task): string {

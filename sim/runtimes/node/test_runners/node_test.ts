@@ -18,7 +18,7 @@ interface Task {
   readonly passed: boolean;
   readonly skipped: boolean;
   readonly isTodo: boolean;
-  readonly error: (Error & { readonly failureType?: string }) | null;
+  readonly error: Error | null;
   activeSubtests: number;
 }
 
@@ -140,10 +140,7 @@ class NodeTest {
     const { listener } = this.test;
     const { error } = task;
     if (task.skipped || task.isTodo) return listener.onTestEnd(nameOf(task), 'skipped');
-    const failure =
-      error === null || task.passed
-        ? undefined
-        : this.test.failureOf(error.cause ?? error, error.failureType === 'testTimeoutFailure');
+    const failure = error === null || task.passed ? undefined : this.test.failureOf(error.cause ?? error);
     if (!this.isSuite(task)) listener.onTestEnd(nameOf(task), failure ?? 'passed');
     else if (failure !== undefined) listener.onFileFailure(failure);
   }

@@ -1,13 +1,19 @@
 /** The parts that the adapters of all test runners share. They run in the worker thread. */
 import { inspect, stripVTControlCharacters } from 'node:util';
 import { nsPerMs } from '../../../../core/limits.ts';
-import { msg } from '../../../base/message.ts';
 import { assertionOf } from '../../../run/machines/thrown.ts';
 import type { TestFailure, TestListener } from '../../../run/workload/test_runner.ts';
 import type { TestSettings } from '../launch/executable.ts';
 import type { Loader } from '../loader/loader.ts';
 import { loaderOf } from '../loader/program.ts';
-import { locationOf, type NodeProcess } from '../process.ts';
+import { asError, locationOf, type NodeProcess } from '../process.ts';
+import type { ThrownError } from '../system_calls.ts';
+
+/** The calls that a process of tests has besides its system calls. */
+export interface TestCalls extends TestListener {
+  /** Reports an error that would have ended the process, if its runner had not caught it. */
+  onCrash(error: ThrownError): void;
+}
 
 /** Returns the state of a process that runs a test file. Use it through `process.own`. */
 export const testProcessOf = (process: NodeProcess): TestProcess => new TestProcess(process);
@@ -18,7 +24,7 @@ export class TestProcess {
   readonly loader: Loader;
   /** Its `config` is a simulated path. */
   readonly settings: TestSettings;
-  readonly listener: TestListener;
+  readonly listener: TestCalls;
   /** See `TestFailure.ignoredOption`. */
   ignoredOption: string | undefined;
   private hasStarted = false;
@@ -30,7 +36,7 @@ export class TestProcess {
     this.loader = loaderOf(process);
     const { test } = process.spec.executable as { readonly test: TestSettings };
     this.settings = { ...test, config: test.config && this.loader.mounts.simulatedPathOf(test.config) };
-    this.listener = process.remote<TestListener>().send;
+    this.listener = process.remote<TestCalls>().send;
   }
 
   /** Waits between two tests. Fake timers do not affect it. */
@@ -66,27 +72,19 @@ export class TestProcess {
   catchUncaught(): void {
     for (const event of ['uncaughtException', 'unhandledRejection'])
       this.process.api.on(event, (error) => {
-        this.warnOfUncaught(error);
+        this.onUncaught(error);
         this.listener.onFileFailure(this.failureOf(error));
       });
   }
 
-  /**
-   * A fault may excuse the test's failure, although an application in this process would have crashed. This
-   * is no violation, because the error may be the test's own.
-   */
-  warnOfUncaught(error: unknown): void {
-    const [text = ''] = this.loader.mounts.hideRealPaths(describeThrown(error)).split('\n');
-    const message = msg(
-      'tests/uncaught',
-      'The test runner caught an error that would have ended the process: {text}. If the application threw it, run that with node() to see the crash.',
-      { text },
-    );
-    this.process.system.send.warn(message, locationOf(Object(error) as Error));
+  /** Reports a crash, unless an assertion has failed in a callback of a test, which only fails that test. */
+  onUncaught(thrown: unknown): void {
+    const error = this.process.errors.describe(asError(thrown), 'throw');
+    if (error.assertion === undefined && this.unsupported === undefined) this.listener.onCrash(error);
   }
 
   /** Describes a thrown value, which a runner may have copied to a plain object. */
-  failureOf(thrown: unknown, isTimeout = false): TestFailure {
+  failureOf(thrown: unknown): TestFailure {
     const { unsupported, ignoredOption } = this;
     this.unsupported = undefined;
     const error = Object(thrown) as Error;
@@ -94,7 +92,6 @@ export class TestProcess {
     return {
       lines: text.split('\n').filter(Boolean),
       ...locationOf(error),
-      isTimeout,
       ...(unsupported !== undefined && { unsupported }),
       ...(ignoredOption !== undefined && { ignoredOption }),
     };

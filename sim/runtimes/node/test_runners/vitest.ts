@@ -183,11 +183,7 @@ function failureOf(test: TestProcess, { result }: Task) {
   const [error] = result?.state === 'fail' ? (result.errors ?? []) : [];
   if (error === undefined) return undefined;
   const message = `${error.message}\n${error.diff ?? ''}`;
-  // A timeout has no code or class of its own.
-  return test.failureOf(
-    { ...error, message, expected: undefined },
-    /^(?:Test|Hook) timed out in/.test(message),
-  );
+  return test.failureOf({ ...error, message, expected: undefined });
 }
 
 function nameOf({ name, suite }: Task): string {

@@ -163,10 +163,9 @@ function* runOrExit(process: NodeProcess, isStart: boolean, work: () => void): G
   const promises: object[] = [];
   const isWatched = (isStart || process.isLoading) && !('builtIn' in process.spec.executable);
   const stop = isWatched ? (promiseHooks.onInit((each) => promises.push(each)) as () => void) : undefined;
-  process.errors.onTurn(process.isLoading);
   yield { process, work };
   stop?.();
-  if (isStart || !process.isLoading) for (const each of promises) process.errors.mainPromises.add(each);
+  if (isStart || !process.isLoading) for (const each of promises) process.mainPromises.add(each);
   if (isIdle()) yield { process, work: () => process.announceExit() };
   if (isIdle()) yield { process, work: () => (waitTrackerOf(process)?.onIdleExit(), process.exitWhenIdle()) };
   loop.endTurn();

@@ -43,7 +43,11 @@ export function failUnsupported(kernel: Kernel, feature: string): never {
       program: process.image.name,
       feature,
     }),
-    { details: programFrames(new Error()), evidence: host.machine.cause < 0 ? [] : [host.machine.cause] },
+    {
+      subject: { kind: 'unsupportedCall' },
+      details: programFrames(new Error()),
+      evidence: host.machine.cause < 0 ? [] : [host.machine.cause],
+    },
   );
   return kernel.executor.leave(() => kernel.exit(process, Signal.SIGSYS));
 }

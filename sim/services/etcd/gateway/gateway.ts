@@ -46,7 +46,7 @@ function addGateways(instance: EtcdInstance, cluster: Cluster): EtcdInstance {
     host.onEnd(() => serving.delete(machine.number));
     host.post(() =>
       startBuiltIn(host, 'etcdGateway', (process) =>
-        createMemberCalls(process, machine, recorder, () => isAccepting || world.isOver),
+        createMemberCalls(process, machine, recorder, () => isAccepting),
       ),
     );
   };
@@ -65,7 +65,7 @@ function addGateways(instance: EtcdInstance, cluster: Cluster): EtcdInstance {
     isReady: () => cluster.members.every((number) => serving.has(number)),
     recoveryGoals(step, workloadContinues) {
       // Stop accepting requests. The final checks need all members to reach the same state, which might never
-      // happen while programs keep writing. The runner's retries after the checks are accepted again.
+      // happen while programs keep writing.
       if (step === 'final') isAccepting = false;
       return instance.recoveryGoals?.(step, workloadContinues) ?? [];
     },

@@ -1,14 +1,8 @@
 /**
  * Checks `service/ready` for the processes that have a readiness condition (machines/readiness.ts). Each must
- * become ready in the boot phase, where no fault is injected, and must be ready again after the faults.
+ * become ready in the boot phase, where no fault is injected. recovery/processes.ts waits for it again.
  *
  * Such a process is called gated. Its field `readiness` is the state of its latest start, if it has started.
- * There, `wasReached` says that the condition has held, and `holds` that it does now. A process `isFinished`
- * if it has exited and is not restarted. A group is the machines of one service.
- *
- * A recovery goal is a condition with a deadline after the faults. `bootMs` is the measured duration of the
- * boot and setup phases. `about(subject).msg(id, ...)` creates a message with a subject, which says how the
- * property was violated. Known failures match the subject, whereas the id names the wording.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
@@ -16,13 +10,13 @@ import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { Listener } from '../../trace/run_info.ts';
 import { isLoopback } from '../../world/ports.ts';
 import { type Script, until } from '../../world/script.ts';
-import { parseHttpUrl } from '../machines/http_exchange.ts';
-import { ProcessMachine } from '../machines/process_machine.ts';
-import type { GatedProcess, ReadyCondition } from '../machines/readiness.ts';
+import { parseHttpUrl } from './http_exchange.ts';
+import { ProcessMachine } from './process_machine.ts';
+import type { GatedProcess, ReadyCondition } from './readiness.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import type { MachineGroup, World } from '../world/world.ts';
 import type { RecoveryGoals } from '../recovery/goals.ts';
-import { readiness as readyProperty } from './root_cause.ts';
+import { readiness as readyProperty } from '../verdict/root_cause.ts';
 import { about } from '../../trace/subject.ts';
 import { logLineDetail } from '../../trace/violation.ts';
 
@@ -109,65 +103,16 @@ export class ReadyCheck {
     this.report(gated, timedOut, hints);
   }
 
-  /**
-   * Starts the deadline by which each process must be ready again. Unless the scenario sets its own deadline,
-   * it is extended by `bootMs` to allow for another boot.
-   */
-  watchRecovery(goals: RecoveryGoals, bootMs: number): void {
-    // A process that failed to boot would only be reported twice.
-    if (this.world.violations.some(({ id }) => id === readyProperty.id)) return;
-    for (const gated of this.processesOf(this.groups)) {
-      // If the condition is a URL, request it again, because its earlier response says nothing now.
-      gated.readiness?.probe();
-      this.watchProcess(gated, goals, bootMs);
-    }
-  }
-
-  /** Reports a process if it is not ready by the deadline, or as soon as it has ended for good. */
-  private watchProcess({ name, machine }: GatedProcess, goals: RecoveryGoals, bootMs: number): void {
-    const poll = ({ isOverdue }: { isOverdue: boolean }): 'ready' | 'waiting' | 'reported' => {
-      // Look it up again, because it may have restarted, even as a version without a condition to wait for.
-      const { gatedProcesses } = this.world.endpoints[machine] as ProcessMachine;
-      const gated = gatedProcesses.find((each) => each.name === name);
-      if (gated === undefined || gated.readiness?.holds === true) return 'ready';
-      if (!gated.isFinished && !isOverdue) return 'waiting';
-      this.reportNotReady(gated, goals);
-      return 'reported';
-    };
-    goals.watch({
-      subject: name,
-      // A getter, because the default deadline can grow during the run.
-      get defaultMs() {
-        return goals.defaultMs + bootMs;
-      },
-      // This is called after every event. True ends the wait, which a reported violation must also do.
-      isMet: () => poll({ isOverdue: false }) !== 'waiting',
-      onMissed: () => poll({ isOverdue: true }),
-    });
-  }
-
-  /** Reports a process that is not ready again after the faults. */
-  private reportNotReady(gated: GatedProcess, goals: RecoveryGoals): void {
+  /** Reports that the process with this name is not ready again after the faults. */
+  reportNotReady(name: string, goals: RecoveryGoals): void {
     const { world } = this;
-    const fields = { ...this.fieldsOf(gated), seconds: secondsSince(world, world.healedNs) };
-    if (gated.isFinished)
-      this.report(
-        gated,
-        about('ready:ended').msg('ready/ended', '{process} has exited, and is not restarted', fields),
-        [
-          msg(
-            'ready/ended-hint',
-            "A process with `ready` must keep running. If its supervisor restarts it after any exit, pass `restart: 'always'`.",
-          ),
-        ],
-      );
-    else
+    for (const gated of this.processesOf(this.groups).filter((each) => each.name === name))
       this.report(
         gated,
         about('ready:notAgain').msg(
           'ready/not-again',
           '{process} was not ready again {seconds} s after all faults had ended: it did not {condition}',
-          fields,
+          { ...this.fieldsOf(gated), seconds: secondsSince(world, world.healedNs) },
         ),
         goals.describeDeadline(),
       );

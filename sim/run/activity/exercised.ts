@@ -37,10 +37,9 @@ export function findExercised(
   const { databases, connections, requests: served } = dataAccessOf(world);
   const servers = new Set(served.map(({ host }) => host.machine));
   const requests = attempts.filter(({ isScripted, input }) => isScripted && routeOf(input) !== null);
-  const inputs = requests.map(({ input }) => input);
-  const classify = createKindClassifier(inputs, undefined, world);
+  const classify = createKindClassifier(requests, world);
   const routesOf = (some: readonly Attempt[]): string[] =>
-    some.flatMap(({ route, input }) => route?.name ?? classify(input) ?? []);
+    some.map(({ route, input }) => route?.name ?? classify(input));
   const accesses = [
     ...transactions
       .filter(({ statements: [first] }) => first.atNs >= startNs && first.wasInService)

@@ -1,5 +1,5 @@
 /**
- * Counts the faults of a run by family, for the summary of a passing test and for vacuity.ts. A family groups
+ * Counts the faults of a run by family, for the summary of a passing test and for rule 5. A family groups
  * related kinds of fault, such as all partitions. Besides faults, a schedule has notes, settings and repairs,
  * which `isFault` skips. The `registry` knows the kinds that repair. An entry that restores `links`, the
  * network's parameters without faults, is a repair too.
@@ -28,29 +28,6 @@ export function countFaultFamilies(
     lastNs.set(family, fault.atNs);
   }
   return counts;
-}
-
-/** A time in which no fault was active. It excludes `toNs`. */
-export interface QuietPeriod {
-  readonly fromNs: number;
-  readonly toNs: number;
-}
-
-/**
- * Returns the time before the first fault, and the time after the healing if there was a fault. The gaps
- * between faults do not count, because a system may still be recovering in them.
- */
-export function findQuietPeriods(
-  schedule: readonly ScheduledFault[],
-  registry: FaultRegistry,
-  { links, healedNs }: { readonly links: LinkParameters; readonly healedNs: number },
-): [QuietPeriod, ...QuietPeriod[]] {
-  const first = schedule.find((fault) => isFault(fault, registry, links));
-  if (first === undefined) return [{ fromNs: 0, toNs: Infinity }];
-  return [
-    { fromNs: 0, toNs: first.atNs },
-    { fromNs: healedNs, toNs: Infinity },
-  ];
 }
 
 /**

@@ -7,17 +7,18 @@
  *
  * A write that was never sent is found by comparison with the route's undisturbed requests. The unit is the
  * transaction, so a route that has only one is never half done. Both findings can be intended, as for an
- * audit log or a saga. They are therefore warnings, unless the scenario's `incompleteWrites` says otherwise.
+ * audit log or a saga. By default the first fails a run, and the second is a warning.
  */
 import { groupBy } from '../../base/group_by.ts';
+import { literal } from '../../base/literal.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { Property } from '../../trace/violation.ts';
 import { dataAccessOf, type ServedRequest } from '../machines/data_access.ts';
 import type { Scenario, WritePolicy } from '../scenario/scenario.ts';
 import type { World } from '../world/world.ts';
-import { matchesWildcards } from './known_failures.ts';
-import { routeOf } from './operation_kinds.ts';
-import { changedRowsOf, hasFailed, type Statement, type Transaction } from './sql_transactions.ts';
+import { matchesWildcards } from '../verdict/known_failures.ts';
+import { routeOf } from '../activity/operation_kinds.ts';
+import { changedRowsOf, hasFailed, type Statement, type Transaction } from '../activity/sql_transactions.ts';
 
 const acknowledged: Property = {
   id: 'request/acknowledged-writes',
@@ -61,7 +62,7 @@ export function checkIncompleteWrites(
   world: World,
   transactions: readonly Transaction[],
   hasRoutes: boolean,
-  policies: Scenario['incompleteWrites'] = 'warn',
+  policies: Scenario['incompleteWrites'] = {},
 ): void {
   const byRequest = groupBy(transactions, ({ statements }) => statements[0].request ?? null);
   const requests = dataAccessOf(world).requests.map((each) => summarize(each, byRequest.get(each) ?? []));
@@ -76,7 +77,7 @@ export function checkIncompleteWrites(
       ([commits]) => commits,
     );
     const findings = own.flatMap((request) => findProblem(request, variants) ?? []);
-    for (const [policy, alike] of groupBy(findings, ({ request }) => policyFor(request, entries)))
+    for (const [policy, alike] of groupBy(findings, (each) => policyFor(each, entries)))
       for (const [first] of groupBy(alike, ({ property }) => property).values())
         report(world, route, first, policy);
   }
@@ -251,12 +252,13 @@ function routeNamer(requests: readonly Request[]): (request: Request) => string 
 }
 
 /** The longest pattern that matches decides. `:id` and `{id}` mean the same as `*`. */
-function policyFor({ method, path }: Request, entries: readonly [string, WritePolicy][]): WritePolicy {
+function policyFor({ request, property }: Finding, entries: readonly [string, WritePolicy][]): WritePolicy {
+  const { method, path } = request;
   const [best] = entries
     .map(([route, policy]) => ({ pattern: route.replaceAll(/(?<=\/):\w+|\{\w+\}/g, '*'), policy }))
     .filter(({ pattern }) => matchesWildcards(pattern, `${method} ${path}`))
     .sort((a, b) => b.pattern.length - a.pattern.length);
-  return best?.policy ?? 'warn';
+  return best?.policy ?? (property === acknowledged ? 'fail' : 'warn');
 }
 
 function report(world: World, route: string, finding: Finding, policy: WritePolicy): void {
@@ -265,7 +267,10 @@ function report(world: World, route: string, finding: Finding, policy: WritePoli
   const fields = { route, problem };
   const message = msg('writes/problem', '{route} {problem}', fields);
   const topic = `${property.id} ${route}`;
-  const details = world.describeWorkload(request.origin);
+  const intended = msg('writes/intended', 'If that is intended, add {line}', {
+    line: `incompleteWrites: { ${literal(route)}: 'accept' }`,
+  });
+  const details = [...world.describeWorkload(request.origin), intended];
   if (policy === 'fail') world.report(property, message, { cause: { route }, details, evidence });
   else if (policy === 'accept') world.warn(message, { kind: 'excused', topic, evidence });
   else world.warn(message, { kind: 'incompleteWrite', topic, evidence });

@@ -1,9 +1,9 @@
 /**
- * Evaluates a scenario's own properties: `always`, `eventually`, `model` and `check`.
+ * Rule 4: the user's properties hold. They are `always`, `eventually`, `model` and `check`.
  *
- * A goal here is a recovery goal: a condition that must be met by a deadline. `goals.watch` starts the
- * deadline, and `goals.settle` runs the world until the given goals are met or missed. A goal's `subject`
- * names the thing that must recover, whereas a violation's `subject` says how its property was violated.
+ * An `eventually` property must hold twice: after the faults, and again after the workload has ended. "Every
+ * job is done" may hold at the instant of the healing although the worker is dead, and only the later jobs
+ * show that.
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import type { Operation } from '../../checkers/history/operation.ts';
@@ -18,9 +18,9 @@ import {
   type PropertyReport,
   type Violation,
 } from '../../trace/violation.ts';
-import { describeReturned, evaluate, type Failure } from './findings.ts';
-import type { Objectives } from './objectives.ts';
-import type { RecoveryGoal, RecoveryGoals } from '../recovery/goals.ts';
+import { describeReturned, evaluate, type Failure } from '../properties/findings.ts';
+import type { Objectives } from '../properties/objectives.ts';
+import type { GoalStatus, RecoveryGoal, RecoveryGoals } from '../recovery/goals.ts';
 import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
 import type { CheckReport, Invariant } from '../scenario/service.ts';
 import type { World } from '../world/world.ts';
@@ -83,76 +83,62 @@ function requireTrue(result: unknown): unknown {
   return typeof result === 'boolean' || typeof result === 'string' ? result : describeReturned(result);
 }
 
-/**
- * Starts the deadlines of the `eventually` properties now. Returns a function that runs the world until they
- * are decided. A deadline that the user has set applies under full load, so those properties are decided
- * first. The others also get a break from the workload, because new work can keep a property such as "every
- * job is done" from holding.
- */
-export function watchLiveness(
-  world: World,
-  goals: RecoveryGoals,
-  scenario: CompleteScenario,
-  state: RunState,
-): () => void {
-  const startNs = world.scheduler.nowNs;
-  // If a property misses its deadline while work keeps arriving, a hint says so.
-  const newWorkHints = watchNewWork(world, scenario);
-  const properties = Object.entries(scenario.eventually ?? {}).map(([name, given]) => {
-    const { holds, withinMs } = typeof given === 'function' ? { holds: given } : given;
-    // A property's own `withinMs` needs no hint about where the deadline comes from.
-    const hintsIfMissed = () => [
-      ...(withinMs === undefined ? goals.describeDeadline() : []),
-      ...newWorkHints(),
-    ];
-    const goal = declareEventually(world, name, () => holds(state), hintsIfMissed);
-    // `hasUserLimit` means that the scenario sets one deadline for all properties.
-    const hasUserDeadline = withinMs !== undefined || goals.hasUserLimit;
-    return { watched: goals.watch({ ...goal, withinMs }), hasUserDeadline };
-  });
-  return () => {
-    goals.settle(properties.filter((each) => each.hasUserDeadline).map((each) => each.watched));
-    const all = properties.map((each) => each.watched);
-    settleWithWorkloadBreak(world, goals, all, startNs);
-  };
-}
+/** The `eventually` properties of one run. */
+export class Liveness {
+  private readonly world: World;
+  private readonly goals: RecoveryGoals;
+  private readonly properties: readonly { readonly goal: RecoveryGoal; readonly first: GoalStatus }[];
+  private readonly shortestMs: number;
+  private isWorkloadOver = false;
 
-/**
- * A workload that never winds down can keep a property such as "every job is done" from holding. Returns a
- * function that gives a hint about that, if such a workload has completed more operations since this call.
- */
-function watchNewWork(
-  { counts }: World,
-  { workload, windDownMs = 0 }: CompleteScenario,
-): () => StructuredMessage[] {
-  const neverWindsDown = workload !== undefined && windDownMs === 0;
-  const successesBefore = counts.operations.ok;
-  return () => (neverWindsDown && counts.operations.ok > successesBefore ? [newWorkHint] : []);
-}
+  /** Starts their deadlines. Create it when the faults are healed. */
+  constructor(
+    world: World,
+    goals: RecoveryGoals,
+    eventually: CompleteScenario['eventually'],
+    state: RunState,
+  ) {
+    this.world = world;
+    this.goals = goals;
+    this.properties = Object.entries(eventually ?? {}).map(([name, given]) => {
+      const { holds, withinMs } = typeof given === 'function' ? { holds: given } : given;
+      // A property's own `withinMs` needs no hint about where the deadline comes from.
+      const hints = () => [
+        ...(this.isWorkloadOver ? [heldBeforeHint] : []),
+        ...(withinMs === undefined ? goals.describeDeadline() : []),
+      ];
+      const goal = { ...declareEventually(world, name, () => holds(state), hints), withinMs };
+      return { goal, first: goals.watch(goal) };
+    });
+    this.shortestMs = Math.min(...this.properties.map(({ goal }) => goal.withinMs ?? goals.deadlineMs));
+  }
 
-/**
- * Runs the world until the `watched` properties, whose deadline began at `startNs`, are decided. One property
- * needs the workload ("a request succeeds again"), and another needs its absence ("every job is done"). So
- * the workload runs for a tenth of the time left, is held for half of the rest, and then runs again:
- *
- *     workload   |--|          |--------|
- *     deadline   |----------------------|
- */
-function settleWithWorkloadBreak(
-  world: World,
-  goals: RecoveryGoals,
-  watched: readonly ReturnType<RecoveryGoals['watch']>[],
-  startNs: number,
-): void {
-  const { scheduler } = world;
-  const leftNs = (): number => startNs + goals.deadlineMs * nsPerMs - scheduler.nowNs;
-  const breakStartNs = scheduler.nowNs + leftNs() / 10;
-  const areDecided = goals.settle(watched, breakStartNs);
-  if (areDecided) return;
-  world.workloadHeldUntilNs = scheduler.nowNs + Math.floor(leftNs() / 2);
-  goals.settle(watched);
-  // Release the workload, in case the properties were decided during the break.
-  world.workloadHeldUntilNs = 0;
+  /**
+   * Runs the world until each has held or has missed its deadline. One property needs the workload ("a request
+   * succeeds again"), and another needs its absence ("every job is done"). So the workload gets a break:
+   *
+   *     workload   |--|          |--------|
+   *     deadline   |----------------------|
+   */
+  awaitWithWorkload(): void {
+    const { world, goals } = this;
+    const watched = this.properties.map(({ first }) => first);
+    const timeAt = (share: number): number => world.healedNs + Math.floor(share * this.shortestMs * nsPerMs);
+    goals.settle(watched, () => world.scheduler.nowNs >= timeAt(0.1));
+    world.workloadHeldUntilNs = timeAt(0.55);
+    goals.settle(watched);
+    // Release the workload, in case the properties were decided during the break.
+    world.workloadHeldUntilNs = 0;
+  }
+
+  /** Runs the world until those that have held do so again. Each gets its deadline once more. */
+  awaitAgain(): void {
+    this.isWorkloadOver = true;
+    const again = this.properties
+      .filter(({ first }) => first.status === 'met')
+      .map(({ goal: { subject: _subject, ...goal } }) => this.goals.watch(goal));
+    this.goals.settle(again);
+  }
 }
 
 /**
@@ -166,7 +152,8 @@ function declareEventually(
   hints: () => StructuredMessage[],
 ): RecoveryGoal {
   const id = `eventually/${name}`;
-  const guarantee = 'It holds before its deadline, once the faults are healed.';
+  const guarantee =
+    'It holds before its deadline once the faults are healed, and again at the end of the run.';
   const property: Property = { id, kind: 'liveness', scope: 'scenario', guarantee };
   world.declare(property);
   let lastFailure: Failure | undefined;
@@ -192,9 +179,9 @@ function declareEventually(
   };
 }
 
-const newWorkHint = msg(
-  'scenario/new-work',
-  'New work kept arriving from the workload. If it has to end first, set `windDownMs`, and let it return on `client.over`.',
+const heldBeforeHint = msg(
+  'scenario/held-before',
+  'It had held once after the faults, but not again at the end of the run.',
 );
 
 /** Gives each property that was checked during the run its status: violated, undecided or passed. */
@@ -244,7 +231,7 @@ function reportWithoutSuccess(report: CheckReport, scenario: CompleteScenario) {
     const detail = msg('scenario/model-without-workload', 'the history is empty: `model` needs a `workload`');
     return { checks: markChecks('unknown', detail), violations: [] };
   }
-  // With this flag, vacuity.ts rejects the test if no seed exercised the model, so this run may pass.
+  // With this flag, rule 5 rejects the test if no seed exercised the model, so this run may pass.
   const areSeedsCheckedTogether = scenario.rejectsVacuousPass === true;
   const detail = msg(
     'scenario/model-without-response',

@@ -15,7 +15,6 @@ import { msg, type StructuredMessage } from '../../base/message.ts';
 import { nearName } from '../../base/near_name.ts';
 import type { NearMatch, PropertyRead } from '../../trace/activity.ts';
 import { type Assertions, isEmptyData, isPlainObject, isReport, watchAssertions } from './findings.ts';
-import { findNearMatch } from './near_matches.ts';
 import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
 import type { World } from '../world/world.ts';
 
@@ -70,15 +69,12 @@ export class Reads {
     );
   }
 
-  /**
-   * Lists the lines that resemble a topic which a property passed to `none`, because a misspelt topic always
-   * passes. Errors count for less after the first fault, at `firstFaultNs`.
-   */
-  listNearMatches(world: World, firstFaultNs: number): NearMatch[] {
+  /** Lists the lines that resemble a topic which a property passed to `none`. A misspelt one always passes. */
+  listNearMatches({ logs }: World): NearMatch[] {
     return this.properties.flatMap(({ id: property, topicsGivenToNone }) =>
       [...topicsGivenToNone].flatMap((topic) => {
-        const match = findNearMatch(world, topic, firstFaultNs);
-        return match === undefined ? [] : { property, topic, ...match };
+        const hint = logs.find(topic).length > 0 ? undefined : explainSimilarLines(logs.messages(), topic);
+        return hint === undefined ? [] : { property, topic, hint };
       }),
     );
   }
@@ -280,7 +276,7 @@ function describeSource(world: World, property: PropertyReads, name: string, sou
   // The flag marks a topic that the workload's clients have logged, and not only the system under test.
   const topicRead: PropertyRead = hasClientLines(world, topic) ? { ...read, hasClientLines: true } : read;
   // Only a property without any data needs an explanation. All its sources were empty, including this one.
-  return property.hasData ? topicRead : { ...topicRead, ...explainEmptyTopic(world, topic) };
+  return property.hasData ? topicRead : { ...topicRead, hint: explainEmptyTopic(world, topic) };
 }
 
 /**
@@ -356,26 +352,20 @@ function describeEmptySelection(source: string): StructuredMessage {
 
 /**
  * Returns the likeliest reason why no line has the topic: a misspelling, a failing process or an empty log.
- * Otherwise it quotes the most common lines. `isSuspect` means an error in the test, and not an unlucky seed.
+ * Otherwise it quotes the most common lines.
  */
-function explainEmptyTopic(world: World, topic: string): Pick<PropertyRead, 'hint' | 'isSuspect'> {
+function explainEmptyTopic(world: World, topic: string): StructuredMessage {
   const messages = world.logs.messages();
-  const similar = explainSimilarLines(messages, topic);
-  if (similar !== undefined) return { hint: similar, isSuspect: true };
-  const exit = explainFailedExit(world);
-  // A process that still fails after the faults are healed probably fails in every seed.
-  const isLooping = world.exits.some(({ code, atMs }) => code !== 0 && atMs * nsPerMs > world.healedNs);
-  if (exit !== undefined) return { hint: exit, isSuspect: isLooping };
-  if (messages.length === 0) return { hint: explainEmptyLog(world), isSuspect: true };
+  const reason = explainSimilarLines(messages, topic) ?? explainFailedExit(world);
+  if (reason !== undefined) return reason;
+  if (messages.length === 0) return explainEmptyLog(world);
   const quotes = messages.map((each) => `\`${excerpt(each)}\``);
   const fields = { topic, lines: [...countByFrequency(quotes).keys()].slice(0, topicsShown) };
-  return {
-    hint: msg(
-      'reads/other-topics',
-      'no log has the topic `{topic}`; the most common lines are {lines}',
-      fields,
-    ),
-  };
+  return msg(
+    'reads/other-topics',
+    'no log has the topic `{topic}`; the most common lines are {lines}',
+    fields,
+  );
 }
 
 /** Describes the log lines that start with a similar topic, or else those that contain this one, if any. */

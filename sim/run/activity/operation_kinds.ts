@@ -1,131 +1,103 @@
 /**
- * Counts the successes of each kind of operation. A store that refuses every write is linearizable, and its
- * reads make progress, so only these counts show that half of the test never happened.
+ * Names the kinds of operation, and counts their successes. A store that refuses every write is linearizable,
+ * and its reads make progress, so only these counts show that half of the test never happened.
  *
  *     input                               kind
- *     { method: 'PUT', url: '/kv/7' }     PUT, and PUT /kv/* if that route is used often
+ *     { method: 'PUT', url: '/kv/7' }     PUT /kv/*
  *     { op: 'add', amount: 5 }            add
  *     { key: 'a', value: 1 }              {key, value}
  *     ['SET', 'a', 1] or 'SET a 1'        SET
  *
- * An outcome is `ok` for any response, `fail` for a refusal, and `unknown` after a timeout or an exception.
  * A path segment is either a key, which is data and becomes `*`, or a fixed name such as `orders`.
  */
-import { nsPerSecond } from '../../../core/limits.ts';
 import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { describeValue, UsageError } from '../../base/input.ts';
+import { literal } from '../../base/literal.ts';
 import type { Operation } from '../../checkers/history/operation.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
-import type { KindOutcomes, QuietOutcomes } from '../../trace/activity.ts';
+import type { KindOutcomes } from '../../trace/activity.ts';
 import { dispositionOf } from '../../trace/served.ts';
 import { parseHttpUrl } from '../machines/http_exchange.ts';
 import type { Attempt } from '../workload/attempt.ts';
 import type { HttpRequest } from '../workload/http_client.ts';
 import type { Scenario } from '../scenario/scenario.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
-import type { World } from '../world/world.ts';
-import type { QuietPeriod } from './fault_counts.ts';
+import type { Topology, World } from '../world/world.ts';
 
-type AnyOperation = Operation<unknown, unknown> & { readonly attempt?: Attempt | undefined };
+/** Returns the default kind of an operation's input. */
+export type KindClassifier = (input: unknown) => string;
 
-/** If at least this many attempts all fail, a fault or two cannot explain it. */
-export const significantAttempts = 10;
+/** An operation of the history, with the client's details if its pool records those. */
+export type DetailedOperation = Operation<unknown, unknown> & { readonly attempt?: Attempt | undefined };
+
+type Hosts = Pick<Topology, 'dns' | 'lanes'>;
 
 /** The fields that usually name an operation, in order of preference. */
 const kindFields = ['op', 'operation', 'f', 'kind', 'type', 'command', 'cmd', 'action', 'method', 'verb'];
-/** More kinds or routes than this means that they contain data, such as keys. */
-const kindsMax = 16;
-const classifierKindsMax = 4 * kindsMax;
+/** More kinds than this means that they contain data, such as keys. */
+const kindsMax = 64;
 const segmentsMax = 8;
 /** More path segments than this under one parent are probably keys. */
 const siblingsMax = 4;
 /** A path segment that is used less often than this may be a key. */
 const usesMin = 5;
 const otherKind = 'request';
+/** The one kind under which all requests from an OpenAPI document are counted. */
+const generatedKind = 'openApi';
 const responseCharsMax = 120;
-/** The time that a system may need for its first response, as for an election. */
-const warmUpNsMax = 5 * nsPerSecond;
 
 /**
- * Counts the outcomes of each kind of operation, and of each common HTTP route. `attempts` has the clients'
- * details of the operations in `history`, such as HTTP statuses. It also counts the unknown outcomes in
- * `quietPeriods`, when no fault was active, because too many of those make a test inconclusive. Throws
- * UsageError if the user's `operationKind` returns neither a string nor null.
- */
-export function countOperations(
-  world: World,
-  history: readonly AnyOperation[],
-  operationKind: Scenario['operationKind'],
-  quietPeriods: readonly QuietPeriod[],
-  attempts: readonly Attempt[] = [],
-): KindOutcomes[] {
-  if (history.length === 0) return [];
-  const attemptsById = new Map(attempts.map((each) => [each.id, each]));
-  const detailed = history.map((each) => ({ ...each, attempt: attemptsById.get(each.id) }));
-  const outcomes: KindOutcomes[] = [];
-  for (const [kind, operations] of groupByKind(detailed, operationKind)) {
-    const counts = countSuccesses(world, kind, operations, isSuccess);
-    // Each period's warm-up, until the first response, is skipped per kind: reads may recover before writes.
-    const quiet = quietPeriods.flatMap((period) => operationsWithin(period, operations));
-    outcomes.push(quiet.length > 0 ? { ...counts, quiet: countUnknown(quiet) } : counts);
-    // Kinds that the user has named are not divided further.
-    if (operationKind === undefined) outcomes.push(...countCommonRoutes(world, kind, operations));
-  }
-  return outcomes;
-}
-
-/**
- * Groups by the user's `operationKind`, or else by name (`add`). Too many names must contain data, such as
- * keys, so it then groups by shape (`{key, value}`).
- */
-function groupByKind(operations: readonly AnyOperation[], operationKind: Scenario['operationKind']) {
-  if (operationKind !== undefined)
-    return groupByInput(operations, (input) => checkKind(operationKind(input)));
-  const byName = groupByInput(operations, nameOf);
-  return byName.size > kindsMax ? groupByInput(operations, shapeOf) : byName;
-}
-
-/** Counts the successes of a kind's often used routes, unless there are so many that they must be keys. */
-function countCommonRoutes(world: World, kind: string, operations: readonly AnyOperation[]): KindOutcomes[] {
-  const byRoute = groupByInput(operations, routeOf);
-  if (byRoute.size > kindsMax) return [];
-  return [...byRoute]
-    .filter(([, own]) => own.length >= significantAttempts)
-    .map(([route, own]) => ({
-      ...countSuccesses(world, `${kind} ${route}`, own, isRouteServed),
-      parent: kind,
-    }));
-}
-
-/** Counts the attempts and the successes of one kind. If none succeeded, it adds the reason. */
-function countSuccesses(
-  world: World,
-  kind: string,
-  operations: readonly AnyOperation[],
-  succeeded: (operation: AnyOperation) => boolean,
-): KindOutcomes {
-  const counts = { kind, attempts: operations.length, successes: operations.filter(succeeded).length };
-  return counts.successes > 0 ? counts : { ...counts, failure: explainFailure(world, operations) };
-}
-
-/**
- * Returns a function that names the kind of an input. It uses the user's `operationKind`, whose null exempts
- * an input. Otherwise it takes the first of these that gives `inputs` at most `classifierKindsMax` kinds:
+ * Learns the kinds of a sample of operations. It takes the first of these that gives at most `kindsMax` kinds:
  * route (`GET /orders/*`), name (`GET`), shape (`{key, value}`). Routes come first, so that a working health
- * check does not hide a failing route. `world` resolves a URL's host to its service.
+ * check does not hide a failing route.
  */
 export function createKindClassifier(
-  inputs: readonly unknown[],
-  operationKind: Scenario['operationKind'],
-  world: World,
-): (input: unknown) => string | null {
-  if (operationKind !== undefined) return (input) => checkKind(operationKind(input));
-  const hasFewKinds = (classify: typeof nameOf): boolean =>
-    new Set(inputs.map(classify)).size <= classifierKindsMax;
-  const byRoute = createRouteClassifier(inputs, world);
+  sample: readonly { readonly input: unknown }[],
+  { dns, lanes }: Hosts,
+): KindClassifier {
+  const inputs = sample.map(({ input }) => input);
+  const hasFewKinds = (classify: KindClassifier): boolean => new Set(inputs.map(classify)).size <= kindsMax;
+  // A baseline keeps the result, which therefore must not refer to a whole world.
+  const byRoute = createRouteClassifier(inputs, { dns, lanes });
   if (hasFewKinds(byRoute)) return byRoute;
   return hasFewKinds(nameOf) ? nameOf : shapeOf;
+}
+
+/**
+ * Returns an operation's kind, or null if it need not be served. Throws UsageError if the user's
+ * `operationKind` returns neither a string nor null.
+ */
+export function kindOf(
+  { input, route, isObserved }: Pick<Attempt, 'input'> & Partial<Attempt>,
+  classify: KindClassifier,
+  operationKind: Scenario['operationKind'],
+): string | null {
+  if (isObserved === true) return null;
+  const kind = route?.name ?? classify(input);
+  return operationKind === undefined ? kind : checkKind(operationKind(input, kind));
+}
+
+/** Returns the line of a scenario that exempts one kind. */
+export function exemptionOf(kind: string): string {
+  return `operationKind: (_, kind) => (kind === ${literal(kind)} ? null : kind)`;
+}
+
+/** Counts the successes of each kind. For a kind without any, it adds the reason. */
+export function countOperations(
+  world: World,
+  operations: readonly DetailedOperation[],
+  classify: KindClassifier,
+  operationKind: Scenario['operationKind'],
+): KindOutcomes[] {
+  const countedKindOf = ({ input, attempt }: DetailedOperation): string | null =>
+    attempt?.route?.isGenerated === true
+      ? kindOf({ input }, () => generatedKind, operationKind)
+      : kindOf(attempt ?? { input }, classify, operationKind);
+  return [...groupBy(operations, countedKindOf)].map(([kind, own]) => {
+    const counts = { kind, attempts: own.length, successes: own.filter(isSuccess).length };
+    return counts.successes > 0 ? counts : { ...counts, failure: explainFailure(world, own) };
+  });
 }
 
 /** Returns the kinds by which `measure` selects each attempt, such as `POST /orders`, `POST` and `write`. */
@@ -134,14 +106,10 @@ export function nameAttempts(
   { operationKind, model }: Pick<Scenario, 'operationKind' | 'model'>,
   world: World,
 ): Map<number, string[]> {
-  const classify = createKindClassifier(
-    attempts.map(({ input }) => input),
-    operationKind,
-    world,
-  );
+  const classify = createKindClassifier(attempts, world);
   const kindsOf = (input: unknown): string[] => {
     const name = nameOf(input);
-    const own = classify(input) ?? name;
+    const own = kindOf({ input }, classify, operationKind) ?? name;
     if (own === 'read' || own === 'write') return [own, name];
     const isWrite = routeOf(input) === null ? model?.writes?.(input, undefined) : httpWrites.get(name);
     return isWrite === undefined ? [own, name] : [own, name, isWrite ? 'write' : 'read'];
@@ -158,13 +126,13 @@ const httpWrites = new Map(
  * go to several services. `inputs` is the sample from which it learns which segments are keys. An input
  * without a route keeps its name.
  */
-function createRouteClassifier(inputs: readonly unknown[], world: World): (input: unknown) => string {
-  const hasSeveralServices = new Set(inputs.map((input) => serviceOf(world, input))).size > 1;
+function createRouteClassifier(inputs: readonly unknown[], hosts: Hosts): KindClassifier {
+  const hasSeveralServices = new Set(inputs.map((input) => serviceOf(hosts, input))).size > 1;
   // Joined by slashes, ['GET shop', 'orders'] gives `GET shop/orders`, and ['GET ', 'orders'] `GET /orders`.
   const segmentsOf = (input: unknown): string[] => {
     const route = routeOf(input);
     if (route === null) return [nameOf(input)];
-    const service = hasSeveralServices ? serviceOf(world, input) : '';
+    const service = hasSeveralServices ? serviceOf(hosts, input) : '';
     const prefix = `${nameOf(input)} ${service}`;
     const afterLeadingSlash = route.split('/').slice(1, segmentsMax);
     return [prefix, ...afterLeadingSlash];
@@ -174,7 +142,7 @@ function createRouteClassifier(inputs: readonly unknown[], world: World): (input
 }
 
 /** Returns the name of the service that an HTTP request goes to, or '' if there is none. */
-function serviceOf({ dns, lanes }: World, input: unknown): string {
+function serviceOf({ dns, lanes }: Hosts, input: unknown): string {
   if (!isHttp(input)) return '';
   const [machine] = dns.resolve(parseHttpUrl(input.url)?.name ?? '');
   // A machine's lane in the trace has the name of its service as its `group`.
@@ -227,59 +195,6 @@ function findFixedNames(paths: readonly string[][]): FixedNames {
   return fixedNames;
 }
 
-/**
- * Returns the operations that began and ended in a period without faults. It skips those before their
- * client's first response, because the system may be starting or recovering until then. At the start of a
- * run, it skips them for at most `warmUpNsMax`, so that a system that never responds is still noticed. A
- * recovery needs no such limit, because it has its own deadline.
- */
-function operationsWithin({ fromNs, toNs }: QuietPeriod, history: readonly AnyOperation[]): AnyOperation[] {
-  const isStartOfRun = fromNs === 0;
-  const warmUpEndNs = isStartOfRun ? (history[0]?.callNs ?? 0) + warmUpNsMax : Infinity;
-  const served = new Set<string | undefined>();
-  const within: AnyOperation[] = [];
-  for (const operation of history) {
-    const { callNs, returnNs, client, outcome } = operation;
-    const neverEnded = returnNs === null;
-    if (callNs < fromNs || neverEnded || returnNs >= toNs) continue;
-    if (outcome.status === 'ok') served.add(client);
-    if (served.has(client) || callNs >= warmUpEndNs) within.push(operation);
-  }
-  return within;
-}
-
-/**
- * Counts the unknown outcomes of operations that have all ended. A majority of them can make the test
- * inconclusive, so it then adds a `cause` for the user, which describes the last one.
- */
-function countUnknown(operations: readonly AnyOperation[]): QuietOutcomes {
-  const unknown = operations.filter(({ outcome }) => outcome.status === 'unknown');
-  const counts = { attempts: operations.length, unknown: unknown.length };
-  const last = unknown.at(-1);
-  if (last === undefined || unknown.length <= operations.length / 2) return counts;
-  const request = requestText(last.input);
-  const error = errorTextOf(last);
-  const afterNs = (last.returnNs ?? 0) - last.callNs;
-  const cause =
-    error === undefined
-      ? msg(
-          'operations/no-response-in-time',
-          '{request} ended without a response after {afterNs}. Fix the program, or raise `timeoutMs`',
-          { request, afterNs },
-        )
-      : msg(
-          'operations/threw',
-          '{request} threw {error}. Fix that error. To reject a response, use node:assert or return it to a `model`, because any other error only makes the outcome unknown',
-          { request, error },
-        );
-  return { ...counts, cause };
-}
-
-/** For an operation without a response, returns the client's description of the error, if it saw one. */
-function errorTextOf({ attempt }: AnyOperation): string | undefined {
-  return attempt?.outcome;
-}
-
 /** Returns the result of the user's `operationKind`. Throws UsageError if it has the wrong type. */
 function checkKind(kind: unknown): string | null {
   if (typeof kind === 'string' || kind === null) return kind;
@@ -287,11 +202,6 @@ function checkKind(kind: unknown): string | null {
     `expected \`operationKind\` to return a string, or null to exempt the operation, found ${describeValue(kind)}.`,
     ['operationKind'],
   );
-}
-
-/** Groups operations by a key of their input, and drops those whose key is null. */
-function groupByInput(operations: readonly AnyOperation[], keyOf: (input: unknown) => string | null) {
-  return groupBy(operations, ({ input }) => keyOf(input));
 }
 
 // --- Deriving an operation's kind from its input
@@ -363,24 +273,15 @@ function requestTargetOf(input: unknown): unknown {
 // --- Deciding whether an operation succeeded, and explaining failures
 
 /** Whether a response is no error, by the client's verdict (as from an HTTP status) or its content. */
-function isSuccess({ outcome, attempt }: AnyOperation): boolean {
+function isSuccess({ outcome, attempt }: DetailedOperation): boolean {
   return outcome.status === 'ok' && (attempt?.disposition ?? dispositionOf(outcome.output)) === 'succeeded';
-}
-
-/**
- * Whether a request shows that its route, such as `GET /kv/*`, works. Besides a success, a 404 shows that for
- * a request that needs an existing key, such as GET or DELETE: the workload may never write that key.
- */
-function isRouteServed(operation: AnyOperation): boolean {
-  const isWrite = /^(?:POST|PUT|PATCH)$/i.test(nameOf(operation.input));
-  return isSuccess(operation) || (!isWrite && operation.attempt?.status === 404);
 }
 
 /**
  * Explains why none of the operations succeeded. Any response was then an error, and it quotes the last one.
  * Else it looks for a wrong address. Refusals and timeouts come last, because faults may have caused them.
  */
-function explainFailure(world: World, operations: readonly AnyOperation[]): StructuredMessage {
+function explainFailure(world: World, operations: readonly DetailedOperation[]): StructuredMessage {
   for (const { input, outcome } of operations.toReversed())
     if (outcome.status === 'ok')
       return msg('operations/error-response', '{request} got {response}', {
@@ -391,7 +292,7 @@ function explainFailure(world: World, operations: readonly AnyOperation[]): Stru
   if (noListener !== undefined) return noListener;
   const refusals = operations.filter(({ outcome }) => outcome.status === 'fail').length;
   const counts = { refusals, timeouts: operations.length - refusals };
-  const error = operations.map(errorTextOf).findLast((text) => text !== undefined);
+  const error = operations.map(({ attempt }) => attempt?.outcome).findLast((text) => text !== undefined);
   if (error === undefined)
     return msg('operations/no-response', '{refusals} got refused, and {timeouts} timed out or threw', counts);
   return msg(

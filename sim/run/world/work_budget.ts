@@ -5,8 +5,8 @@
 import { msg } from '../../base/message.ts';
 import type { RunInfo } from '../../trace/run_info.ts';
 import type { CheckResult } from '../../trace/violation.ts';
-import type { World } from '../world/world.ts';
-import { rootCauseFirst } from './root_cause.ts';
+import type { World } from './world.ts';
+import { rootCauseFirst } from '../verdict/root_cause.ts';
 
 const defaultEventsMin = 5_000_000;
 const defaultEventsPerMs = 250;

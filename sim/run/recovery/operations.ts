@@ -1,0 +1,300 @@
+/**
+ * The goal of each kind of operation: it does as well as in the baseline. An outcome is unserved, rejected or
+ * successful, in that order (sim/trace/served.ts):
+ *
+ *     baseline           abnormal after the faults            needed for a recovery
+ *     200 200 200 200    any other outcome                    successes in a row
+ *     200 404 200 200    an error, or a long run of 404       a success, and no error
+ *     404 200 404 404    an error                             no error
+ *     200 503 200 200    a long run without a success         a success
+ *
+ * A kind that has been abnormal since the healing needs ten normal outcomes in a row. Only an operation that
+ * starts after the deadline, or that hangs for that long, is a violation. So neither a workload that sleeps
+ * nor a shrinker that removes operations can cause one.
+ */
+import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
+import { groupBy } from '../../base/group_by.ts';
+import { msg } from '../../base/message.ts';
+import { about } from '../../trace/subject.ts';
+import { logLineDetail, type Property } from '../../trace/violation.ts';
+import {
+  createKindClassifier,
+  exemptionOf,
+  type KindClassifier,
+  kindOf,
+} from '../activity/operation_kinds.ts';
+import type { Scenario } from '../scenario/scenario.ts';
+import type { Attempt } from '../workload/attempt.ts';
+import type { ScriptClients } from '../workload/clients.ts';
+import type { World } from '../world/world.ts';
+import type { LastingGoal, RecoveryGoals } from './goals.ts';
+
+const servesAgain: Property = {
+  id: 'workload/serves-again',
+  kind: 'liveness',
+  scope: 'workload',
+  guarantee: 'When all faults have ended, each kind of operation does as well as without faults (liveness).',
+};
+
+const Rank = { unserved: 0, rejected: 1, succeeded: 2 } as const;
+const rankOf = ({ disposition }: Attempt): number =>
+  disposition === 'succeeded' || disposition === 'rejected' ? Rank[disposition] : Rank.unserved;
+const wasServed = (attempt: Attempt): boolean => rankOf(attempt) > Rank.unserved;
+
+/** The outcomes of one kind in the baseline, as ranks. */
+export interface NormalOutcomes {
+  readonly worst: number;
+  /** A success if most of the last operations succeeded, or else a rejection. */
+  readonly usual: number;
+  /** This many operations in a row below `usual` are abnormal. */
+  readonly shortfallsMax: number;
+  /** The number of normal operations in a row that show a recovery. */
+  readonly streak: number;
+}
+
+const streakMax = 10;
+/** A kind that is drawn at random misses this many of its turns in fewer than 1 of 100 runs. */
+const missedTurnsMax = 5;
+const outcomeCharsMax = 160;
+/** The demand on a kind that no baseline describes. */
+const servedAtTimes: NormalOutcomes = {
+  worst: Rank.unserved,
+  usual: Rank.rejected,
+  shortfallsMax: streakMax,
+  streak: 1,
+};
+
+/** Summarizes the workload's operations of one kind in a baseline. Null if none was served. */
+export function findNormalOutcomes(all: readonly Attempt[]): NormalOutcomes | null {
+  if (!all.some(wasServed)) return null;
+  // The system may still be starting until a client is first served.
+  const warmUp = new Set(
+    [...groupBy(all, ({ client }) => client).values()].flatMap((own) =>
+      own.slice(0, Math.max(0, own.findIndex(wasServed))),
+    ),
+  );
+  const ranks = all.filter((each) => !warmUp.has(each)).map(rankOf);
+  const last = ranks.slice(-streakMax);
+  const successes = last.filter((rank) => rank === Rank.succeeded).length;
+  const usual = 2 * successes > last.length ? Rank.succeeded : Rank.rejected;
+  let [shortfalls, longest] = [0, 0];
+  for (const rank of ranks) longest = Math.max(longest, (shortfalls = rank < usual ? shortfalls + 1 : 0));
+  return {
+    worst: ranks.reduce((a, b) => Math.min(a, b)),
+    usual,
+    shortfallsMax: streakMax + 2 * longest,
+    // A few good outcomes may be luck, which a run cannot be expected to repeat.
+    streak: Math.min(streakMax, Math.ceil(ranks.length / 2)),
+  };
+}
+
+/** The goals of one run's workload. Create it when the faults are healed. */
+export class OperationGoals {
+  readonly goals: readonly KindGoal[];
+  readonly world: World;
+  readonly recovery: RecoveryGoals;
+  readonly clients: ScriptClients;
+  readonly kindOf: (attempt: Attempt) => string | null;
+  /** The operations that have started since the healing and have ended, by client. */
+  readonly endedSince = new Map<string, number>();
+  hasWorkloadEnded = false;
+
+  constructor(
+    world: World,
+    recovery: RecoveryGoals,
+    clients: ScriptClients,
+    baseline: { classify: KindClassifier; outcomes: ReadonlyMap<string, NormalOutcomes | null> } | undefined,
+    operationKind: Scenario['operationKind'],
+  ) {
+    this.world = world;
+    this.recovery = recovery;
+    this.clients = clients;
+    const attempts = [...clients.ended, ...clients.pending].filter(({ isScripted }) => isScripted);
+    const classify = baseline?.classify ?? createKindClassifier(attempts, world);
+    this.kindOf = (attempt) => kindOf(attempt, classify, operationKind);
+    const byKind = new Map<string | null, KindGoal>();
+    for (const [kind, own] of groupBy(attempts, this.kindOf)) {
+      const normal = baseline?.outcomes.get(kind);
+      // Rule 5 reports a kind that is never served without faults.
+      if (normal === null || !(world.hasHadFault || own.some(wasServed))) continue;
+      byKind.set(kind, new KindGoal(this, kind, normal ?? servedAtTimes, own));
+    }
+    this.goals = [...byKind.values()];
+    if (byKind.size > 0) world.declare(servesAgain);
+    clients.onEnd = (attempt) => {
+      if (attempt.startNs < world.healedNs) return;
+      this.endedSince.set(attempt.client, (this.endedSince.get(attempt.client) ?? 0) + 1);
+      byKind.get(this.kindOf(attempt))?.add(attempt);
+    };
+  }
+
+  /** The time by which every kind was served again, unless there is no such kind. */
+  get recoveredNs(): number | undefined {
+    const times = this.goals.flatMap(({ recoveredNs }) => recoveredNs ?? []);
+    return times.length === 0 ? undefined : Math.max(...times);
+  }
+
+  /** The number of operations since the healing. */
+  get count(): number {
+    return [...this.endedSince.values()].reduce((sum, each) => sum + each, 0);
+  }
+
+  onWorkloadEnd(): void {
+    this.hasWorkloadEnded = true;
+  }
+
+  conclude(): void {
+    if (this.world.violations.length === 0) for (const goal of this.goals) goal.conclude();
+  }
+}
+
+class KindGoal implements LastingGoal {
+  readonly subject: string;
+  /** When its first usual outcome since the last abnormal one ended. */
+  recoveredNs: number | undefined;
+  private readonly all: OperationGoals;
+  private readonly normal: NormalOutcomes;
+  /** The abnormal operations since the healing. */
+  private readonly failures: Attempt[] = [];
+  private normalInRow = 0;
+  private shortfalls = 0;
+  /** The value of `all.count` after its last operation. */
+  private countAtLast = 0;
+  /** The number of all operations from one of this kind to the next. */
+  private readonly turnLength: number;
+  /** False for an operation that each client performs once, such as logging in. */
+  private readonly recurs: boolean;
+
+  constructor(all: OperationGoals, kind: string, normal: NormalOutcomes, earlier: readonly Attempt[]) {
+    const { world, clients } = all;
+    this.all = all;
+    this.subject = kind;
+    this.normal = normal;
+    const ended = earlier.filter(({ endNs }) => endNs < Infinity);
+    const [first, last] = [ended[0] as Attempt, ended.at(-1) as Attempt];
+    const span = clients.ended.lastIndexOf(last) - clients.ended.indexOf(first);
+    this.turnLength = span / Math.max(1, ended.length - 1);
+    this.recurs = earlier.length > new Set(earlier.map(({ client }) => client)).size;
+    if (!world.hasHadFault && wasServed(last)) this.recoveredNs = last.endNs;
+  }
+
+  add(attempt: Attempt): void {
+    const { worst, usual, shortfallsMax } = this.normal;
+    const rank = rankOf(attempt);
+    this.countAtLast = this.all.count;
+    this.shortfalls = rank < usual ? this.shortfalls + 1 : 0;
+    if (rank < worst || this.shortfalls >= shortfallsMax) {
+      this.failures.push(attempt);
+      [this.normalInRow, this.recoveredNs] = [0, undefined];
+    } else {
+      this.normalInRow++;
+      if (rank >= usual) this.recoveredNs ??= attempt.endNs;
+    }
+  }
+
+  brokenNs(): number {
+    return this.hung === undefined ? (this.failures.at(-1)?.startNs ?? -Infinity) : Infinity;
+  }
+
+  isConfirmed(lastedNs: number): boolean {
+    const { all, failures } = this;
+    const { world, recovery } = all;
+    if (all.hasWorkloadEnded) return true;
+    if (this.awaited.some(({ startNs }) => startNs <= lastedNs)) return false;
+    const waitedMs = (world.scheduler.nowNs - world.healedNs) / nsPerMs;
+    // The clients may sleep for good.
+    if (waitedMs >= recovery.deadlineMs + recovery.defaultMs) return true;
+    if (world.hasHadFault && all.count < streakMax) return false;
+    if (this.recoveredNs !== undefined) {
+      if (failures.length === 0 || this.normalInRow >= this.normal.streak) return true;
+    }
+    const isAbandoned = all.count - this.countAtLast > missedTurnsMax * this.turnLength;
+    const wasTried = failures.length + this.normalInRow > 0;
+    return isAbandoned && (!wasTried || waitedMs >= recovery.deadlineMs);
+  }
+
+  onMissed(): void {
+    const { all, failures, hung, subject: kind } = this;
+    const { world, recovery } = all;
+    // An error response says more than a timeout.
+    const { server, client, outcome, event } =
+      hung ?? failures.findLast((each) => each.disposition !== 'unanswered') ?? (failures.at(-1) as Attempt);
+    const machine = server === 0 ? client : world.nameOf(server);
+    const fields = {
+      kind,
+      machine,
+      seconds: Math.floor((world.scheduler.nowNs - world.healedNs) / nsPerSecond),
+      outcome: outcome?.slice(0, outcomeCharsMax) ?? msg('workload/unanswered', 'no response'),
+    };
+    const message = world.hasHadFault
+      ? about('workload:notServed').msg(
+          'workload/not-served',
+          '`{kind}` still failed on {machine} {seconds} s after all faults had ended: {outcome}',
+          fields,
+        )
+      : about('workload:notServed').msg(
+          'workload/stopped',
+          '`{kind}` was served at first, and then kept failing on {machine} without any fault: {outcome}',
+          fields,
+        );
+    // A line that starts with a space or `}` only continues a stack trace or an object.
+    const line = world.logs.lines.findLast((each) => each.machine === machine && /^[^\s}]/.test(each.text));
+    const details = [
+      hung === undefined
+        ? msg('workload/attempts', 'It failed {count} times in the recovery phase.', {
+            count: failures.length,
+          })
+        : msg('workload/waited', '{client} has waited since {startNs}.', { client, startNs: hung.startNs }),
+      ...(line === undefined ? [] : [logLineDetail(line.atNs, machine, line.text.split('\n', 1)[0] ?? '')]),
+      ...recovery.describeDeadline(),
+      msg('workload/intended', 'If that is intended, as for a sale that sells out, add {line}', {
+        line: exemptionOf(kind),
+      }),
+    ];
+    world.report(servesAgain, message, { cause: { operation: kind }, evidence: [event], details });
+  }
+
+  conclude(): void {
+    const { world } = this.all;
+    const fields = { kind: this.subject };
+    if (this.recoveredNs !== undefined) return;
+    if (this.failures.length >= streakMax)
+      world.leaveUndecided(
+        servesAgain,
+        msg(
+          'workload/ended-failing',
+          '`{kind}` kept failing after the faults, but the workload ended before the deadline. Let it loop',
+          fields,
+        ),
+      );
+    else if (this.recurs && world.hasHadFault)
+      world.warn(
+        msg(
+          'workload/not-repeated',
+          'The recovery of `{kind}` was not checked, because the workload did not keep trying it after the faults. Let the workload loop, or repeat it in `finalReads`.',
+          fields,
+        ),
+        { kind: 'unchecked' },
+      );
+  }
+
+  /**
+   * Its operations in progress. One that began during the faults may be on a dead connection, so it counts
+   * only if its client does nothing else.
+   */
+  private get awaited(): Attempt[] {
+    const { world, clients, endedSince } = this.all;
+    return [...clients.pending].filter(
+      (each) =>
+        (each.startNs >= world.healedNs || !endedSince.has(each.client)) &&
+        this.all.kindOf(each) === this.subject,
+    );
+  }
+
+  private get hung(): Attempt | undefined {
+    const { world, recovery } = this.all;
+    const latestStartNs = world.scheduler.nowNs - recovery.deadlineMs * nsPerMs;
+    if (latestStartNs < world.healedNs) return undefined;
+    return this.awaited.find(({ startNs }) => startNs <= latestStartNs);
+  }
+}

@@ -1,0 +1,145 @@
+/**
+ * The goal of each supervised process. It may exit as its service's processes do in the baseline:
+ *
+ *     in the baseline            after the faults
+ *     none exits                 it stays up, and is ready
+ *     some exit with 0           it does not keep exiting with an error
+ *     some exit with an error    anything, because `mayFail` or a known failure allows that
+ */
+import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
+import { msg } from '../../base/message.ts';
+import { about } from '../../trace/subject.ts';
+import { logLineDetail, type Property } from '../../trace/violation.ts';
+import { noFailure } from '../machines/process.ts';
+import type { ProcessMachine, SupervisedProcess } from '../machines/process_machine.ts';
+import type { ReadyCheck } from '../machines/ready_check.ts';
+import type { World } from '../world/world.ts';
+import type { LastingGoal, RecoveryGoals } from './goals.ts';
+
+/** The worst exit of each program in a run. A program that is absent never exited. */
+export type NormalExits = ReadonlyMap<string, 'completes' | 'fails'>;
+
+/** The parts of a run that the goals need. */
+interface ProcessContext {
+  readonly world: World;
+  readonly goals: RecoveryGoals;
+  readonly machines: readonly ProcessMachine[];
+  readonly readyCheck: ReadyCheck;
+  /** The duration of the boot, for which a restart gets further time. */
+  readonly bootMs: number;
+  readonly baseline: { readonly exits: NormalExits; readonly lengthNs: number } | undefined;
+}
+
+const keepsRunning: Property = {
+  id: 'process/keeps-running',
+  scope: 'process',
+  guarantee: 'A process that keeps running without faults does not end for good.',
+};
+const linesShown = 5;
+
+/** Replicas share a key, because the seed decides which of them gets which role. */
+function programOf({ lanes }: World, machine: string, process = ''): string {
+  return `${lanes.find(({ name }) => name === machine)?.group}/${process}`;
+}
+
+/** Summarizes the exits of a run so far. */
+export function findNormalExits(world: World): NormalExits {
+  const exits = new Map<string, 'completes' | 'fails'>();
+  for (const { machine, process, code } of world.exits) {
+    const program = programOf(world, machine, process);
+    if (exits.get(program) !== 'fails') exits.set(program, code === 0 ? 'completes' : 'fails');
+  }
+  return exits;
+}
+
+/** Returns the goals of all processes, and requests each readiness URL again. */
+export function processGoalsOf(context: ProcessContext): LastingGoal[] {
+  const { world, machines, baseline } = context;
+  return machines
+    .filter(({ incarnation }) => incarnation > 0)
+    .flatMap((machine) =>
+      machine.supervised.map((process) => {
+        process.readiness?.probe();
+        const name = world.nameOf(machine.number);
+        const program = programOf(world, name, machine.isShared ? process.name : undefined);
+        // Without a baseline, every exit counts as normal.
+        const normal = baseline === undefined ? 'fails' : baseline.exits.get(program);
+        return goalOf(context, machine, process, normal);
+      }),
+    );
+}
+
+function goalOf(
+  context: ProcessContext,
+  machine: ProcessMachine,
+  process: SupervisedProcess,
+  normal: ReturnType<NormalExits['get']>,
+): LastingGoal {
+  const { world, goals, readyCheck, bootMs } = context;
+  const name = world.nameOf(machine.number) + (machine.isShared ? `/${process.name}` : '');
+  const lastAbnormalExitNs = (): number => {
+    const { code = 0, atMs = -Infinity } = process.lastExit ?? {};
+    return normal === undefined || (normal === 'completes' && code !== 0) ? atMs * nsPerMs : -Infinity;
+  };
+  const hasEndedForGood = (): boolean => normal === undefined && process.isFinished;
+  return {
+    subject: name,
+    get defaultMs() {
+      return goals.defaultMs + bootMs;
+    },
+    brokenNs() {
+      if (hasEndedForGood()) return Infinity;
+      const { host, readiness } = process;
+      if (host === null) return normal === undefined ? world.scheduler.nowNs : lastAbnormalExitNs();
+      // A program that is meant to exit is not ready at each of its starts.
+      const mustBeReady = normal === undefined || readiness?.holds !== true;
+      return Math.max(lastAbnormalExitNs(), (mustBeReady ? readiness?.notReadyNs : undefined) ?? -Infinity);
+    },
+    isConfirmed: () => process.host === null || process.readiness?.holds !== false,
+    onMissed() {
+      if (hasEndedForGood()) reportEnd(context, name, process);
+      else if (lastAbnormalExitNs() > world.healedNs) reportCrashLoop(world, name, process);
+      else readyCheck.reportNotReady(name, goals);
+    },
+  };
+}
+
+function reportEnd({ world, baseline }: ProcessContext, name: string, { lastExit }: SupervisedProcess): void {
+  const { host, code, atMs } = lastExit as NonNullable<typeof lastExit>;
+  const seconds = Math.floor((baseline?.lengthNs ?? 0) / nsPerSecond);
+  const fields = { machine: host.name, process: name, code, atNs: Math.round(atMs * nsPerMs) };
+  const lines = world.logs.lines.filter(({ machine }) => machine === host.name).slice(-linesShown);
+  world.report(
+    keepsRunning,
+    msg('process/ended', '{process} exited with code {code} at {atNs}, and has ended for good', fields),
+    {
+      ...host.causeOfFailure({}),
+      details: [
+        ...lines.map(({ atNs, text }) => logLineDetail(atNs, host.name, text)),
+        msg(
+          'process/ended-hint',
+          "Without faults, it still runs after {seconds} s. If its supervisor restarts it after any exit, pass `restart: 'always'`. If it is a job that takes longer, raise `durationMs`.",
+          { seconds },
+        ),
+      ],
+      evidence: lines.map(({ event }) => event),
+    },
+  );
+}
+
+function reportCrashLoop(world: World, name: string, { lastExit }: SupervisedProcess): void {
+  const { host, code } = lastExit as NonNullable<typeof lastExit>;
+  const { reason, context } = host.exitCause ?? {
+    reason: msg('process/exit-code', 'it exited with code {code}', { code }),
+    context: host.causeOfFailure({}, { exitCode: code }),
+  };
+  const fields = { machine: host.name, process: name, reason };
+  const message = about('process:crashLoop').msg(
+    'process/crash-loop',
+    '{process} keeps exiting after the faults have ended: {reason}',
+    fields,
+  );
+  const known = world.violations.length;
+  world.report(noFailure, message, context);
+  for (const each of world.violations.slice(known)) world.rootCauses.add(each);
+}

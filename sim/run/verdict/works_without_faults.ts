@@ -1,0 +1,85 @@
+/**
+ * Rule 1: it works without faults. A test's baseline is its first seed with an empty fault schedule. If that
+ * run does not pass, it takes the place of every seed, so that the failure has a trace without noise. If it
+ * passes, it defines the normal service that rule 3 demands.
+ *
+ * The baseline has the scenario's own size and duration, whatever a flag or the shrinker has changed in a run.
+ * So a run's verdict depends on no other run, and a replay computes the same baseline again.
+ *
+ * The user's properties do not count in it, because they may describe the effect of a fault: "a new leader
+ * was elected". It still waits for `eventually`, to see the end of a job that the other runs wait for.
+ */
+import { getOrInsert } from '../../../core/base/maps.ts';
+import type { KindOutcomes, TestFileActivity } from '../../trace/activity.ts';
+import type { Violation } from '../../trace/violation.ts';
+import type { KindClassifier } from '../activity/operation_kinds.ts';
+import type { NormalOutcomes } from '../recovery/operations.ts';
+import type { NormalExits } from '../recovery/processes.ts';
+import type { NormalTraffic } from '../recovery/traffic.ts';
+import { originOf } from '../scenario/origin.ts';
+import type { CompleteScenario } from '../scenario/scenario.ts';
+import type { RunParameters } from '../scenario/service.ts';
+import type { World } from '../world/world.ts';
+
+/** The behaviour of a scenario without faults. */
+export interface Baseline {
+  readonly passed: boolean;
+  readonly lengthNs: number;
+  readonly exits: NormalExits;
+  readonly traffic: NormalTraffic;
+  /** Names the kinds of operation, so that all runs agree on them. */
+  readonly classify: KindClassifier;
+  /** By kind. Null for a kind that was never served. */
+  readonly outcomes: ReadonlyMap<string, NormalOutcomes | null>;
+  readonly operations: readonly KindOutcomes[];
+  readonly tests: readonly TestFileActivity[];
+}
+
+/** The inputs of a run that its baseline shares. */
+type SharedInputs = Pick<RunParameters, 'etcd' | 'imported' | 'knownFailures'>;
+
+const baselineSeed = '1';
+/** The baselines of the scenarios that no loader has given a cache. */
+const unloaded = new WeakMap<CompleteScenario, Map<string, Baseline>>();
+
+/** Whether a scenario runs a user's program. The built-in ones, etcd and the lab have their own checkers. */
+function hasBaseline({ rejectsVacuousPass, workload, machines }: CompleteScenario): boolean {
+  if (rejectsVacuousPass !== true) return false;
+  return typeof workload === 'object' || Object.values(machines).some((each) => each.hasOwnCheckers !== true);
+}
+
+/** Returns the inputs of the baseline that belongs to a run. */
+export function baselineInputsOf({ etcd, imported, knownFailures }: SharedInputs) {
+  return {
+    seed: baselineSeed,
+    faultSchedule: [],
+    ...(etcd !== undefined && { etcd }),
+    ...(imported && { imported }),
+    ...(knownFailures && { knownFailures }),
+  };
+}
+
+/**
+ * Returns the baseline of a run, or undefined if its scenario has none. A thread calls `simulate` once for
+ * each version of the code. The files that the baseline has read become inputs of `user`, if that is given.
+ */
+export function findBaseline(
+  request: SharedInputs & { readonly scenario: CompleteScenario },
+  simulate: () => { readonly result: Baseline; readonly world: World },
+  user?: World,
+): Baseline | undefined {
+  const { scenario, etcd, imported, knownFailures = [] } = request;
+  if (!hasBaseline(scenario)) return undefined;
+  const key = JSON.stringify([etcd, imported?.length, knownFailures]);
+  const cache = originOf(scenario)?.baselines;
+  if (cache !== undefined) return cache.get(key, simulate, user);
+  const known = getOrInsert(unloaded, scenario, () => new Map<string, Baseline>());
+  return getOrInsert(known, key, () => simulate().result);
+}
+
+/** Whether a finished run without faults has passed, apart from the user's properties. */
+export function worksWithoutFaults(world: World, violations: readonly Violation[]): boolean {
+  return (
+    !world.isStopped && world.undecided.size === 0 && violations.every(({ scope }) => scope === 'scenario')
+  );
+}
