@@ -12,7 +12,7 @@ import { redactorOf } from '../../sim/report/redaction.ts';
 import { openRun, type Run } from '../../sim/run/run.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
 import { findUnusedData } from '../../sim/run/activity/exercised.ts';
-import { readiness } from '../../sim/run/verdict/root_cause.ts';
+import { readiness } from '../../sim/run/machines/readiness.ts';
 import { tcpOf } from '../../sim/run/world/tcp_bridge.ts';
 import { go } from '../../sim/runtimes/go/go.ts';
 import { node } from '../../sim/runtimes/node/node.ts';

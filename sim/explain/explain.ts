@@ -20,7 +20,7 @@
 import { messageOf } from '../base/message.ts';
 import { faultsOf } from '../faults/registry.ts';
 import { faultsEndNsOf, isAnnotation, type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
-import { noLivelock } from '../run/recovery/traffic.ts';
+import { noLivelock } from '../run/normal/traffic.ts';
 import type { RunRequest } from '../run/run.ts';
 import { eventsOf } from '../search/budget.ts';
 import { type Outcome, Replays } from '../search/replays.ts';

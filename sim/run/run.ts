@@ -36,7 +36,7 @@ import { deterministic, withoutGuard } from '../world/guard.ts';
 import { defaultLinks } from '../world/network.ts';
 import { type Script, ScriptRunner, until, wakeDelayNs } from '../world/script.ts';
 import { type ClientPool, ScriptClients } from './workload/clients.ts';
-import { propertiesOf, withFailedKinds, withoutUnsimulated } from './verdict/tested_something.ts';
+import { describeStoppedRun, propertiesOf, withFailedKinds, withoutUnsimulated } from './verdict/tested_something.ts';
 import { countFaultFamilies } from './activity/fault_counts.ts';
 import { FaultInjector } from './machines/fault_injector.ts';
 import { type Availability, measureImpacts } from './activity/fault_impact.ts';
@@ -64,14 +64,14 @@ import {
   watchInvariant,
   withEvidence,
 } from './verdict/properties_hold.ts';
-import { listenersOf, ReadyCheck } from './machines/ready_check.ts';
+import { listenersOf, ReadyCheck } from './normal/ready_check.ts';
 import { Reads } from './properties/reads.ts';
 import { awaitNetwork } from './recovery/deadline.ts';
 import { RecoveryGoals } from './recovery/goals.ts';
-import { findNormalOutcomes } from './recovery/operations.ts';
-import { findNormalExits } from './recovery/processes.ts';
-import { findNormalTraffic, sampleTraffic, type TrafficSample } from './recovery/traffic.ts';
-import { defaultEventsMax, describeStoppedRun } from './world/work_budget.ts';
+import { findNormalOutcomes } from './normal/operations.ts';
+import { findNormalExits } from './normal/processes.ts';
+import { findNormalTraffic, sampleTraffic, type TrafficSample } from './normal/traffic.ts';
+import { defaultEventsMax } from './world/work_budget.ts';
 import { ReturnToNormal } from './verdict/returns_to_normal.ts';
 import {
   type Baseline,
@@ -82,7 +82,8 @@ import {
 import { groupBy } from '../base/group_by.ts';
 import type { RecoveryStep } from './recovery/steps.ts';
 import { originOf, type ScenarioOrigin } from './scenario/origin.ts';
-import { readiness, rootCauseFirst } from './verdict/root_cause.ts';
+import { rootCauseFirst } from './verdict/root_cause.ts';
+import { readiness } from './machines/readiness.ts';
 import type { CompleteScenario, RunState } from './scenario/scenario.ts';
 import {
   type CheckReport,

@@ -6,17 +6,25 @@
  *     log    it logs a matching line           likewise
  *     url    it responds with 200 to 399       probed from its own machine, like a container's health check
  *
- * ready_check.ts waits for these conditions, and reports those that do not hold in time.
+ * normal/ready_check.ts waits for these conditions, and reports those that do not hold in time.
  */
 import * as z from 'zod';
 import { durationMsMax, nsPerMs } from '../../../core/limits.ts';
 import { wholeNumber } from '../../base/input.ts';
 import { msg } from '../../base/message.ts';
 import { withoutColours } from '../../trace/log_formats.ts';
+import type { Property } from '../../trace/violation.ts';
 import { isWildcard, type SocketAddress } from '../../world/ports.ts';
 import { dataAccessOf } from './data_access.ts';
 import { type HttpTarget, parseHttpUrl, startExchange } from './http_exchange.ts';
 import { ProcessHost } from './process.ts';
+
+/** Violated by a service that does not finish booting. */
+export const readiness: Property = {
+  id: 'service/ready',
+  kind: 'liveness',
+  guarantee: 'Every service becomes ready and finishes its setup.',
+};
 
 /** The condition under which a process is ready. It has exactly one of `port`, `url` and `log`. */
 export type ReadyCondition = (

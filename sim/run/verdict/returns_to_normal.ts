@@ -15,12 +15,12 @@
  * served and that each process is ready.
  */
 import { nsPerMs } from '../../../core/limits.ts';
-import type { ReadyCheck } from '../machines/ready_check.ts';
+import type { ReadyCheck } from '../normal/ready_check.ts';
 import type { ProcessMachine } from '../machines/process_machine.ts';
 import type { GoalStatus, LastingGoal, RecoveryGoals } from '../recovery/goals.ts';
-import { OperationGoals } from '../recovery/operations.ts';
-import { processGoalsOf } from '../recovery/processes.ts';
-import { TrafficGoal } from '../recovery/traffic.ts';
+import { OperationGoals } from '../normal/operations.ts';
+import { processGoalsOf } from '../normal/processes.ts';
+import { TrafficGoal } from '../normal/traffic.ts';
 import type { Scenario } from '../scenario/scenario.ts';
 import type { ScriptClients } from '../workload/clients.ts';
 import type { WorkloadRuntime } from '../workload/workload_program.ts';

@@ -14,16 +14,10 @@
  */
 import type { Property, Violation } from '../../trace/violation.ts';
 import { fullySimulated, noFailure } from '../machines/process.ts';
+import { readiness } from '../machines/readiness.ts';
 import { assertionsHold } from '../machines/thrown.ts';
 import { setupCompletes } from '../workload/workload_phases.ts';
 import type { World } from '../world/world.ts';
-
-/** Violated by a service that does not finish booting. */
-export const readiness: Property = {
-  id: 'service/ready',
-  kind: 'liveness',
-  guarantee: 'Every service becomes ready and finishes its setup.',
-};
 
 /** Returns the same violations, in the order that the top of this file lists. */
 export function rootCauseFirst(world: World, violations: readonly Violation[]): Violation[] {

@@ -15,7 +15,7 @@
 import { groupBy } from '../../base/group_by.ts';
 import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
 import type { Activity, NearMatch, PropertyRead } from '../../trace/activity.ts';
-import type { Verdict } from '../../trace/run_info.ts';
+import type { RunInfo, Verdict } from '../../trace/run_info.ts';
 import type { CheckResult, Property } from '../../trace/violation.ts';
 import { findUnusedData, usesData } from '../activity/exercised.ts';
 import { exemptionOf } from '../activity/operation_kinds.ts';
@@ -23,6 +23,8 @@ import { checkId } from '../properties/reads.ts';
 import type { RunFacts } from '../../trace/notes.ts';
 import { fullySimulated } from '../machines/process.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
+import type { World } from '../world/world.ts';
+import { rootCauseFirst } from './root_cause.ts';
 import type { CheckReport } from '../scenario/service.ts';
 
 /** A reason why a test without violations is inconclusive. */
@@ -77,7 +79,7 @@ export function inconclusiveReasons(runs: readonly RunFacts[], scope: Scope): In
     ...lostSubject(runs),
     ...failed,
     ...(mayLackData ? [] : findUnusedData(activities)),
-    ...findEmptyReads(activities),
+    ...(scope === 'test' || activities.every(hasReadNothing) ? findEmptyReads(activities) : []),
     ...(scope === 'test'
       ? [...findUncheckedModel(activities), ...findMissingFaults(activities), ...findNeverHeld(runs)]
       : []),
@@ -107,15 +109,21 @@ export function withoutUnsimulated(verdict: Verdict): Verdict {
   return { ...verdict, passed: false, checks, violations };
 }
 
-/** Returns the checks of a single run, with the status `unknown` for each of the `reasons`. */
+/**
+ * Returns the checks of a single run, with the status `unknown` for each of the `reasons`. A property that
+ * read nothing, but might in another seed, is marked `not exercised`.
+ */
 export function markVacuousChecks(
   verdict: Verdict,
   activity: Activity,
   reasons: readonly InconclusiveReason[],
 ): CheckResult[] {
+  const emptyReads = findEmptyReads([activity]);
   const checks = verdict.checks.map((check): CheckResult => {
     const reason = reasons.find(({ id }) => id === check.id);
     if (reason !== undefined) return { ...check, status: 'unknown', detail: messageOf(reason) };
+    const emptyRead = emptyReads.find(({ id }) => id === check.id);
+    if (emptyRead !== undefined) return { ...check, status: 'not exercised', detail: messageOf(emptyRead) };
     // A log line that merely resembles a topic given to `none` adds a hint, and leaves the status.
     const near = activity.nearMatches?.find(({ property }) => property === check.id);
     return near === undefined ? check : { ...check, detail: near.hint };
@@ -238,6 +246,12 @@ function findEmptyReads(runs: readonly Activity[]): InconclusiveReason[] {
     .map((reads) => ({ id: reads[0].property, ...describeEmptyReads(reads) }));
 }
 
+/** Whether every property of a run has read nothing but empty data. */
+function hasReadNothing(run: Activity): boolean {
+  const empty = findEmptyReads([run]);
+  return (run.properties ?? []).every((property) => empty.some(({ id }) => id === property));
+}
+
 /** Names the empty sources that a property read, with the most useful hint about why they were empty. */
 function describeEmptyReads(reads: readonly PropertyRead[]): StructuredMessage {
   const sources = [...new Set(reads.map(({ source }) => source))].slice(0, sourcesShown);
@@ -306,4 +320,30 @@ function findMissingFaults(runs: readonly Activity[]): InconclusiveReason[] {
           { runs: runs.length },
         );
   return [{ id: 'scenario/fault-phase', ...reason }];
+}
+
+/** Completes the description of a run that has stopped early. Only its violations so far are decided. */
+export function describeStoppedRun(soFar: RunInfo, world: World): RunInfo {
+  const violations = rootCauseFirst(world, soFar.verdict.violations);
+  const violated = [...world.properties.values()]
+    .filter(({ id }) => violations.some((violation) => violation.id === id))
+    .map((property): CheckResult => ({ ...property, status: 'violated' }));
+  const fields = { atNs: world.scheduler.nowNs, eventsMax: world.eventsMax };
+  const completes: CheckResult = {
+    id: 'scenario/completes',
+    scope: 'scenario',
+    guarantee: 'The run reaches its final checks.',
+    status: 'unknown',
+    detail: world.isOverBudget
+      ? msg(
+          'scenario/over-budget',
+          'the run had used its budget of {eventsMax} events at {atNs}: look for a loop without a delay, lower the load, or raise `eventsMax`',
+          fields,
+        )
+      : msg('scenario/stopped', 'the run stopped at a violation'),
+  };
+  return {
+    ...soFar,
+    verdict: { ...soFar.verdict, passed: false, violations, checks: [...violated, completes] },
+  };
 }

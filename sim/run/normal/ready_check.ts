@@ -1,6 +1,6 @@
 /**
  * Checks `service/ready` for the processes that have a readiness condition (machines/readiness.ts). Each must
- * become ready in the boot phase, where no fault is injected. recovery/processes.ts waits for it again.
+ * become ready in the boot phase, where no fault is injected. processes.ts waits for it again.
  *
  * Such a process is called gated. Its field `readiness` is the state of its latest start, if it has started.
  */
@@ -10,13 +10,13 @@ import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { Listener } from '../../trace/run_info.ts';
 import { isLoopback } from '../../world/ports.ts';
 import { type Script, until } from '../../world/script.ts';
-import { parseHttpUrl } from './http_exchange.ts';
-import { ProcessMachine } from './process_machine.ts';
-import type { GatedProcess, ReadyCondition } from './readiness.ts';
+import { parseHttpUrl } from '../machines/http_exchange.ts';
+import { ProcessMachine } from '../machines/process_machine.ts';
+import type { GatedProcess, ReadyCondition } from '../machines/readiness.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
 import type { MachineGroup, World } from '../world/world.ts';
 import type { RecoveryGoals } from '../recovery/goals.ts';
-import { readiness as readyProperty } from '../verdict/root_cause.ts';
+import { readiness as readyProperty } from '../machines/readiness.ts';
 import { about } from '../../trace/subject.ts';
 import { logLineDetail } from '../../trace/violation.ts';
 

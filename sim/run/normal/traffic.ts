@@ -10,7 +10,7 @@ import { nsPerSecond } from '../../../core/limits.ts';
 import { msg } from '../../base/message.ts';
 import { logLineDetail, type Property } from '../../trace/violation.ts';
 import type { World } from '../world/world.ts';
-import type { LastingGoal, RecoveryGoals } from './goals.ts';
+import type { LastingGoal, RecoveryGoals } from '../recovery/goals.ts';
 
 /** Violated by an exchange that outlasts the deadline. */
 export const noLivelock: Property = {

@@ -12,9 +12,9 @@ import { about } from '../../trace/subject.ts';
 import { logLineDetail, type Property } from '../../trace/violation.ts';
 import { noFailure } from '../machines/process.ts';
 import type { ProcessMachine, SupervisedProcess } from '../machines/process_machine.ts';
-import type { ReadyCheck } from '../machines/ready_check.ts';
+import type { ReadyCheck } from './ready_check.ts';
 import type { World } from '../world/world.ts';
-import type { LastingGoal, RecoveryGoals } from './goals.ts';
+import type { LastingGoal, RecoveryGoals } from '../recovery/goals.ts';
 
 /** The worst exit of each program in a run. A program that is absent never exited. */
 export type NormalExits = ReadonlyMap<string, 'completes' | 'fails'>;

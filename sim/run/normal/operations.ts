@@ -27,7 +27,7 @@ import type { Scenario } from '../scenario/scenario.ts';
 import type { Attempt } from '../workload/attempt.ts';
 import type { ScriptClients } from '../workload/clients.ts';
 import type { World } from '../world/world.ts';
-import type { LastingGoal, RecoveryGoals } from './goals.ts';
+import type { LastingGoal, RecoveryGoals } from '../recovery/goals.ts';
 
 const servesAgain: Property = {
   id: 'workload/serves-again',
