@@ -25,7 +25,7 @@ import { styleFor } from '../../sim/report/format.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatFooter, formatRow, formatRunReport } from '../shared/run_report.ts';
 import { formatVerdict, runExitCode } from '../../sim/report/verdict.ts';
-import { execute } from './run.ts';
+import { execute, executeUnderDebugger } from './run.ts';
 import { readRun, runHelp, type SavedRun } from '../shared/saved_run.ts';
 import { replayControl } from '../replay/control.ts';
 import { type DiffFlags, diffRuns } from '../replay/diff.ts';
@@ -35,7 +35,7 @@ import { withExplainProgress } from '../shared/step_progress.ts';
 import { replayCommand } from '../../sim/report/command_lines.ts';
 import { formatOutput, outputBesides } from '../../sim/report/program_output.ts';
 import type { RunRequest } from '../../sim/run/run.ts';
-import { wantsDebugger, withDebugger } from '../../sim/runtimes/node/session.ts';
+import { wantsDebugger } from '../../sim/runtimes/node/session.ts';
 import type { RunMoment } from '../../sim/trace/listings.ts';
 import { matchReplay } from '../../sim/trace/replay_match.ts';
 import { recordedFailure, selectFailure } from '../../sim/trace/failure.ts';
@@ -136,7 +136,7 @@ function replay(saved: SavedRun, flags: ReplayFlags): number {
 function runReplay(request: RunRequest, recorded: RunFile, flags: ReplayFlags): RunFile {
   const { at, json } = flags;
   if (!isDebugged(flags)) return execute(request, json !== true).file;
-  if (at === undefined) return withDebugger('start', () => execute(request, false).file);
+  if (at === undefined) return executeUnderDebugger(request);
   if (at === 'end')
     throw new UsageError('--at: expected the time or the event of a step, such as 2.5s or 412.');
   prepareRuns([request.scenario], request.etcd);

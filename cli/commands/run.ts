@@ -5,7 +5,7 @@
 import { writeJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
 import { wholeHistoryOf } from '../../sim/services/etcd/cluster/history_checks.ts';
 import { withVacuityCheck } from '../../sim/run/verdict/verdict.ts';
-import { openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
+import { baselineOf, openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { dirname } from 'node:path';
 import { Option } from 'commander';
@@ -143,11 +143,17 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
 
 /** Runs the scenario once under a debugger, and writes no file. */
 function debugRun(request: RunRequest, { json, verbose }: SingleRunFlags): number {
-  const { file } = withDebugger('start', () => execute(request, false));
-  const info = redactedInfo(request.scenario, withVacuityCheck(file));
+  const info = redactedInfo(request.scenario, withVacuityCheck(executeUnderDebugger(request)));
   if (json === true) printJson(runJson(info));
   else print(formatRunReport(info, { verbose, footer: [] }, styleFor(process.stdout)));
   return runExitCode(info.verdict);
+}
+
+/** Runs a scenario under a debugger. Its baseline runs first, so that no breakpoint stops in that. */
+export function executeUnderDebugger(request: RunRequest): RunFile {
+  prepareRuns([request.scenario], request.etcd);
+  baselineOf(request);
+  return withDebugger('start', () => runScenario(withOutput(request)));
 }
 
 interface TimedRun {

@@ -40,7 +40,7 @@ simTest('a swallowed error confirms an order that does not exist', {
 });
 simTest('a response before the commit lets a test read the old stock', {
   ...shop('early-response'),
-  incompleteWrites: 'accept',
+  nemesis: { faults: [] },
   seeds: 40,
   finds: { id: 'tests/pass' },
 });

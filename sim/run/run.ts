@@ -36,7 +36,12 @@ import { deterministic, withoutGuard } from '../world/guard.ts';
 import { defaultLinks } from '../world/network.ts';
 import { type Script, ScriptRunner, until, wakeDelayNs } from '../world/script.ts';
 import { type ClientPool, ScriptClients } from './workload/clients.ts';
-import { describeStoppedRun, propertiesOf, withFailedKinds, withoutUnsimulated } from './verdict/tested_something.ts';
+import {
+  describeStoppedRun,
+  propertiesOf,
+  withFailedKinds,
+  withoutUnsimulated,
+} from './verdict/tested_something.ts';
 import { countFaultFamilies } from './activity/fault_counts.ts';
 import { FaultInjector } from './machines/fault_injector.ts';
 import { type Availability, measureImpacts } from './activity/fault_impact.ts';
@@ -77,6 +82,7 @@ import {
   type Baseline,
   baselineInputsOf,
   findBaseline,
+  replacedByBaseline,
   worksWithoutFaults,
 } from './verdict/works_without_faults.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -141,9 +147,12 @@ export function runScenario(
 export function openRun(request: RunRequest): Run {
   const { scenario, faultSchedule, failure, capture, console } = request;
   const isSeed = faultSchedule === undefined && injectsFaults(scenario);
-  const isReplaced = isSeed && baselineOf(request)?.passed === false;
-  const baseline = { scenario, ...baselineInputsOf(request), failure, console, ...(capture && { capture }) };
-  return startRun(isReplaced ? baseline : request, (user) => baselineOf(request, user));
+  const baselineFor = (user?: World): Baseline | undefined => baselineOf(request, user);
+  if (!isSeed || baselineFor()?.passed !== false) return startRun(request, baselineFor);
+  const inputs = { scenario, ...baselineInputsOf(request), failure, console, ...(capture && { capture }) };
+  const run = startRun(inputs, baselineFor);
+  run.world.warn(replacedByBaseline, { kind: 'leftOut' });
+  return run;
 }
 
 /** Returns the baseline of a run, if its scenario has one. See `findBaseline`. */

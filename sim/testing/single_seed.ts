@@ -20,7 +20,7 @@ import type { FailedSeed } from '../pool/local_runner.ts';
 import { detailed, redacted } from '../report/explained_run.ts';
 import { formatViolation } from '../report/format.ts';
 import { formatOutput, programOutputOf } from '../report/program_output.ts';
-import { type RunRequest, runScenario } from '../run/run.ts';
+import { baselineOf, type RunRequest, runScenario } from '../run/run.ts';
 import { asRecorded, withVacuityCheck } from '../run/verdict/verdict.ts';
 import { withDebugger } from '../runtimes/node/session.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -78,6 +78,8 @@ export async function debugSingleSeed(
 }
 
 function debug(request: RunRequest): RunFile {
+  // No breakpoint must stop in the baseline.
+  baselineOf(request);
   const file = withDebugger('start', () => runScenario(withOutput(request)));
   const shown = redacted(request, file);
   printProgramOutput(shown);

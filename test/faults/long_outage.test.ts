@@ -225,7 +225,8 @@ describe('a liveness deadline', () => {
       ({ after, log }) => {
         let isReady = false;
         after(20_000, () => after(100_000, () => ((isReady = !isStuck), log(isStuck ? 'no' : 'ready'))));
-        return { onRequest: (_, respond) => void (isReady && respond(1)) };
+        let requests = 0;
+        return { onRequest: (_, respond) => void ((isReady || requests++ === 0) && respond(1)) };
       },
       { count: 1 },
     );

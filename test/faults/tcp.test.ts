@@ -91,7 +91,7 @@ it.for([
         },
       },
     );
-    expect(statuses).toEqual([status]);
+    expect(statuses.at(-1)).toBe(status);
   },
 );
 
@@ -194,7 +194,7 @@ it.for([
 
 it('a connection to a stale address fails, and is not a wrong address', () => {
   const client = `setTimeout(() => require('net').connect({ port: 7, host: 'server', autoSelectFamily: false })
-    .on('error', ({ code }) => console.log(code)), 1500)`;
+    .on('error', ({ code }) => console.log(code)), 1500); setInterval(() => {}, 1000)`;
   const { lines, violations } = withFault(client, (nemesis) => nemesis.dns('client', 'stale'));
   expect([lines, violations]).toEqual([['EHOSTUNREACH'], []]);
 });

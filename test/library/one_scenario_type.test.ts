@@ -103,12 +103,13 @@ it('names an invalid option as it was written', () => {
 });
 
 it('reports an idle workload besides the result of the check', () => {
-  const { violations } = run({
+  const { violations, checks } = run({
     machines: { a: callback(() => ({})) },
     workload: (client) => client.sleep(1),
     check: () => false,
   });
-  expect(violations.map(({ id }) => id)).toEqual(['scenario/check', 'workload/not-idle']);
+  expect(violations.map(({ id }) => id)).toEqual(['scenario/check']);
+  expect(checks.find(({ id }) => id === 'workload/not-idle')?.status).toBe('unknown');
 });
 
 it('infers the client, the nemesis and the services from `machines`', () => {

@@ -122,7 +122,7 @@ const absent = ['localhost', '127.0.0.1', '::1', 'google.com', 'dne.example.com'
 export function simulate(folder: string, name: string, onLog?: (line: string) => void): TestResult {
   const seen = { code: undefined as number | undefined, lines: [] as string[] };
   try {
-    const { violations } = run(
+    const { violations, checks } = run(
       {
         machines: { m: node(pathOf(folder, name), { restart: 'never', absent, env: { SCRATCH: '/tmp/t' } }) },
         durationMs: 20_000,
@@ -136,7 +136,10 @@ export function simulate(folder: string, name: string, onLog?: (line: string) =>
       { seed: 1 },
     );
     for (const line of seen.lines) onLog?.(line);
-    const refusal = violations.find(({ id }) => id === 'process/fully-simulated');
+    const id = 'process/fully-simulated';
+    const refusal =
+      violations.find((each) => each.id === id) ??
+      checks.find((each) => each.id === id && each.status === 'unknown')?.detail;
     if (refusal !== undefined) return { name, outcome: 'refused', detail: refusal.message };
     const detail =
       seen.lines.find((line) => /^(?:Uncaught|UNMET)/.test(line)) ?? violations[0]?.message ?? '';

@@ -76,22 +76,23 @@ describe('SIGTERM', () => {
     expect(state.shutdowns).toMatchObject([{ code: 137, durationMs: 3000, wasKilled: true }]);
   });
 
-  it.each([
-    [new Error('gave up'), []],
-    [new TypeError('a bug'), [{ id: 'process/no-failure' }]],
-  ])('is sent only once, and %s during the shutdown violates %j', (error, violations) => {
+  it('is sent only once, and an uncaught error during the shutdown is a crash', () => {
     let signals = 0;
     const a = program('a', (host) => ({
       onTerminate: () => (
         signals++,
         host.setTimer(3e9, () => {
-          throw error;
+          throw new Error('gave up');
         })
       ),
     }));
     const stop = (nemesis: Nemesis): boolean => nemesis.stop('a');
     const { state, info } = simulate({ machines: { a }, nemesis: steps(stop, stop) });
-    expect([signals, state.shutdowns, info.verdict.violations]).toMatchObject([1, [{ code: 1 }], violations]);
+    expect([signals, state.shutdowns, info.verdict.violations]).toMatchObject([
+      1,
+      [{ code: 1 }],
+      [{ id: 'process/no-failure' }],
+    ]);
   });
 
   it('is in the default mix', () => {

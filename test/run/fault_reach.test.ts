@@ -55,7 +55,7 @@ it('a slow disk does not reach a blocking sync, which takes no time', { tags: 's
 
 it('a test whose faults all reached nothing is inconclusive', () => {
   const activity = { ...activityOf((nemesis) => nemesis.dns('a', 'fail'), 1500), expectsFaults: true };
-  expect(inconclusiveReasons([activity, activity, activity], 'test')).toMatchObject([
+  expect(inconclusiveReasons(Array(3).fill({ activity }), 'test')).toMatchObject([
     { id: 'scenario/fault-phase', fields: { families: ['dns'] } },
   ]);
 });

@@ -92,10 +92,13 @@ it('does not pass `incompleteWrites: fail` if it can see no statement', () => {
   expect(verdictFor(['/'], { incompleteWrites: 'fail' }, source).outcome).toBe('inconclusive');
 });
 
-it('follows a request that is injected without a socket', () => {
+it('fails for an acknowledged write that is lost, in a request that is injected without a socket', () => {
   const source = `${server}
     require('light-my-request')((_, response) => (routes.swallowed(), response.end()), { method: 'PUT', url: '/a' })`;
-  expect(verdictFor(['/notes/1'], {}, source).notes).toMatchObject([{ fields: { route: 'PUT /a' } }]);
+  expect(verdictFor(['/notes/1'], {}, source).outcome).toBe('failed');
+  expect(verdictFor(['/notes/1'], { incompleteWrites: 'warn' }, source).notes).toMatchObject([
+    { fields: { route: 'PUT /a' } },
+  ]);
 });
 
 it('says so if it cannot tell the requests of a server apart', () => {
@@ -108,8 +111,10 @@ it('says so if it cannot tell the requests of a server apart', () => {
 });
 
 describe('a pass', () => {
+  const exemptsLocked: Scenario = { operationKind: (_, kind) => (kind === 'POST /locked' ? null : kind) };
+
   it('lists its routes and the tables that were written', () => {
-    const verdict = verdictFor(['/login', '/notes/1', '/locked']);
+    const verdict = verdictFor(['/login', '/notes/1', '/locked'], exemptsLocked);
     expect(verdict.outcome).toBe('passed');
     expect(noteLines(verdict).slice(0, 3)).toEqual([
       'routes that succeeded: POST /login, POST /notes/*',
@@ -134,7 +139,7 @@ describe('a pass', () => {
   it.each([[['/health']], [['/login', '/health', '/locked']], [['/swallowed']]])(
     'is not earned by %j',
     (paths) => {
-      expect(verdictFor(paths).reasons).toMatchObject([
+      expect(verdictFor(paths, { ...exemptsLocked, incompleteWrites: 'warn' }).reasons).toMatchObject([
         { id: 'workload/uses-data', outcome: 'inconclusive' },
       ]);
     },

@@ -93,7 +93,12 @@ it('matches by function', () => {
 it('tells hangs apart by the awaited operation', () => {
   const hanging = scenarioOf({
     ...quiet,
-    machines: { store: callback(() => ({ onRequest() {} })) },
+    machines: {
+      store: callback(({ nowMs }) => {
+        const startMs = nowMs();
+        return { onRequest: (_, respond) => nowMs() < startMs + 200 && respond(1) };
+      }),
+    },
     clients: 2,
     *workload(client) {
       for (;;) yield* client.request(1, { op: client.number === 1 ? 'read' : 'write' });

@@ -42,6 +42,8 @@ describe('phases', () => {
       },
     };
     run({
+      // This leaves out the baseline, which would add its own steps.
+      rejectsVacuousPass: false,
       machines: { a: service, b: service },
       *nemesis(nemesis) {
         seen.push('faults');
@@ -87,7 +89,8 @@ describe('phases', () => {
         nemesis.stop('graceful');
       },
     });
-    expect(boots).toBe(2);
+    // The third boot is the baseline's.
+    expect(boots).toBe(3);
   });
 });
 

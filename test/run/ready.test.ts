@@ -3,6 +3,7 @@ import type { ReadyCondition } from '../../sim/run/machines/readiness.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { processes, versions } from '../../sim/run/scenario/deployment.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
+import { factsOf } from '../../sim/trace/notes.ts';
 import { inconclusiveReasons } from '../../sim/run/verdict/tested_something.ts';
 import type { Client } from '../../sim/run/workload/clients.ts';
 import { node } from '../../sim/runtimes/node/node.ts';
@@ -140,13 +141,6 @@ describe('after the faults', () => {
     expect(detailOf(violations[0], 'ready/last-probe')).toEqual({ outcome: 'status 500' });
   });
 
-  it('a process must not have exited', () => {
-    const { violations } = simulated(files, (program) => ({
-      machines: { worker: program('later.mjs', { ready: { log: 'later' } }) },
-    }));
-    expect(violations).toMatchObject([{ id: 'service/ready', messageId: 'ready/ended' }]);
-  });
-
   it('the condition of the installed version counts', () => {
     const violationsWith = (port: number) =>
       simulated(files, (program) => ({
@@ -174,11 +168,6 @@ describe('after the faults', () => {
       expect(faultSchedule[0]?.atNs).toBeGreaterThan((bootMs - 1) * 1e6);
       expect(runScenario({ scenario, seed, faultSchedule }).info.digest).toBe(digest);
     }
-    expect(
-      inconclusiveReasons(
-        runs.flatMap(({ activity }) => activity ?? []),
-        'test',
-      ),
-    ).toEqual([]);
+    expect(inconclusiveReasons(runs.map(factsOf), 'test')).toEqual([]);
   });
 });

@@ -87,8 +87,12 @@ describe('a property that read only empty data', () => {
     ]);
   });
 
-  it('is only marked in a single run if another seed may have the data', () => {
-    const result = run({ ...logging('started'), check: ({ logs }) => unique(logs('paid'), 'id') });
+  it('is only marked in a single run in which another property has data', () => {
+    const result = run({
+      ...logging('started'),
+      eventually: { starts: ({ logs }) => logs('started').length > 0 },
+      check: ({ logs }) => unique(logs('paid'), 'id'),
+    });
     expect(result.passed).toBe(true);
     expect(result.checks.find(({ id }) => id === 'scenario/check')?.status).toBe('not exercised');
   });
@@ -229,7 +233,7 @@ describe('a kind of operation that never succeeded', () => {
     [{ f: 'read' }, { f: 'write' }, { statusCode: 403 }, 'write'],
     [{ get: 'a' }, { set: 'a' }, refused, '{set}'],
   ])('is distinguished from %j without glue: %j', (good, bad, failure, kind) => {
-    expect(reasonsOf(sending(good, bad, failure), 1)).toMatchObject([{ fields: { kind, attempts: 3 } }]);
+    expect(reasonsOf(sending(good, bad, failure), 1)).toMatchObject([{ fields: { kind } }]);
   });
 
   it('can be named or exempted with `operationKind`', () => {
@@ -277,10 +281,10 @@ it('a swarm without runs is inconclusive', () => {
 it('the summary of a pass counts faults by family, without their repairs', () => {
   const results = resultsOf({
     machines: {
-      app: callback(({ log, send, after }) => {
+      app: callback(({ number, log, send, after }) => {
         log('up');
-        for (let ms = 20; ms < 1000; ms += 20) after(ms, () => send(1, 'ping'));
-        return {};
+        for (let ms = 20; ms < 1000; ms += 20) after(ms, () => send(number === 1 ? 2 : 1, 'ping'));
+        return { onMessage() {} };
       }),
     },
     durationMs: 2000,

@@ -4,6 +4,7 @@ import { registerModel } from '../../sim/api/checkers.ts';
 import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import { callback, type Client, etcd, run, scenario, shrink } from '../../sim/api/library.ts';
 import { runScenario } from '../../sim/run/run.ts';
+import { undecidedIn } from './undecided.ts';
 
 /** A register that a restart erases. */
 const store = callback(
@@ -146,8 +147,9 @@ it('a failed setup is listed first, and the workload never starts', () => {
 });
 
 it('the two phases do not hide an idle workload', () => {
-  const { violations } = run({ ...base, workload: (client) => client.sleep(1) });
-  expect(violations).toMatchObject([{ id: 'workload/not-idle' }]);
+  expect(undecidedIn(run({ ...base, workload: (client) => client.sleep(1) }))).toMatchObject([
+    { id: 'workload/not-idle' },
+  ]);
 });
 
 it("both phases work with etcd's client, also without a workload", { tags: 'slow' }, () => {

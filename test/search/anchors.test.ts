@@ -23,11 +23,12 @@ const gossip = (line = 'round'): Scenario => ({
   recoveryMs: 0,
   machines: {
     peer: callback(
-      ({ members, disk, log, send, after, random }) => {
+      ({ number, members, disk, log, send, after, random }) => {
         const round = (count: number): void => {
           log(`${line} ${count}`);
           disk.write(`segment-${count}`, 'x');
-          disk.sync(`segment-${count}`, () => members.forEach((member) => send(member, { type: 'ping' })));
+          const peers = members.filter((member) => member !== number);
+          disk.sync(`segment-${count}`, () => peers.forEach((member) => send(member, { type: 'ping' })));
           after(random.between(50, 150), () => round(count + 1));
         };
         round(1);

@@ -57,9 +57,9 @@ describe('sharing', () => {
       .filter((_, i) => run.mock.results.findIndex(({ value }) => value === run.mock.results[i]?.value) === i)
       .filter(([{ draftRecoveryMs }]) => draftRecoveryMs === undefined)
       .map(([{ faultSchedule, seed = '' }]) => JSON.stringify(faultSchedule) + seed);
-    expect(schedules).toContain('[]');
+    expect(schedules).toContain('[]1');
     const repeated = schedules.filter((each, i) => schedules.indexOf(each) < i);
-    expect(repeated).toEqual([JSON.stringify(shrunk.after.faultSchedule)]);
+    expect(repeated).toEqual([`${JSON.stringify(shrunk.after.faultSchedule)}1`]);
   });
 
   it('gives the explanation that new runs give', { tags: 'slow' }, () => {

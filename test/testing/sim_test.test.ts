@@ -99,6 +99,7 @@ describe('simTest', () => {
       machines: { a: callback(({ log }) => (log('started'), {})) },
       durationMs: 1000,
       nemesis: { faults: [] },
+      eventually: { starts: ({ logs }) => logs('started').length > 0 },
       check: ({ logs }) => logs('failover').length < 2,
     };
     expect(await failureOf({ seeds: 2 }, rare)).toContain('inconclusive after 2 seeds');

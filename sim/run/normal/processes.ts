@@ -89,11 +89,13 @@ function goalOf(
     },
     brokenNs() {
       if (hasEndedForGood()) return Infinity;
-      const { host, readiness } = process;
-      if (host === null) return normal === undefined ? world.scheduler.nowNs : lastAbnormalExitNs();
-      // A program that is meant to exit is not ready at each of its starts.
-      const mustBeReady = normal === undefined || readiness?.holds !== true;
-      return Math.max(lastAbnormalExitNs(), (mustBeReady ? readiness?.notReadyNs : undefined) ?? -Infinity);
+      const { host, readiness, isFinished } = process;
+      const { nowNs } = world.scheduler;
+      // The delay before a restart does not count as time in which it has stayed up.
+      if (normal === undefined || (lastAbnormalExitNs() > -Infinity && !isFinished))
+        return host === null ? nowNs : Math.max(host.startedAtNs, readiness?.notReadyNs ?? -Infinity);
+      // A program that is meant to exit starts many times, so only its present start must become ready.
+      return host !== null && readiness?.holds === false ? readiness.notReadyNs : lastAbnormalExitNs();
     },
     isConfirmed: () => process.host === null || process.readiness?.holds !== false,
     onMissed() {

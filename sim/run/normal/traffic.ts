@@ -144,10 +144,7 @@ export class TrafficGoal implements LastingGoal {
         evidence: lines.map(({ event }) => event),
       },
     );
-    if (
-      world.violations.some((each) => each.id === noLivelock.id && world.knownFailuresOf(each).length === 0)
-    )
-      world.stop();
+    if (world.violations.some((each) => each.id === noLivelock.id && world.isNew(each))) world.stop();
   }
 
   private sampleAfter(before: TrafficSample): void {

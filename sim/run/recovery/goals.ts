@@ -13,7 +13,8 @@
  * system that is busy without recovering still misses them.
  *
  * A lasting goal is met only once it has held for a while without a break. That time may end after the
- * deadline, but the goal is missed if it breaks from the deadline on.
+ * deadline, but the goal is missed if it breaks from the deadline on. A run that has violated a safety
+ * property gives up such goals without a report, because it cannot pass and the wait is expensive.
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
@@ -159,6 +160,8 @@ export class RecoveryGoals {
       if (brokenNs >= world.healedNs + deadlineMs * nsPerMs) {
         held.status = 'missed';
         goal.onMissed();
+      } else if (world.violations.some((each) => each.kind !== 'liveness' && world.isNew(each))) {
+        held.status = 'missed';
       } else if (nowNs >= lastedNs && goal.isConfirmed(lastedNs)) {
         held.status = 'met';
         if (goal.subject !== undefined) this.record(goal.subject, Math.max(0, brokenNs - world.healedNs));

@@ -43,14 +43,15 @@ export function matchesFailure(pattern: FailurePattern, violation: Violation): b
   );
 }
 
-/** Whether the violation has the pattern's `subject`, `message` and `fieldNames`, where those are given. */
+/** Whether the violation has the subject, the message and the field names that the pattern gives. */
 function matchesSubjectPattern(
-  { subject, message, fieldNames }: FailurePattern,
+  { subject, messageId, message, fieldNames }: FailurePattern,
   violation: Violation,
 ): boolean {
   // In a pattern, `subject: null` selects the violations that have no subject.
   const kind = violation.subject?.kind ?? null;
   if (subject !== undefined && subject !== kind) return false;
+  if (messageId !== undefined && messageId !== violation.messageId) return false;
   // `message` matches only the user's own text, because detcd's wording may change.
   const userText = kind === 'userMessage' ? violation.message : undefined;
   if (message !== undefined && !matchesWildcards(message, userText)) return false;

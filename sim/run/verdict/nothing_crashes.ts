@@ -53,6 +53,8 @@ export function checkExit(host: ProcessHost, { code, uncaught, isChild = false }
   const { world, machine } = host;
   const error = uncaught ?? printedOnExit(host, code);
   const { message, context } = error ?? describeExit(host, code);
+  const reason = error?.text ?? msg('process/exit-code', 'it exited with code {code}', { code });
+  if (!isChild) host.root.exitCause = { reason, context };
   const isCrash = error?.isBug === true || uncaught?.hasEscaped === true;
   // Nothing restarts a workload's client, so its exit would silently end the test's requests.
   const mayExit = code === 0 || isChild || host.isTerminating || (world.hasHadFault && !machine.isClient);
@@ -65,8 +67,6 @@ export function checkExit(host: ProcessHost, { code, uncaught, isChild = false }
   }
   if (code === 0 || host.isTerminating) return;
   const service = world.lanes[machine.number]?.group ?? host.name;
-  const reason = error?.text ?? msg('process/exit-code', 'it exited with code {code}', { code });
-  if (!isChild) host.root.exitCause = { reason, context };
   world.warn(
     isChild
       ? msg('process/child-exit', 'a child process of {service} failed: {reason}', { service, reason })

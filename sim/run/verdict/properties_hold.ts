@@ -67,8 +67,7 @@ export function watchInvariant(world: World, invariant: Invariant): void {
     for (const failure of failures) {
       world.report(invariant, failure);
       const violation = createViolation(invariant, failure, world.scheduler.nowNs);
-      const isNew = world.knownFailuresOf(violation).length === 0;
-      if (isNew) return world.endFaultsEarly();
+      if (world.isNew(violation)) return world.endFaultsEarly();
     }
     // All failures were known. Resume after a break, because to fail after every event is slow.
     world.after(recheckMs * nsPerMs, () => (isWatched = true));

@@ -101,9 +101,17 @@ export function withoutUnsimulated(verdict: Verdict): Verdict {
   const call = verdict.violations.find(({ subject }) => subject?.kind === 'unsupportedCall');
   if (call === undefined) return verdict;
   const violations = verdict.violations.filter(({ atNs }) => atNs < call.atNs);
+  const [reason, { location }] = [messageOf(call), call];
+  const detail = location
+    ? msg('verdict/unsimulated', '{reason} ({file}:{line})', {
+        reason,
+        file: location.file,
+        line: location.line,
+      })
+    : reason;
   const checks = verdict.checks.map((check): CheckResult => {
     if (check.status !== 'violated' || violations.some(({ id }) => id === check.id)) return check;
-    if (check.id === call.id) return { ...check, status: 'unknown', detail: messageOf(call) };
+    if (check.id === call.id) return { ...check, status: 'unknown', detail };
     return { ...check, status: 'not exercised' };
   });
   return { ...verdict, passed: false, checks, violations };

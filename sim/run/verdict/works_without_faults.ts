@@ -10,6 +10,7 @@
  * was elected". It still waits for `eventually`, to see the end of a job that the other runs wait for.
  */
 import { getOrInsert } from '../../../core/base/maps.ts';
+import { msg } from '../../base/message.ts';
 import type { KindOutcomes, TestFileActivity } from '../../trace/activity.ts';
 import type { Violation } from '../../trace/violation.ts';
 import type { KindClassifier } from '../activity/operation_kinds.ts';
@@ -37,6 +38,12 @@ export interface Baseline {
 
 /** The inputs of a run that its baseline shares. */
 type SharedInputs = Pick<RunParameters, 'etcd' | 'imported' | 'knownFailures'>;
+
+/** The note of a run that has taken the place of a seed. */
+export const replacedByBaseline = msg(
+  'baseline/replaces',
+  'all faults, because seed 1 does not pass without any. That run takes the place of every seed',
+);
 
 const baselineSeed = '1';
 /** The baselines of the scenarios that no loader has given a cache. */

@@ -656,6 +656,14 @@ export class World implements Topology {
   }
 
   /**
+   * Whether a violation is no known failure.
+   * @internal
+   */
+  isNew(violation: Violation): boolean {
+    return this.knownFailuresOf(violation).length === 0;
+  }
+
+  /**
    * Records a violation now, unless the run already has one with the same `violationKey` and the same known
    * failures.
    */

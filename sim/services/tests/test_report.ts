@@ -94,7 +94,7 @@ export class TestReport {
   /** Whether the user has excluded this failure, which then counts against no rule. */
   isKnown({ step: { file } }: Execution, result: TestResult): boolean {
     const violation = createViolation(testsPass, failedMessage(file, result), 0, contextOf(file, result));
-    return this.context.world.knownFailuresOf(violation).length > 0;
+    return !this.context.world.isNew(violation);
   }
 
   /** Reports a test that still fails after the deadline of the recovery. */

@@ -15,9 +15,14 @@ const bootOf = ({ tests = [], seedScript }: TestPlan): Boot =>
     listeners: [],
     statuses: [200],
     obstacles: [],
+    skips: [],
     violations: [],
     exercised: { written: seedScript === undefined ? [] : ['users'] },
-    testFiles: tests.map((file) => ({ file, tests: [{}], services: file === 'api.test.js' ? ['api'] : [] })),
+    testFiles: tests.map((file) => ({
+      file,
+      tests: [{ passed: 1, failed: 0 }],
+      services: file === 'api.test.js' ? ['api'] : [],
+    })),
   }) as unknown as Boot;
 
 it.each([

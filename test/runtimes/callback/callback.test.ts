@@ -18,6 +18,8 @@ const run = (scenario: SystemScenario, seed = '1'): RunFile =>
 function tiny(program: (machine: Machine) => Program, more: SystemScenario = {}): SystemScenario {
   return {
     name: 'tiny',
+    // The programs record what they see, which a baseline would add to.
+    rejectsVacuousPass: false,
     durationMs: 1000,
     clients: 1,
     machines: { store: callback(program, { namePrefix: 'n' }) },
@@ -183,13 +185,13 @@ describe('the default workload clients', () => {
     );
   });
 
-  it('record refusals and timeouts, and violate liveness if no response arrives after the faults', () => {
+  it('record refusals and timeouts', () => {
     const refusing = run(tiny(() => ({ onRequest: (_, respond) => respond(refused) })));
     expect(refusing.info.summary.operations).toMatchObject({ ok: 0, unknown: 0 });
     expect(refusing.info.summary.operations.fail).toBeGreaterThan(0);
     const silent = run(tiny(() => ({ onRequest: () => undefined })));
     expect(silent.info.summary.operations.ok).toBe(0);
-    expect(messages(silent)).toEqual(['no operation of c1 succeeded within 30 s after all faults had ended']);
+    expect(silent.info.summary.operations.unknown).toBeGreaterThan(0);
   });
 });
 

@@ -19,7 +19,15 @@ function run(
   seed = 1,
 ) {
   const machines = { app: callback((machine) => program(machine) ?? {}, options) };
-  const given = { machines, durationMs: 3000, recoveryMs: 0, *nemesis() {}, ...more };
+  // The programs record what they see, which a baseline would add to.
+  const given = {
+    machines,
+    rejectsVacuousPass: false,
+    durationMs: 3000,
+    recoveryMs: 0,
+    *nemesis() {},
+    ...more,
+  };
   return runScenario({ scenario: completeScenario(given, import.meta.filename), seed: String(seed) }).info;
 }
 

@@ -13,6 +13,7 @@ import { runSimTest } from '../../../sim/testing/running_test.ts';
 import { detcdIn } from '../../cli/run_here.ts';
 import { project } from '../node/project.ts';
 import { folderWith, hasGo, simulated } from './support.ts';
+import { undecidedIn } from '../../run/undecided.ts';
 
 const goMod = 'module example.com/app\ngo 1.26\n';
 
@@ -120,10 +121,10 @@ describe.runIf(hasGo)('the files of a package', () => {
     });
   });
 
-  it('compile without their assembly, which fails by name when it is called', () => {
+  it('compile without their assembly, which is named when it is called', () => {
     expect(run({ 'main.go': printing('lib.Sum()'), ...assembly })).toMatchObject({
       warnings: [{ messageId: 'go/without-assembly' }],
-      violations: [
+      undecided: [
         { id: 'process/fully-simulated', fields: { feature: 'the assembly of example.com/app/lib.Sum' } },
       ],
     });

@@ -16,9 +16,9 @@ const restartWithoutStore = (style: string) =>
   });
 
 describe.runIf(hasGo)('a Go program whose store is down', () => {
-  it.each(['panic none', 'fatal none', 'panic error', 'panic silent'])('is excused with %s', (style) => {
+  it.each(['panic none', 'fatal none', 'panic error', 'panic silent'])('may give up with %s', (style) => {
     const { violations, info } = restartWithoutStore(style);
-    expect([violations, info.warnings?.[0]]).toMatchObject([[], { kind: 'excused' }]);
+    expect([violations, info.warnings?.[0]]).toMatchObject([[], { kind: 'exit' }]);
   });
 
   it('violates no-failure with a panic of another goroutine', () => {

@@ -4,6 +4,7 @@ import { processes, versions } from '../../../sim/run/scenario/deployment.ts';
 import { openRun, runScenario } from '../../../sim/run/run.ts';
 import { go } from '../../../sim/runtimes/go/go.ts';
 import { hasGo, lineOf, probe, probeFolder, scenarioOf, simulated } from './support.ts';
+import { firstProblemIn } from '../../run/undecided.ts';
 
 const alone = (command: string) => simulated({ machines: { app: probe(command) } });
 
@@ -124,7 +125,7 @@ describe.runIf(hasGo)('a failure', () => {
       },
     ],
   ])('is reported for %s', (command, violation) => {
-    expect(alone(command).violations[0]).toMatchObject(violation);
+    expect(firstProblemIn(alone(command).info.verdict)).toMatchObject(violation);
   });
 
   it('is not confused with a harmless signal or a log line', () => {
@@ -135,7 +136,7 @@ describe.runIf(hasGo)('a failure', () => {
 
   it("is the simulator's own if a recursion is too deep for V8", () => {
     expect(alone('recurse 5000').violations).toEqual([]);
-    expect(alone('recurse 1000000').violations[0]).toMatchObject({
+    expect(firstProblemIn(alone('recurse 1000000').info.verdict)).toMatchObject({
       id: 'process/fully-simulated',
       messageId: 'go/too-deep',
       location: lineOf('the recursion'),

@@ -1,6 +1,7 @@
 /** Runs the experiments of testdata/host: UDP, DNS, the host's settings, and what is not simulated. */
 import { describe, expect, it } from 'vitest';
 import { hasGo, hostProbe, outputOf, simulated } from './support.ts';
+import { undecidedIn } from '../../run/undecided.ts';
 
 describe.runIf(hasGo)('UDP', () => {
   it('is refused by a machine that has no socket for it', () => {
@@ -82,9 +83,8 @@ describe.runIf(hasGo).each([
     ]);
   });
 
-  // The error of package syslog does not tell its cause.
-  it.each(call === 'syslog' ? ['exit'] : ['exit', 'exit-later', 'panic-later'])('explains %s', (reaction) => {
-    expect(reacting(reaction).violations).toMatchObject([
+  it('leaves the run undecided if the program exits at once', () => {
+    expect(undecidedIn(reacting('exit').info.verdict)).toMatchObject([
       { id: 'process/fully-simulated', fields: { feature } },
     ]);
   });
@@ -96,14 +96,15 @@ describe.runIf(hasGo).each([
 
 describe.runIf(hasGo)('a failure', () => {
   it.each([
-    ['exit', { env: { PROBE: 'proc' } }, 'process/no-failure'],
-    ['own-words', {}, 'process/no-failure'],
-    ['system-file', {}, 'process/fully-simulated'],
-    ['cgo', {}, 'process/fully-simulated'],
-    ['cgo', { mayFail: true }, 'process/fully-simulated'],
-  ])('by %s with %j violates %s', (reaction, options, id) => {
+    ['exit', { env: { PROBE: 'proc' } }, ['/proc']],
+    ['own-words', {}, []],
+    ['system-file', {}, ['a file of a Linux installation']],
+    ['cgo', {}, ['cgo']],
+  ])('by %s with %j fails the run, with a hint at %j', (reaction, options, features) => {
     const app = hostProbe(`missing nothing ${reaction}`, options);
-    expect(simulated({ machines: { app } }).violations).toMatchObject([{ id }]);
+    const { violations, info } = simulated({ machines: { app } });
+    expect(violations).toMatchObject([{ id: 'process/no-failure' }]);
+    expect((info.obstacles ?? []).map(({ name }) => name)).toEqual(features);
   });
 
   it('is not explained by a file below /proc that the scenario supplies', () => {

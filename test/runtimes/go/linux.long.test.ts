@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import type { Nemesis } from '../../../sim/faults/nemesis.ts';
 import { processes } from '../../../sim/run/scenario/deployment.ts';
 import { folderWith, hasGo, linuxFolder, linuxProbe, simulated } from './support.ts';
+import { undecidedIn } from '../../run/undecided.ts';
 
 const linesOf = ({ state }: ReturnType<typeof simulated>): string[] => state.logs().map(({ text }) => text);
 const alone = (command: string) => simulated({ machines: { app: linuxProbe(command) } });
@@ -19,8 +20,8 @@ describe.runIf(hasGo && process.platform === 'linux')('the simulator agrees with
   });
 });
 
-it.runIf(hasGo)('a system call that is not simulated fails by name, at the line of the program', () => {
-  expect(alone('unknown').violations).toMatchObject([
+it.runIf(hasGo)('a system call that is not simulated is named, with the line of the program', () => {
+  expect(undecidedIn(alone('unknown').info.verdict)).toMatchObject([
     {
       id: 'process/fully-simulated',
       fields: { feature: 'the system call epoll_create1' },

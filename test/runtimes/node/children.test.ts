@@ -7,6 +7,7 @@ import { processes } from '../../../sim/run/scenario/deployment.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { scenarioOf, simulated } from './project.ts';
 import { sample } from '../../runs.ts';
+import { undecidedIn } from '../../run/undecided.ts';
 
 it.runIf(process.platform === 'linux').each(sample(['children.cjs', 'cluster.cjs', 'threads.cjs'], 3))(
   '%s prints what it prints in the real Node',
@@ -112,10 +113,10 @@ it.each([
   ],
   ['Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)', /Atomics.wait/],
 ])('%s is refused by name', (text, api) => {
-  const { violations } = simulated({ 'a.js': text, 'b.js': '' }, (program) => ({
+  const { info } = simulated({ 'a.js': text, 'b.js': '' }, (program) => ({
     machines: { a: program('a.js', { restart: 'never' }) },
   }));
-  expect(violations[0]).toMatchObject({
+  expect(undecidedIn(info.verdict)[0]).toMatchObject({
     id: 'process/fully-simulated',
     fields: { api: expect.stringMatching(api) },
   });

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { httpStub, type Nemesis } from '../../../sim/api/library.ts';
 import { simulated } from './project.ts';
+import { undecidedIn } from '../../run/undecided.ts';
 
 /** A nemesis that does this once the programs have started. */
 const after = (ms: number, inject: (nemesis: Nemesis) => unknown) =>
@@ -58,8 +59,8 @@ describe("a socket on a file descriptor does not depend on the host's descriptor
     "new (require('net').Socket)({ fd: 900 })",
     "require('dgram').createSocket('udp4').bind({ fd: 900 })",
   ])('%s is refused', { tags: 'slow' }, (code) => {
-    const { violations } = simulated({ 'a.js': code });
-    expect(violations[0]).toMatchObject({
+    const { info } = simulated({ 'a.js': code });
+    expect(undecidedIn(info.verdict)[0]).toMatchObject({
       id: 'process/fully-simulated',
       message: expect.stringContaining('a socket on a file descriptor is not simulated'),
     });

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { failureObstacleLines } from '../../../sim/report/warnings.ts';
 import { simulated } from './project.ts';
+import { undecidedIn } from '../../run/undecided.ts';
 
 /** Packages that load an add-on in the ways that real ones do. */
 const packages = {
@@ -66,14 +67,17 @@ describe('a native add-on', () => {
     ['unbuilt', 'hash', `import { hash } from 'unbuilt';`, `hash('a')`],
     ['rewraps', 'resize', `import { resize } from 'rewraps';`, 'resize()'],
     ['modern', 'pack', `import { pack } from 'modern';`, 'pack()'],
-  ])('of %s fails the run when %s is called, even if the error is caught', (name, member, head, call) => {
-    const { violations, info } = runApp(`import 'falls-back'; ${head}\ntry { ${call} } catch {}`);
-    expect(violations).toMatchObject([
-      { id: 'process/fully-simulated', fields: { name, member }, location: { file: 'a.mjs', line: 2 } },
-    ]);
-    expect(info.obstacles).toMatchObject([{ name: 'falls-back' }, { name, isBlocking: true }]);
-    expect(failureObstacleLines(info)).toHaveLength(3);
-  });
+  ])(
+    'of %s leaves the run undecided when %s is called, even if the error is caught',
+    (name, member, head, call) => {
+      const { info } = runApp(`import 'falls-back'; ${head}\ntry { ${call} } catch {}`);
+      expect(undecidedIn(info.verdict)).toMatchObject([
+        { id: 'process/fully-simulated', fields: { name, member }, location: { file: 'a.mjs', line: 2 } },
+      ]);
+      expect(info.obstacles).toMatchObject([{ name: 'falls-back' }, { name, isBlocking: true }]);
+      expect(failureObstacleLines(info)).toHaveLength(3);
+    },
+  );
 
   it.each([
     `import { mask } from 'falls-back';`,
@@ -133,12 +137,12 @@ describe('a call to an address where nothing listens', () => {
   });
 
   it.each(['', '.catch((error) => { console.error(error); process.exit(1); })'])(
-    'is the root cause if the program fails on it: fetch()%s',
+    'is named alongside the failure that it causes: fetch()%s',
     (handler) => {
-      expect(call(`fetch('https://pay.example')${handler}`).violations).toMatchObject([
-        { id: 'process/fully-simulated', fields: { advice: { messageId: 'node/advice-stub' } } },
-        { id: 'process/no-failure' },
-      ]);
+      const { violations, info } = call(`fetch('https://pay.example')${handler}`);
+      expect(violations).toMatchObject([{ id: 'process/no-failure' }]);
+      expect(info.obstacles).toMatchObject([{ kind: 'host', name: 'pay.example' }]);
+      expect(failureObstacleLines(info).join()).toContain('httpStub');
     },
   );
 });

@@ -12,6 +12,7 @@ import type { Scenario } from '../../../sim/run/scenario/scenario.ts';
 import { node } from '../../../sim/runtimes/node/node.ts';
 import { TcpStream } from '../../../sim/world/tcp_stream.ts';
 import { type Fields, scenarioOf, simulated } from './project.ts';
+import { firstProblemIn } from '../../run/undecided.ts';
 import { sample } from '../../runs.ts';
 
 it
@@ -98,7 +99,7 @@ describe('faults', () => {
 
   it('a write to a full disk fails with ENOSPC', () => {
     const files = {
-      'a.js': `setTimeout(() => require('fs').writeFile('/data/a', 'x', (error) => console.log(error.code)), 2000)`,
+      'a.js': `setTimeout(() => require('fs').writeFile('/data/a', 'x', (error) => console.log(error?.code)), 2000)`,
     };
     expect(
       simulated(
@@ -191,11 +192,12 @@ describe('faults', () => {
       'server.js': `require('http').createServer((request, response) => request.url === '/fast' && response.end()).listen(80)`,
       'client.js': `process.stdout.write('unfinished'); for (const path of ['fast', 'slow']) require('http').get('http://server/' + path, (response) => response.resume())`,
     };
-    const { lines, info } = simulated(files, {
-      ...between((nemesis) => nemesis.kill('client')),
-      recoveryMs: 0,
-    });
-    expect([lines, info.summary.operations]).toEqual([['unfinished'], { ok: 1, fail: 0, unknown: 1 }]);
+    const { lines, info } = simulated(
+      files,
+      between((nemesis) => nemesis.kill('client')),
+    );
+    // The recovery starts it a second time.
+    expect([lines[0], info.summary.operations]).toEqual(['unfinished', { ok: 2, fail: 0, unknown: 2 }]);
   });
 
   it('SIGTERM reaches its handler, and the timer that keeps the process alive until SIGKILL is logged', () => {
@@ -355,19 +357,19 @@ describe('errors are reported', () => {
       `require('net').connect(5432).on('error', () => {})`,
       { ...unsimulated, fields: { address: 'localhost:5432' }, location },
     ],
-    ['a.js', `fetch('https://example.com')`, { ...unsimulated, fields: { address: 'example.com' } }],
+    ['a.js', `fetch('https://example.com')`, failure],
     [
       'a.js',
       `require('./fast.node').run()`,
       { ...unsimulated, fields: { name: '/app/fast.node', member: 'run' }, location },
     ],
   ])('%s: %s', { tags: 'slow' }, (name, text, violation) => {
-    const { violations } = simulated({ [name]: text, 'fast.node': '' }, (program) => ({
+    const { info } = simulated({ [name]: text, 'fast.node': '' }, (program) => ({
       machines: { a: program(name) },
       durationMs: 100,
       recoveryMs: 100,
     }));
-    expect(violations[0]).toMatchObject(violation);
+    expect(firstProblemIn(info.verdict)).toMatchObject(violation);
   });
 
   it.each<[Record<string, string>, Fields, RegExp]>([

@@ -8,6 +8,7 @@ import { describe, expect, it } from 'vitest';
 import { DeterminismError, deterministic } from '../../../sim/world/guard.ts';
 import { root } from '../../tidy/sources.ts';
 import { project, simulated } from './project.ts';
+import { undecidedIn } from '../../run/undecided.ts';
 
 const major = Number.parseInt(process.versions.node, 10);
 
@@ -83,8 +84,10 @@ it
     `require('perf_hooks').createSlidingWindowHistogram({ chunks: 2, chunkDuration: 1 })`,
     `require('http').setGlobalProxyFromEnv({ http_proxy: 'http://proxy' })`,
     `process.execArgv.push('--localstorage-file=a'), localStorage`,
-  ])('%s fails the run', (body) => {
-  expect(run(`try { ${body} } catch {}`).violations).toMatchObject([{ id: 'process/fully-simulated' }]);
+  ])('%s leaves the run undecided', (body) => {
+  expect(undecidedIn(run(`try { ${body} } catch {}`).info.verdict)).toMatchObject([
+    { id: 'process/fully-simulated' },
+  ]);
 });
 
 describe.runIf('Temporal' in globalThis)('Temporal.Now', () => {

@@ -8,6 +8,7 @@ import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { type ClientLog, clientLogs } from '../../../scenarios/workloads/client_logs.ts';
 import { project } from './project.ts';
+import { undecidedIn } from '../../run/undecided.ts';
 
 /** A register that a restart erases. It never responds to `/hang`. */
 const store = `let held = 'null';
@@ -190,7 +191,7 @@ it('it runs against etcd, in place of the built-in clients', { tags: 'slow' }, (
   expect(data).toEqual([{ status: 'ok', response: 200 }]);
 });
 
-describe('a workload that tests nothing fails', () => {
+describe('a workload that tests nothing does not pass', () => {
   it('if its operations always throw, with the error', { tags: 'slow' }, () => {
     const { violations } = runClients(`module.exports = async (client) => {
       for (;;) { await client.operation('a', async () => null.x); await client.sleep(1000); }
@@ -254,23 +255,27 @@ describe('a workload that tests nothing fails', () => {
   });
 
   it('if it performs no operation', () => {
-    const { violations } = runClients(`module.exports = () => get('/');`);
-    expect(violations).toMatchObject([{ id: 'workload/not-idle', messageId: 'workload/no-operation' }]);
+    const result = runClients(`module.exports = () => get('/');`);
+    expect(undecidedIn(result)).toMatchObject([
+      { id: 'workload/not-idle', messageId: 'workload/no-operation' },
+    ]);
   });
 
   it('if only its setup performs an operation', () => {
-    const { violations } = runClients(`exports.setup = read; exports.default = async () => {};`);
-    expect(violations).toMatchObject([
+    const result = runClients(`exports.setup = read; exports.default = async () => {};`);
+    expect(undecidedIn(result)).toMatchObject([
       { id: 'workload/not-idle', messageId: 'workload/no-operation-in-faults' },
     ]);
   });
 
   it('if it only logs, and no property reads the lines', () => {
-    const { violations } = runClients(
+    const result = runClients(
       `module.exports = async (client) => client.log('got', { body: await get('/') });`,
       { check: undefined } as never,
     );
-    expect(violations).toMatchObject([{ id: 'workload/not-idle', messageId: 'workload/no-operation' }]);
+    expect(undecidedIn(result)).toMatchObject([
+      { id: 'workload/not-idle', messageId: 'workload/no-operation' },
+    ]);
   });
 
   it('if its setup throws, with the line', () => {

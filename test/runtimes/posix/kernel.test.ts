@@ -7,6 +7,7 @@ import { parseCommand } from '../../../sim/runtimes/posix/calls/shell.ts';
 import { ActionFlag, setOf } from '../../../sim/runtimes/posix/kernel/signals.ts';
 import { type Guest, type GuestProgram, named, scriptedEngine, Variable } from './guest.ts';
 import { runPrograms } from './support.ts';
+import { undecidedIn } from '../../run/undecided.ts';
 
 const run = (main: GuestProgram) => runPrograms(scriptedEngine({ main }), ['main']);
 const mapShared = (guest: Guest): number => guest.call('mmap', 4096, 0x21);
@@ -237,8 +238,8 @@ describe('scheduling', () => {
 
 describe('failures', () => {
   it('report a call that is not simulated by its name', () => {
-    const { violations, exits } = run((guest) => guest.call('__syscall_mknodat'));
-    expect(violations).toMatchObject([
+    const { info, exits } = run((guest) => guest.call('__syscall_mknodat'));
+    expect(undecidedIn(info.verdict)).toMatchObject([
       { id: 'process/fully-simulated', fields: { machine: 'main', program: 'main', feature: 'mknodat()' } },
     ]);
     expect(exits).toMatchObject([{ code: 128 + Signal.SIGSYS }]);

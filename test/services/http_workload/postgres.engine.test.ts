@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { CompleteScenario, Scenario } from '../../../sim/run/scenario/scenario.ts';
+import { factsOf } from '../../../sim/trace/notes.ts';
 import { inconclusiveReasons } from '../../../sim/run/verdict/tested_something.ts';
 import { node } from '../../../sim/runtimes/node/node.ts';
 import { httpWorkload } from '../../../sim/services/http_workload/workload.ts';
@@ -35,12 +36,7 @@ describe.runIf(canUseEngine('postgres'))('under the default nemesis', () => {
       runs.flatMap(({ seed, verdict }) => verdict.violations.map(({ message }) => `${seed}: ${message}`)),
     ).toEqual([]);
     expect(runs.flatMap(({ warnings = [] }) => warnings)).toEqual([]);
-    expect(
-      inconclusiveReasons(
-        runs.flatMap(({ activity }) => activity ?? []),
-        'test',
-      ),
-    ).toEqual([]);
+    expect(inconclusiveReasons(runs.map(factsOf), 'test')).toEqual([]);
     for (const { verdict } of runs)
       for (const id of ['service/ready', 'http/no-hang', 'workload/serves-again'])
         expect(verdict.checks).toContainEqual(expect.objectContaining({ id, status: 'passed' }));

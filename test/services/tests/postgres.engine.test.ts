@@ -82,19 +82,17 @@ describe.runIf(canUseEngine('postgres'))('tests() with Postgres', () => {
     expect(runsWith(['db']).flatMap(({ strategies = [] }) => strategies)).toEqual([]);
   });
 
-  it("does not take a half-done request in the test's process for leftovers", () => {
+  it("fails for good after a half-done request in the test's process", () => {
     const { verdict } = infoOf(scenarioOf(`import './app.mjs'; ${calls}`));
-    expect(verdict.violations).toMatchObject([{ id: 'tests/pass', cause: { test: 'reads' } }]);
+    expect(verdict.violations).toMatchObject([{ id: 'tests/pass-again' }]);
   });
 
-  it("excuses a test's own lost connection, but not its invalid statement", () => {
+  it("counts a test's own lost connection, and fails for a statement that stays invalid", () => {
     const slow = `${pool} it('waits', () => { console.log('between'); return pool.query('select pg_sleep(0.1)'); });`;
     const info = infoOf(scenarioOf(slow));
-    expect([info.verdict.violations, outcomesOf(info)]).toMatchObject([[], [{ unknown: 1 }]]);
+    expect([info.verdict.violations, outcomesOf(info)]).toMatchObject([[], [{ failed: 1 }]]);
     // The recovery after a kill resets the statistics.
     const invalid = `it('divides', () => pool.query('select 1 / (stats_reset < pg_postmaster_start_time())::int from pg_stat_wal'));`;
-    expect(infoOf(scenarioOf(slow + invalid)).verdict.violations).toMatchObject([
-      { cause: { test: 'divides' } },
-    ]);
+    expect(infoOf(scenarioOf(slow + invalid)).verdict.violations).toMatchObject([{ id: 'tests/pass-again' }]);
   });
 });

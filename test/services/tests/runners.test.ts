@@ -2,8 +2,12 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { findConfig, findTestFiles } from '../../../sim/services/tests/node_files.ts';
 import { tests } from '../../../sim/services/tests/workload.ts';
+import type { RunInfo } from '../../../sim/trace/run_info.ts';
 import { project } from '../../runtimes/node/project.ts';
 import { infoOf, nodeTest, outcomesOf, server, suiteOf } from './suites.ts';
+
+const unsupportedIn = ({ verdict }: RunInfo) =>
+  verdict.checks.find(({ status }) => status === 'unknown')?.detail?.fields['feature'];
 
 describe('the runners of tests()', { tags: 'slow' }, () => {
   it('runs node:test with hooks, subtests and mocks, and without any machine', () => {
@@ -19,12 +23,13 @@ describe('the runners of tests()', { tags: 'slow' }, () => {
         it('module', () => mock.module('fs'));`),
       }),
     );
-    expect(info.verdict.passed).toBe(true);
+    expect(info.verdict.violations).toEqual([]);
+    expect(unsupportedIn(info)).toBe('mock.module()');
     expect(outcomesOf(info)).toMatchObject([
-      { name: 'suite > mocks', passed: 2 },
-      { name: 'parent > child', passed: 2 },
-      { name: 'parent', passed: 2 },
-      { name: 'module', passed: 0, excluded: { fields: { feature: 'mock.module()' } } },
+      { name: 'suite > mocks', passed: 1 },
+      { name: 'parent > child', passed: 1 },
+      { name: 'parent', passed: 1 },
+      { name: 'module', passed: 0, failed: 1 },
     ]);
   });
 
@@ -33,11 +38,16 @@ describe('the runners of tests()', { tags: 'slow' }, () => {
     ['an exit', `it('t', () => process.exit(0));`, 't'],
     ['a hang', `it('t', () => new Promise(() => {}));`, 't'],
     ['the last hook', `it('t', () => {}); after(() => assert.fail());`, ''],
-    ['a stray rejection', `it('t', () => { Promise.reject(new Error()); });`, ''],
     ['an import', `import './missing.js';`, ''],
   ])('reports %s without faults', (_, body, test) => {
     const { verdict } = infoOf(suiteOf({ 'a.test.mjs': nodeTest(body) }));
     expect(verdict.violations).toMatchObject([{ id: 'tests/pass', cause: { file: 'a.test.mjs', test } }]);
+  });
+
+  it('reports a stray rejection as a crash', () => {
+    const body = `it('t', () => { Promise.reject(new Error()); });`;
+    const { verdict } = infoOf(suiteOf({ 'a.test.mjs': nodeTest(body) }));
+    expect(verdict.violations[0]).toMatchObject({ id: 'process/no-failure' });
   });
 
   it("runs vitest with the project's configuration", () => {
@@ -65,13 +75,13 @@ describe('the runners of tests()', { tags: 'slow' }, () => {
     expect(info.activity?.tests).toMatchObject([
       {
         tests: [
-          { name: 'env', passed: 2 },
-          { name: 'spies', passed: 2 },
+          { name: 'env', passed: 1 },
+          { name: 'spies', passed: 1 },
         ],
       },
-      { file: 'b.test.ts', excluded: { fields: { feature: 'vi.mock()' } } },
+      { file: 'b.test.ts', tests: [{ failed: 1 }] },
     ]);
-    expect(info.warnings).toMatchObject([{ kind: 'leftOut', fields: { file: 'b.test.ts' } }]);
+    expect(unsupportedIn(info)).toBe('vi.mock()');
   });
 
   it("loads a setup file and a module from the root of a package's workspace", () => {
@@ -87,7 +97,7 @@ describe('the runners of tests()', { tags: 'slow' }, () => {
         it('t', () => expect(process.env.A + b).toBe('ab'));`,
       }),
     );
-    expect(outcomesOf(info)).toMatchObject([{ passed: 2 }]);
+    expect(outcomesOf(info)).toMatchObject([{ passed: 1 }]);
   });
 
   it('compiles TypeScript to CommonJS as tsc does', () => {
@@ -102,7 +112,7 @@ describe('the runners of tests()', { tags: 'slow' }, () => {
         it('t', () => { vi.spyOn(user, 'f').mockReturnValue(2); expect([request(), user.f()]).toEqual([1, 2]); });`,
       }),
     );
-    expect(outcomesOf(info)).toMatchObject([{ passed: 2 }]);
+    expect(outcomesOf(info)).toMatchObject([{ passed: 1 }]);
   });
 
   it('keeps a namespace uncallable if tsconfig.json implies esModuleInterop', () => {
@@ -114,7 +124,7 @@ describe('the runners of tests()', { tags: 'slow' }, () => {
         it('t', () => assert.deepEqual([typeof require, typeof f], ['function', 'object']));`,
       }),
     );
-    expect(outcomesOf(info)).toMatchObject([{ passed: 2 }]);
+    expect(outcomesOf(info)).toMatchObject([{ passed: 1 }]);
   });
 
   it('names an ignored option when a test fails', () => {
@@ -143,7 +153,7 @@ describe('the runners of tests()', { tags: 'slow' }, () => {
     );
     expect(info.verdict.passed).toBe(true);
     expect(info.activity?.tests).toMatchObject([{ services: [] }, { services: ['api'] }]);
-    expect(info.summary.operations.ok).toBe(6);
+    expect(info.summary.operations.ok).toBe(4);
   });
 
   it('finds the files and their configuration', () => {

@@ -187,8 +187,7 @@ function createUpstreamInstance(
   cluster.isKnownPanic = ({ invariant, description, atNs, members: [member = 0] }) => {
     const panic = createViolation(invariantGuarantees[invariant], description, atNs);
     const machine = invariant === 'noPanic' ? processes[member - 1] : undefined;
-    if (machine === undefined || world.knownFailuresOf(issues.identify(panic, run)).length === 0)
-      return false;
+    if (machine === undefined || world.isNew(issues.identify(panic, run))) return false;
     machine.knownPanic = panic;
     return true;
   };

@@ -34,13 +34,6 @@ func missing() {
 		show(err)
 	case "exit":
 		os.Exit(1)
-	case "panic-later":
-		time.Sleep(time.Second)
-		panic(err)
-	case "exit-later":
-		log.Print(err)
-		time.Sleep(100 * time.Millisecond)
-		os.Exit(1)
 	case "bug":
 		log.Print(err)
 		time.Sleep(10 * time.Millisecond)

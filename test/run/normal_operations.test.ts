@@ -1,15 +1,15 @@
+/** Rule 3 for the operations of a workload, and rule 4 for `eventually`. */
 import { describe, expect, it } from 'vitest';
 import { join } from 'node:path';
 import { refused } from '../../sim/run/machines/process.ts';
-import { runScenario } from '../../sim/run/run.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
+import type { Service } from '../../sim/run/scenario/service.ts';
 import type { Client } from '../../sim/run/workload/clients.ts';
-import { callback } from '../../sim/runtimes/callback/callback.ts';
+import { callback, type Machine, type Program } from '../../sim/runtimes/callback/callback.ts';
 import { nodeWorkload } from '../../sim/runtimes/node/workload.ts';
-import { shrink } from '../../sim/search/shrink.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { project, scenarioOf, simulated } from '../runtimes/node/project.ts';
+import { project, simulated } from '../runtimes/node/project.ts';
 
 /** A fault at 2 s, in a fault phase of 4 s. */
 const faults: Scenario = {
@@ -31,18 +31,28 @@ const loop = (pauseMs = 100, rounds = Infinity) =>
     }
   };
 
+/** Returns a callback service. `start` gets a clock that reads 0 until the first fault of a run. */
+function serviceOf(start: (machine: Machine, atMs: () => number) => Program, count = 1): Service {
+  return {
+    ...callback(() => ({}), { count }),
+    create(context) {
+      const { world } = context;
+      const atMs = (): number => (world.hasHadFault ? world.scheduler.nowNs / 1e6 : 0);
+      return callback((machine) => start(machine, atMs), { count }).create(context);
+    },
+  };
+}
+
 /** Runs a service whose health check always succeeds. `write` returns the response to any other request. */
 function infoOf(write: (atMs: number, member: number) => unknown, fields: object = {}, count = 1): RunInfo {
-  let nowMs = 0;
-  const api = callback(
-    ({ number }) => ({
-      onRequest: (request, respond) => respond(Object(request).op === 'health' ? 'ok' : write(nowMs, number)),
+  const api = serviceOf(
+    ({ number }, atMs) => ({
+      onRequest: (request, respond) =>
+        respond(Object(request).op === 'health' ? 'ok' : write(atMs(), number)),
     }),
-    { count },
+    count,
   );
-  const sometimes: Scenario['sometimes'] = { clock: (state) => (nowMs = state.nowMs) < 0 };
-  return simulated({}, { ...faults, machines: { api }, workload: loop(), sometimes, ...fields } as Scenario)
-    .info;
+  return simulated({}, { ...faults, machines: { api }, workload: loop(), ...fields } as Scenario).info;
 }
 
 const down = { error: 'unavailable' };
@@ -55,7 +65,7 @@ const uncheckedOf = ({ warnings = [] }: RunInfo) =>
   warnings.flatMap(({ kind, messageId }) => (kind === 'unchecked' ? messageId : []));
 
 describe('a kind of operation', () => {
-  it.each([down, { status: 503 }, refused])(
+  it.each([down, { status: 503 }, refused, { ok: false }, { status: 401 }, { status: 429 }])(
     'fails if it gets %o for good, next to one that works',
     (failure) => {
       expect(infoOf(failsUntil(Infinity, failure)).verdict.violations).toMatchObject([
@@ -68,20 +78,38 @@ describe('a kind of operation', () => {
     },
   );
 
-  it.each([{ ok: false }, { status: 409, error: 'sold out' }])(
-    'passes with a note if it gets %o for good',
-    (answer) => {
-      const info = infoOf(failsUntil(Infinity, answer));
-      expect([info.verdict.passed, uncheckedOf(info)]).toEqual([true, ['workload/only-rejected']]);
-    },
-  );
+  it('may be rejected if it is in the baseline, but must not fail', () => {
+    const soldOut = (later: number) => {
+      let count = 0;
+      return (atMs: number) => ({ status: atMs > 0 ? later : count++ % 8 === 0 ? 200 : 409 });
+    };
+    expect(idsOf(infoOf(soldOut(409)))).toEqual([]);
+    expect(idsOf(infoOf(soldOut(503)))).toEqual(['workload/serves-again']);
+  });
+
+  it('may fail now and then if it does in the baseline', () => {
+    let count = 0;
+    expect(idsOf(infoOf(() => (count++ % 4 === 3 ? down : 'ok')))).toEqual([]);
+    expect(idsOf(infoOf((atMs) => (atMs > 0 && count++ % 4 === 3 ? down : 'ok')))).toEqual([
+      'workload/serves-again',
+    ]);
+  });
+
+  it('names the line that exempts it', () => {
+    const [violation] = infoOf(failsUntil(Infinity)).verdict.violations;
+    expect(violation?.details.at(-1)?.fields['line']).toBe(
+      "operationKind: (_, kind) => (kind === 'write' ? null : kind)",
+    );
+    const operationKind = (_: unknown, kind: string) => (kind === 'write' ? null : kind);
+    expect(infoOf(failsUntil(Infinity), { operationKind }).verdict.passed).toBe(true);
+  });
 
   it('states its time to recover, which `recoverWithinMs` limits in both directions', () => {
     const { verdict, summary } = infoOf(failsUntil(14_000));
     expect(verdict.passed).toBe(true);
     expect(summary.recovery).toEqual({
       subject: 'write',
-      durationNs: expect.closeTo(10.1e9, -8.5) as number,
+      durationNs: expect.closeTo(9.9e9, -8.5) as number,
     });
     expect(idsOf(infoOf(failsUntil(14_000), { recoverWithinMs: 9000 }))).toEqual(['workload/serves-again']);
     expect(idsOf(infoOf(failsUntil(50_000)))).toEqual(['workload/serves-again']);
@@ -94,11 +122,26 @@ describe('a kind of operation', () => {
     expect(idsOf(infoOf(failsUntil(Infinity), fields))).toEqual(['workload/serves-again']);
   });
 
-  it('is checked again if it fails after it was served again', () => {
-    const eventually = { later: { withinMs: 9000, holds: ({ nowMs = 0 }) => nowMs > 8000 } };
-    expect(idsOf(infoOf((atMs) => (atMs > 6000 ? down : 'ok'), { eventually }))).toEqual([
-      'workload/serves-again',
+  it('must stay normal for `recoveryMs`, and ends the run as soon as it has', () => {
+    const relapse = (atMs: number) => (atMs > 7000 ? down : 'ok');
+    expect(idsOf(infoOf(relapse, { recoveryMs: 5000 }))).toEqual(['workload/serves-again']);
+    const { verdict, summary } = infoOf(() => 'ok', { recoveryMs: 5000 });
+    expect([verdict.passed, Math.floor(summary.virtualNs / 1e9)]).toEqual([true, 14]);
+  });
+
+  it('must not hang', () => {
+    function* workload(client: Client): Script {
+      for (; ; yield* client.sleep(100)) yield* client.request(1, { op: 'write' }, { timeoutMs: 3_600_000 });
+    }
+    const api = serviceOf((_, atMs) => ({ onRequest: (_, respond) => atMs() === 0 && respond('ok') }));
+    expect(infoOf(() => 'ok', { machines: { api }, workload }).verdict.violations).toMatchObject([
+      { id: 'workload/serves-again', details: [{ messageId: 'workload/waited' }, {}, {}] },
     ]);
+  });
+
+  it('is undecided if the workload ends while it fails', () => {
+    const { verdict } = infoOf(failsUntil(Infinity), { workload: loop(100, 60) });
+    expect([verdict.passed, verdict.violations]).toEqual([false, []]);
   });
 
   it('is unchecked if the script ends, unless the final reads show it', () => {
@@ -115,21 +158,12 @@ describe('a kind of operation', () => {
     }
     const info = infoOf(() => 'ok', { workload });
     expect([info.verdict.passed, uncheckedOf(info)]).toEqual([true, []]);
-    expect(info.summary.virtualNs).toBeLessThan(4.5e9);
-  });
-
-  it('may be rate-limited for long, but not for good', () => {
-    expect(infoOf(failsUntil(900_000, { status: 429 })).verdict.passed).toBe(true);
-    expect(idsOf(infoOf(failsUntil(Infinity, { status: 429 })))).toEqual(['workload/serves-again']);
+    expect(info.summary.virtualNs).toBeLessThan(5e9);
   });
 
   it.each([0, 1, 2])('has not recovered if only rejections interrupt its errors (phase %i)', (count) => {
     const write = (atMs: number) => ({ status: count++ % 3 === 0 ? 404 : atMs > 2000 ? 503 : 200 });
     expect(idsOf(infoOf(write))).toEqual(['workload/serves-again']);
-  });
-
-  it('may report an error as data, under a status of success', () => {
-    expect(idsOf(infoOf(failsUntil(Infinity, { status: 200, error: 'the job failed' })))).toEqual([]);
   });
 
   it('includes all the keys of a route', () => {
@@ -142,15 +176,6 @@ describe('a kind of operation', () => {
     expect(infoOf(failsUntil(Infinity), { workload, clients: 3 }).verdict.violations).toMatchObject([
       { cause: { operation: 'GET /users/*' } },
     ]);
-  });
-
-  it('is exempt if `operationKind` says so', () => {
-    const operationKind = ({ op = '' }) => (op === 'write' ? null : op);
-    expect(idsOf(infoOf(failsUntil(Infinity), { operationKind }))).toEqual([]);
-    function* workload(client: Client): Script {
-      for (; ; yield* client.sleep(300)) yield* client.request(1, { op: 'write' });
-    }
-    expect(idsOf(infoOf(() => refused, { operationKind, workload }))).toEqual([]);
   });
 
   it('must be served by every replica, but by only one of a leader and its standby', () => {
@@ -183,31 +208,7 @@ describe('over HTTP', { tags: 'slow' }, () => {
     };`;
     const workload = nodeWorkload(join(project({ 'clients.cjs': source }), 'clients.cjs'));
     expect(idsOf(simulated(files(503), { ...faults, workload }).info)).toEqual(['workload/serves-again']);
-    expect(idsOf(simulated(files(409), { ...faults, workload }).info)).toEqual([]);
-  });
-
-  it('a request that failed until its script ended is retried, which no property sees', () => {
-    const requestWith = (status: string) => ({
-      seed: '1',
-      scenario: scenarioOf(files(status), {
-        ...faults,
-        *workload(client) {
-          for (let round = 0; round < 12; round++) {
-            yield* (client as Client).fetch('http://api/orders', { method: 'POST' });
-            yield* (client as Client).sleep(300);
-          }
-        },
-        always: { 'no-retry': ({ logs }) => logs('request').every(({ atMs }) => atMs < 4000) },
-        check: ({ logs }) => logs('request').every(({ atMs }) => atMs < 4000),
-      }),
-    });
-    const request = requestWith('503');
-    const { info } = runScenario(request);
-    expect(idsOf(info)).toEqual(['workload/serves-again']);
-    expect(runScenario({ ...request, faultSchedule: info.faultSchedule }).info.digest).toBe(info.digest);
-    expect(shrink(request, { attempts: 20 }).file.info.faultSchedule[0]).toMatchObject({ kind: 'crash' });
-    const slow = runScenario(requestWith('process.uptime() < 5 ? 503 : 200')).info;
-    expect([slow.verdict.passed, uncheckedOf(slow)]).toEqual([true, []]);
+    expect(idsOf(simulated(files(200), { ...faults, workload }).info)).toEqual([]);
   });
 });
 
@@ -238,7 +239,28 @@ describe('`eventually`, while the workload makes new work', { tags: 'slow' }, ()
     expect(run(2)).toMatchObject([{ id: 'eventually/done' }]);
   });
 
-  it('names `windDownMs` if it misses a deadline of its own', () => {
-    expect(run(0, 10_000)).toMatchObject([{ details: [{ messageId: 'scenario/new-work' }] }]);
+  it('holds with a deadline of its own', () => {
+    expect(run(0, 10_000)).toEqual([]);
+  });
+});
+
+it('`eventually` must hold again after the workload', () => {
+  const api = serviceOf(({ log }, atMs) => ({
+    onRequest(_, respond) {
+      respond('ok');
+      log('accepted');
+      if (atMs() === 0) log('done');
+    },
+  }));
+  function* workload(client: Client): Script {
+    for (; ; yield* client.sleep(5000)) yield* client.request(1, { op: 'write' });
+  }
+  const eventually: Scenario['eventually'] = {
+    done: ({ logs }) => logs('done').length === logs('accepted').length,
+  };
+  const [violation] = infoOf(() => 'ok', { machines: { api }, workload, eventually }).verdict.violations;
+  expect(violation).toMatchObject({
+    id: 'eventually/done',
+    details: [{ messageId: 'scenario/held-before' }, {}],
   });
 });

@@ -1,0 +1,84 @@
+/** Rule 1: the run without faults. */
+import assert from 'node:assert';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import {
+  callback,
+  type Machine,
+  type Nemesis,
+  node,
+  replay,
+  run,
+  type Scenario,
+} from '../../sim/api/library.ts';
+import { project } from '../runtimes/node/project.ts';
+
+function* bounce(nemesis: Nemesis) {
+  yield* nemesis.sleep(100);
+  yield* nemesis.bounce(1, 100);
+}
+
+/** A scenario that counts the runs in which its machine boots. The machine throws at `throwsAtMs`. */
+function counted(throwsAtMs = Infinity) {
+  const boots = { count: 0 };
+  const start = ({ disk, after }: Machine) => {
+    if (disk.readText('started') !== null) return {};
+    disk.write('started', '');
+    disk.sync('started', () => undefined);
+    boots.count++;
+    if (throwsAtMs < Infinity) after(throwsAtMs, () => assert.fail('broken'));
+    return {};
+  };
+  const app = callback(start, { count: 1 });
+  return { boots, scenario: { machines: { app }, durationMs: 1000, nemesis: bounce } satisfies Scenario };
+}
+
+describe('the baseline', () => {
+  it('runs once for all seeds, and not at all for a scenario without faults', () => {
+    const { boots, scenario } = counted();
+    for (const seed of [1, 2, 3]) expect(run(scenario, { seed }).passed).toBe(true);
+    expect(boots.count).toBe(4);
+    run({ ...scenario, nemesis: { faults: [] } }, { seed: 2 });
+    expect(boots.count).toBe(5);
+  });
+
+  it('takes the place of a seed whose fault would hide its failure', () => {
+    const { scenario } = counted(500);
+    const result = run(scenario, { seed: 7 });
+    expect(result).toMatchObject({
+      faultSchedule: [],
+      violations: [{ atNs: expect.closeTo(5e8, -8) as number }],
+      warnings: [{ messageId: 'baseline/replaces' }],
+    });
+    expect(replay(result)).toMatchObject({ differences: [], passed: false });
+  });
+
+  it("ignores the user's properties, which may need a fault", () => {
+    const { scenario } = counted();
+    const check: Scenario['check'] = ({ summary }) => summary.crashes === 1;
+    expect(run({ ...scenario, check }, { seed: 7 })).toMatchObject({ passed: true, warnings: [] });
+  });
+
+  it('is computed again for a saved run, and after an edit of a program', { tags: 'slow' }, () => {
+    const endsAfterRestart = `const fs = require('fs');
+      if (!fs.existsSync('/started')) setInterval(() => {}, 1000);
+      fs.writeFileSync('/started', ''), fs.fsyncSync(fs.openSync('/'));`;
+    const folder = project({ 'app.cjs': endsAfterRestart });
+    const create = (): Scenario => ({
+      machines: { app: node(join(folder, 'app.cjs')) },
+      durationMs: 1000,
+      nemesis: bounce,
+    });
+    const scenario = create();
+    const failed = run(scenario, { seed: 2 });
+    expect(failed.violations).toMatchObject([{ id: 'process/keeps-running' }]);
+    failed.save(join(folder, 'saved'));
+    expect(replay(join(folder, 'saved/trace.detcd'), create())).toMatchObject({
+      differences: [],
+      violations: [{ id: 'process/keeps-running' }],
+    });
+    writeFileSync(join(folder, 'app.cjs'), "console.log('a job');");
+    expect(run(scenario, { seed: 2 }).violations).toEqual([]);
+  });
+});
