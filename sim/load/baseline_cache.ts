@@ -1,4 +1,6 @@
-/** Keeps a scenario's baselines in this thread, for as long as the files that they have read are unchanged. */
+/**
+ * Keeps a scenario's baselines in this thread, for as long as the files that they have read are unchanged.
+ */
 import type { BaselineCache } from '../run/scenario/origin.ts';
 import { hasSameInputs, type RecordedResult, recordInputs } from '../runtimes/node/cached_run.ts';
 import { addInputs, inputsOf } from '../runtimes/node/host/inputs.ts';

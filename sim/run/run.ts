@@ -874,17 +874,13 @@ export class Run {
     const { clients } = this;
     const { rejectsVacuousPass, workload } = this.request.scenario;
     if (rejectsVacuousPass !== true || workload === undefined) return [];
-    const [outside, rejected] = [new Set(this.phases.operations), clients.rejected?.()];
+    const outside = new Set(this.phases.operations);
     const pending = clients instanceof ScriptClients ? clients.pending : [];
     const attempts = new Map([...(clients.ended ?? []), ...pending].map((each) => [each.id, each]));
     return clients
       .history()
       .filter(({ id }) => !outside.has(id))
-      .map((each) => ({
-        ...each,
-        attempt: attempts.get(each.id),
-        ...(rejected?.has(each.id) === true && { outcome: { status: 'fail' } }),
-      }));
+      .map((each) => ({ ...each, attempt: attempts.get(each.id) }));
   }
 
   /** Counts the successes of the kinds of operation that the workload performs without faults. */
@@ -894,7 +890,8 @@ export class Run {
     const classify = baseline?.classify ?? createKindClassifier(operations, world);
     const own = countOperations(world, operations, classify, this.request.scenario.operationKind);
     return (baseline?.operations ?? own).map((normal) =>
-      normal.successes > 0
+      // Rule 3 cannot check a kind that the baseline never served, so no other run makes up for that.
+      normal.successes > 0 || baseline?.outcomes.get(normal.kind) === null
         ? normal
         : (own.find(({ kind, successes }) => kind === normal.kind && successes > 0) ?? normal),
     );

@@ -24,7 +24,9 @@ export interface Activity {
    */
   readonly pairs?: { readonly seen: readonly number[]; readonly tried: readonly number[] };
   readonly reads: readonly PropertyRead[];
-  /** The kinds that the workload performs without faults, each with the baseline's counts or else the run's. */
+  /**
+   * The kinds that the workload performs without faults, each with the baseline's counts or else the run's.
+   */
   readonly operations: readonly KindOutcomes[];
   /** Absent if the run had no HTTP request, and used no database. */
   readonly exercised?: Exercised;

@@ -14,8 +14,6 @@ export interface FailurePattern {
   readonly id: string;
   /** The kind of the violation's subject, such as `duplicate`. Null selects a violation without one. */
   readonly subject?: string | null;
-  /** The violation's `messageId`, such as `scenario/duplicate`. */
-  readonly messageId?: string;
   /** The names of all of the violation's `fields`, in any order. */
   readonly fieldNames?: readonly string[];
   /** The text of a `msg` that your own property returned. `*` stands for any text. */
@@ -63,7 +61,6 @@ const chain = z.union([z.string(), z.array(z.string()).min(1)], 'a string or a l
 export const failurePatternSchema = z.strictObject({
   id: z.string().min(1),
   subject: z.string().nullable().optional(),
-  messageId: z.string().optional(),
   fieldNames: z.array(z.string()).optional(),
   message: z.string().optional(),
   file: z.string().optional(),

@@ -24,8 +24,8 @@ export interface RunWarning extends StructuredMessage {
    * Set if it limits what a pass means: the scenario has `excused` a failure, a part of the test was
    * `leftOut`, or a property went `unchecked`. A program that is `stale` is not built from its current
    * source, and `lostSubject` says that the run lacks what its scenario is about. Both make a pass
-   * inconclusive. An `incompleteWrite` is a likely bug: see the scenario's `incompleteWrites`. An `exit` after a
-   * fault is only a fact.
+   * inconclusive. An `incompleteWrite` is a likely bug: see the scenario's `incompleteWrites`. An `exit`
+   * after a fault is only a fact.
    */
   readonly kind?: 'exit' | 'excused' | 'leftOut' | 'unchecked' | 'stale' | 'lostSubject' | 'incompleteWrite';
   /** If set, the warnings of all runs with this topic are listed as one, whatever their messages. */

@@ -25,7 +25,7 @@ interface Bug {
 }
 
 const unserved = ['workload/serves-again'];
-const unanswered = [...unserved, 'workload/progress', 'http/no-hang'];
+const unanswered = [...unserved, 'http/no-hang'];
 const crashed = ['process/no-failure'];
 const down = [...crashed, 'process/keeps-running', 'service/ready'];
 

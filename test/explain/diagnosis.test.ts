@@ -33,7 +33,7 @@ describe('a hang', () => {
       {
         primary: 'app',
         clients: 1,
-        durationMs: 1000,
+        durationMs: 3000,
         *workload(given) {
           const client = given as Client;
           for (; ; yield* client.sleep(2000)) yield* client.fetch('http://app/');

@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import type { RunRequest } from '../../sim/run/run.ts';
 import type { Explanation } from '../../sim/trace/explanation.ts';
+import { withoutBaseline } from '../run/support.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 import { explain, outline } from './support.ts';
 
@@ -73,6 +74,7 @@ it('leaves out the report of a crash that has triggered a fault', { tags: 'slow'
   const scenario = scenarioOf(
     { 'app.cjs': 'setTimeout(() => null.weight, 500);' },
     {
+      ...withoutBaseline,
       durationMs: 2000,
       *nemesis(nemesis) {
         yield* nemesis.untilBoundary({ machine: 'app', kind: 'log' });

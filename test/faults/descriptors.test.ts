@@ -10,7 +10,7 @@ it("a process has Linux's hard limit by default", { tags: 'slow' }, () => {
 });
 
 it.for([
-  ['leaks', '', ['workload/progress']],
+  ['leaks', '', ['workload/serves-again']],
   ['closes', 'socket.destroy();', []],
 ] as const)('a low limit tells whether a client %s its sockets', { tags: 'slow' }, ([, close, ids]) => {
   const folder = project({

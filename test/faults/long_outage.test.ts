@@ -219,23 +219,30 @@ describe('the timeouts of a Node program', () => {
 });
 
 describe('a liveness deadline', () => {
-  /** The server responds only once two of its timers have run, one after the other. */
+  /** After a restart, the server responds only once two of its timers have run, one after the other. */
   const slowly = (fields: Scenario, isStuck = false) => {
     const server = callback(
-      ({ after, log }) => {
+      ({ after, log, disk }) => {
+        if (disk.readText('started') === null) {
+          disk.write('started', '');
+          return { onRequest: (_, respond) => respond(1) };
+        }
         let isReady = false;
         after(20_000, () => after(100_000, () => ((isReady = !isStuck), log(isStuck ? 'no' : 'ready'))));
-        let requests = 0;
-        return { onRequest: (_, respond) => void ((isReady || requests++ === 0) && respond(1)) };
+        return { onRequest: (_, respond) => void (isReady && respond(1)) };
       },
       { count: 1 },
     );
-    return run({ machines: { server }, nemesis: { faults: [] }, durationMs: 1000, ...fields }).violations;
+    function* nemesis(own: Nemesis) {
+      yield* own.sleep(500);
+      own.kill('server');
+    }
+    return run({ machines: { server }, nemesis, durationMs: 1000, ...fields }).violations;
   };
   const workload = {
     clients: 1,
     *workload(client: Client) {
-      for (;;) yield* client.request(1, 'get');
+      for (; ; yield* client.sleep(100)) yield* client.request(1, 'get');
     },
   } as Scenario;
   const eventually: Scenario = { eventually: { ready: ({ logs }) => logs('ready').length > 0 } };
@@ -246,14 +253,15 @@ describe('a liveness deadline', () => {
 
   it('states how long the client has waited, and for which timeout it allowed', () => {
     expect(slowly(workload, true)[0]).toMatchObject({
-      fields: { seconds: 410 },
+      fields: { seconds: expect.closeTo(411, -0.6) as number },
       details: [
-        { messageId: 'workload/waited', fields: { client: 'c1', seconds: 410 } },
+        { messageId: 'workload/attempts' },
+        { fields: { text: 'no' } },
         {
           messageId: 'liveness/longest-timeout',
           fields: { seconds: 100, source: { messageId: 'liveness/timer', fields: { machine: 'server' } } },
         },
-        { messageId: 'earned/kind-failed' },
+        { messageId: 'workload/intended' },
       ],
     });
   });

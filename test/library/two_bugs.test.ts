@@ -15,7 +15,7 @@ function program(machine) {
   if (machine.disk.readText('started') !== null) throw new Error('status 500 (data lost)');
   machine.disk.write('started', 'yes');
   machine.disk.sync('started', () => {});
-  if (machine.number === 3) machine.after(2000, () => { throw new Error('status 429 (rate limit)'); });
+  const startMs = machine.nowMs(); machine.after(2000, () => { if (machine.nowMs() > startMs + 2200) throw new Error('status 429 (rate limit)'); });
   return { onRequest: (_, respond) => respond('ok') };
 }
 
@@ -30,6 +30,7 @@ export default {
   *nemesis(nemesis) {
     yield* nemesis.sleep(500);
     if (nemesis.random.chance(1, 2)) yield* nemesis.bounce(1, 100);
+    nemesis.pause(3);
   },
 };`;
 

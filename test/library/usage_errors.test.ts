@@ -81,14 +81,14 @@ it('a scenario without a default export is rejected', () => {
 });
 
 it.each(sample(['', 'machines: { a: callback(() => ({})) },'], 2))(
-  'calling a helper script without yield* fails the run: %s',
+  'calling a helper script without yield* is inconclusive: %s',
   { tags: 'slow' },
   (system) => {
     const busy = system === '' ? "client.put('a', '1')" : 'client.request(1, {})';
     const text = (star: string): string =>
       `function* work(client) { yield* ${busy}; }
     export default { ${usual}, ${system} *workload(client) { ${star} work(client); yield* client.sleep(5); } }`;
-    expect(ran(text(''))).toMatchObject({ code: 1, out: expect.stringContaining('is a yield* missing') });
+    expect(ran(text(''))).toMatchObject({ code: 3, out: expect.stringContaining('is a yield* missing') });
     expect(ran(text('yield*')).out).not.toContain('is a yield* missing');
   },
 );

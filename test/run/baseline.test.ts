@@ -13,6 +13,7 @@ import {
   type Scenario,
 } from '../../sim/api/library.ts';
 import { project } from '../runtimes/node/project.ts';
+import { undecidedIn } from './support.ts';
 
 function* bounce(nemesis: Nemesis) {
   yield* nemesis.sleep(100);
@@ -58,6 +59,27 @@ describe('the baseline', () => {
     const { scenario } = counted();
     const check: Scenario['check'] = ({ summary }) => summary.crashes === 1;
     expect(run({ ...scenario, check }, { seed: 7 })).toMatchObject({ passed: true, warnings: [] });
+  });
+
+  it('must serve each kind of operation, or no seed can show its recovery', () => {
+    const app = callback(
+      ({ disk }) => {
+        const isRestart = disk.readText('started') !== null;
+        disk.write('started', '');
+        disk.sync('started', () => undefined);
+        return { onRequest: (_, respond) => respond({ status: isRestart ? 200 : 503 }) };
+      },
+      { count: 1 },
+    );
+    const result = run({
+      machines: { app },
+      durationMs: 1000,
+      nemesis: bounce,
+      *workload(client) {
+        for (; ; yield* client.sleep(50)) yield* client.request(1, 'get');
+      },
+    });
+    expect(undecidedIn(result)).toMatchObject([{ id: 'workload/operations-succeed' }]);
   });
 
   it('is computed again for a saved run, and after an edit of a program', { tags: 'slow' }, () => {

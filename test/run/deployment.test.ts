@@ -1,4 +1,6 @@
-/** SIGTERM, several processes on one machine, and upgrades, with a runtime that is neither Node nor callback. */
+/**
+ * SIGTERM, several processes on one machine, and upgrades, with a runtime that is neither Node nor callback.
+ */
 import { describe, expect, it } from 'vitest';
 import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';

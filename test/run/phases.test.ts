@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { callback, type Machine, run } from '../../sim/api/library.ts';
 import { type Service } from '../../sim/api/extend.ts';
+import { withoutBaseline } from './support.ts';
 
 const noFaults = { faults: [] };
 const idsOf = ({ violations }: ReturnType<typeof run>): string[] => violations.map(({ id }) => id);
@@ -42,8 +43,7 @@ describe('phases', () => {
       },
     };
     run({
-      // This leaves out the baseline, which would add its own steps.
-      rejectsVacuousPass: false,
+      ...withoutBaseline,
       machines: { a: service, b: service },
       *nemesis(nemesis) {
         seen.push('faults');

@@ -4,7 +4,7 @@ import { registerModel } from '../../sim/api/checkers.ts';
 import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import { callback, type Client, etcd, run, scenario, shrink } from '../../sim/api/library.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import { undecidedIn } from './undecided.ts';
+import { undecidedIn } from './support.ts';
 
 /** A register that a restart erases. */
 const store = callback(

@@ -200,7 +200,7 @@ describe('a fault', () => {
       .find(({ passed }) => !passed);
     if (failed === undefined) return expect.unreachable('no seed lost a response');
     expect(replay(failed).differences).toEqual([]);
-    expect(shrink(failed)).toMatchObject({
+    expect(shrink(failed, { attempts: 200 })).toMatchObject({
       faultSchedule: [{ kind: 'lostResponse', requests: 1 }],
       violations: [{ messageId: 'scenario/duplicate' }],
     });

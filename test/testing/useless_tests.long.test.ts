@@ -184,7 +184,7 @@ describe('the root cause comes first', () => {
   it('a crash at boot, not the check or the workload that it fails', () => {
     const fields = { ...requests(['GET', 'http://api/']), durationMs: 1000, check: () => false };
     const { violations } = simulated({ 'api.js': `throw new Error('no config');` }, fields);
-    expect(violations).toMatchObject([crash, { id: 'scenario/check' }, { id: 'workload/progress' }]);
+    expect(violations).toMatchObject([crash, { id: 'scenario/check' }]);
   });
 
   it('a crash before listening, not the earlier crash of a refused caller', () => {

@@ -48,9 +48,9 @@ const generatedKind = 'openApi';
 const responseCharsMax = 120;
 
 /**
- * Learns the kinds of a sample of operations. It takes the first of these that gives at most `kindsMax` kinds:
- * route (`GET /orders/*`), name (`GET`), shape (`{key, value}`). Routes come first, so that a working health
- * check does not hide a failing route.
+ * Learns the kinds of a sample of operations. It takes the first of these that gives at most `kindsMax`
+ * kinds: route (`GET /orders/*`), name (`GET`), shape (`{key, value}`). Routes come first, so that a working
+ * health check does not hide a failing route.
  */
 export function createKindClassifier(
   sample: readonly { readonly input: unknown }[],

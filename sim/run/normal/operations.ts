@@ -217,12 +217,14 @@ class KindGoal implements LastingGoal {
     const { all, failures, hung, subject: kind } = this;
     const { world, recovery } = all;
     // An error response says more than a timeout.
-    const { server, client, outcome, event } =
+    const { server, client, disposition, outcome, event } =
       hung ?? failures.findLast((each) => each.disposition !== 'unanswered') ?? (failures.at(-1) as Attempt);
     const machine = server === 0 ? client : world.nameOf(server);
     const fields = {
       kind,
       machine,
+      // The diagnosis of a hang starts at these.
+      ...(disposition === 'unanswered' && { clients: [client] }),
       seconds: Math.floor((world.scheduler.nowNs - world.healedNs) / nsPerSecond),
       outcome: outcome?.slice(0, outcomeCharsMax) ?? msg('workload/unanswered', 'no response'),
     };

@@ -16,7 +16,7 @@ import type { Property } from '../../trace/violation.ts';
 import { dataAccessOf, type ServedRequest } from '../machines/data_access.ts';
 import type { Scenario, WritePolicy } from '../scenario/scenario.ts';
 import type { World } from '../world/world.ts';
-import { matchesWildcards } from '../verdict/known_failures.ts';
+import { matchesWildcards } from '../../base/wildcards.ts';
 import { routeOf } from '../activity/operation_kinds.ts';
 import { changedRowsOf, hasFailed, type Statement, type Transaction } from '../activity/sql_transactions.ts';
 

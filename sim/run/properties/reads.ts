@@ -69,7 +69,9 @@ export class Reads {
     );
   }
 
-  /** Lists the lines that resemble a topic which a property passed to `none`. A misspelt one always passes. */
+  /**
+   * Lists the lines that resemble a topic which a property passed to `none`. A misspelt one always passes.
+   */
   listNearMatches({ logs }: World): NearMatch[] {
     return this.properties.flatMap(({ id: property, topicsGivenToNone }) =>
       [...topicsGivenToNone].flatMap((topic) => {

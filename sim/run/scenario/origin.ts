@@ -31,7 +31,9 @@ export interface ScenarioOrigin {
  * @internal
  */
 export interface BaselineCache {
-  /** `simulate` returns a finished run. What that has read becomes an input of the run with the world `user`. */
+  /**
+   * `simulate` returns a finished run. What that has read becomes an input of the run with the world `user`.
+   */
   get<Result>(key: string, simulate: () => { result: Result; world: object }, user?: object): Result;
 }
 

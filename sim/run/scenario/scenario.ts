@@ -82,9 +82,9 @@ export interface Scenario<
    */
   readonly durationMs?: number;
   /**
-   * The virtual milliseconds for which normal service must last after the faults. The programs then run for as
-   * long again without the workload. The default is the most that a service needs, such as 10,000 for `node`
-   * and `go`, and 0 for `etcd`.
+   * The virtual milliseconds for which normal service must last after the faults. The programs then run for
+   * as long again without the workload. The default is the most that a service needs, such as 10,000 for
+   * `node` and `go`, and 0 for `etcd`.
    */
   readonly recoveryMs?: number;
   /**
@@ -146,9 +146,10 @@ export interface Scenario<
    */
   readonly consistency?: 'linearizable' | 'sequential';
   /**
-   * Names the kind of an operation. Each kind must succeed at least once, and must do as well after the faults
-   * as without them. Return null for an operation that need not. `kind` is the default, which goes by the HTTP
-   * method and route, a field such as `op` or `type`, the first word, or else the names of the fields.
+   * Names the kind of an operation. Each kind must succeed at least once, and must do as well after the
+   * faults as without them. Return null for an operation that need not. `kind` is the default, which goes by
+   * the HTTP method and route, a field such as `op` or `type`, the first word, or else the names of the
+   * fields.
    */
   // oxlint-disable-next-line typescript/no-explicit-any
   operationKind?(this: void, input: any, kind: string): string | null;
@@ -192,8 +193,9 @@ export interface Scenario<
   metrics?(this: void, state: RunState<Of, Input>): Readonly<Record<string, number>>;
   /**
    * The treatment of an HTTP request that succeeds although one of its SQL writes fails or is lost, or that a
-   * fault leaves half done (default: `fail` for the first, and `warn` for the second). It applies to Node servers that use pg or SQLite. In a map from
-   * routes, the longest pattern that matches decides: `{ '*': 'fail', 'POST /events/*': 'accept' }`.
+   * fault leaves half done (default: `fail` for the first, and `warn` for the second). It applies to Node
+   * servers that use pg or SQLite. In a map of routes, the longest pattern that matches decides:
+   * `{ '*': 'fail', 'POST /events/*': 'accept' }`.
    */
   readonly incompleteWrites?: WritePolicy | Readonly<Record<string, WritePolicy>>;
 

@@ -20,6 +20,7 @@
  * The user lists entries, and services may supply more. A match pairs an entry with a violation of this run
  * that it selects.
  */
+import { matchesWildcards } from '../../base/wildcards.ts';
 import { type MessageField, msg, renderField, verbatimText } from '../../base/message.ts';
 import { entriesBesides, type FailurePattern, type KnownFailure } from '../../trace/known_failure.ts';
 import { redactText } from '../../trace/redact.ts';
@@ -43,15 +44,14 @@ export function matchesFailure(pattern: FailurePattern, violation: Violation): b
   );
 }
 
-/** Whether the violation has the subject, the message and the field names that the pattern gives. */
+/** Whether the violation has the pattern's `subject`, `message` and `fieldNames`, where those are given. */
 function matchesSubjectPattern(
-  { subject, messageId, message, fieldNames }: FailurePattern,
+  { subject, message, fieldNames }: FailurePattern,
   violation: Violation,
 ): boolean {
   // In a pattern, `subject: null` selects the violations that have no subject.
   const kind = violation.subject?.kind ?? null;
   if (subject !== undefined && subject !== kind) return false;
-  if (messageId !== undefined && messageId !== violation.messageId) return false;
   // `message` matches only the user's own text, because detcd's wording may change.
   const userText = kind === 'userMessage' ? violation.message : undefined;
   if (message !== undefined && !matchesWildcards(message, userText)) return false;
@@ -79,13 +79,6 @@ function matchesValues(wanted: FailurePattern['fields'], values: Violation['fiel
   return Object.entries(wanted ?? {}).every(([name, value]) =>
     typeof value === 'string' ? matchesWildcards(value, textOf(values[name])) : value === values[name],
   );
-}
-
-/** Whether the whole text matches a pattern in which `*` stands for any text. */
-export function matchesWildcards(pattern: string, text: string | undefined): boolean {
-  const regExpSyntax = /[$()+.?[\\\]^{|}]/g;
-  const escapedParts = pattern.split('*').map((part) => part.replaceAll(regExpSyntax, '\\$&'));
-  return text !== undefined && new RegExp(`^${escapedParts.join('.*')}$`, 's').test(text);
 }
 
 /** Returns a field's text. A nested message of detcd's own has none, because its wording may change. */

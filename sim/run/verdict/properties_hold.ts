@@ -113,8 +113,9 @@ export class Liveness {
   }
 
   /**
-   * Runs the world until each has held or has missed its deadline. One property needs the workload ("a request
-   * succeeds again"), and another needs its absence ("every job is done"). So the workload gets a break:
+   * Runs the world until each has held or has missed its deadline. One property needs the workload ("a
+   * request succeeds again"), and another needs its absence ("every job is done"). So the workload gets a
+   * break:
    *
    *     workload   |--|          |--------|
    *     deadline   |----------------------|

@@ -1,6 +1,6 @@
 /**
- * Rule 3: it returns to normal. Once the faults are healed, the processes, the operations and the traffic must
- * be as they are in the baseline, and stay so for `recoveryMs`. From the deadline on, any relapse is a
+ * Rule 3: it returns to normal. Once the faults are healed, the processes, the operations and the traffic
+ * must be as they are in the baseline, and stay so for `recoveryMs`. From the deadline on, any relapse is a
  * violation. All are lasting goals of recovery/goals.ts:
  *
  *     faults     |------|                                      deadline

@@ -67,7 +67,9 @@ export function lostSubject(runs: readonly RunFacts[]): InconclusiveReason[] {
 const faultlessRunsMin = 3;
 const sourcesShown = 5;
 
-/** Returns why the passing runs of one scenario have tested nothing. The list is empty if their pass counts. */
+/**
+ * Returns why the passing runs of one scenario have tested nothing. The list is empty if their pass counts.
+ */
 export function inconclusiveReasons(runs: readonly RunFacts[], scope: Scope): InconclusiveReason[] {
   const activities = runs.flatMap(({ activity }) => activity ?? []);
   // Failing operations come first, because they are a likely cause of missing data.

@@ -3,8 +3,8 @@
  * run does not pass, it takes the place of every seed, so that the failure has a trace without noise. If it
  * passes, it defines the normal service that rule 3 demands.
  *
- * The baseline has the scenario's own size and duration, whatever a flag or the shrinker has changed in a run.
- * So a run's verdict depends on no other run, and a replay computes the same baseline again.
+ * The baseline has the scenario's own size and duration, whatever a flag or the shrinker has changed in a
+ * run. So a run's verdict depends on no other run, and a replay computes the same baseline again.
  *
  * The user's properties do not count in it, because they may describe the effect of a fault: "a new leader
  * was elected". It still waits for `eventually`, to see the end of a job that the other runs wait for.

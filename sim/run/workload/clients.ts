@@ -90,8 +90,6 @@ export type WorkloadPhase = 'setup' | 'workload' | 'finalReads';
 export interface ClientPool<ScriptClient> {
   /** See `RunInfo.unscriptedOperations` (default: none). */
   readonly unscriptedOperations?: readonly number[];
-  /** Returns the operations that the service rejected by design, although their outcome is unknown. */
-  rejected?(): ReadonlySet<number>;
   /**
    * The operations that have ended, in that order (default: only the history is known).
    * @internal
@@ -431,7 +429,8 @@ export class ScriptClients implements ClientPool<Client> {
       const isAnswered = result.status === 'ok' ? status !== 0 : (status ?? 0) >= 400;
       attempt.disposition = isAnswered ? dispositionOf(response, attempt.status) : 'unanswered';
       const isError = !isServed(attempt.disposition);
-      attempt.outcome = result.status === 'ok' ? dataText(response) : reason;
+      const refusal = result.status === 'refused' ? 'refused' : undefined;
+      attempt.outcome = result.status === 'ok' ? dataText(response) : (reason ?? refusal);
       this.ended.push(attempt);
       this.onEnd?.(attempt);
       cleanUp?.();

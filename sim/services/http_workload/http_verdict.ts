@@ -102,7 +102,10 @@ export class HttpVerdict {
     );
   }
 
-  /** Returns the goal that each of the open requests ends. Its deadline counts from the healing at the earliest. */
+  /**
+   * Returns the goal that each of the open requests ends. Its deadline counts from the healing at the
+   * earliest.
+   */
   noHangGoal(open: ReadonlySet<SentRequest>): LastingGoal {
     const { world, recovery } = this;
     world.declare(noHang);

@@ -19,7 +19,9 @@ import type { TestReport } from './test_report.ts';
 const roundPauseMs = 1000;
 const firstTestPauseMs = 100;
 const testPauseMsMax = 250;
-/** A run without faults has this many rounds at least. A large suite gets shorter pauses, so that they fit. */
+/**
+ * A run without faults has this many rounds at least. A large suite gets shorter pauses, so that they fit.
+ */
 const roundsMin = 2;
 /** The time that a test may take under faults beyond its usual time. Its file is then given up. */
 const patienceNs = 2 * nsPerSecond;

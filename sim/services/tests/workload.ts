@@ -65,7 +65,8 @@ function idleMachines(): Machines {
  * - `tests/pass`: every test passes until the first fault.
  * - `tests/pass-again`: every test passes again after the faults. A failure in between is only counted.
  *
- * With `nemesis: { faults: [] }`, each seed runs the tests once, which finds flaky tests. `localhost` reaches the machine that listens on the port.
+ * With `nemesis: { faults: [] }`, each seed runs the tests once, which finds flaky tests. `localhost` reaches
+ * the machine that listens on the port.
  *
  * Each pattern is a file, a directory or a glob, relative to the calling file. Throws UsageError if one
  * matches no file, or if an option is invalid. For Go, it is a package's directory or `DIRECTORY/...`.

@@ -7,6 +7,7 @@ import { runScenario } from '../../../sim/run/run.ts';
 import type { RunFile } from '../../../sim/trace/codec.ts';
 import { Kind } from '../../../sim/trace/kinds.ts';
 import { detcdIn } from '../../cli/run_here.ts';
+import { withoutBaseline } from '../../run/support.ts';
 import { exampleStore } from './example.ts';
 
 type SystemScenario = Scenario<{ store: CallbackService }>;
@@ -18,8 +19,7 @@ const run = (scenario: SystemScenario, seed = '1'): RunFile =>
 function tiny(program: (machine: Machine) => Program, more: SystemScenario = {}): SystemScenario {
   return {
     name: 'tiny',
-    // The programs record what they see, which a baseline would add to.
-    rejectsVacuousPass: false,
+    ...withoutBaseline,
     durationMs: 1000,
     clients: 1,
     machines: { store: callback(program, { namePrefix: 'n' }) },
@@ -189,7 +189,7 @@ describe('the default workload clients', () => {
     const refusing = run(tiny(() => ({ onRequest: (_, respond) => respond(refused) })));
     expect(refusing.info.summary.operations).toMatchObject({ ok: 0, unknown: 0 });
     expect(refusing.info.summary.operations.fail).toBeGreaterThan(0);
-    const silent = run(tiny(() => ({ onRequest: () => undefined })));
+    const silent = run(tiny(() => ({ onRequest: () => undefined }), { durationMs: 2000 }));
     expect(silent.info.summary.operations.ok).toBe(0);
     expect(silent.info.summary.operations.unknown).toBeGreaterThan(0);
   });

@@ -11,6 +11,7 @@ import {
 import { tryCrashPoints } from '../../../sim/api/library.ts';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../sim/run/run.ts';
+import { withoutBaseline } from '../../run/support.ts';
 
 function run(
   program: (machine: Machine) => Program | void,
@@ -19,10 +20,9 @@ function run(
   seed = 1,
 ) {
   const machines = { app: callback((machine) => program(machine) ?? {}, options) };
-  // The programs record what they see, which a baseline would add to.
   const given = {
     machines,
-    rejectsVacuousPass: false,
+    ...withoutBaseline,
     durationMs: 3000,
     recoveryMs: 0,
     *nemesis() {},

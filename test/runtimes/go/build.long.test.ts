@@ -13,7 +13,7 @@ import { runSimTest } from '../../../sim/testing/running_test.ts';
 import { detcdIn } from '../../cli/run_here.ts';
 import { project } from '../node/project.ts';
 import { folderWith, hasGo, simulated } from './support.ts';
-import { undecidedIn } from '../../run/undecided.ts';
+import { undecidedIn } from '../../run/support.ts';
 
 const goMod = 'module example.com/app\ngo 1.26\n';
 
@@ -69,7 +69,8 @@ describe.runIf(hasGo)('the files of a package', () => {
     const { state, info, violations } = simulated({
       machines: { app: go(folderWith({ 'go.mod': goMod, ...files })) },
     });
-    return { lines: state.logs().map(({ text }) => text), warnings: info.warnings ?? [], violations };
+    const lines = state.logs().map(({ text }) => text);
+    return { lines, warnings: info.warnings ?? [], violations, undecided: undecidedIn(info.verdict) };
   }
   const printing = (expression: string): string =>
     `package main\nimport ("fmt"; "example.com/app/lib")\nfunc main() { fmt.Println(${expression}) }`;

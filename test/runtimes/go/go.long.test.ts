@@ -4,7 +4,7 @@ import { processes, versions } from '../../../sim/run/scenario/deployment.ts';
 import { openRun, runScenario } from '../../../sim/run/run.ts';
 import { go } from '../../../sim/runtimes/go/go.ts';
 import { hasGo, lineOf, probe, probeFolder, scenarioOf, simulated } from './support.ts';
-import { firstProblemIn } from '../../run/undecided.ts';
+import { firstProblemIn } from '../../run/support.ts';
 
 const alone = (command: string) => simulated({ machines: { app: probe(command) } });
 

@@ -1,7 +1,7 @@
 /** Runs the experiments of testdata/host: UDP, DNS, the host's settings, and what is not simulated. */
 import { describe, expect, it } from 'vitest';
 import { hasGo, hostProbe, outputOf, simulated } from './support.ts';
-import { undecidedIn } from '../../run/undecided.ts';
+import { undecidedIn } from '../../run/support.ts';
 
 describe.runIf(hasGo)('UDP', () => {
   it('is refused by a machine that has no socket for it', () => {

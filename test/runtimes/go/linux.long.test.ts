@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import type { Nemesis } from '../../../sim/faults/nemesis.ts';
 import { processes } from '../../../sim/run/scenario/deployment.ts';
 import { folderWith, hasGo, linuxFolder, linuxProbe, simulated } from './support.ts';
-import { undecidedIn } from '../../run/undecided.ts';
+import { undecidedIn } from '../../run/support.ts';
 
 const linesOf = ({ state }: ReturnType<typeof simulated>): string[] => state.logs().map(({ text }) => text);
 const alone = (command: string) => simulated({ machines: { app: linuxProbe(command) } });

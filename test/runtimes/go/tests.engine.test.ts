@@ -9,7 +9,7 @@ import { canUseEngine } from '../../engines.ts';
 import { hasGo, suitesFolder, undecidedChecks } from './support.ts';
 
 it.runIf(hasGo && canUseEngine('postgres'))(
-  'a test fails while its database is down, and that is excused',
+  'a test fails while its database is down, and that is only counted',
   () => {
     const scenario: Scenario = {
       machines: { db: postgres({ setup: `${suitesFolder}/database/schema.sql` }) },
@@ -27,6 +27,6 @@ it.runIf(hasGo && canUseEngine('postgres'))(
     expect([info.verdict.violations, undecidedChecks(info)]).toEqual([[], []]);
     const [outcomes] = info.activity?.tests?.[0]?.tests ?? [];
     expect(outcomes?.passed).toBeGreaterThan(0);
-    expect(outcomes?.unknown).toBeGreaterThan(0);
+    expect(outcomes?.failed).toBeGreaterThan(0);
   },
 );

@@ -145,7 +145,6 @@ describe.runIf(hasGo)("a package's tests", () => {
     ['TestTestify', 'TestTestify', 'Not equal', []],
     ['TestPanic', 'TestPanic/bad', 'panic: broken', []],
     ['TestRecovered', 'TestRecovered/bad', 'caught broken', []],
-    ['TestGoroutine', 'TestGoroutine', 'panic: broken', []],
     ['TestDeadlock', 'TestDeadlock', 'deadlock', []],
     ['TestHang', 'TestHang', 'did not end', []],
     ['TestHang', 'TestHang', 'timed out after 3s', ['-timeout=3s']],
@@ -169,22 +168,27 @@ describe.runIf(hasGo)("a package's tests", () => {
     expect(JSON.stringify(violations[0]?.details)).toContain(text);
   });
 
-  it('are left out if they need a call that is not simulated', () => {
-    const { verdict, activity } = infoOf('failing', ['-run=Passes|Pipe']);
-    expect(verdict.violations).toEqual([]);
-    expect(activity?.tests?.[0]?.tests).toMatchObject([
-      { name: 'TestPasses', failed: 0 },
-      { name: 'TestPipe', excluded: { fields: { feature: 'the use of pipes' } } },
+  it('crash if a goroutine panics', () => {
+    expect(infoOf('failing', ['-run=Goroutine']).verdict.violations).toMatchObject([
+      { id: 'process/no-failure', location: lineOf('failing/failing_test.go', 'TestGoroutine') },
+      { id: 'tests/pass', cause: { test: 'TestGoroutine' } },
     ]);
   });
 
-  it('say so if one that is left out keeps the later ones from running', () => {
-    const { warnings } = infoOf('failing', ['-run=Passes|Exit'], { nemesis: {} });
-    expect(JSON.stringify(warnings)).toContain('TestExit ends the process');
+  it('name a call that is not simulated when they fail', () => {
+    const { violations } = infoOf('failing', ['-run=Passes|Pipe']).verdict;
+    expect(violations).toMatchObject([{ cause: { test: 'TestPipe' } }]);
+    expect(violations[0]?.details.at(-1)?.message).toContain('pipes');
+  });
+
+  it('report that an excluded one keeps the later ones from running', () => {
+    const knownFailures = [{ id: 'tests/pass', cause: { test: 'TestExit' }, reason: 'it exits' }];
+    const { violations } = infoOf('failing', ['-run=Passes|Exit'], { knownFailures }).verdict;
+    expect(violations[0]?.message).toContain('TestExit ends the process');
   });
 
   it('are inconclusive if none runs', () => {
-    expect(undecidedChecks(infoOf('failing', ['-run=Nothing']))).toContain('tests/pass');
+    expect(undecidedChecks(infoOf('failing', ['-run=Nothing']))).toContain('tests/usable');
   });
 
   it('are selected by build tags', () => {

@@ -7,7 +7,7 @@ import { processes } from '../../../sim/run/scenario/deployment.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { scenarioOf, simulated } from './project.ts';
 import { sample } from '../../runs.ts';
-import { undecidedIn } from '../../run/undecided.ts';
+import { undecidedIn } from '../../run/support.ts';
 
 it.runIf(process.platform === 'linux').each(sample(['children.cjs', 'cluster.cjs', 'threads.cjs'], 3))(
   '%s prints what it prints in the real Node',

@@ -67,7 +67,7 @@ const cases: Record<string, Files> = {
     'e.cjs': `console.log('e')`,
   },
   'errors of ES modules': {
-    'a.cjs': `(async () => { for (const name of ['b', 'b', 'c']) await import('./' + name + '.mjs').catch((error) => console.log(error.name, error.message)) })()`,
+    'a.cjs': `(async () => { for (const name of ['b', 'b', 'c']) await import('./' + name + '.mjs').catch((error) => console.log(error.name, error.message)); setTimeout(() => {}, 1) })()`,
     'b.mjs': `console.log('once'); throw new RangeError('b')`,
     'c.mjs': `import { absent } from './d.mjs'`,
     'd.mjs': `export {}`,

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { httpStub, type Nemesis } from '../../../sim/api/library.ts';
 import { simulated } from './project.ts';
-import { undecidedIn } from '../../run/undecided.ts';
+import { undecidedIn } from '../../run/support.ts';
 
 /** A nemesis that does this once the programs have started. */
 const after = (ms: number, inject: (nemesis: Nemesis) => unknown) =>

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { failureObstacleLines } from '../../../sim/report/warnings.ts';
 import { simulated } from './project.ts';
-import { undecidedIn } from '../../run/undecided.ts';
+import { undecidedIn } from '../../run/support.ts';
 
 /** Packages that load an add-on in the ways that real ones do. */
 const packages = {

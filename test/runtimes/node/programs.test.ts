@@ -12,7 +12,7 @@ import type { Scenario } from '../../../sim/run/scenario/scenario.ts';
 import { node } from '../../../sim/runtimes/node/node.ts';
 import { TcpStream } from '../../../sim/world/tcp_stream.ts';
 import { type Fields, scenarioOf, simulated } from './project.ts';
-import { firstProblemIn } from '../../run/undecided.ts';
+import { firstProblemIn } from '../../run/support.ts';
 import { sample } from '../../runs.ts';
 
 it
@@ -196,8 +196,8 @@ describe('faults', () => {
       files,
       between((nemesis) => nemesis.kill('client')),
     );
-    // The recovery starts it a second time.
-    expect([lines[0], info.summary.operations]).toEqual(['unfinished', { ok: 2, fail: 0, unknown: 2 }]);
+    // The recovery starts it again, and that process still waits at the end.
+    expect([lines[0], info.summary.operations]).toEqual(['unfinished', { ok: 2, fail: 0, unknown: 1 }]);
   });
 
   it('SIGTERM reaches its handler, and the timer that keeps the process alive until SIGKILL is logged', () => {

@@ -8,7 +8,7 @@ import { describe, expect, it } from 'vitest';
 import { DeterminismError, deterministic } from '../../../sim/world/guard.ts';
 import { root } from '../../tidy/sources.ts';
 import { project, simulated } from './project.ts';
-import { undecidedIn } from '../../run/undecided.ts';
+import { undecidedIn } from '../../run/support.ts';
 
 const major = Number.parseInt(process.versions.node, 10);
 

@@ -8,7 +8,7 @@ import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { type ClientLog, clientLogs } from '../../../scenarios/workloads/client_logs.ts';
 import { project } from './project.ts';
-import { undecidedIn } from '../../run/undecided.ts';
+import { undecidedIn } from '../../run/support.ts';
 
 /** A register that a restart erases. It never responds to `/hang`. */
 const store = `let held = 'null';
@@ -147,11 +147,11 @@ it(
     expect(lines.filter(({ client }) => client === 1).map(({ data }) => data)).toEqual([
       {},
       { writes: 1 },
-      { writes: 5, read: seven },
+      { writes: 4, read: seven },
     ]);
     expect(lines.filter(({ client }) => client === 2).map(({ data }) => data)).toEqual([
       { writes: 0 },
-      { writes: 4, read: seven },
+      { writes: 3, read: seven },
     ]);
     expect(lines[0]?.topic).toBe('setup');
   },
@@ -192,24 +192,6 @@ it('it runs against etcd, in place of the built-in clients', { tags: 'slow' }, (
 });
 
 describe('a workload that tests nothing does not pass', () => {
-  it('if its operations always throw, with the error', { tags: 'slow' }, () => {
-    const { violations } = runClients(`module.exports = async (client) => {
-      for (;;) { await client.operation('a', async () => null.x); await client.sleep(1000); }
-    };`);
-    const reason: unknown = expect.stringContaining('TypeError');
-    expect(violations).toMatchObject([
-      {
-        id: 'workload/progress',
-        details: [
-          { messageId: 'workload/last-error', fields: { reason } },
-          { messageId: 'workload/waited' },
-          { messageId: 'liveness/longest-timeout' },
-          { messageId: 'earned/kind-failed' },
-        ],
-      },
-    ]);
-  });
-
   it('if a kind of operation always throws, with the last error', () => {
     const { result } = runClients(`module.exports = (client) => client.operation('a', async () => null.x);`);
     const error: unknown = expect.stringContaining('TypeError');
@@ -255,21 +237,21 @@ describe('a workload that tests nothing does not pass', () => {
   });
 
   it('if it performs no operation', () => {
-    const result = runClients(`module.exports = () => get('/');`);
+    const { result } = runClients(`module.exports = () => get('/');`);
     expect(undecidedIn(result)).toMatchObject([
       { id: 'workload/not-idle', messageId: 'workload/no-operation' },
     ]);
   });
 
   it('if only its setup performs an operation', () => {
-    const result = runClients(`exports.setup = read; exports.default = async () => {};`);
+    const { result } = runClients(`exports.setup = read; exports.default = async () => {};`);
     expect(undecidedIn(result)).toMatchObject([
       { id: 'workload/not-idle', messageId: 'workload/no-operation-in-faults' },
     ]);
   });
 
   it('if it only logs, and no property reads the lines', () => {
-    const result = runClients(
+    const { result } = runClients(
       `module.exports = async (client) => client.log('got', { body: await get('/') });`,
       { check: undefined } as never,
     );

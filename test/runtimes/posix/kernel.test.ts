@@ -7,7 +7,7 @@ import { parseCommand } from '../../../sim/runtimes/posix/calls/shell.ts';
 import { ActionFlag, setOf } from '../../../sim/runtimes/posix/kernel/signals.ts';
 import { type Guest, type GuestProgram, named, scriptedEngine, Variable } from './guest.ts';
 import { runPrograms } from './support.ts';
-import { undecidedIn } from '../../run/undecided.ts';
+import { undecidedIn } from '../../run/support.ts';
 
 const run = (main: GuestProgram) => runPrograms(scriptedEngine({ main }), ['main']);
 const mapShared = (guest: Guest): number => guest.call('mmap', 4096, 0x21);

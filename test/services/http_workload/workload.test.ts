@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import type { Nemesis } from '../../../sim/faults/nemesis.ts';
 import { explained } from '../../../sim/report/explained_run.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { CompleteScenario, Scenario } from '../../../sim/run/scenario/scenario.ts';
@@ -31,6 +32,7 @@ function service(
   }: HttpWorkloadOptions & Pick<Scenario, 'nemesis'> & { env?: Record<string, string>; count?: number } = {},
 ): CompleteScenario {
   const api = `import { createServer } from 'node:http'; import { connect } from 'node:net';
+    import fs from 'node:fs'; const isRestart = fs.existsSync('/up'); fs.writeFileSync('/up', '');
     let isLate = false; setTimeout(() => (isLate = true), 1000);
     createServer((request, response) => { ${handler} }).listen(3000, process.env.IP);`;
   return scenarioOf({ 'api.mjs': api, 'store.mjs': store }, (program) => ({
@@ -72,22 +74,20 @@ it('is inconclusive if the server never calls its database', { tags: 'slow' }, (
     return infoOf(scenario).verdict.checks.flatMap(({ id, status }) => (status === 'unknown' ? id : []));
   };
   expect(undecidedFor('')).toEqual(['workload/uses-data']);
-  expect(undecidedFor('response.statusCode = 404')).toEqual(['workload/uses-data']);
   const put = `fetch('http://etcd:2379/v3/kv/put', { method: 'POST', body: '{"key":"YQ=="}' })`;
   expect(undecidedFor(put)).toEqual([]);
-  expect(undecidedFor(`${put.replace('kv/put', 'kv/range')}; response.statusCode = 404`)).toEqual([]);
+  expect(undecidedFor(put.replace('kv/put', 'kv/range'))).toEqual([]);
 });
 
 describe('a correct server passes', () => {
-  it.each<[string, string, string[]]>([
-    ['with 200', 'response.end()', []],
-    ['with 404', 'response.writeHead(404).end()', ['http/failing-path']],
-    ['with an endless stream', "response.write('data: 1\\n\\n')", []],
-    ['after 20 s', 'setTimeout(() => response.end(), 20_000)', []],
-  ])('if it responds %s', { tags: 'slow' }, (_, handler, warnings) => {
+  it.each([
+    ['with 200', 'response.end()'],
+    ['with an endless stream', "response.write('data: 1\\n\\n')"],
+    ['after 20 s', 'setTimeout(() => response.end(), 20_000)'],
+  ])('if it responds %s', { tags: 'slow' }, (_, handler) => {
     const info = infoOf(service(handler));
     expect(info.verdict).toMatchObject({ passed: true, violations: [] });
-    expect(warningsOf(info)).toEqual(warnings);
+    expect(warningsOf(info)).toEqual([]);
   });
 
   it("if its power loss leaves the clients' connections half-open", { tags: 'slow' }, () => {
@@ -102,13 +102,12 @@ describe('a correct server passes', () => {
   });
 });
 
-it.each([
-  ['500', 'http/paths-served'],
-  ['isLate ? 507 : 200', 'workload/serves-again'],
-])('a server that responds with %s is inconclusive', { tags: 'slow' }, (status, id) => {
+it.each([404, 500])('a server that always responds with %i is inconclusive', { tags: 'slow' }, (status) => {
   const { violations, checks } = infoOf(service(`response.writeHead(${status}).end()`)).verdict;
   expect(violations).toEqual([]);
-  expect(checks.filter((each) => each.status === 'unknown')).toMatchObject([{ id }]);
+  expect(checks.filter((each) => each.status === 'unknown')).toMatchObject([
+    { id: 'workload/operations-succeed' },
+  ]);
 });
 
 describe('a violation', () => {
@@ -118,11 +117,14 @@ describe('a violation', () => {
   });
 
   it('names the route that is no longer served, even on one machine of several', { tags: 'slow' }, () => {
-    const handler =
-      "response.writeHead(isLate && request.url === '/b' && process.env.HOSTNAME === 'api-2' ? 500 : 200).end()";
-    expect(infoOf(service(handler, { paths: ['/a', '/b'], count: 2 })).verdict.violations).toMatchObject([
-      { id: 'workload/serves-again', fields: { machine: 'api-2', kind: 'GET /b' } },
-    ]);
+    const handler = "response.writeHead(isRestart && request.url === '/b' ? 500 : 200).end()";
+    function* nemesis(own: Nemesis) {
+      yield* own.sleep(500);
+      own.kill('api-2');
+    }
+    expect(
+      infoOf(service(handler, { paths: ['/a', '/b'], count: 2, nemesis })).verdict.violations,
+    ).toMatchObject([{ id: 'workload/serves-again', fields: { machine: 'api-2', kind: 'GET /b' } }]);
   });
 
   it('names a response that lacks a part of its declared length', { tags: 'slow' }, () => {
@@ -162,26 +164,10 @@ it('rejects a URL or a path that cannot work', () => {
   expect(() => infoOf(scenario)).toThrow('"localhost" is not a name in `machines`');
 });
 
-it.each([
-  [507, 200, []],
-  [500, 1900, []],
-  [500, 200, ['workload/serves-again']],
-])(
-  'a write that fails with %i from 1 s on, with a fault at %i ms, violates %j',
-  { tags: 'slow' },
-  (status, atMs, ids) => {
-    const openApi = join(project({ 'a.yaml': 'openapi: 3.0.0\npaths: { /a: { post: {} } }' }), 'a.yaml');
-    const info = infoOf(
-      service(`response.writeHead(isLate ? ${status} : 201).end()`, {
-        openApi,
-        *nemesis(nemesis) {
-          yield* nemesis.sleep(atMs);
-          nemesis.kill('store');
-        },
-      }),
-    );
-    expect(info.verdict.violations.map(({ id }) => id)).toEqual(ids);
-    expect(info.verdict.passed).toBe(atMs > 1000);
-    expect(warningsOf(info)).toEqual(atMs > 1000 ? ['workload/irregular'] : []);
-  },
-);
+it.each([507, 500])('a write that starts to fail with %i fails the baseline', { tags: 'slow' }, (status) => {
+  const openApi = join(project({ 'a.yaml': 'openapi: 3.0.0\npaths: { /a: { post: {} } }' }), 'a.yaml');
+  const handler = `response.writeHead(isLate ? ${status} : 201).end()`;
+  const info = infoOf(service(handler, { openApi, nemesis: powerLoss('store') }));
+  expect(info.verdict.violations).toMatchObject([{ messageId: 'workload/stopped' }]);
+  expect(warningsOf(info)).toEqual(['baseline/replaces']);
+});

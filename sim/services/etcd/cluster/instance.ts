@@ -1,5 +1,4 @@
 /** Connects a cluster to the runner: its clients, its recovery phase, its checks and its state. */
-import { errors } from '../../../../core/api/errors.ts';
 import { type ClientRequest, isRequestOp } from '../../../../core/api/rpcs.ts';
 import { isReadOnly } from '../../../../core/client/calls.ts';
 import { toText } from '../../../../core/base/bytes.ts';
@@ -10,7 +9,7 @@ import { finalKey } from '../../../run/workload/partial_workload.ts';
 import type { ServiceInstance } from '../../../run/scenario/service.ts';
 import type { ClusterRestore, RunSummary } from '../../../trace/run_info.ts';
 import type { BaseCluster } from './base_cluster.ts';
-import { type RecordedCall, registersOf } from '../clients/call_history.ts';
+import { registersOf } from '../clients/call_history.ts';
 import { withPrefix } from '../clients/client_actor.ts';
 import { explainViolation } from '../explain/violation.ts';
 import { checkClusterHistory } from './history_checks.ts';
@@ -117,15 +116,10 @@ function clientsOf(cluster: BaseCluster, recovery: Recovery, prefix: string): Cl
       return hasWoundDown;
     },
     kinds: () => new Map(cluster.history.calls.map(({ id, request }) => [id, kindsOf(request)])),
-    rejected: () => new Set(cluster.history.calls.filter(exceedsQuota).map(({ id }) => id)),
     hasRequested: () => recovery.hasRequested,
     unscriptedOperations: cluster.history.unscripted,
     history: () => registersOf(cluster.history).filter(({ input }) => input.key !== finalKey),
   };
-}
-
-function exceedsQuota({ outcome }: RecordedCall): boolean {
-  return outcome?.status === 'unknown' && outcome.error?.message === errors.noSpace.message;
 }
 
 /** Only operations on keys are reads or writes. A lease renewal needs no log, and could hide an outage. */

@@ -1,4 +1,4 @@
-/** Reads why a run is inconclusive. */
+/** Helpers for the tests that depend on the rules of a verdict. */
 import type { StructuredMessage } from '../../sim/base/message.ts';
 import type { Verdict } from '../../sim/trace/run_info.ts';
 
@@ -16,3 +16,6 @@ export function undecidedIn({ checks, violations }: Pick<Verdict, 'checks' | 'vi
 /** Returns the first reason why a run has not passed: a violation, or else an undecided check. */
 export const firstProblemIn = (verdict: Pick<Verdict, 'checks' | 'violations'>) =>
   verdict.violations[0] ?? undecidedIn(verdict)[0];
+
+/** The fields of a scenario whose closures record what they see, to which a baseline would add. */
+export const withoutBaseline: object = { rejectsVacuousPass: false };

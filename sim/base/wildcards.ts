@@ -1,0 +1,6 @@
+/** Whether the whole text matches a pattern in which `*` stands for any text. */
+export function matchesWildcards(pattern: string, text: string | undefined): boolean {
+  const regExpSyntax = /[$()+.?[\\\]^{|}]/g;
+  const escapedParts = pattern.split('*').map((part) => part.replaceAll(regExpSyntax, '\\$&'));
+  return text !== undefined && new RegExp(`^${escapedParts.join('.*')}$`, 's').test(text);
+}
