@@ -129,6 +129,13 @@ describe('a kind of operation', () => {
     expect([verdict.passed, Math.floor(summary.virtualNs / 1e9)]).toEqual([true, 14]);
   });
 
+  it('has not recovered with a lucky series between its failures', () => {
+    let count = 0;
+    const write = (atMs: number) =>
+      atMs > 4000 && ++count % 2 === 0 && Math.abs(count - 70) > 10 ? down : 'ok';
+    expect(idsOf(infoOf(write))).toEqual(['workload/serves-again']);
+  });
+
   it('must not hang', () => {
     function* workload(client: Client): Script {
       for (; ; yield* client.sleep(100)) yield* client.request(1, { op: 'write' }, { timeoutMs: 3_600_000 });

@@ -8,9 +8,10 @@
  *     404 200 404 404    an error                             no error
  *     200 503 200 200    a long run without a success         a success
  *
- * A kind that has been abnormal since the healing needs ten normal outcomes in a row. Only an operation that
- * starts after the deadline, or that hangs for that long, is a violation. So neither a workload that sleeps
- * nor a shrinker that removes operations can cause one.
+ * A kind that has been abnormal since the healing needs ten normal outcomes in a row. It also needs as many
+ * as it had before its last abnormal one, or a kind that fails at random would pass on its first lucky
+ * series. Only an operation that starts after the deadline, or that hangs for that long, is a violation. So
+ * neither a workload that sleeps nor a shrinker that removes operations can cause one.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { groupBy } from '../../base/group_by.ts';
@@ -157,6 +158,8 @@ class KindGoal implements LastingGoal {
   /** The abnormal operations since the healing. */
   private readonly failures: Attempt[] = [];
   private normalInRow = 0;
+  /** The normal operations between the healing and the last abnormal one. */
+  private normalBefore = 0;
   private shortfalls = 0;
   /** The value of `all.count` after its last operation. */
   private countAtLast = 0;
@@ -185,6 +188,7 @@ class KindGoal implements LastingGoal {
     this.shortfalls = rank < usual ? this.shortfalls + 1 : 0;
     if (rank < worst || this.shortfalls >= shortfallsMax) {
       this.failures.push(attempt);
+      this.normalBefore += this.normalInRow;
       [this.normalInRow, this.recoveredNs] = [0, undefined];
     } else {
       this.normalInRow++;
@@ -206,7 +210,8 @@ class KindGoal implements LastingGoal {
     if (waitedMs >= recovery.deadlineMs + recovery.defaultMs) return true;
     if (world.hasHadFault && all.count < streakMax) return false;
     if (this.recoveredNs !== undefined) {
-      if (failures.length === 0 || this.normalInRow >= this.normal.streak) return true;
+      const streak = Math.max(this.normal.streak, this.normalBefore);
+      if (failures.length === 0 || this.normalInRow >= streak) return true;
     }
     const isAbandoned = all.count - this.countAtLast > missedTurnsMax * this.turnLength;
     const wasTried = failures.length + this.normalInRow > 0;

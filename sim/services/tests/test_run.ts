@@ -34,8 +34,12 @@ interface FileState {
   /** The number of its failed executions since the healing, and the last of them. */
   failures: number;
   lastFailure?: { readonly execution: Execution; readonly result: TestResult };
-  /** Whether its last execution began after the healing, and passed. */
-  hasRecovered: boolean;
+  /**
+   * Its passed executions since the healing: those after the last failure, and those before it. The first
+   * must outnumber the second, or a file that fails at random would recover on its first lucky series.
+   */
+  passesInRow: number;
+  passesBefore: number;
 }
 
 /** The tests of one run. */
@@ -53,7 +57,7 @@ export class TestRun {
     this.context = context;
     this.report = report;
     this.isSideBySide = isSideBySide;
-    this.files = files.map((file) => ({ file, failures: 0, hasRecovered: false }));
+    this.files = files.map((file) => ({ file, failures: 0, passesInRow: 0, passesBefore: 0 }));
     this.repeated = new Set(context.settings.injectsFaults ? this.files : []);
   }
 
@@ -73,7 +77,7 @@ export class TestRun {
     return (context.world.hasHadFault ? [...repeated] : []).map((state) => ({
       subject: state.file,
       brokenNs: () => state.lastFailure?.execution.startNs ?? -Infinity,
-      isConfirmed: () => state.hasRecovered || !repeated.has(state) || report.isDecided,
+      isConfirmed: () => state.passesInRow > state.passesBefore || !repeated.has(state) || report.isDecided,
       onMissed() {
         const { execution, result } = state.lastFailure as NonNullable<typeof state.lastFailure>;
         report.addNoRecovery(execution, result);
@@ -93,8 +97,13 @@ export class TestRun {
     if (failure === undefined) state.passed ??= first;
     if (state.passed?.traffic.services.size === 0) this.repeated.delete(state);
     if (first.startNs < world.healedNs) return;
-    state.hasRecovered = failure === undefined;
-    if (failure !== undefined) [state.lastFailure, state.failures] = [failure, state.failures + 1];
+    if (failure === undefined) state.passesInRow++;
+    else {
+      state.lastFailure = failure;
+      state.failures++;
+      state.passesBefore += state.passesInRow;
+      state.passesInRow = 0;
+    }
   }
 
   private stepOf(state: FileState, round: number): Step {

@@ -122,9 +122,10 @@ describe('a violation', () => {
       yield* own.sleep(500);
       own.kill('api-2');
     }
-    expect(
-      infoOf(service(handler, { paths: ['/a', '/b'], count: 2, nemesis })).verdict.violations,
-    ).toMatchObject([{ id: 'workload/serves-again', fields: { machine: 'api-2', kind: 'GET /b' } }]);
+    const scenario = { ...service(handler, { paths: ['/a', '/b'], count: 2, nemesis }), recoveryMs: 3000 };
+    expect(infoOf(scenario).verdict.violations).toMatchObject([
+      { id: 'workload/serves-again', fields: { machine: 'api-2', kind: 'GET /b' } },
+    ]);
   });
 
   it('names a response that lacks a part of its declared length', { tags: 'slow' }, () => {

@@ -58,6 +58,16 @@ describe('tests() under faults', { tags: 'slow' }, () => {
     expect(infoOf(scenario).verdict.violations).toMatchObject([{ id: 'tests/pass-again' }]);
   });
 
+  it('fails if the tests pass only on a lucky series', () => {
+    const api = server(
+      `return isRestart && ++count % 2 === 0 && Math.abs(count - 30) > 4 ? 500 : 200;`,
+      `${restarts} let count = 0;`,
+    );
+    const body = `it('reads', async () => assert.equal((await call('GET')).status, 200));`;
+    const scenario = suiteOf(files(api, body), { ...outage(500), recoveryMs: 5000, recoverWithinMs: 60_000 });
+    expect(infoOf(scenario).verdict.violations).toMatchObject([{ id: 'tests/pass-again' }]);
+  });
+
   it('fails on the leftovers of an interrupted test, until the user excludes the tests', () => {
     const project = files(server(durable), `${fixedFixture} it('other', () => call('GET'));`);
     const [violation] = infoOf(suiteOf(project, outage(500))).verdict.violations;
