@@ -81,9 +81,9 @@ import { ReturnToNormal } from './verdict/returns_to_normal.ts';
 import {
   type Baseline,
   baselineInputsOf,
+  checkBaseline,
   findBaseline,
   replacedByBaseline,
-  worksWithoutFaults,
 } from './verdict/works_without_faults.ts';
 import { groupBy } from '../base/group_by.ts';
 import type { RecoveryStep } from './recovery/steps.ts';
@@ -146,11 +146,13 @@ export function runScenario(
  */
 export function openRun(request: RunRequest): Run {
   const { scenario, faultSchedule, failure, capture, console } = request;
-  const isSeed = faultSchedule === undefined && injectsFaults(scenario);
   const baselineFor = (user?: World): Baseline | undefined => baselineOf(request, user);
-  if (!isSeed || baselineFor()?.passed !== false) return startRun(request, baselineFor);
-  const inputs = { scenario, ...baselineInputsOf(request), failure, console, ...(capture && { capture }) };
-  const run = startRun(inputs, baselineFor);
+  // The baseline comes first, because it may reset the variables of the scenario's closures.
+  const hasFaults = faultSchedule === undefined ? injectsFaults(scenario) : faultSchedule.length > 0;
+  const baseline = hasFaults ? baselineFor() : undefined;
+  if (baseline?.passed !== false || faultSchedule !== undefined) return startRun(request, baselineFor);
+  const shown = { failure: failure ?? baseline.failure, console, ...(capture && { capture }) };
+  const run = startRun({ scenario, ...baselineInputsOf(request), ...shown }, baselineFor);
   run.world.warn(replacedByBaseline, { kind: 'leftOut' });
   return run;
 }
@@ -689,7 +691,7 @@ export class Run {
       const { operationKind } = this.request.scenario;
       const kinds = groupBy(attempts, (each) => kindOf(each, classify, operationKind));
       return {
-        passed: worksWithoutFaults(world, this.infoSoFar().verdict.violations),
+        ...checkBaseline(world, this.infoSoFar().verdict.violations),
         lengthNs: this.nowNs,
         exits: findNormalExits(world),
         traffic: findNormalTraffic(world, this.loadedTraffic),

@@ -32,7 +32,7 @@ export interface RunWarning extends StructuredMessage {
   readonly topic?: string;
   /** Set if a program leaks these. `location` is then the line that created them. */
   readonly leaked?: ResourceKind;
-  /** The trace events that show the cause of an excused failure. */
+  /** The trace events that show its cause. */
   readonly evidence?: readonly number[];
 }
 

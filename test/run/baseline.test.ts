@@ -61,6 +61,23 @@ describe('the baseline', () => {
     expect(run({ ...scenario, check }, { seed: 7 })).toMatchObject({ passed: true, warnings: [] });
   });
 
+  it("runs before a replay, whose closure's state it would otherwise reset", () => {
+    const create = (): Scenario => {
+      let setups = 0;
+      let setupsAtFault = 0;
+      return {
+        ...counted().scenario,
+        *setup() {
+          setups++;
+          yield* [];
+        },
+        always: { counts: ({ nowMs }) => void (nowMs < 500 && (setupsAtFault = setups)) },
+        check: () => setups === setupsAtFault,
+      };
+    };
+    expect(replay(run(create()), create())).toMatchObject({ passed: true, differences: [] });
+  });
+
   it('must serve each kind of operation, or no seed can show its recovery', () => {
     const app = callback(
       ({ disk }) => {

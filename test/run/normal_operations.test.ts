@@ -10,6 +10,7 @@ import { nodeWorkload } from '../../sim/runtimes/node/workload.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { project, simulated } from '../runtimes/node/project.ts';
+import { firstProblemIn } from './support.ts';
 
 /** A fault at 2 s, in a fault phase of 4 s. */
 const faults: Scenario = {
@@ -134,6 +135,28 @@ describe('a kind of operation', () => {
     const write = (atMs: number) =>
       atMs > 4000 && ++count % 2 === 0 && Math.abs(count - 70) > 10 ? down : 'ok';
     expect(idsOf(infoOf(write))).toEqual(['workload/serves-again']);
+  });
+
+  it('may have a rare outcome that the baseline has missed', () => {
+    let count = 0;
+    const write = (atMs: number) => ({ status: atMs > 0 && ++count % 30 === 0 ? 404 : 200 });
+    expect(infoOf(write, { recoveryMs: 5000 }).verdict.passed).toBe(true);
+    expect(count).toBeGreaterThan(60);
+  });
+
+  it.each([
+    [Infinity, 'workload/stopped'],
+    [20, 'workload/ended-failing'],
+  ])('must not stop being served without faults, in a workload of %d rounds', (rounds, messageId) => {
+    const api = callback(
+      () => {
+        let count = 0;
+        return { onRequest: (_, respond) => respond(count++ < 6 ? 'ok' : down) };
+      },
+      { count: 1 },
+    );
+    const { verdict } = infoOf(() => 'ok', { machines: { api }, workload: loop(100, rounds) });
+    expect(firstProblemIn(verdict)).toMatchObject({ messageId });
   });
 
   it('must not hang', () => {

@@ -1,6 +1,7 @@
 /** Rule 3 for traffic: endless exchanges, and the correct programs that resemble them. And a run's budget. */
 import { describe, expect, it } from 'vitest';
 import { callback, type Machine, type Scenario } from '../../sim/api/browser.ts';
+import type { Nemesis } from '../../sim/faults/nemesis.ts';
 import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';
 import { shrink } from '../../sim/search/shrink.ts';
@@ -74,9 +75,9 @@ describe('an endless exchange', () => {
     expect(file.info.faultSchedule.filter(({ kind }) => kind === 'crash')).toMatchObject([{ member: 1 }]);
   });
 
-  it('that is a known failure lets the run reach its checks', () => {
+  it.each([links, {}])('that is a known failure lets the run reach its checks (%j)', (links) => {
     const knownFailures = [{ id: livelock.id, reason: 'reported' }];
-    const { verdict } = run(repeat, { knownFailures, check: () => false });
+    const { verdict } = run(repeat, { knownFailures, links, check: () => false });
     expect(verdict.violations).toMatchObject([{ id: 'scenario/check' }]);
     expect(verdict.knownFailures).not.toEqual([]);
   });
@@ -131,6 +132,21 @@ describe('much traffic passes', () => {
     );
     expect(verdict.passed).toBe(true);
     expect(summary.messages.delivered).toBeGreaterThan(500);
+  });
+
+  it('if it has moved to another machine', () => {
+    const app = callback(({ number, disk, send, after }) => {
+      const server = disk.readText('started') === null ? 2 : 3;
+      disk.write('started', '');
+      const poll = (): unknown => (send(server, 'get'), after(10, poll));
+      if (number === 1) poll();
+      return { onMessage() {} };
+    });
+    function* nemesis(own: Nemesis) {
+      yield* own.sleep(500);
+      own.kill(1);
+    }
+    expect(run(repeat, { machines: { app }, nemesis }).verdict.passed).toBe(true);
   });
 
   it('if it is a poll', () => {

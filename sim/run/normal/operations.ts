@@ -8,10 +8,12 @@
  *     404 200 404 404    an error                             no error
  *     200 503 200 200    a long run without a success         a success
  *
- * A kind that has been abnormal since the healing needs ten normal outcomes in a row. It also needs as many
- * as it had before its last abnormal one, or a kind that fails at random would pass on its first lucky
- * series. Only an operation that starts after the deadline, or that hangs for that long, is a violation. So
- * neither a workload that sleeps nor a shrinker that removes operations can cause one.
+ * A single abnormal outcome after ten normal ones is ignored, because the baseline may have missed a rare
+ * one. Any other is a failure, after which the kind needs ten normal outcomes in a row. It also needs as many
+ * as it had between its failures, or a kind that fails at random would pass on its first lucky series.
+ *
+ * Only an operation that starts after the deadline, or that hangs for that long, is a violation. So neither a
+ * workload that sleeps nor a shrinker that removes operations can cause one.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { groupBy } from '../../base/group_by.ts';
@@ -155,10 +157,10 @@ class KindGoal implements LastingGoal {
   recoveredNs: number | undefined;
   private readonly all: OperationGoals;
   private readonly normal: NormalOutcomes;
-  /** The abnormal operations since the healing. */
+  /** Those since the healing. */
   private readonly failures: Attempt[] = [];
   private normalInRow = 0;
-  /** The normal operations between the healing and the last abnormal one. */
+  /** The normal operations in the short series that failures have ended. */
   private normalBefore = 0;
   private shortfalls = 0;
   /** The value of `all.count` after its last operation. */
@@ -178,7 +180,9 @@ class KindGoal implements LastingGoal {
     const span = clients.ended.lastIndexOf(last) - clients.ended.indexOf(first);
     this.turnLength = span / Math.max(1, ended.length - 1);
     this.recurs = earlier.length > new Set(earlier.map(({ client }) => client)).size;
-    if (!world.hasHadFault && wasServed(last)) this.recoveredNs = last.endNs;
+    if (world.hasHadFault) return;
+    this.shortfalls = ended.length - 1 - ended.findLastIndex(wasServed);
+    if (this.shortfalls === 0) this.recoveredNs = last.endNs;
   }
 
   add(attempt: Attempt): void {
@@ -187,8 +191,10 @@ class KindGoal implements LastingGoal {
     this.countAtLast = this.all.count;
     this.shortfalls = rank < usual ? this.shortfalls + 1 : 0;
     if (rank < worst || this.shortfalls >= shortfallsMax) {
-      this.failures.push(attempt);
-      this.normalBefore += this.normalInRow;
+      if (this.normalInRow < streakMax) {
+        this.failures.push(attempt);
+        this.normalBefore += this.normalInRow;
+      }
       [this.normalInRow, this.recoveredNs] = [0, undefined];
     } else {
       this.normalInRow++;
@@ -265,12 +271,12 @@ class KindGoal implements LastingGoal {
     const { world } = this.all;
     const fields = { kind: this.subject };
     if (this.recoveredNs !== undefined) return;
-    if (this.failures.length >= streakMax)
+    if (this.failures.length >= streakMax || this.shortfalls >= this.normal.shortfallsMax)
       world.leaveUndecided(
         servesAgain,
         msg(
           'workload/ended-failing',
-          '`{kind}` kept failing after the faults, but the workload ended before the deadline. Let it loop',
+          '`{kind}` kept failing until the workload ended, which was before the deadline. Let the workload loop',
           fields,
         ),
       );

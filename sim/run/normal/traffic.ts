@@ -1,7 +1,8 @@
 /**
  * Finds an endless exchange by its amount, whatever its bytes are. Two machines are busy in a second in which
- * they exchange ten times the messages that any such pair does on average in the baseline. A catch-up is busy
- * too, so only one that goes on until the deadline fails.
+ * they exchange ten times the messages that the baseline's busiest pair does on average. After a failover,
+ * any other pair may carry that load. A catch-up is busy too, so only one that goes on until the deadline
+ * fails.
  *
  * A loop without a delay would take minutes of CPU time to get there. So the default deadline also ends once
  * the pair has sent far more messages than any backlog of this run can explain.
@@ -20,13 +21,10 @@ export const noLivelock: Property = {
   guarantee: 'Once the faults are healed, no machines keep exchanging far more messages than without faults.',
 };
 
-/** Messages per second between two machines, by the pair of their services. */
-type Rates = ReadonlyMap<string, number>;
-
-/** The traffic of a baseline, with its workload and after it. */
+/** The messages per second of a baseline's busiest pair of machines, with its workload and after it. */
 export interface NormalTraffic {
-  readonly loaded: Rates;
-  readonly idle: Rates;
+  readonly loadedRate: number;
+  readonly idleRate: number;
   readonly clients: number;
 }
 
@@ -59,34 +57,26 @@ export function sampleTraffic({ network, scheduler }: World): TrafficSample {
 /** Returns the traffic of a finished run. Its workload, if it had one, ended at `workloadEnd`. */
 export function findNormalTraffic(world: World, workloadEnd: TrafficSample | undefined): NormalTraffic {
   const [start, end] = [{ atNs: 0, pairs: new Map() }, sampleTraffic(world)];
-  const loaded = ratesIn(world, [start, workloadEnd ?? end], [workloadEnd ?? end, end]);
-  const wasIdle = workloadEnd !== undefined && end.atNs - workloadEnd.atNs >= nsPerSecond;
+  const idleRate = highestRate(workloadEnd ?? end, end);
+  const loadedRate = Math.max(highestRate(start, workloadEnd ?? end), idleRate);
   const { clients } = world.sizes;
-  return { loaded, idle: wasIdle && clients > 0 ? ratesIn(world, [workloadEnd, end]) : loaded, clients };
+  const wasIdle = workloadEnd !== undefined && end.atNs - workloadEnd.atNs >= nsPerSecond;
+  return { loadedRate, idleRate: wasIdle && clients > 0 ? idleRate : loadedRate, clients };
 }
 
-/** Returns the highest rate that any pair of machines has in one of the periods. */
-function ratesIn(world: World, ...periods: (readonly [TrafficSample, TrafficSample])[]): Rates {
-  const rates = new Map<string, number>();
-  for (const [from, to] of periods)
-    for (const [key, { ends, messages }] of to.pairs) {
-      const count = messages - (from.pairs.get(key)?.messages ?? 0);
-      const rate = count / Math.max(1, (to.atNs - from.atNs) / nsPerSecond);
-      rates.set(servicesOf(world, ends), Math.max(rate, rates.get(servicesOf(world, ends)) ?? 0));
-    }
-  return rates;
+/** Returns the most messages per second that any two machines have exchanged between two samples. */
+function highestRate(from: TrafficSample, to: TrafficSample): number {
+  let most = 0;
+  for (const [key, { messages }] of to.pairs)
+    most = Math.max(most, messages - (from.pairs.get(key)?.messages ?? 0));
+  return most / Math.max(1, (to.atNs - from.atNs) / nsPerSecond);
 }
-
-/** A client has no service. */
-const servicesOf = ({ lanes }: World, ends: readonly number[]): string =>
-  ends.map((end) => lanes[end]?.group).join();
 
 /** Two machines that have been busy without a break. */
 interface BusyPair {
   readonly ends: readonly number[];
   readonly seconds: number;
   readonly messages: number;
-  readonly normalRate: number;
 }
 
 /** Samples the traffic each second, from the healing until `stop`. */
@@ -94,7 +84,7 @@ export class TrafficGoal implements LastingGoal {
   private readonly world: World;
   private readonly goals: RecoveryGoals;
   private readonly normal: NormalTraffic;
-  private rates: Rates;
+  private normalRate: number;
   private isStopped = false;
   private busy = new Map<string, BusyPair>();
   private last: { readonly pair: BusyPair; readonly atNs: number } | undefined;
@@ -103,16 +93,17 @@ export class TrafficGoal implements LastingGoal {
     this.world = world;
     this.goals = goals;
     this.normal = normal;
-    this.rates = normal.loaded;
+    this.normalRate = normal.loadedRate;
     this.sampleAfter(sampleTraffic(world));
   }
 
   onWorkloadEnd(): void {
-    this.rates = this.normal.idle;
+    this.normalRate = this.normal.idleRate;
   }
 
   stop(): void {
     this.isStopped = true;
+    this.busy.clear();
   }
 
   brokenNs(): number {
@@ -126,15 +117,16 @@ export class TrafficGoal implements LastingGoal {
   /** Reports the last busy pair, and stops the run, because each further deadline would be expensive. */
   onMissed(): void {
     const { world } = this;
-    const { ends, seconds, messages, normalRate } = (this.last as NonNullable<typeof this.last>).pair;
+    this.stop();
+    const { ends, seconds, messages } = (this.last as NonNullable<typeof this.last>).pair;
     const machines = ends.map((end) => world.nameOf(end));
     const lines = world.logs.lines.filter(({ machine }) => machines.includes(machine)).slice(-linesShown);
     world.report(
       noLivelock,
       msg(
         'livelock/found',
-        '{machines} exchanged {messages} messages in {seconds} s after all faults had ended, against {normal} per second without faults',
-        { machines, messages, seconds, normal: Math.round(normalRate) },
+        '{machines} exchanged {messages} messages in {seconds} s after all faults had ended, against at most {normal} per second between any two machines without faults',
+        { machines, messages, seconds, normal: Math.round(this.normalRate) },
       ),
       {
         details: [
@@ -157,15 +149,13 @@ export class TrafficGoal implements LastingGoal {
       const busy = new Map<string, BusyPair>();
       for (const [key, { ends, messages }] of sample.pairs) {
         const count = messages - (before.pairs.get(key)?.messages ?? 0);
-        const normalRate = this.rates.get(servicesOf(world, ends)) ?? 0;
-        if (count <= Math.max(busyPerSecondMin, factor * normalRate)) continue;
+        if (count <= Math.max(busyPerSecondMin, factor * this.normalRate)) continue;
         const { seconds = 0, messages: earlier = 0 } = this.busy.get(key) ?? {};
-        const pair = { ends, normalRate, seconds: seconds + 1, messages: earlier + count };
+        const pair = { ends, seconds: seconds + 1, messages: earlier + count };
         busy.set(key, pair);
         if (pair.seconds < busySecondsMin) continue;
         this.last = { pair, atNs: sample.atNs };
-        const backlog =
-          (factor * (normal.loaded.get(servicesOf(world, ends)) ?? 0) * sample.atNs) / nsPerSecond;
+        const backlog = (factor * normal.loadedRate * sample.atNs) / nsPerSecond;
         if (!this.goals.hasUserLimit && pair.messages > excessMessagesMax + backlog) return this.onMissed();
       }
       this.busy = busy;

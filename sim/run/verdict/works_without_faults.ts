@@ -12,6 +12,7 @@
 import { getOrInsert } from '../../../core/base/maps.ts';
 import { msg } from '../../base/message.ts';
 import type { KindOutcomes, TestFileActivity } from '../../trace/activity.ts';
+import { type FailureSelector, selectorOf } from '../../trace/failure.ts';
 import type { Violation } from '../../trace/violation.ts';
 import type { KindClassifier } from '../activity/operation_kinds.ts';
 import type { NormalOutcomes } from '../normal/operations.ts';
@@ -21,10 +22,13 @@ import { originOf } from '../scenario/origin.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
 import type { RunParameters } from '../scenario/service.ts';
 import type { World } from '../world/world.ts';
+import { rootCauseFirst } from './root_cause.ts';
 
 /** The behaviour of a scenario without faults. */
 export interface Baseline {
   readonly passed: boolean;
+  /** The violation that has made it fail. */
+  readonly failure: FailureSelector | undefined;
   readonly lengthNs: number;
   readonly exits: NormalExits;
   readonly traffic: NormalTraffic;
@@ -84,9 +88,9 @@ export function findBaseline(
   return getOrInsert(known, key, () => simulate().result);
 }
 
-/** Whether a finished run without faults has passed, apart from the user's properties. */
-export function worksWithoutFaults(world: World, violations: readonly Violation[]): boolean {
-  return (
-    !world.isStopped && world.undecided.size === 0 && violations.every(({ scope }) => scope === 'scenario')
-  );
+/** Returns whether a finished run without faults has passed, apart from the user's properties. */
+export function checkBaseline(world: World, violations: readonly Violation[]) {
+  const first = rootCauseFirst(world, violations).find(({ scope }) => scope !== 'scenario');
+  const passed = first === undefined && !world.isStopped && world.undecided.size === 0;
+  return { passed, failure: first && selectorOf(first) };
 }

@@ -1,7 +1,7 @@
 /**
  * Observes the errors that a program catches and prints. An error is seen when it is passed to `console`,
- * when any code formats its stack, or when it reaches a handler of `process`. It counts as printed if the
- * process then writes its message or its code at the same virtual time.
+ * when any code formats it or its stack, or when it reaches a handler of `process`. It counts as printed if
+ * the process then writes its message or its code at the same virtual time.
  */
 import { inspect, types } from 'node:util';
 import { assertionOf, isBug } from '../../run/machines/thrown.ts';

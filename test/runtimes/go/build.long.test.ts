@@ -92,7 +92,11 @@ describe.runIf(hasGo)('the files of a package', () => {
         'lib/unix.go': '//go:build unix && !wasm\n\npackage lib\nconst Unix = true',
         'lib/other.go': '//go:build !unix\n\npackage lib\nconst Unix = false',
       }),
-    ).toEqual({ lines: ['linux 64 true example.com/app/lib/os_linux.go:4'], warnings: [], violations: [] });
+    ).toMatchObject({
+      lines: ['linux 64 true example.com/app/lib/os_linux.go:4'],
+      warnings: [],
+      violations: [],
+    });
   });
 
   it.each([

@@ -48,6 +48,7 @@ describe.each([
   'main();',
   'await main();',
   'main().catch((error) => { console.error(error); process.exit(1); });',
+  'main().catch((error) => { console.error(`fatal: ${error}`); process.exit(1); });',
   'main().catch((error) => { console.log(JSON.stringify({ stack: error.stack })); process.exitCode = 1; });',
   'setImmediate(async () => { try { await main(); } catch (e) { console.log(e); await sleep(9); process.exit(1); } });',
   `main().catch((cause) => { throw new Error('fatal', { cause }); });`,

@@ -24,6 +24,13 @@ function mapFrame(process: NodeProcess, frame: string): string {
 export function installStackTraces(): void {
   const { prepareStackTraceCallback } = requireInternal('internal/errors') as Record<string, Callback>;
   const { setPrepareStackTraceCallback } = internalBinding('errors') as Record<string, Callback>;
+  // A program may also print an error as `${error}`, which formats no stack.
+  Error.prototype.toString = new Proxy(Reflect.get(Error.prototype, 'toString'), {
+    apply(toString, error: unknown): string {
+      currentOrNone()?.errors.onSeen(error);
+      return toString.call(error);
+    },
+  });
   setPrepareStackTraceCallback?.((global: unknown, error: unknown, frames: readonly unknown[]) => {
     const [stack, process] = [prepareStackTraceCallback?.(global, error, frames), currentOrNone()];
     // An error without a message only captures a stack, as detcd's own do.
