@@ -4,7 +4,7 @@
  * the program.
  */
 import { describe, expect, it } from 'vitest';
-import { httpStub, httpWorkload, nodeWorkload, run } from '../../sim/api/library.ts';
+import { httpStub, httpWorkload, nodeWorkload, none, run, type Scenario } from '../../sim/api/library.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';
 import type { Client } from '../../sim/run/workload/clients.ts';
 import type { Script } from '../../sim/world/script.ts';
@@ -20,6 +20,8 @@ interface Bug {
   readonly violates: readonly string[];
   /** The fault that shows it (default: the store is down for a while). None if null. */
   readonly fault?: ((nemesis: Nemesis) => Script<unknown>) | null;
+  /** The property that it needs, because it breaks none of the rules (default: none). */
+  readonly check?: Scenario['check'];
   readonly paths?: readonly string[];
   readonly hosts?: readonly string[];
 }
@@ -64,7 +66,13 @@ const bugs: readonly Bug[] = [
     violates: crashed,
     fault: (nemesis) => nemesis.restartGracefully('api', 200),
   },
-  { name: 'a corrupt state file', program: 'stateFile', violates: crashed, fault: kill('api', 200) },
+  {
+    name: 'a corrupt state file, which the next start deletes',
+    program: 'stateFile',
+    violates: ['scenario/check'],
+    fault: kill('api', 200),
+    check: ({ exits }) => none(exits),
+  },
   { name: 'a crash loop on a stale pid file', program: 'pidFile', violates: down, fault: kill('api', 200) },
   // Its twin is crash-only: it exits with an error, so that it is restarted.
   {
@@ -95,7 +103,7 @@ function workloadOf({ hosts = ['api'], paths = ['/items'] }: Bug, kind: Spelling
 
 /** Returns `passed`, `inconclusive` or the id of the first violation. */
 function verdictOf(runtime: 'node' | 'go', bug: Bug, spelling: Spelling, isFixed: boolean): string {
-  const { program, hosts, fault = kill('store', 1500) } = bug;
+  const { program, hosts, check, fault = kill('store', 1500) } = bug;
   const env = { BUG: program, FIXED: isFixed ? '1' : '', CATCH_ALL: spelling.catchAll ? '1' : '' };
   const { passed, violations } = run(
     {
@@ -105,6 +113,7 @@ function verdictOf(runtime: 'node' | 'go', bug: Bug, spelling: Spelling, isFixed
       },
       workload: workloadOf(bug, spelling.workload),
       clients: 1,
+      ...(check && { check }),
       nemesis:
         fault === null
           ? { faults: [] }

@@ -8,6 +8,7 @@ import { candidateResultOf, type CandidateResult } from '../../sim/search/candid
 import { eventsOf } from '../../sim/search/budget.ts';
 import { caseOf, Replays, simulate } from '../../sim/search/replays.ts';
 import { shrink, type ShrinkOptions } from '../../sim/search/shrink.ts';
+import { withoutBaseline } from '../run/support.ts';
 
 function* nemesis(faults: Nemesis): Script {
   yield* faults.sleep(2000);
@@ -106,7 +107,11 @@ describe('an event storm', () => {
     },
     { count: 1, eventsPerSecondMax: 1e9 },
   );
-  const stormy = requestOf({ machines: { app }, check: ({ logs }) => logs('restarted').length === 0 });
+  const stormy = requestOf({
+    ...withoutBaseline,
+    machines: { app },
+    check: ({ logs }) => logs('restarted').length === 0,
+  });
 
   it('ends a replay without a verdict, and one without faults later', { tags: 'long' }, () => {
     const file = runScenario(stormy);

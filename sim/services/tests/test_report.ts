@@ -124,14 +124,14 @@ export class TestReport {
 
   /** Notes the tests that skip themselves, and makes the run inconclusive if it has tested nothing. */
   conclude(executions: readonly Execution[]): void {
-    const { world, settings } = this.context;
+    const { world } = this.context;
     for (const [file, [{ skipReasons }]] of groupBy(executions, ({ step }) => step.file))
       if (skipReasons.length > 0) world.warn(describeSkips(file, skipReasons), { kind: 'leftOut' });
     if (this.isDecided) return;
     const files = this.activity(executions);
     if (files.every(({ tests }) => tests.every(({ passed }) => passed === 0)) && !world.hasHadFault)
       this.leaveUndecided(msg('tests/none-passed', 'no test ran and passed'));
-    else if (settings.injectsFaults && files.every(({ services }) => services.length === 0))
+    else if (world.hasHadFault && files.every(({ services }) => services.length === 0))
       this.leaveUndecided(
         msg(
           'tests/no-service',

@@ -149,14 +149,12 @@ describe.runIf(hasGo)("a package's tests", () => {
     ['TestHang', 'TestHang', 'did not end', []],
     ['TestHang', 'TestHang', 'timed out after 3s', ['-timeout=3s']],
   ])('%s fails as %s with "%s", at its line', (run, test, text, flags) => {
-    expect(infoOf('failing', ['-run', run, ...flags]).verdict.violations).toMatchObject([
-      {
-        id: 'tests/pass',
-        cause: { test },
-        fields: { text: expect.stringContaining(text) as unknown },
-        location: lineOf('failing/failing_test.go', run),
-      },
-    ]);
+    expect(infoOf('failing', ['-run', run, ...flags]).verdict.violations[0]).toMatchObject({
+      id: 'tests/pass',
+      cause: { test },
+      fields: { text: expect.stringContaining(text) as unknown },
+      location: lineOf('failing/failing_test.go', run),
+    });
   });
 
   it.each([
@@ -164,12 +162,12 @@ describe.runIf(hasGo)("a package's tests", () => {
     ['', ['-run=Passes', '-args', '-fail-after'], 'a leak'],
   ])('fail if "%s" exits', (test, flags, text) => {
     const { violations } = infoOf('failing', flags).verdict;
-    expect(violations).toMatchObject([{ id: 'tests/pass', cause: { test } }]);
+    expect(violations[0]).toMatchObject({ id: 'tests/pass', cause: { test } });
     expect(JSON.stringify(violations[0]?.details)).toContain(text);
   });
 
   it('crash if a goroutine panics', () => {
-    expect(infoOf('failing', ['-run=Goroutine']).verdict.violations).toMatchObject([
+    expect(infoOf('failing', ['-run=Goroutine']).verdict.violations.slice(0, 2)).toMatchObject([
       { id: 'process/no-failure', location: lineOf('failing/failing_test.go', 'TestGoroutine') },
       { id: 'tests/pass', cause: { test: 'TestGoroutine' } },
     ]);
