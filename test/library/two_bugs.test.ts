@@ -84,12 +84,15 @@ it('so does `detcd shrink`, with the fault that causes it', { tags: 'long' }, ()
   expect(after.faults).toBeGreaterThan(0);
 });
 
-/** A project whose `main.cjs` hits one bug after a restart, and another after 2 s in every run. */
+/**
+ * A project whose `main.cjs` hits one bug after a restart, and another after 2 s in every run. It has no
+ * baseline, which would show only the second.
+ */
 function restartedProgram(main: string, files: Readonly<Record<string, string>> = {}): string {
   const folder = project({
     's.mjs': `import { node } from 'detcd';
 export default {
-  name: 'two-bugs', durationMs: 3000, recoveryMs: 100,
+  name: 'two-bugs', durationMs: 3000, recoveryMs: 100, rejectsVacuousPass: false,
   machines: { w: node('./main.cjs', { restart: 'never' }) },
   *nemesis(n) { yield* n.sleep(500); if (n.random.chance(1, 2)) yield* n.bounce(1, 100); },
 };`,
@@ -116,7 +119,7 @@ it.each([
     name: 'an error factory behind a helper',
     main: `const errorOf = (text) => new Error(text);
 function must(holds, text) { if (!holds) throw errorOf(text); }
-must(!restarted, 'data lost');
+setTimeout(() => must(!restarted, 'data lost'), 1);
 setTimeout(() => must(false, 'rate limit'), 2000);`,
     files: {},
     report: /in 2 groups/,
@@ -130,7 +133,7 @@ setTimeout(() => must(false, 'rate limit'), 2000);`,
   },
   {
     name: 'rejections without a stack',
-    main: "if (restarted) Promise.reject('data lost'); setTimeout(() => Promise.reject('rate limit'), 2000);",
+    main: "if (restarted) setTimeout(() => Promise.reject('data lost'), 1); setTimeout(() => Promise.reject('rate limit'), 2000);",
     files: {},
     report: /also: /,
   },

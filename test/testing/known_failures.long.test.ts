@@ -12,8 +12,8 @@ const files = {
   'app.cjs': `const fs = require('node:fs');
 fs.appendFileSync('/data/starts', 'x');
 const starts = fs.readFileSync('/data/starts').length;
-if (starts === 2) throw new Error('status 500');
-if (starts === 4) throw new Error('status 429');
+if (starts === 2) throw new RangeError('status 500');
+if (starts === 4) throw new RangeError('status 429');
 setInterval(() => {}, 1000);`,
   'app.mjs': `import { node } from 'detcd';
 export default {

@@ -168,10 +168,11 @@ it.each([`'[billing] charged', { invoice: 1 }`, String.raw`'\x1b[32minfo\x1b[39m
   },
 );
 
-it('a useful test passes without a warning, although a key is never found', async () => {
+it('a useful test passes without a warning, if it declares that a key is never found', async () => {
   const store = serve(`response.statusCode = request.url === '/kv/absent' ? 404 : 200; response.end()`);
   const fields = requests(['GET', 'http://api/kv/a'], ['GET', 'http://api/kv/absent']);
-  expect(await outcomeOf({ api: store }, fields)).toMatch(
+  const operationKind = (_: unknown, kind: string) => (kind === 'GET /kv/absent' ? null : kind);
+  expect(await outcomeOf({ api: store }, { ...fields, operationKind })).toMatch(
     /^PASSED {2}it works: 3 seeds, \d+ operations, no faults\n(?: {2}routes that .*\n){2} {2}operations: \d+ of \d+ served\n$/,
   );
 });

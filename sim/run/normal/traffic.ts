@@ -118,9 +118,12 @@ export class TrafficGoal implements LastingGoal {
   onMissed(): void {
     const { world } = this;
     this.stop();
-    const { ends, seconds, messages } = (this.last as NonNullable<typeof this.last>).pair;
+    const { pair, atNs: lastNs } = this.last as NonNullable<typeof this.last>;
+    const { ends, seconds, messages } = pair;
     const machines = ends.map((end) => world.nameOf(end));
-    const lines = world.logs.lines.filter(({ machine }) => machines.includes(machine)).slice(-linesShown);
+    const lines = world.logs.lines
+      .filter(({ machine, atNs }) => machines.includes(machine) && atNs >= lastNs - seconds * nsPerSecond)
+      .slice(-linesShown);
     world.report(
       noLivelock,
       msg(

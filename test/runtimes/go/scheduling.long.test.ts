@@ -50,7 +50,8 @@ describe.runIf(hasGo)('preemption', () => {
       },
     });
     expect(info.stalledLines).toEqual([withdrawal]);
-    expect(violations).toMatchObject([{ fields: { text: 'panic: overdrawn' } }]);
+    expect(violations).toMatchObject([{ id: 'process/keeps-running' }]);
+    expect(info.errors).toMatchObject([{ text: 'panic: overdrawn' }]);
   });
 
   it('narrows a random subset of the lines down to a list', () => {
