@@ -86,6 +86,6 @@ describe.runIf(hasGo)('a writable mapping', () => {
   });
 
   it('that outgrows its window is not blamed on the program', () => {
-    expect(alone('append').violations).toMatchObject([{ messageId: 'go/mapping-full' }]);
+    expect(undecidedIn(alone('append').info.verdict)).toMatchObject([{ messageId: 'go/mapping-full' }]);
   });
 });
