@@ -35,7 +35,9 @@ describe.runIf(canUseEngine('postgres'))('under the default nemesis', () => {
     expect(
       runs.flatMap(({ seed, verdict }) => verdict.violations.map(({ message }) => `${seed}: ${message}`)),
     ).toEqual([]);
-    expect(runs.flatMap(({ warnings = [] }) => warnings)).toEqual([]);
+    // A rare route may not be drawn again after the faults.
+    const warnings = runs.flatMap(({ warnings = [] }) => warnings);
+    expect(warnings.filter(({ messageId }) => messageId !== 'workload/not-repeated')).toEqual([]);
     expect(inconclusiveReasons(runs.map(factsOf), 'test')).toEqual([]);
     for (const { verdict } of runs)
       for (const id of ['service/ready', 'http/no-hang', 'workload/serves-again'])

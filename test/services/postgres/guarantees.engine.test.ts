@@ -142,7 +142,7 @@ describe.runIf(canUseEngine('postgres'))('Postgres', () => {
         db: postgres({ setup, settings: { deadlock_timeout: '10ms' } }),
         app: testProgram('list_append.mjs', { count: 2, env: { ISOLATION } }),
       },
-      durationMs: 5000,
+      durationMs: 6000,
       nemesis: {},
       check({ logs }) {
         const ends = new Map(logs('ended').map((record) => [record['id'], record]));

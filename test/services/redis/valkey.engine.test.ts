@@ -146,6 +146,7 @@ describe.runIf(canUseEngine('valkey'))('redis()', () => {
   });
 
   const counter = `const send = connect('cache');
+    process.exitCode = 1;
     const increment = () => send('INCR', 'n').catch(() => process.exit(1));
     for (;; await sleep(20)) console.log('counted', { n: Number((await increment()).slice(1)) });`;
   const lostBy = (config: RedisOptions['config'], fault: 'stop' | 'kill' | 'crash', seed: string) =>

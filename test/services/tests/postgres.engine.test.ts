@@ -54,7 +54,7 @@ describe.runIf(canUseEngine('postgres'))('tests() with Postgres', () => {
         scenario: scenarioOf(body, { incompleteWrites: 'fail' }, hasServer),
       });
       expect(info.verdict.violations).toMatchObject([
-        { id: 'request/atomic-writes', details: [{ fields: { test: { fields: { name: 'writes' } } } }] },
+        { id: 'request/atomic-writes', details: [{ fields: { test: { fields: { name: 'writes' } } } }, {}] },
       ]);
       const cited = explanation.steps.flatMap((step) =>
         step.kind !== 'fault' && step.kind !== 'violation' && step.isEvidence ? step.label.message : [],

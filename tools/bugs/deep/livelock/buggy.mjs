@@ -1,13 +1,15 @@
 // Bug: a follower keeps log entries that conflict with the snapshot that it installs. It rejects the next
 // entries, and gets the same snapshot again (hashicorp/raft#697).
 // Workaround: keep so much of the log that no follower needs a snapshot.
-import { defineCase } from '../../shared.mjs';
+import { defineCase, isStuckAt } from '../../shared.mjs';
 import { hashChain } from '../raft/cluster.mjs';
 
-export const isExpected = ({ id }) => id === 'process/no-livelock';
-export const variant = defineCase(import.meta.url, (_, isFixed) =>
-  hashChain(isFixed, ['-snapshots', '-tenure=6s']),
-);
+export const isExpected = isStuckAt('applied');
+export const variant = defineCase(import.meta.url, (_, isFixed) => ({
+  ...hashChain(isFixed, ['-snapshots', '-tenure=6s']),
+  // The loop ends by itself before the default deadline.
+  recoverWithinMs: 10_000,
+}));
 export default variant(false);
 
 /** A leader collects a long uncommitted tail, and returns when its successor has compacted the log. */
