@@ -101,8 +101,8 @@ export function boot(plan: TestPlan, target: TestTarget, fields: object = {}): B
         obstacles,
         exercised: activity?.exercised,
         testFiles: activity?.tests ?? [],
-        skips: warnings.flatMap(({ kind, fields, message }) =>
-          kind === 'leftOut' && 'file' in fields ? message : [],
+        skips: warnings.flatMap((note) =>
+          note.kind === 'leftOut' && 'file' in note.fields ? note.message : [],
         ),
         warnings: [
           ...warnings
@@ -171,5 +171,5 @@ function statusesOf({ history }: Run): number[] {
 
 /** Counts the tests of the files in which every test works without faults. */
 export function usableTestsOf(files: readonly TestFileActivity[]): number {
-  return files.flatMap(({ tests }) => (tests.some(({ failed }) => failed > 0) ? [] : tests)).length;
+  return files.flatMap((file) => (file.tests.some(({ failed }) => failed > 0) ? [] : file.tests)).length;
 }

@@ -55,7 +55,8 @@ it('a slow disk does not reach a blocking sync, which takes no time', { tags: 's
 
 it('a test whose faults all reached nothing is inconclusive', () => {
   const activity = { ...activityOf((nemesis) => nemesis.dns('a', 'fail'), 1500), expectsFaults: true };
-  expect(inconclusiveReasons(Array(3).fill({ activity }), 'test')).toMatchObject([
+  const runs = ['1', '2', '3'].map((seed) => ({ scenario: 'a', seed, activity }));
+  expect(inconclusiveReasons(runs, 'test')).toMatchObject([
     { id: 'scenario/fault-phase', fields: { families: ['dns'] } },
   ]);
 });

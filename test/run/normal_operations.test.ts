@@ -163,7 +163,7 @@ describe('a kind of operation', () => {
     function* workload(client: Client): Script {
       for (; ; yield* client.sleep(100)) yield* client.request(1, { op: 'write' }, { timeoutMs: 3_600_000 });
     }
-    const api = serviceOf((_, atMs) => ({ onRequest: (_, respond) => atMs() === 0 && respond('ok') }));
+    const api = serviceOf((_machine, atMs) => ({ onRequest: (_, respond) => atMs() === 0 && respond('ok') }));
     expect(infoOf(() => 'ok', { machines: { api }, workload }).verdict.violations).toMatchObject([
       { id: 'workload/serves-again', details: [{ messageId: 'workload/waited' }, {}, {}] },
     ]);

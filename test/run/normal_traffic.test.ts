@@ -75,9 +75,9 @@ describe('an endless exchange', () => {
     expect(file.info.faultSchedule.filter(({ kind }) => kind === 'crash')).toMatchObject([{ member: 1 }]);
   });
 
-  it.each([links, {}])('that is a known failure lets the run reach its checks (%j)', (links) => {
+  it.each([links, {}])('that is a known failure lets the run reach its checks (%j)', (each) => {
     const knownFailures = [{ id: livelock.id, reason: 'reported' }];
-    const { verdict } = run(repeat, { knownFailures, links, check: () => false });
+    const { verdict } = run(repeat, { knownFailures, links: each, check: () => false });
     expect(verdict.violations).toMatchObject([{ id: 'scenario/check' }]);
     expect(verdict.knownFailures).not.toEqual([]);
   });

@@ -36,7 +36,7 @@ describe.runIf(canUseEngine('postgres'))('under the default nemesis', () => {
       runs.flatMap(({ seed, verdict }) => verdict.violations.map(({ message }) => `${seed}: ${message}`)),
     ).toEqual([]);
     // A rare route may not be drawn again after the faults.
-    const warnings = runs.flatMap(({ warnings = [] }) => warnings);
+    const warnings = runs.flatMap((run) => run.warnings ?? []);
     expect(warnings.filter(({ messageId }) => messageId !== 'workload/not-repeated')).toEqual([]);
     expect(inconclusiveReasons(runs.map(factsOf), 'test')).toEqual([]);
     for (const { verdict } of runs)

@@ -25,6 +25,7 @@ export function installStackTraces(): void {
   const { prepareStackTraceCallback } = requireInternal('internal/errors') as Record<string, Callback>;
   const { setPrepareStackTraceCallback } = internalBinding('errors') as Record<string, Callback>;
   // A program may also print an error as `${error}`, which formats no stack.
+  // oxlint-disable-next-line eslint/no-extend-native
   Error.prototype.toString = new Proxy(Reflect.get(Error.prototype, 'toString'), {
     apply(toString, error: unknown): string {
       currentOrNone()?.errors.onSeen(error);
