@@ -233,8 +233,8 @@ export interface CompleteScenario<Of extends Machines = Machines> extends Scenar
   /** Whether a workload that only sleeps makes the run inconclusive (default false). */
   readonly expectsRequests?: boolean;
   /**
-   * Whether empty reads, failing operations or a lack of faults make the scenario inconclusive. It is true
-   * for a user's scenario. Built-in scenarios have coverage goals instead.
+   * Whether it has a baseline, and empty reads, failing operations or a lack of faults make it inconclusive.
+   * It is true for a user's scenario. Built-in scenarios have coverage goals instead.
    */
   readonly rejectsVacuousPass?: boolean;
 }
