@@ -12,25 +12,25 @@
 # harmless: look for clocks, randomness, files, the thread pool and state that outlives a process. If Node's
 # modules use a new member of a binding, simulate it, and add a case to newer_apis.mjs.
 global globalThis:
-  simulated: AbortSignal Atomics BigInt BroadcastChannel Buffer CloseEvent Crypto CustomEvent Date
-    ErrorEvent Event File FinalizationRegistry FormData Headers Intl Math MessageChannel MessageEvent
-    MessagePort Navigator Number Object Performance PerformanceEntry PerformanceMark PerformanceMeasure
-    PerformanceObserver PerformanceObserverEntryList PerformanceResourceTiming Reflect Request Response
-    String Temporal WeakRef WebAssembly WebSocket clearImmediate clearInterval clearTimeout console crypto
-    fetch localStorage navigator performance process sessionStorage setImmediate setInterval setTimeout
+  simulated: AbortSignal AggregateError Atomics BigInt BroadcastChannel Buffer CloseEvent Crypto CustomEvent
+    DOMException Date Error ErrorEvent EvalError Event File FinalizationRegistry FormData Headers Intl Math
+    MessageChannel MessageEvent MessagePort Navigator Number Object Performance PerformanceEntry
+    PerformanceMark PerformanceMeasure PerformanceObserver PerformanceObserverEntryList
+    PerformanceResourceTiming QuotaExceededError RangeError ReferenceError Reflect Request Response String
+    SuppressedError SyntaxError Temporal TypeError URIError WeakRef WebAssembly WebSocket clearImmediate
+    clearInterval clearTimeout console crypto fetch localStorage navigator performance process
+    sessionStorage setImmediate setInterval setTimeout
   simulated elsewhere: CompressionStream DecompressionStream Storage SubtleCrypto URL
-  harmless: AbortController AggregateError Array ArrayBuffer AsyncDisposableStack BigInt64Array
-    BigUint64Array Blob Boolean ByteLengthQueuingStrategy CountQueuingStrategy CryptoKey DOMException
-    DataView DisposableStack Error EvalError EventTarget Float16Array Float32Array Float64Array Function
-    Int16Array Int32Array Int8Array Iterator JSON Map Promise Proxy QuotaExceededError RangeError
-    ReadableByteStreamController ReadableStream ReadableStreamBYOBReader ReadableStreamBYOBRequest
-    ReadableStreamDefaultController ReadableStreamDefaultReader ReferenceError RegExp Set SharedArrayBuffer
-    SuppressedError Symbol SyntaxError TextDecoder TextDecoderStream TextEncoder TextEncoderStream
-    TransformStream TransformStreamDefaultController TypeError URIError URLPattern URLSearchParams
-    Uint16Array Uint32Array Uint8Array Uint8ClampedArray WeakMap WeakSet WritableStream
-    WritableStreamDefaultController WritableStreamDefaultWriter atob btoa decodeURI decodeURIComponent
-    encodeURI encodeURIComponent escape eval global globalThis isFinite isNaN parseFloat parseInt
-    queueMicrotask structuredClone unescape
+  harmless: AbortController Array ArrayBuffer AsyncDisposableStack BigInt64Array BigUint64Array Blob Boolean
+    ByteLengthQueuingStrategy CountQueuingStrategy CryptoKey DataView DisposableStack EventTarget
+    Float16Array Float32Array Float64Array Function Int16Array Int32Array Int8Array Iterator JSON Map
+    Promise Proxy ReadableByteStreamController ReadableStream ReadableStreamBYOBReader
+    ReadableStreamBYOBRequest ReadableStreamDefaultController ReadableStreamDefaultReader RegExp Set
+    SharedArrayBuffer Symbol TextDecoder TextDecoderStream TextEncoder TextEncoderStream TransformStream
+    TransformStreamDefaultController URLPattern URLSearchParams Uint16Array Uint32Array Uint8Array
+    Uint8ClampedArray WeakMap WeakSet WritableStream WritableStreamDefaultController
+    WritableStreamDefaultWriter atob btoa decodeURI decodeURIComponent encodeURI encodeURIComponent escape
+    eval global globalThis isFinite isNaN parseFloat parseInt queueMicrotask structuredClone unescape
 global Math:
   simulated: random
   harmless: abs acos acosh asin asinh atan atan2 atanh cbrt ceil clz32 cos cosh exp expm1 f16round floor
@@ -44,9 +44,9 @@ global Atomics:
   simulated: notify wait waitAsync
   harmless: add and compareExchange exchange isLockFree load or pause store sub xor
 global WebAssembly:
-  simulated: compile compileStreaming instantiate instantiateStreaming
-  harmless: CompileError Exception Global Instance JSTag LinkError Memory Module RuntimeError
-    SuspendError Suspending Table Tag promising validate
+  simulated: CompileError LinkError RuntimeError SuspendError compile compileStreaming instantiate
+    instantiateStreaming
+  harmless: Exception Global Instance JSTag Memory Module Suspending Table Tag promising validate
 global Buffer:
   simulated: allocUnsafe allocUnsafeSlow concat copyBytesFrom from
   simulated elsewhere: concat@20 concat@22
