@@ -13,9 +13,14 @@ import { pathToFileURL } from 'node:url';
 import { formatViolation, plural, seconds, type Style, wrapped } from '../../sim/report/format.ts';
 import type { WrittenFiles } from '../../sim/files/run_files.ts';
 import { formatVerdict, verdictNameOf, abridge, runNoteLines } from '../../sim/report/verdict.ts';
-import { formatMetric, formatService, isMetricShown, metricLabel } from '../../sim/trace/service_text.ts';
+import {
+  countFaults,
+  formatLongestOutage,
+  formatMetric,
+  formatService,
+  metricLabel,
+} from '../../sim/trace/service_text.ts';
 import { formatKnobs, grouped } from '../../sim/base/format_values.ts';
-import { isAnnotation } from '../../sim/faults/schedule.ts';
 import type { ClusterRestore, RunInfo, Verdict } from '../../sim/trace/run_info.ts';
 import type { CheckResult, Violation } from '../../sim/trace/violation.ts';
 import { printable } from '../../core/base/bytes.ts';
@@ -157,14 +162,6 @@ export function formatFooter(reproduce: string | null, written: WrittenFiles | n
   return [...rows, formatRow('trace', written.trace), formatRow('report', report)];
 }
 
-/**
- * Counts the faults that a run injected. Notes and coverage goals, which the fault schedule also records, are
- * not counted.
- */
-export function countFaults({ faultSchedule }: RunInfo): number {
-  return faultSchedule.filter((each) => !isAnnotation(each)).length;
-}
-
 function verdictLine({ verdict, summary }: RunInfo, style: Style): string {
   const name = verdictNameOf(verdict);
   const idsWith = (wanted: CheckResult['status']): string[] =>
@@ -253,28 +250,25 @@ export function formatCauses(
 }
 
 function statisticRows(info: RunInfo): string[] {
-  const { service, calls, messages, revision, elections, crashes, traceEvents } = info.summary;
-  // Most systems have neither revisions nor elections.
+  const { service, calls, messages, revision, traceEvents } = info.summary;
+  // Most systems have no revisions.
   const lastRevision = revision > 0 ? `; revision ${grouped(revision)}` : '';
-  const electionCount = elections > 0 ? `, ${plural(elections, 'election')}` : '';
   const operations =
     service === undefined ? 'none' : formatService({ attempts: service.attempts, served: service.served });
   const metrics = Object.entries(info.summary.metrics ?? {})
-    .filter(([name, value]) => isMetricShown(name, value))
+    .filter(([name]) => name !== 'longestOutageMs')
     .map(([name, value]) => `${metricLabel(name)} ${formatMetric(name, value)}`);
   const hasOnlyCalls = service === undefined && calls !== undefined;
   return [
     ...(hasOnlyCalls ? [] : [formatRow('operations', operations + lastRevision)]),
+    ...(service ? [wrappedRow('outage', formatLongestOutage(service.longestOutage))] : []),
     ...(metrics.length === 0 ? [] : [wrappedRow('measured', metrics.join(', '))]),
     ...(calls === undefined ? [] : [formatRow('calls', `${formatService(calls)} (the programs' own)`)]),
     formatRow(
       'messages',
       `${grouped(messages.sent)} sent, ${grouped(messages.delivered)} delivered, ${grouped(messages.dropped)} lost`,
     ),
-    formatRow(
-      'faults',
-      `${grouped(countFaults(info))} in the schedule, including repairs; ${plural(crashes, 'crash', 'crashes')}${electionCount}`,
-    ),
+    formatRow('faults', grouped(countFaults(info))),
     formatRow('events', `${grouped(traceEvents)} in the trace, digest ${info.digest}`),
   ];
 }

@@ -43,7 +43,7 @@ describe.each([1, 2])('seed %i', { timeout: 120_000 }, (seed) => {
   ])("defragmenting %i MB blocks only the member's own client, for %i s", (inUseMB, seconds) => {
     const { ownClientOutageMs, otherClientOutageMs } = metricsOf(defragmentation({ inUseMB }));
     expect(ownClientOutageMs / 1000).toBeCloseTo(seconds, 0);
-    expect(otherClientOutageMs).toBeLessThan(100);
+    expect(otherClientOutageMs).toBe(0);
   });
 
   test('a full quota needs a defragmentation', () => {

@@ -100,7 +100,6 @@ export class RecoveryChecks {
 
   private goal(defaultMs: number, holds: () => boolean, report: (seconds: number) => void): RecoveryGoal {
     return {
-      subject: this.context.name,
       defaultMs,
       isMet: () => !this.isDue || holds(),
       onMissed: (waitedMs) => report(waitedSeconds(waitedMs)),

@@ -139,7 +139,7 @@ export interface Run {
   readonly faultSchedule: readonly ScheduledFault[];
   /** The names of the strategies that injected them, in the order of their first fault. */
   readonly strategies: readonly string[];
-  /** The run's virtual duration, its longest recovery, and its counts of operations, messages and faults. */
+  /** The run's virtual duration, its faults and outages, and its counts of operations and messages. */
   readonly summary: RunSummary;
   /** A hash of all events, as 16 hex digits. Two runs with the same digest are the same run. */
   readonly digest: string;

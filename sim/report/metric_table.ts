@@ -2,7 +2,7 @@
 import { groupBy } from '../base/group_by.ts';
 import type { MetricDifference, MetricRow, MetricTable } from '../trace/comparison.ts';
 import { alignColumns, type Style, wrapped } from './format.ts';
-import { formatMetric, isMetricShown, metricLabel } from '../trace/service_text.ts';
+import { formatMetric, metricLabel } from '../trace/service_text.ts';
 
 /** Formats a block for each metric, with a line for each scenario. A single scenario needs no blocks. */
 export function metricLines(
@@ -15,7 +15,6 @@ export function metricLines(
     ['', 'runs', 'median', `${100 - 100 * level}% interval`, 'range', isComparison ? 'difference' : ''],
   ];
   for (const [metric, own] of groupBy(rows, (row) => row.metric)) {
-    if (!own.some(({ max }) => isMetricShown(metric, max))) continue;
     const lineOf = (name: string): string[] => [
       `  ${name}`,
       ...cellsOf(own.find(({ scenario }) => scenario === name)),

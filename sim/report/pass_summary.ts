@@ -10,7 +10,7 @@ import { abridge } from './verdict.ts';
 export function summarizePass(results: readonly SwarmResult[]): string {
   const activities = activitiesOf(results);
   const families = new Map<string, number>();
-  for (const [family, count] of activities.flatMap(({ faults }) => Object.entries(faults)))
+  for (const [family, count] of results.flatMap(({ faults }) => Object.entries(faults)))
     families.set(family, (families.get(family) ?? 0) + count);
   const faults = [...families.values()].reduce((sum, count) => sum + count, 0);
   const byFamily = [...families]

@@ -86,7 +86,7 @@ export function tallySubject(
   const groups = groupFailures(runs);
   const known = knownFindings(runs, list);
   const findings = groups.slice(0, limits.findings).map((group) => newFinding(group.runs, list));
-  const cells = gridCells(runs, list);
+  const cells = gridCells(runs);
   const distributions = metrics.map((row) => distributionOf(row, runs, list));
   const notes = sumNotes(runs.map(notesOf));
   return {
@@ -99,7 +99,9 @@ export function tallySubject(
     findingCount: groups.length + known.length,
     machines: [...new Set(runs.flatMap(({ activity }) => activity?.machines ?? []))],
     cells,
-    untestedFamilies: faultFamilies.filter((family) => !runs.some(({ faults }) => family in faults)),
+    untestedFamilies: faultFamilies.filter(
+      (family) => !runs.some(({ activity }) => activity?.faults[family]),
+    ),
     distributions,
     properties: tallyProperties(runs),
     goals: tallyGoals(runs),
@@ -139,27 +141,17 @@ function knownFindings(runs: readonly SwarmResult[], list: ListRun): RunFinding[
   });
 }
 
-function gridCells(runs: readonly SwarmResult[], list: ListRun): GridCell[] {
-  const cells = new Map<string, Omit<GridCell, 'worst'> & { run: SwarmResult; runErrors: number }>();
+function gridCells(runs: readonly SwarmResult[]): GridCell[] {
+  const cells = new Map<string, GridCell>();
   for (const run of runs) {
-    const { impacts = [], machines = [] } = run.activity ?? {};
-    for (const [family, target, tries, served, errors, recoveryNs] of impacts) {
+    const { tries = [], machines = [] } = run.activity ?? {};
+    for (const [family, target, count] of tries)
       for (const machine of target === null ? machines : [target]) {
         const key = `${family} ${machine}`;
-        const own = { family, machine, tries: 0, served: 0, errors: 0, recoveryNs, run, runErrors: errors };
-        const sum = cells.get(key) ?? own;
-        const longerByNs = (recoveryNs ?? -1) - (sum.recoveryNs ?? -1);
-        const isWorse = longerByNs === 0 ? errors > sum.runErrors : longerByNs > 0;
-        cells.set(key, {
-          ...(isWorse ? own : sum),
-          tries: sum.tries + tries,
-          served: sum.served + served,
-          errors: sum.errors + errors,
-        });
+        cells.set(key, { family, machine, tries: (cells.get(key)?.tries ?? 0) + count });
       }
-    }
   }
-  return [...cells.values()].map(({ run, runErrors: _errors, ...cell }) => ({ ...cell, worst: list(run) }));
+  return [...cells.values()];
 }
 
 function distributionOf(row: MetricRow, runs: readonly SwarmResult[], list: ListRun): Distribution {

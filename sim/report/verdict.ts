@@ -2,7 +2,6 @@
 import { printable } from '../../core/base/bytes.ts';
 import { grouped } from '../base/format_values.ts';
 import { groupBy } from '../base/group_by.ts';
-import { formatShortDuration } from '../faults/fault.ts';
 import type { TestVerdict } from '../run/verdict/verdict.ts';
 import type { Exercised } from '../trace/activity.ts';
 import { factsOf, type Note, notesOf, type RunName, type VerdictNotes } from '../trace/notes.ts';
@@ -10,7 +9,7 @@ import type { Outcome, Reason } from '../trace/outcome.ts';
 import { type RunInfo, type Verdict, verdictNameOf } from '../trace/run_info.ts';
 import { exitCodes } from './exit_codes.ts';
 import { plural, type Style } from './format.ts';
-import { formatService } from '../trace/service_text.ts';
+import { formatLongestOutage, formatService } from '../trace/service_text.ts';
 import { describeWarning, warningsBesidesObstacles } from './warnings.ts';
 import { templateKey } from '../base/message.ts';
 import { hasSubject } from '../run/verdict/tested_something.ts';
@@ -64,7 +63,7 @@ export function runNoteLines(info: RunInfo, verbose = false): string[] {
 
 /** Formats notes without indentation. Unless it is `verbose`, it only counts most variants of one warning. */
 export function noteLines(
-  { runs, notes, knownFailures, exercised, recovery, service, tests }: VerdictNotes,
+  { runs, notes, knownFailures, exercised, service, tests }: VerdictNotes,
   verbose = false,
 ): string[] {
   const where = ({ scenario, seed }: RunName): string => (runs === 1 ? '' : ` (${scenario} seed ${seed})`);
@@ -103,11 +102,9 @@ export function noteLines(
     }),
     ...testLines(tests, verbose),
     ...(service
-      ? [`operations: ${formatService(service)}${service.longestOutageNs > 0 ? where(service) : ''}`]
-      : []),
-    ...(recovery
       ? [
-          `longest recovery: ${formatShortDuration(recovery.durationNs)}, ${recovery.subject}${where(recovery)}`,
+          `operations: ${formatService(service)}`,
+          `longest outage: ${formatLongestOutage(service.longestOutage)}${service.longestOutage ? where(service.longestOutage) : ''}`,
         ]
       : []),
   ].map((line) => printable(line));

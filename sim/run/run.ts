@@ -24,7 +24,7 @@ import type { Nemesis } from '../faults/nemesis.ts';
 import { graceMsMax } from '../faults/process.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { Activity, KindOutcomes } from '../trace/activity.ts';
-import { measureAvailability, readServiceEvents, summarizeAvailability } from '../trace/availability.ts';
+import { measureRun } from '../trace/run_figures.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { msg } from '../base/message.ts';
 import type { RunInfo, RunOptions, RunSummary } from '../trace/run_info.ts';
@@ -44,7 +44,7 @@ import {
 } from './verdict/tested_something.ts';
 import { countFaultFamilies } from './activity/fault_counts.ts';
 import { FaultInjector } from './machines/fault_injector.ts';
-import { type Availability, measureImpacts } from './activity/fault_impact.ts';
+import { countTries } from './activity/fault_tries.ts';
 import { faultGroupsOf } from '../trace/fault_groups.ts';
 import { DrawnInput } from './workload/input.ts';
 import { layoutOf, type ServiceGroup } from './scenario/layout.ts';
@@ -795,16 +795,14 @@ export class Run {
       ...propertiesOf(scenario, [modelReport, finalReport], checks),
     };
     const linearizations = reports.flatMap((report) => report.linearizations ?? []);
-    const availability = this.availability();
     const info = this.describe(
       withFailedKinds(this.knownFailures.applyTo(verdict), activity, modelReport.uncheckedIds),
       linearizations,
       metrics,
-      availability,
     );
     return {
       ...info,
-      activity: { ...activity, ...this.impacts(info, availability) },
+      activity: { ...activity, ...this.countTries(info) },
       ...(growth.length > 0 && { growth }),
     };
   }
@@ -820,12 +818,7 @@ export class Run {
     return exercised;
   }
 
-  private availability(): Availability {
-    const { trace, lanes, faultsEndNs } = this.world;
-    return measureAvailability(readServiceEvents(trace, lanes, faultsEndNs), this.injector.recoveryFaults);
-  }
-
-  private impacts(info: RunInfo, availability: Availability): Pick<Activity, 'machines' | 'impacts'> {
+  private countTries(info: RunInfo): Pick<Activity, 'machines' | 'tries'> {
     const { world, injector } = this;
     const reached = faultGroupsOf({ trace: world.trace, info }, injector.faults).filter(
       ({ entries, inRecovery }) => !inRecovery && entries.some((entry) => injector.reach.hasReached(entry)),
@@ -833,7 +826,7 @@ export class Run {
     const machines = world.lanes.filter(({ kind }) => kind === 'member' || kind === 'machine');
     return {
       machines: machines.map(({ name }) => name),
-      impacts: measureImpacts(reached, availability, world),
+      tries: countTries(reached, info),
     };
   }
 
@@ -911,7 +904,6 @@ export class Run {
     verdict: RunInfo['verdict'],
     linearizations: RunInfo['linearizations'],
     metrics: RunSummary['metrics'] = {},
-    availability = this.availability(),
   ): RunInfo {
     const {
       world,
@@ -920,7 +912,7 @@ export class Run {
     } = this;
     const warnings = warningsOf(world);
     const unscriptedOperations = [...(this.clients.unscriptedOperations ?? []), ...this.phases.operations];
-    return {
+    const info: RunInfo = {
       build: version,
       scenario: scenario.name,
       description: scenario.description,
@@ -941,7 +933,6 @@ export class Run {
       verdict,
       summary: {
         ...this.summarize(),
-        ...summarizeAvailability(availability),
         ...(Object.keys(metrics).length > 0 && { metrics }),
       },
       sometimes: [...world.goals].map(([goal, { isOptional }]) => ({
@@ -958,6 +949,9 @@ export class Run {
       ...(world.stalledLines.size > 0 && { stalledLines: [...world.stalledLines] }),
       digest: world.trace.digestText,
     };
+    const [file, { faults }] = [{ trace: world.trace, info }, this.injector];
+    const figures = measureRun(file, faultGroupsOf(file, faults), faults, world);
+    return { ...info, summary: { ...info.summary, ...figures } };
   }
 
   private summarize(): RunSummary {
@@ -977,9 +971,6 @@ export class Run {
         elections,
         crashes,
         revision: 0,
-        ...(this.recovery.longest &&
-          this.world.violations.length === 0 &&
-          this.world.hasHadFault && { recovery: this.recovery.longest }),
       },
     );
   }

@@ -150,7 +150,7 @@ export interface SwarmResult extends RunResult {
   readonly optionalGoals?: readonly string[];
   /** The ids of the run's properties. A results file omits them while they stay the same for a scenario. */
   readonly checked?: readonly string[] | undefined;
-  /** See `Activity.faults`. */
+  /** The number of `RunSummary.faults` in each family. */
   readonly faults: Readonly<Record<string, number>>;
   /** How often each armed failpoint fired, which may be 0. Absent if none was armed. */
   readonly failpoints?: Readonly<Record<string, number>>;
@@ -196,7 +196,7 @@ export function resultOf(file: RunFile, timing: Timing): SwarmResult {
     missed: sometimes.filter(({ reached }) => !reached).map(({ goal }) => goal),
     ...(optionalGoals.length > 0 && { optionalGoals }),
     checked: [...new Set(verdict.checks.map(({ id }) => id))],
-    faults: info.activity?.faults ?? {},
+    faults: sumCounts((summary.faults ?? []).map(({ family }) => ({ [family]: 1 }))),
     ...countFailpoints(info),
     ...(info.fingerprint && { fingerprint: info.fingerprint }),
     ...(!verdict.passed && info.strategies && { strategies: info.strategies }),

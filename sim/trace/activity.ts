@@ -13,9 +13,9 @@ export interface Activity {
   readonly faults: Readonly<Record<string, number>>;
   /** The families whose faults were injected, but all reached nothing. Absent if there are none. */
   readonly idleFaults?: readonly string[];
-  /** The names of the machines, and the effect of those faults on each. Absent in files from older builds. */
+  /** The names of the machines, and the number of those faults on each. Absent in files from older builds. */
   readonly machines?: readonly string[];
-  readonly impacts?: readonly FaultImpact[];
+  readonly tries?: readonly FaultTries[];
   /** Whether the scenario's nemesis is meant to inject faults. */
   readonly expectsFaults: boolean;
   /**
@@ -97,17 +97,10 @@ export function sumExercised(all: readonly Exercised[]): Exercised {
 }
 
 /**
- * The requests during the faults of one family on one machine (null: all of them), and the longest
- * recovery, if one was measured. It is a tuple, because a results file has dozens for each run.
+ * The number of faults of one family on one machine (null: all of them). It is a tuple, because a results
+ * file has dozens for each run.
  */
-export type FaultImpact = readonly [
-  family: string,
-  machine: string | null,
-  tries: number,
-  served: number,
-  errors: number,
-  recoveryNs: number | null,
-];
+export type FaultTries = readonly [family: string, machine: string | null, count: number];
 
 /** A logged line that resembles an empty topic which a property passed to `none`. */
 export interface NearMatch {

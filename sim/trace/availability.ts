@@ -1,6 +1,6 @@
 /**
- * Measures availability, outages and latency from the operations in a trace, for a run's summary and for the
- * viewer. served.ts defines which operations are served.
+ * Measures availability, outages and latency from the operations in a trace. docs/reference/scenarios.md defines
+ * each figure, and served.ts which operations are served.
  *
  * An outage is a time in which the workload kept trying and no operation was served. It lasts from the first
  * to the last attempt that failed or stalled, so a workload that sleeps has none:
@@ -8,17 +8,17 @@
  *     operations   [200]     [503]  [503]  [ timeout ]     [200]  [503]          [200]
  *     outage                 |-----------------------|
  *
- * The viewer and a verdict's notes point out only the notable outages. A `Measurement` has no threshold,
- * because an objective must not hold on account of one.
+ * A gap between served operations is an outage from `outageNsMin` on. Only an objective sees shorter ones,
+ * because it must not hold on account of a threshold.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
 import type { Lane } from '../base/lane.ts';
 import { argument, Kind, roleNames, statusNames } from './kinds.ts';
-import type { RunInfo, RunSummary } from './run_info.ts';
 import type { Trace } from './trace.ts';
 
-type TraceEvents = Readonly<Pick<Trace, 'length' | 'arg' | 'text'>> &
+/** The part of a trace that measurements read. */
+export type TraceEvents = Readonly<Pick<Trace, 'length' | 'arg' | 'text'>> &
   Readonly<Record<'timesNs' | 'kinds' | 'lanes', ArrayLike<number>>>;
 
 /** The operations that have ended, each at the time of its end, in that order. */
@@ -31,9 +31,11 @@ export interface OperationSeries {
 }
 
 /** A time in which no attempt was served. */
-export interface Outage {
+export interface Interruption {
   readonly startNs: number;
   readonly endNs: number;
+  /** The invocation time of the last operation that was served before it. */
+  readonly workedNs: number;
   /** Whether no operation was served after it. */
   readonly isFinal: boolean;
   /** The invocation of its first attempt. */
@@ -49,7 +51,7 @@ export interface OperationFilter {
   readonly kind?: string;
   /** The number of one client, from 1 (default: all together, so that any client can end an outage). */
   readonly client?: number;
-  /** The start in virtual time (default: the first served operation, or the first fault if it is earlier). */
+  /** The start in virtual time (default: the end of the system's startup, or the first fault if it is earlier). */
   readonly fromMs?: number;
   /** The end in virtual time (default: the end of the workload). */
   readonly toMs?: number;
@@ -59,12 +61,11 @@ export interface OperationFilter {
 export type Measurement = {
   /** The share of the time in which a client was served, averaged over the clients, from 0 to 1. */
   readonly availability: number;
-  /** The longest time in which clients kept trying and none was served. At least one operation's latency. */
+  /**
+   * The longest time in which clients kept trying and none was served, or 0 if no such time reached 250 ms.
+   * In `check`, a shorter one counts too.
+   */
   readonly longestOutageMs: number;
-  /** The length so far of an outage that never ended, or 0. If there is one, the times are lower bounds. */
-  readonly openOutageMs: number;
-  /** The longest time from an outage's start, or its last fault or repair, to the next served operation. */
-  readonly recoveryMs: number;
   /** The median latency of the served operations. */
   readonly p50Ms: number;
   /** The 99th percentile of their latency. */
@@ -105,10 +106,10 @@ export function isServedReturn(trace: TraceEvents, event: number): boolean {
 export interface ServiceEvents {
   /** In the order of their invocations. */
   readonly attempts: readonly Attempt[];
-  /** The times of faults and repairs. */
-  readonly faultsNs: readonly number[];
+  /** Infinity if the run has no fault. */
+  readonly firstFaultNs: number;
   /** Undefined if no machine was ever a leader. */
-  readonly leaderChangesNs: readonly number[] | undefined;
+  readonly leaderChanges: readonly { readonly atNs: number; readonly lane: number }[] | undefined;
 }
 
 /**
@@ -123,7 +124,7 @@ export function readServiceEvents(
   const { length, kinds, timesNs } = trace;
   const attempts: Attempt[] = [];
   const pending = new Map<number, Attempt>();
-  const faultsNs: number[] = [];
+  let firstFaultNs = Infinity;
   const roleEvents: number[] = [];
   for (let event = 0; event < length; event++) {
     const kind = kinds[event];
@@ -144,19 +145,21 @@ export function readServiceEvents(
       pending.delete(trace.arg(event, 0));
       attempt.endNs = timesNs[event] as number;
       attempt.result = isServedReturn(trace, event) ? 'served' : 'error';
-    } else if (kind === Kind.fault) faultsNs.push(timesNs[event] as number);
+    } else if (kind === Kind.fault) firstFaultNs = Math.min(firstFaultNs, timesNs[event] as number);
     else if (kind === Kind.role) roleEvents.push(event);
     else if (kind === Kind.stopped || kind === Kind.crash || kind === Kind.failed)
       for (const attempt of pending.values())
         if (attempt.lane === trace.lanes[event])
           attempt.endNs = Math.min(attempt.endNs, timesNs[event] as number);
   }
-  const leaderChangesNs = findLeaderChanges(trace, lanes, roleEvents)?.filter((atNs) => atNs <= faultsEndNs);
-  return { attempts, faultsNs, leaderChangesNs };
+  const leaderChanges = findLeaderChanges(trace, lanes, roleEvents)?.filter(
+    ({ atNs }) => atNs <= faultsEndNs,
+  );
+  return { attempts, firstFaultNs, leaderChanges };
 }
 
 function findLeaderChanges(trace: TraceEvents, lanes: readonly Lane[], roleEvents: readonly number[]) {
-  const changesNs: number[] = [];
+  const changes: { atNs: number; lane: number }[] = [];
   const servicesWithLeader = new Set<string | undefined>();
   // By machine, while it leads. After a restore, the same machine can win the same term again.
   const ledTerms = new Map<number, number>();
@@ -165,48 +168,53 @@ function findLeaderChanges(trace: TraceEvents, lanes: readonly Lane[], roleEvent
     const term = trace.arg(event, argument('role', 'term'));
     if (roleNames[trace.arg(event, argument('role', 'role'))] !== 'leader') ledTerms.delete(lane);
     else if (ledTerms.get(lane) !== term) {
-      if (servicesWithLeader.has(lanes[lane]?.group)) changesNs.push(trace.timesNs[event] as number);
+      if (servicesWithLeader.has(lanes[lane]?.group))
+        changes.push({ atNs: trace.timesNs[event] as number, lane });
       servicesWithLeader.add(lanes[lane]?.group);
       ledTerms.set(lane, term);
     }
   }
-  return servicesWithLeader.size === 0 ? undefined : changesNs;
+  return servicesWithLeader.size === 0 ? undefined : changes;
 }
 
-/** Measures the workload's operations and, apart from them, the calls that the programs made themselves. */
-export function measureAvailability(
-  { attempts, faultsNs: [firstFaultNs = Infinity] }: ServiceEvents,
-  faultSchedule: RunInfo['faultSchedule'],
-): { readonly operations: OperationSeries; readonly calls: OperationSeries; readonly outages: Outage[] } {
-  const operations = attempts.filter(({ isOfWorkload }) => isOfWorkload);
-  // The recovery phase may test a bare majority. A brief outage from that is not the scenario's.
-  const ownFaultNs = faultSchedule.find(({ inRecovery }) => inRecovery)?.atNs ?? Infinity;
-  const outages = gapsOf(operations, startupEndOf(operations, firstFaultNs), firstFaultNs, outageNsMin)
-    .filter(
-      ({ isNotable, isFinal, startNs }) => isNotable && (isFinal || startNs + outageNsMin <= ownFaultNs),
-    )
-    .map(({ startNs, endNs, isFinal, event }) => ({ startNs, endNs, isFinal, event }));
-  return {
-    operations: seriesOf(operations),
-    calls: seriesOf(attempts.filter(({ isOfWorkload }) => !isOfWorkload)),
-    outages,
-  };
+/**
+ * Keeps the workload's operations in a range of time, which leaves out the setup and the final reads. An
+ * operation that ended later counts as pending.
+ */
+export function workloadEventsOf(
+  events: ServiceEvents,
+  { fromNs, toNs }: { readonly fromNs: number; readonly toNs: number },
+): ServiceEvents {
+  const attempts = events.attempts
+    .filter(({ isOfWorkload, startNs }) => isOfWorkload && startNs >= fromNs && startNs < toNs)
+    .map((each): Attempt => (each.endNs > toNs ? { ...each, endNs: toNs, result: 'none' } : each));
+  return { ...events, attempts };
 }
 
 /** Returns the attempts with this result, in the order of their returns. */
 const having = (wanted: Attempt['result'], attempts: readonly Attempt[]): Attempt[] =>
   attempts.filter(({ result }) => result === wanted).sort((a, b) => a.endNs - b.endNs);
 
-/** Until it first serves, or a fault comes, the system is starting. */
-const startupEndOf = (attempts: readonly Attempt[], firstFaultNs: number): number =>
-  Math.min(having('served', attempts)[0]?.endNs ?? 0, firstFaultNs);
+/**
+ * Until it first serves, or a fault comes, the system is starting. One that serves at once has no startup, so
+ * the time of its first fault changes no figure.
+ */
+function startupEndOf(attempts: readonly Attempt[], firstFaultNs: number): number {
+  const servedNs = having('served', attempts)[0]?.endNs ?? 0;
+  const hadStartup = attempts.some(
+    ({ startNs, endNs, result }) =>
+      startNs + outageNsMin <= servedNs || (result === 'error' && endNs <= servedNs),
+  );
+  return hadStartup ? Math.min(servedNs, firstFaultNs) : (attempts[0]?.startNs ?? 0);
+}
 
 const latenciesOf = (attempts: readonly Attempt[]): Float64Array =>
   new Float64Array(attempts.map(({ startNs, endNs }) => endNs - startNs));
 
 const median = (values: Float64Array): number => values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
 
-function seriesOf(attempts: readonly Attempt[]): OperationSeries {
+/** Returns the series of these attempts. */
+export function seriesOf(attempts: readonly Attempt[]): OperationSeries {
   const served = having('served', attempts);
   return {
     servedNs: new Float64Array(served.map(({ endNs }) => endNs)),
@@ -215,18 +223,16 @@ function seriesOf(attempts: readonly Attempt[]): OperationSeries {
   };
 }
 
-/** A shorter outage is not notable. Otherwise every error would be. */
-export const outageNsMin = 250e6;
+/** A shorter gap is no outage. Otherwise every error would be one. */
+const outageNsMin = 250e6;
 /** An operation that did not fail has stalled if it waited this many times longer than is usual. */
 const stallFactor = 3;
 
 /** The part of the time between two served operations in which clients failed or waited. */
-interface Gap extends Outage {
-  /** When the next operation was served, or else `endNs`. */
-  readonly servedNs: number;
+interface Gap extends Interruption {
   /** The attempts that failed or stalled. Without any, the gap is the usual wait for one operation. */
   readonly abnormal: readonly Attempt[];
-  readonly isNotable: boolean;
+  readonly isOutage: boolean;
 }
 
 /** Returns the gaps from `upNs` on that may last `nsMin`. `attempts` are in the order of invocation. */
@@ -247,7 +253,7 @@ function gapsOf(attempts: readonly Attempt[], upNs: number, firstFaultNs: number
     let end = oldest;
     while ((attempts[end]?.startNs ?? Infinity) < toNs) end++;
     const gap = gapBetween(fromNs, toNs, attempts.slice(oldest, end), stallFactor * usualNs);
-    if (gap !== undefined) gaps.push(gap);
+    if (gap !== undefined) gaps.push({ ...gap, workedNs: before?.startNs ?? 0 });
   }
   return gaps;
 }
@@ -258,7 +264,7 @@ function gapBetween(
   toNs: number,
   attempts: readonly Attempt[],
   stallNs: number,
-): Gap | undefined {
+): Omit<Gap, 'workedNs'> | undefined {
   const waitOf = ({ startNs, endNs }: Attempt): number => Math.min(endNs, toNs) - Math.max(startNs, fromNs);
   const hasFailed = (attempt: Attempt): boolean =>
     attempt.result === 'error' &&
@@ -274,20 +280,20 @@ function gapBetween(
       toNs,
     ),
   });
-  const isNotable =
+  const isOutage =
     lengthOf(spanOf(abnormal.filter((each) => hasFailed(each) || waitOf(each) >= outageNsMin))) >=
     outageNsMin;
   const isLonger = abnormal.length > 0 && lengthOf(spanOf(abnormal)) >= waitOf(longestWait);
   const { event, startNs, endNs } = spanOf(isLonger ? abnormal : [longestWait]);
-  const isFinal = toNs === Infinity;
-  return { event, startNs, endNs, isFinal, servedNs: isFinal ? endNs : toNs, abnormal, isNotable };
+  return { event, startNs, endNs, isFinal: toNs === Infinity, abnormal, isOutage };
 }
 
-type Span = Pick<Outage, 'startNs' | 'endNs'>;
+type Span = Pick<Interruption, 'startNs' | 'endNs'>;
 
 const lengthOf = ({ startNs, endNs }: Span): number => endNs - startNs;
 
-function longestOf<Item>(items: readonly Item[], length: (item: Item) => number): Item | undefined {
+/** Returns the first of the longest items. */
+export function longestOf<Item>(items: readonly Item[], length: (item: Item) => number): Item | undefined {
   return items.length === 0 ? undefined : items.reduce((a, b) => (length(b) > length(a) ? b : a));
 }
 
@@ -301,7 +307,7 @@ function overlapOf(a: Span, b: Span): number {
  */
 function availabilityOf(
   attempts: readonly Attempt[],
-  outagesOf: (own: readonly Attempt[]) => readonly Outage[],
+  outagesOf: (own: readonly Attempt[]) => readonly Span[],
   range: Span,
 ): number {
   let [totalNs, downNs] = [0, 0];
@@ -321,80 +327,63 @@ function availabilityOf(
 /** A measurement, with the times behind its figures. */
 export interface MeasuredOperations {
   readonly figures: Measurement;
-  readonly longestOutage: Outage | undefined;
-  readonly openOutage: Outage | undefined;
+  readonly longestOutage: Interruption | undefined;
+  readonly openOutage: Interruption | undefined;
   readonly slowest: Attempt | undefined;
 }
 
-/** Measures the `selected` attempts that start in a range of time, and the parts of outages in it. */
+/** Returns the outages and the leader changes that `measureOperations` counts without a filter. */
+export function findIncidents({ attempts, firstFaultNs, leaderChanges }: ServiceEvents) {
+  const upNs = startupEndOf(attempts, firstFaultNs);
+  const gaps = gapsOf(attempts, upNs, firstFaultNs, outageNsMin);
+  const outages: Interruption[] = gaps.filter(({ isOutage }) => isOutage);
+  return { outages, leaderChanges: leaderChanges?.filter(({ atNs }) => atNs >= upNs) };
+}
+
+/**
+ * Measures the `selected` attempts that start in a range of time, and the parts of outages in it. For an
+ * objective, any failure or stall and any long wait counts as an outage.
+ */
 export function measureOperations(
-  { attempts, faultsNs, leaderChangesNs }: ServiceEvents,
+  { attempts, firstFaultNs, leaderChanges }: ServiceEvents,
   selected: readonly Attempt[],
   { fromMs, toMs = Infinity }: OperationFilter,
+  isObjective: boolean,
 ): MeasuredOperations {
-  const [firstFaultNs = Infinity] = faultsNs;
   const upNs = startupEndOf(attempts, firstFaultNs);
   const [fromNs, toNs] = [fromMs === undefined ? upNs : fromMs * nsPerMs, toMs * nsPerMs];
   const isInRange = (atNs: number): boolean => atNs >= fromNs && atNs < toNs;
   const ended = selected.filter(({ startNs, result }) => isInRange(startNs) && result !== 'none');
   const served = having('served', ended).sort((a, b) => lengthOf(a) - lengthOf(b));
   const percentile = (percent: number) => served[Math.ceil((percent * served.length) / 100) - 1];
-  const gapsInRange = (some: readonly Attempt[], nsMin = 0): Gap[] =>
+  const gapsInRange = (some: readonly Attempt[], nsMin: number): Gap[] =>
     gapsOf(some, Math.min(upNs, fromNs), firstFaultNs, nsMin)
       .filter(({ startNs, endNs }) => endNs >= fromNs && startNs < toNs)
       .map((gap) => ({ ...gap, startNs: Math.max(gap.startNs, fromNs), endNs: Math.min(gap.endNs, toNs) }));
-  const gaps = gapsInRange(selected);
-  const outages = gaps.filter(({ abnormal }) => abnormal.length > 0);
-  const recoveries = outages.map(({ startNs, servedNs }) => ({
-    startNs: Math.max(startNs, faultsNs.findLast((atNs) => atNs < servedNs) ?? 0),
-    endNs: servedNs,
-  }));
-  const longestOutage = longestOf(gaps, lengthOf);
+  const outagesOf = (some: readonly Attempt[]): Gap[] =>
+    gapsInRange(some, outageNsMin).filter(({ isOutage }) => isOutage);
+  const outages = isObjective
+    ? gapsInRange(selected, 0).filter((gap) => gap.abnormal.length > 0 || lengthOf(gap) >= outageNsMin)
+    : outagesOf(selected);
+  const longestOutage = longestOf(outages, lengthOf);
   // The client of a dead member may happen to make the last attempt, while the others are still served.
   const lastLane = having('served', selected).at(-1)?.lane;
-  const hasStoppedAll = ({ isNotable, abnormal }: Gap): boolean =>
-    isNotable || lastLane === undefined || abnormal.some(({ lane }) => lane === lastLane);
+  const hasStoppedAll = ({ isOutage, abnormal }: Gap): boolean =>
+    isOutage || abnormal.some(({ lane }) => lane === (lastLane ?? lane));
   const openOutage = outages.find((gap) => gap.isFinal && hasStoppedAll(gap));
   const inMs = (span: Span | undefined, absent = NaN): number =>
     span === undefined ? absent : lengthOf(span) / nsPerMs;
   // Without any operation, the lack of an outage means nothing.
-  const hasData = ended.length + gaps.length > 0;
-  const noOutage = hasData ? 0 : NaN;
+  const hasData = ended.length + outages.length > 0;
   const afterStartup = selected.filter(({ startNs }) => startNs >= Math.min(upNs, fromNs));
-  // One client can stall while the others are served.
-  const outagesOf = (own: readonly Attempt[]) =>
-    gapsInRange(own, outageNsMin).filter(({ isNotable }) => isNotable);
   const figures = {
+    // One client can stall while the others are served, so each has its own outages here.
     availability: hasData ? availabilityOf(afterStartup, outagesOf, { startNs: fromNs, endNs: toNs }) : NaN,
-    longestOutageMs: inMs(longestOutage, noOutage),
-    openOutageMs: inMs(openOutage, noOutage),
-    recoveryMs: inMs(longestOf(recoveries, lengthOf), noOutage),
+    longestOutageMs: inMs(longestOutage, hasData ? 0 : NaN),
     p50Ms: inMs(percentile(50)),
     p99Ms: inMs(percentile(99)),
     maxMs: inMs(percentile(100)),
-    leaderChanges: leaderChangesNs?.filter(isInRange).length ?? NaN,
+    leaderChanges: leaderChanges?.filter(({ atNs }) => isInRange(atNs)).length ?? NaN,
   };
   return { figures, longestOutage, openOutage, slowest: percentile(100) };
-}
-
-/** Returns the totals of a measurement. */
-export function summarizeAvailability({
-  operations,
-  calls,
-  outages,
-}: ReturnType<typeof measureAvailability>): Pick<RunSummary, 'service' | 'calls'> {
-  const count = ({ servedNs, errorNs }: OperationSeries) => ({
-    attempts: servedNs.length + errorNs.length,
-    served: servedNs.length,
-  });
-  const service = {
-    ...count(operations),
-    outages: outages.length,
-    longestOutageNs: outages.reduce((most, { startNs, endNs }) => Math.max(most, endNs - startNs), 0),
-    medianLatencyNs: median(operations.latencyNs),
-  };
-  return {
-    ...(service.attempts + service.outages > 0 && { service }),
-    ...(count(calls).attempts > 0 && { calls: count(calls) }),
-  };
 }

@@ -1,21 +1,19 @@
 /**
- * The notes next to a verdict: what was excused, left out or unchecked, the programs' errors, and the worst
- * recovery and outage. Notes are plain JSON, and those of runs, batches and shards add up in any grouping.
+ * The notes next to a verdict: what was excused, left out or unchecked, the programs' errors, and the longest
+ * outage. Notes are plain JSON, and those of runs, batches and shards add up in any grouping.
  */
-import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
 import { type StructuredMessage, templateKey, verbatim } from '../base/message.ts';
 import { type Exercised, sumExercised, type TestFileActivity } from './activity.ts';
-import { outageNsMin } from './availability.ts';
 import { type KnownFailureCount, sumKnownFailures, type WithKnownFailures } from './known_failure.ts';
-import type { RecoveryTime, RunInfo, RunSummary, RunWarning } from './run_info.ts';
+import type { LongestOutage, RunInfo, RunSummary, RunWarning, ServiceSummary } from './run_info.ts';
 import type { CheckResult } from './violation.ts';
 
 /** The parts of a run from which its verdict and its notes follow. */
 export interface RunFacts
   extends
     Pick<RunInfo, 'scenario' | 'seed' | 'activity' | 'warnings' | 'errors'>,
-    Pick<RunSummary, 'recovery' | 'service' | 'metrics'>,
+    Pick<RunSummary, 'service' | 'metrics'>,
     WithKnownFailures {
   /** The ids of the checks that did not pass, by status. Absent if all passed. */
   readonly checks?: Readonly<Partial<Record<CheckResult['status'], readonly string[]>>>;
@@ -49,11 +47,8 @@ export interface VerdictNotes {
   readonly exercised?: Exercised;
   /** Set if the workload is `tests()`. */
   readonly tests?: TestTotals;
-  /** The longest recovery. */
-  readonly recovery?: RecoveryTime & RunName;
-  /** The workload's operations in all runs, and the run with the longest outage. */
-  readonly service?: Pick<NonNullable<RunSummary['service']>, 'attempts' | 'served' | 'longestOutageNs'> &
-    RunName;
+  /** The workload's operations in all runs, and the longest outage with its run. */
+  readonly service?: ServiceSummary & { readonly longestOutage?: LongestOutage & RunName };
 }
 
 /** The results of a project's own tests. */
@@ -84,7 +79,6 @@ export function factsOf({ scenario, seed, verdict, summary, activity, warnings, 
     ...(warnings && { warnings }),
     ...(errors && { errors }),
     ...(verdict.knownFailures && { knownFailures: verdict.knownFailures }),
-    ...(summary.recovery && { recovery: summary.recovery }),
     ...(summary.metrics && { metrics: summary.metrics }),
     ...(summary.service && { service: summary.service }),
   };
@@ -92,17 +86,9 @@ export function factsOf({ scenario, seed, verdict, summary, activity, warnings, 
 
 /** Returns the notes of one run. */
 export function notesOf(run: RunFacts): VerdictNotes {
-  const {
-    scenario,
-    seed,
-    warnings = [],
-    errors = [],
-    checks = {},
-    knownFailures = [],
-    recovery,
-    service,
-  } = run;
+  const { scenario, seed, warnings = [], errors = [], checks = {}, knownFailures = [], service } = run;
   const once = { scenario, seed, runs: 1, count: 1 };
+  const outage = service?.longestOutage;
   const notes = [
     ...warnings.map(({ kind, topic, evidence: _evidence, ...warning }): Note => {
       // Times and counts vary from seed to seed.
@@ -129,40 +115,34 @@ export function notesOf(run: RunFacts): VerdictNotes {
     knownFailures,
     ...(run.activity?.exercised && { exercised: run.activity.exercised }),
     ...sumTests((run.activity?.tests ?? []).map(totalsOf)),
-    ...(recovery && recovery.durationNs > 0 && { recovery: { ...recovery, scenario, seed } }),
-    ...(service && { service: { ...service, longestOutageNs: notableOutageNs(run), scenario, seed } }),
+    ...sumServices(service ? [{ ...service, longestOutage: outage && { ...outage, scenario, seed } }] : []),
   };
 }
 
-/** The metric comes first, so that a report has one figure. `service` also covers the recovery phase. */
-function notableOutageNs({ metrics, service }: RunFacts): number {
-  const measuredMs = metrics?.['longestOutageMs'];
-  const ns = measuredMs === undefined ? (service?.longestOutageNs ?? 0) : Math.round(measuredMs * nsPerMs);
-  return ns < outageNsMin ? 0 : ns;
+/** Adds up the operations of disjoint sets of runs. An outage that never ended is longer than any other. */
+export function sumServices(
+  all: readonly (Omit<ServiceSummary, 'longestOutage'> & {
+    readonly longestOutage?: (LongestOutage & RunName) | undefined;
+  })[],
+): Pick<VerdictNotes, 'service'> {
+  if (all.length === 0) return {};
+  const [longestOutage] = all
+    .flatMap((each) => each.longestOutage ?? [])
+    .sort((a, b) => Number(b.end === 'never') - Number(a.end === 'never') || b.durationNs - a.durationNs);
+  const counts = { attempts: sum(all, 'attempts'), served: sum(all, 'served') };
+  return { service: { ...counts, ...(longestOutage && { longestOutage }) } };
 }
 
 /** Adds up the notes of disjoint sets of runs. */
 export function sumNotes(all: readonly VerdictNotes[]): VerdictNotes {
   const exercised = all.flatMap((each) => each.exercised ?? []);
-  const [recovery] = all.flatMap((each) => each.recovery ?? []).sort((a, b) => b.durationNs - a.durationNs);
-  const services = all.flatMap((each) => each.service ?? []);
-  const [worst] = services.toSorted((a, b) => b.longestOutageNs - a.longestOutageNs);
   return {
     runs: sum(all, 'runs'),
     notes: joinEqual(all.flatMap(({ notes }) => notes)),
     knownFailures: sumKnownFailures(all),
     ...(exercised.length > 0 && { exercised: sumExercised(exercised) }),
     ...sumTests(all.flatMap(({ tests }) => tests ?? [])),
-    ...(recovery && { recovery }),
-    ...(worst && {
-      service: {
-        attempts: sum(services, 'attempts'),
-        served: sum(services, 'served'),
-        longestOutageNs: worst.longestOutageNs,
-        scenario: worst.scenario,
-        seed: worst.seed,
-      },
-    }),
+    ...sumServices(all.flatMap(({ service }) => service ?? [])),
   };
 }
 

@@ -100,17 +100,11 @@ export interface RunFinding {
   readonly examples: readonly RunIndex[];
 }
 
-/** The sum of the `FaultImpact`s of one family on one machine. */
+/** The number of faults of one family that reached one machine. */
 export interface GridCell {
   readonly family: string;
   readonly machine: string;
   readonly tries: number;
-  readonly served: number;
-  readonly errors: number;
-  /** The longest recovery, or null if none was measured. */
-  readonly recoveryNs: number | null;
-  /** The run with that recovery. Among equals, it is the one with the most errors. */
-  readonly worst: RunIndex;
 }
 
 /** The values that a metric had in the runs. */

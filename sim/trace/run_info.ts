@@ -72,14 +72,6 @@ export interface LoggedError {
   readonly count: number;
 }
 
-/** The time that something needed to work again once the faults were healed. */
-export interface RecoveryTime {
-  /** A kind of operation, a process, a service or a property. */
-  readonly subject: string;
-  /** The virtual time that it needed. */
-  readonly durationNs: number;
-}
-
 export interface RunInfo {
   readonly build: string;
   readonly scenario: string;
@@ -292,12 +284,57 @@ export interface ServiceSummary {
   readonly attempts: number;
   /** The number of those that were served. A rejection such as 404 is served, and a 503 is not. */
   readonly served: number;
-  /** The number of periods of at least 250 ms in which the workload kept trying and nothing was served. */
-  readonly outages: number;
-  /** The length of the longest outage, or 0. */
-  readonly longestOutageNs: number;
-  /** The median latency of the served operations, or 0. */
-  readonly medianLatencyNs: number;
+  /** Absent if there was no outage. */
+  readonly longestOutage?: LongestOutage;
+}
+
+/** A time of at least 250 ms in which the workload kept trying, and nothing was served. */
+export interface Outage {
+  /** The virtual time of its start. */
+  readonly startNs: number;
+  /** The virtual time of its end, or of the last attempt in it. */
+  readonly endNs: number;
+  /** The trace event that invoked its first attempt. */
+  readonly event: number;
+  /**
+   * How it ended: an operation was `served`, or the clients `stopped` first. It is `never` if they still
+   * tried in vain after the faults were healed.
+   */
+  readonly end: 'served' | 'stopped' | 'never';
+}
+
+/** The length of an outage, and how it ended. */
+export interface OutageSummary extends Pick<Outage, 'end'> {
+  /** Its length in virtual time. It is a lower bound, unless `end` is `served`. */
+  readonly durationNs: number;
+}
+
+/** The longest outage of a run. */
+export interface LongestOutage extends OutageSummary, Pick<Outage, 'startNs'> {
+  /** The labels of the faults that were active in it. The one nearest to its start comes first. */
+  readonly faults: readonly StructuredMessage[];
+}
+
+/** A fault as a reader counts it: with both directions of a partition, and from its start to its repair. */
+export interface RunFault {
+  /** The virtual time of its injection. */
+  readonly atNs: number;
+  /** When it ended. This equals `atNs` if it has no duration, or if nothing has repaired it. */
+  readonly endNs: number;
+  /** Its first trace event. */
+  readonly event: number;
+  /** Its family, such as `partition`. For a fault that a service defines, its kind. */
+  readonly family: string;
+  /** A short description, such as `isolate n1 (leader)`. */
+  readonly label: StructuredMessage;
+  /** The lanes of its machines, or of the smaller side of its links. */
+  readonly targets: readonly number[];
+  /** Whether its only target was a leader. */
+  readonly isOnLeader: boolean;
+  /** The longest outage that overlapped it. Absent if none did. */
+  readonly outage?: OutageSummary;
+  /** The first machine that took over as a leader before the next fault. Absent if none did. */
+  readonly elected?: string;
 }
 
 /** The totals of a run: its length in virtual time, and counts of events, operations, messages and faults. */
@@ -314,6 +351,12 @@ export interface RunSummary {
   readonly service?: ServiceSummary;
   /** The calls that the programs made themselves. Absent in the same cases. */
   readonly calls?: Pick<ServiceSummary, 'attempts' | 'served'>;
+  /** The faults in time order, without repairs. Absent in the state that properties read. */
+  readonly faults?: readonly RunFault[];
+  /** The outages in time order. Absent in the same case. */
+  readonly outages?: readonly Outage[];
+  /** The elections in the fault phase, without each service's first. Absent too if no machine ever led. */
+  readonly leaderChanges?: number;
   /** The result of the scenario's `metrics`, which by default is a `Measurement`. Absent if it is empty. */
   readonly metrics?: Readonly<Record<string, number>>;
   /** The number of network messages. */
@@ -324,8 +367,6 @@ export interface RunSummary {
   readonly crashes: number;
   /** etcd's final store revision, or 0 without etcd. */
   readonly revision: number;
-  /** The longest recovery. Absent after a violation, and if there was no fault or nothing to recover. */
-  readonly recovery?: RecoveryTime;
   /** The name of each failpoint (a named place in the code) that fired. Absent if none did. */
   readonly firedFailpoints?: readonly string[];
   /** The times that etcd was rebuilt from older data. Absent if it never was. */

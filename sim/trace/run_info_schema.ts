@@ -38,17 +38,17 @@ export const errorsSchema = arrayOf(
   z.object({ service: text, text, stack: arrayOf(text), key: text, count }),
 );
 
+const outageEnd = z.enum(['served', 'stopped', 'never']);
+const outageSummary = z.object({ durationNs: count, end: outageEnd });
+
 /** The fields of a `RunSummary` that a swarm's results have too. */
 export const healthShape = {
   metrics: z.record(name, z.number()).optional(),
-  recovery: z.object({ subject: text, durationNs: z.number() }).optional(),
   service: z.optional(
     z.object({
       attempts: count,
       served: count,
-      outages: count,
-      longestOutageNs: count,
-      medianLatencyNs: count,
+      longestOutage: outageSummary.extend({ startNs: count, faults: arrayOf(message) }).optional(),
     }),
   ),
 };
@@ -80,7 +80,7 @@ export const activitySchema = z.object({
   faults: z.record(name, count),
   idleFaults: z.optional(arrayOf(name)),
   machines: z.optional(arrayOf(text)),
-  impacts: z.optional(arrayOf(z.tuple([name, text.nullable(), count, count, count, count.nullable()]))),
+  tries: z.optional(arrayOf(z.tuple([name, text.nullable(), count]))),
   expectsFaults: flag,
   exercised: exercisedSchema.optional(),
   pairs: z.object({ seen: arrayOf(count), tried: arrayOf(count) }).optional(),
@@ -320,6 +320,23 @@ const runInfo = z.object({
     traceEvents: count,
     operations: z.object({ ok: count, fail: count, unknown: count }),
     ...healthShape,
+    faults: z.optional(
+      arrayOf(
+        z.object({
+          atNs: count,
+          endNs: count,
+          event: count,
+          family: name,
+          label: message,
+          targets: arrayOf(count),
+          isOnLeader: flag,
+          outage: outageSummary.optional(),
+          elected: name.optional(),
+        }),
+      ),
+    ),
+    outages: z.optional(arrayOf(z.object({ startNs: count, endNs: count, event: count, end: outageEnd }))),
+    leaderChanges: count.optional(),
     calls: z.optional(z.object({ attempts: count, served: count })),
     messages: z.object({ sent: count, delivered: count, dropped: count }),
     elections: count,

@@ -33,7 +33,7 @@ describePage('the first screen of a passing run', (stage) => {
 
     const axis = (): Promise<string | null> => page.locator('.axis').textContent();
     const whole = await axis();
-    await page.locator('.chapter', { hasText: '(the leader)' }).first().press('Enter');
+    await page.locator('.chapter', { hasText: '(leader)' }).first().press('Enter');
     await drawn(page);
     expect(await axis()).not.toBe(whole);
     expect(await legend(page)).toContain('write');

@@ -94,7 +94,10 @@ it('varies a flag of a built-in scenario', () => {
 
 it('fails with a run, which keeps its metrics and exports as a test', () => {
   const { code, results } = compare('./pause.mjs --vary pauseMs=100,800 --seeds 1');
-  expect([code, results?.[1]]).toMatchObject([1, { passed: false, metrics: { openOutageMs: 0 } }]);
+  expect([code, results?.[1]]).toMatchObject([
+    1,
+    { passed: false, metrics: { longestOutageMs: expect.closeTo(800, -2.5) as number } },
+  ]);
   expect(detcd('export').out).toContain('The new test fails as expected');
 });
 

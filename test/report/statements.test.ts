@@ -129,8 +129,8 @@ function checkChapters(model: RunModel): void {
     ({ isServed, lane }) => isServed && (metrics.subject === 'calls' || lanes[lane]?.kind === 'client'),
   );
   expect(metrics.servedNs).toHaveLength(operations.length > 0 ? served.length : summary.messages.delivered);
-  expect([metrics.service, metrics.calls]).toEqual([summary.service, summary.calls]);
-  for (const { startNs, endNs } of metrics.outages)
+  expect(eventsAs('fault')).toHaveLength(summary.faults?.length ?? NaN);
+  for (const { startNs, endNs } of model.figures.outages)
     expect(served.filter((each) => each.endNs > startNs && each.endNs < endNs)).toEqual([]);
 }
 

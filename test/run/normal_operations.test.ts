@@ -105,13 +105,8 @@ describe('a kind of operation', () => {
     expect(infoOf(failsUntil(Infinity), { operationKind }).verdict.passed).toBe(true);
   });
 
-  it('states its time to recover, which `recoverWithinMs` limits in both directions', () => {
-    const { verdict, summary } = infoOf(failsUntil(14_000));
-    expect(verdict.passed).toBe(true);
-    expect(summary.recovery).toEqual({
-      subject: 'write',
-      durationNs: expect.closeTo(9.9e9, -8.5) as number,
-    });
+  it('has a deadline that `recoverWithinMs` moves in both directions', () => {
+    expect(infoOf(failsUntil(14_000)).verdict.passed).toBe(true);
     expect(idsOf(infoOf(failsUntil(14_000), { recoverWithinMs: 9000 }))).toEqual(['workload/serves-again']);
     expect(idsOf(infoOf(failsUntil(50_000)))).toEqual(['workload/serves-again']);
     expect(idsOf(infoOf(failsUntil(50_000), { recoverWithinMs: 60_000 }))).toEqual([]);

@@ -46,22 +46,20 @@ const statusOf = ({ checks }: ReturnType<typeof run>) =>
 
 describe('measure', () => {
   const measured = (filter: OperationFilter) =>
-    run({ ...store(100), metrics: ({ measure }) => measure(filter) }).summary.metrics as Measurement;
+    run({ ...store(400), metrics: ({ measure }) => measure(filter) }).summary.metrics as Measurement;
 
-  it.each([{ kind: 'set' }, { client: 1 }])('sees 100 ms without writes in %o', (filter) => {
-    const { longestOutageMs, recoveryMs, availability, openOutageMs } = measured(filter);
-    expect(longestOutageMs).toBeGreaterThan(75);
-    expect(recoveryMs).toBeGreaterThan(longestOutageMs);
-    expect(recoveryMs).toBeLessThan(125);
-    expect(availability).toBeCloseTo(0.94, 1);
-    expect(openOutageMs).toBe(0);
+  it.each([{ kind: 'set' }, { client: 1 }])('sees 400 ms without writes in %o', (filter) => {
+    const { longestOutageMs, availability } = measured(filter);
+    expect(longestOutageMs).toBeGreaterThan(375);
+    expect(longestOutageMs).toBeLessThan(425);
+    expect(availability).toBeCloseTo(0.79, 1);
   });
 
-  it.each([{ kind: 'get' }, { client: 2 }, { client: 1, toMs: 900 }, { client: 1, fromMs: 1300 }])(
+  it.each([{ kind: 'get' }, { client: 2 }, { client: 1, toMs: 900 }, { client: 1, fromMs: 1500 }])(
     'sees none in %o',
     (filter) => {
-      const { longestOutageMs, availability, p50Ms, p99Ms, maxMs } = measured(filter);
-      expect([availability, longestOutageMs]).toEqual([1, maxMs]);
+      const { longestOutageMs, availability, p50Ms, p99Ms } = measured(filter);
+      expect([availability, longestOutageMs]).toEqual([1, 0]);
       expect(p50Ms).toBeLessThan(p99Ms);
     },
   );
@@ -130,10 +128,13 @@ describe('an objective', () => {
       ).toBe(status);
   });
 
-  it.each(['p95Ms', 'longestOutage'])('on the unknown figure %s is a usage error', (name) => {
-    const check = ({ measure }: RunState) => !(Reflect.get(measure(), name) > 0);
-    expect(() => run({ ...store(0), check })).toThrow(`no figure "${name}"`);
-  });
+  it.each(['p95Ms', 'longestOutage', 'recoveryMs', 'openOutageMs'])(
+    'on the unknown figure %s is a usage error',
+    (name) => {
+      const check = ({ measure }: RunState) => !(Reflect.get(measure(), name) > 0);
+      expect(() => run({ ...store(0), check })).toThrow(`no figure "${name}"`);
+    },
+  );
 
   it.each([
     [1000, []],
@@ -188,7 +189,7 @@ describe('on etcd', { tags: 'slow' }, () => {
   it.each([1, 2, 3])('the recovery phase adds no outage and no election (seed %i)', (seed) => {
     const { passed, summary } = run(losingLeader('stop'), { seed });
     expect([passed, summary.metrics?.['leaderChanges']]).toEqual([true, 1]);
-    expect(summary.service?.longestOutageNs).toBeLessThan(700e6);
+    expect(summary.service?.longestOutage?.durationNs ?? 0).toBeLessThan(700e6);
   });
 
   it('the availability counts a client that stalls while another is served', () => {
@@ -241,6 +242,6 @@ describe('on etcd', { tags: 'slow' }, () => {
       },
     });
     expect(statusOf(result)).toBe('unknown');
-    expect(result.summary.metrics?.['openOutageMs']).toBeGreaterThan(300);
+    expect(result.summary.service?.longestOutage?.end).toBe('stopped');
   });
 });

@@ -53,15 +53,12 @@ it('lists everything that was left out', () => {
   expect(noteLines(verdictOf([result('a', 1, { warnings })], 'test')).at(-1)).toBe('left out: d');
 });
 
-it('notes the same longest outage as the metrics', () => {
-  const service = { attempts: 10, served: 9, outages: 1, longestOutageNs: 7e9, medianLatencyNs: 1 };
-  const runs = [result('a', 1, { service, metrics: { longestOutageMs: 5000 } })];
-  expect(verdictOf(runs, 'test').service?.longestOutageNs).toBe(5e9);
-});
-
-it('does not note a recovery that took no time', () => {
-  const recovery = { subject: 'GET /', durationNs: 0 };
-  expect(verdictOf([result('a', 1, { recovery })], 'test').recovery).toBeUndefined();
+it('notes an outage that never ended before any longer one', () => {
+  const runs = (['served', 'never', 'stopped'] as const).map((end, seed) => {
+    const longestOutage = { startNs: 0, durationNs: end === 'never' ? 1e9 : 9e9, end, faults: [] };
+    return result('a', seed, { service: { attempts: 10, served: 9, longestOutage } });
+  });
+  expect(verdictOf(runs, 'test').service?.longestOutage).toMatchObject({ end: 'never', seed: '1' });
 });
 
 it('prints a lost subject once, for a run and for a swarm', () => {
@@ -79,8 +76,11 @@ it('groups the notes over seeds, in any batches', () => {
       warnings: seed === 1 ? [] : [{ ...msg('test/exit', 'exited {seed} times', { seed }), kind: 'excused' }],
       errors: [{ service: 'api', text: 'TypeError: x', stack: ['at api.mjs:6'], key: 'x', count: 2 }],
       checks: { 'not applicable': ['raft/log'] },
-      recovery: { subject: `GET /${seed}`, durationNs: (seed % 3) * 1e9 },
-      service: { attempts: 10, served: 9, outages: 1, longestOutageNs: seed * 1e9, medianLatencyNs: 1 },
+      service: {
+        attempts: 10,
+        served: 9,
+        longestOutage: { startNs: 0, durationNs: seed * 1e9, end: 'served', faults: [] },
+      },
     }),
   );
   const verdict = verdictOf(runs, 'test');
@@ -92,8 +92,8 @@ it('groups the notes over seeds, in any batches', () => {
     '    at api.mjs:6',
     'not applicable: raft/log (3 runs)',
     'excused in 2 of 3 runs (a seed 2): exited 2 times',
-    'operations: 27 of 30 served, longest outage 3 s (a seed 3)',
-    'longest recovery: 2 s, GET /2 (a seed 2)',
+    'operations: 27 of 30 served',
+    'longest outage: 3 s (a seed 3)',
   ]);
 });
 

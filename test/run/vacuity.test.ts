@@ -306,7 +306,7 @@ it('the summary of a pass counts faults by family, without their repairs', () =>
 });
 
 it("the summary of a pass counts the workload's operations, without the programs' own calls", () => {
-  const service = { attempts: 4, served: 3, outages: 0, longestOutageNs: 0, medianLatencyNs: 1 };
+  const service = { attempts: 4, served: 3 };
   const results = resultsOf({ machines: { app: callback(() => ({})) }, durationMs: 100 });
   expect(summarizePass(results.map((each) => ({ ...each, operations: 50, service })))).toMatch(
     /^12 operations/,

@@ -86,8 +86,8 @@ it('etcd serves nothing without a leader', { tags: 'slow' }, () => {
     }),
   );
   expect(summary.operations.fail).toBeGreaterThan(10);
-  expect(summary.service).toMatchObject({ served: summary.operations.ok, outages: 1 });
-  expect(summary.service?.longestOutageNs).toBeGreaterThan(2.8e9);
+  expect([summary.service?.served, summary.outages?.length]).toEqual([summary.operations.ok, 1]);
+  expect(summary.service?.longestOutage?.durationNs).toBeGreaterThan(2.8e9);
 });
 
 describe("a program's own calls", { tags: 'slow' }, () => {

@@ -20,9 +20,9 @@ export const pausedStore = {
  * Asserts the outage of `pausedStore`. The client may sleep for 100 ms at each end, and an attempt that starts
  * in the last 200 ms is served.
  */
-export function expectOutageOfPause({ service }: RunSummary): void {
-  expect(service?.outages).toBe(1);
-  expect(service?.longestOutageNs).toBeGreaterThan(1.6e9);
-  expect(service?.longestOutageNs).toBeLessThan(2.1e9);
-  expect(service?.medianLatencyNs).toBeLessThan(20e6);
+export function expectOutageOfPause({ service, outages, metrics }: RunSummary): void {
+  expect(outages).toHaveLength(1);
+  expect(service?.longestOutage?.durationNs).toBeGreaterThan(1.6e9);
+  expect(service?.longestOutage?.durationNs).toBeLessThan(2.1e9);
+  expect(metrics?.['p50Ms']).toBeLessThan(20);
 }

@@ -90,7 +90,7 @@ describe('chapters', () => {
     expect(lines(failover())).toEqual([
       ['10 n1 is elected in term 2'],
       [
-        '3000 isolate n1 (the leader), for 3 s',
+        '3000 isolate n1 (leader), for 3 s',
         '3000 nothing is served for 1.2 s',
         '4100 n2 is elected in term 3',
       ],
@@ -110,7 +110,7 @@ describe('chapters', () => {
     ];
     const others = [...pause(3000, 2, 200), ...pause(3010, 3, 200), ...pause(3220, 2, 200)];
     expect(lines(runOf([leads(10, 1, 2), ...others, ...pause(3100, 1, 50)])).flat()).toContainEqual(
-      expect.stringContaining('pause n1 (the leader)'),
+      expect.stringContaining('pause n1 (leader)'),
     );
   });
 
@@ -169,7 +169,7 @@ describe('chapters', () => {
 
 describe('an outage', () => {
   const outages = (...steps: Step[]): unknown[] =>
-    runOf(steps).metrics.outages.map(({ startNs, endNs }) => [startNs / ms, endNs / ms]);
+    runOf(steps).figures.outages.map(({ startNs, endNs }) => [startNs / ms, endNs / ms]);
   const inPause = (...steps: Step[]): unknown[] =>
     outages(...steady(0, 1000), ...steps, ...steady(5000, 6000));
 
@@ -201,8 +201,8 @@ describe('an outage', () => {
   it('is not an operation that the workload abandons when it stops', () => {
     const steps = [...steady(0, 6000), ...call(5990, 0).slice(0, 1), leads(9000, 1, 2)];
     const { options } = headOf({ virtualMs: 6000 });
-    expect(runOf(steps, { options }).metrics.outages).toEqual([]);
-    expect(runOf(steps).metrics.outages).toMatchObject([{ isFinal: true }]);
+    expect(runOf(steps, { options }).figures.outages).toEqual([]);
+    expect(runOf(steps).figures.outages).toMatchObject([{ end: 'stopped' }]);
   });
 
   it('is not the startup, unless a fault prolongs it or it never ends', () => {
@@ -218,7 +218,7 @@ describe('the summary', () => {
     const model = failover();
     expect(describeResponse(model, chaptersOf(model)).slice(0, 2)).toEqual([
       '157 of 157 operations were served.',
-      'There was one outage, of 1.2 s.',
+      'Longest outage: 1.2 s, during isolate n1 (leader).',
     ]);
     expect(faultCounts(model)).toEqual([['partition', 1]]);
   });

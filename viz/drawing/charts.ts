@@ -3,7 +3,7 @@
  * comes from model/metrics.ts.
  */
 import { tickStep } from 'd3';
-import { formatSpan } from '../model/chapters.ts';
+import { formatSpan } from '../../sim/trace/service_text.ts';
 import { formatCount, t } from '../model/text.ts';
 import { addCounts, lowerBound } from '../model/trace.ts';
 import { font, type Frame, stretch, xOf } from './frame.ts';
@@ -176,7 +176,7 @@ function drawOutages(frame: Frame, row: Row): void {
   const { context, palette } = frame;
   const labelFont = font(10.5, 600);
   Object.assign(context, { textAlign: 'center', textBaseline: 'middle' });
-  for (const { startNs, endNs } of frame.model.metrics.outages) {
+  for (const { startNs, endNs } of frame.model.figures.outages) {
     const seen = stretch(frame, startNs, endNs);
     if (seen === null) continue;
     frame.drawn.add('outage');

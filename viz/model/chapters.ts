@@ -10,12 +10,12 @@
  *
  * An incident is a fact of the trace. Its place in a chapter says when it happened, and not what caused it.
  */
-import { formatShortDuration } from '../../sim/faults/fault.ts';
-import type { Outage } from '../../sim/trace/availability.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
+import type { Outage, RunFault } from '../../sim/trace/run_info.ts';
+import { describeOutage, formatSpan } from '../../sim/trace/service_text.ts';
 import { describeTerm, laneName } from './describe_event.ts';
-import type { Flag, FlaggedFault } from './flags.ts';
-import { Role, spanAt } from './members.ts';
+import { type Flag, severeFamilies } from './flags.ts';
+import { Role } from './members.ts';
 import type { RunModel } from './run_model.ts';
 import { t, translated, translatedMessage } from './text.ts';
 
@@ -106,29 +106,27 @@ function highlightsOf(incidents: readonly Incident[]): Incident[] {
 
 /** Returns all incidents of a run in time order. */
 function incidentsOf(model: RunModel): Incident[] {
-  const faultsNs = model.flags.flatMap(({ kind, atNs }) => (kind === 'fault' ? atNs : []));
+  const { faults, outages } = model.figures;
+  const faultsNs = faults.map(({ atNs }) => atNs);
   return [
+    ...faults.map((fault) => faultIncident(fault, model.durationNs)),
     ...model.flags.flatMap((flag) => flagIncident(model, flag)),
-    ...model.metrics.outages.map((outage) => outageIncident(outage, faultsNs)),
+    ...outages.map((outage) => outageIncident(outage, faultsNs)),
     ...leaderChanges(model),
     ...exits(model, new Set(faultsNs)),
   ].sort((a, b) => a.atNs - b.atNs);
 }
 
+function faultIncident({ atNs, endNs, event, family, label, isOnLeader }: RunFault, runNs: number): Incident {
+  const rank = !severeFamilies.has(family) ? 0 : isOnLeader ? 2 : 1;
+  const describe = (): string =>
+    endNs > atNs ? t`${translatedMessage(label)}, for ${formatSpan(endNs - atNs)}` : translatedMessage(label);
+  return { kind: 'fault', atNs, endNs, event, weight: endNs - atNs + rank * runNs, describe };
+}
+
 function flagIncident(model: RunModel, flag: Flag): Incident | [] {
-  const { kind, atNs, event, fault } = flag;
-  if (fault !== undefined) {
-    const rank = !fault.isSevere ? 0 : hitsLeader(model, flag) ? 2 : 1;
-    const weight = fault.endNs - atNs + rank * model.durationNs;
-    return {
-      kind: 'fault',
-      atNs,
-      endNs: fault.endNs,
-      event,
-      weight,
-      describe: () => describeFault(model, flag, fault),
-    };
-  }
+  const { kind, atNs, event } = flag;
+  if (kind === 'fault') return [];
   // A script's notes repeat its faults.
   if (kind === 'note' && model.trace.kinds[event] !== Kind.fault) return [];
   const describe = (): string => translatedMessage(flag.description) || translated(flag.label);
@@ -136,44 +134,18 @@ function flagIncident(model: RunModel, flag: Flag): Incident | [] {
   return { kind: kind === 'violation' ? kind : 'note', atNs, endNs: atNs, event, weight, describe };
 }
 
-/** Whether the only target of a fault was a leader just before it. */
-function hitsLeader({ lives }: RunModel, { atNs, fault }: Flag): boolean {
-  const [target = -1, other] = fault?.targets ?? [];
-  return other === undefined && spanAt(lives.get(target)?.roles ?? [], atNs - 1)?.role === Role.leader;
-}
-
-/** Describes a fault briefly: "isolate n2 (the leader), for 3.5 s". Selecting its event shows the details. */
-function describeFault(model: RunModel, flag: Flag, fault: FlaggedFault): string {
-  const { family, effect, isolates, endNs, targets } = fault;
-  const name = laneName(model, targets[0] ?? -1);
-  const endsWithName = isolates || ['crash', 'kill', 'pause'].includes(family);
-  const what = isolates
-    ? t`isolate ${name}`
-    : translatedMessage(endsWithName ? flag.shortDescription : effect);
-  const whom = !hitsLeader(model, flag)
-    ? what
-    : endsWithName
-      ? t`${what} (the leader)`
-      : t`${what} (${name} is the leader)`;
-  return endNs > flag.atNs ? t`${whom}, for ${formatSpan(endNs - flag.atNs)}` : whom;
-}
-
-/** Formats a duration as a reader would round it: "1.2 s" or "460 ms". */
-export function formatSpan(lengthNs: number): string {
-  return formatShortDuration(Number(lengthNs.toPrecision(lengthNs < 1e10 ? 2 : 3)));
-}
-
 /** Chapters give times in tenths of a second. */
 const simultaneousNs = 50_000_000;
 
-function outageIncident({ startNs, endNs, isFinal, event }: Outage, faultsNs: readonly number[]): Incident {
+function outageIncident({ startNs, endNs, end, event }: Outage, faultsNs: readonly number[]): Incident {
   // The fault that interrupts the service may come just after the last success. Listing the outage first
   // would put it in the chapter before that fault.
   const atNs =
     faultsNs.find((faultNs) => faultNs >= startNs && faultNs < startNs + simultaneousNs) ?? startNs;
-  const length = formatSpan(endNs - startNs);
   const describe = (): string =>
-    isFinal ? t`nothing is served any more` : t`nothing is served for ${length}`;
+    end === 'never'
+      ? t`nothing is served any more`
+      : t`nothing is served for ${translatedMessage(describeOutage({ durationNs: endNs - startNs, end }))}`;
   return { kind: 'outage', atNs, endNs, event, weight: endNs - startNs, describe };
 }
 

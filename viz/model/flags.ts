@@ -6,10 +6,8 @@ import { type FaultGroup, groupFaults } from '../../sim/trace/fault_groups.ts';
 import { familyOf, isRepair } from '../../sim/faults/classify.ts';
 import { type FaultAction, isSetting } from '../../sim/faults/schedule.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
-import type { RunInfo, Verdict } from '../../sim/trace/run_info.ts';
+import type { RunFault, RunInfo, Verdict } from '../../sim/trace/run_info.ts';
 import { flagEvents } from './faults.ts';
-import { isMachine } from './lanes.ts';
-import type { MemberLife } from './members.ts';
 import { eventsOf, type TraceView } from './trace.ts';
 import type { StructuredMessage } from '../../sim/base/message.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
@@ -34,23 +32,14 @@ export interface Flag {
   readonly fault?: FlaggedFault;
 }
 
-/** A fault as a reader counts it: with both directions of a partition, and from its start to its repair. */
-export interface FlaggedFault {
-  /** Its family, such as `partition`. For a fault that a service defines, its kind. */
-  readonly family: string;
+/** The fault that a flag stands for. */
+export interface FlaggedFault extends Pick<RunFault, 'family' | 'endNs' | 'targets'> {
   /** Whether it stops a machine or partitions it. Such a fault is shown before all others. */
   readonly isSevere: boolean;
-  /** A description in words, such as "partition n2 from n1, n3". */
-  readonly effect: StructuredMessage;
-  /** Whether it partitions one machine from all other machines, in both directions. */
-  readonly isolates: boolean;
-  /** When it ended. This equals its start if it has no duration, or if nothing repaired it. */
-  readonly endNs: number;
-  /** The lanes of its machines, or of the smaller side of its links. */
-  readonly targets: readonly number[];
 }
 
-const severeFamilies = new Set(['crash', 'kill', 'stop', 'upgrade', 'pause', 'partition']);
+/** The families of the faults that stop a machine or partition it. */
+export const severeFamilies = new Set(['crash', 'kill', 'stop', 'upgrade', 'pause', 'partition']);
 
 /** Returns the flags for faults, reached goals, violations and notes, in time order. */
 export function flagsOf(
@@ -108,8 +97,6 @@ function faultFlag(
       fault: {
         family,
         isSevere: severeFamilies.has(family),
-        effect: long,
-        isolates: false,
         endNs: atNs,
         targets: [],
       },
@@ -122,40 +109,13 @@ function faultFlag(
 }
 
 /** Adds each fault's end and targets to its flag. */
-export function withFaultEnds(
-  flags: readonly Flag[],
-  trace: TraceView,
-  info: RunInfo,
-  lives: ReadonlyMap<number, MemberLife>,
-): readonly Flag[] {
-  const groups = new Map(faultGroupsIn(trace, info).map((group) => [group.event, group]));
-  const machines = info.lanes.filter(isMachine).map(({ id }) => id);
-  const latest = new Map<string, number>();
-  // Go backwards, so that a fault ends where the next one of its kind replaces it on the same lanes.
-  return flags
-    .toReversed()
-    .map((flag) => {
-      const group = groups.get(flag.events.find((event) => groups.has(event)) ?? -1);
-      if (flag.fault === undefined || group === undefined) return flag;
-      const { kind, lanes, atNs, effect, targets } = group;
-      // A process that a supervisor restarts has no repair in the trace, so its lane knows better.
-      const gapEndsNs = lanes.flatMap(
-        (lane) =>
-          lives.get(lane)?.gaps.find((gap) => gap.event > flag.event && gap.startNs === atNs)?.endNs ?? [],
-      );
-      const ownNs =
-        group.isOnLinks || gapEndsNs.length === 0 ? (group.endNs ?? atNs) : Math.max(...gapEndsNs);
-      const key = `${kind} ${lanes.join()} ${targets.join()}`;
-      const endNs = Math.min(ownNs, latest.get(key) ?? Infinity);
-      latest.set(key, atNs);
-      const isolates =
-        group.isTwoWayPartition &&
-        targets.length === 1 &&
-        machines.includes(targets[0] as number) &&
-        machines.every((machine) => lanes.includes(machine));
-      return { ...flag, fault: { ...flag.fault, effect, isolates, endNs, targets } };
-    })
-    .toReversed();
+export function withFaultEnds(flags: readonly Flag[], faults: readonly RunFault[]): readonly Flag[] {
+  const byEvent = new Map(faults.map((fault) => [fault.event, fault]));
+  return flags.map((flag) => {
+    const fault = byEvent.get(flag.events.find((event) => byEvent.has(event)) ?? -1);
+    if (flag.fault === undefined || fault === undefined) return flag;
+    return { ...flag, fault: { ...flag.fault, endNs: fault.endNs, targets: fault.targets } };
+  });
 }
 
 function annotationFlag(trace: TraceView, event: number, kind: number): Flag {

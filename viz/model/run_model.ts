@@ -4,7 +4,8 @@ import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Lane } from '../../sim/base/lane.ts';
 import type { LaneSyncs } from './disk.ts';
 import type { CutSpan } from './faults.ts';
-import { type Flag, flagsOf, withFaultEnds, withViolations } from './flags.ts';
+import { measureRun, type RunFigures } from '../../sim/trace/run_figures.ts';
+import { faultGroupsIn, type Flag, flagsOf, withFaultEnds, withViolations } from './flags.ts';
 import { hasRoles, type LaneProgress, type MemberLife } from './members.ts';
 import type { MessageTable } from './messages.ts';
 import type { Metrics } from './metrics.ts';
@@ -13,7 +14,7 @@ import type { RareEvents } from './rare.ts';
 import { ColumnTrace, type Groups, Effects, type TimeIndex } from './trace.ts';
 import type { ViewHistory } from './view_history.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
-import { isEtcdMember, isMachine } from './lanes.ts';
+import { isEtcdMember, isMachine, isRecordedHistory } from './lanes.ts';
 
 /**
  * Everything that the viewer draws, as plain data. Large data is in typed arrays, so that a worker can
@@ -55,6 +56,8 @@ export interface RunModel extends Omit<RunColumns, 'trace' | 'operations' | 'fla
   readonly clients: readonly Lane[];
   readonly operations: OperationTable;
   readonly effects: Effects;
+  /** The faults, the outages and the totals. */
+  readonly figures: RunFigures;
   /**
    * The history of the machines' views, which the stage draws. Only a run that the viewer simulated or
    * replayed has this.
@@ -67,12 +70,23 @@ export function hasElections({ members, lives }: RunModel): boolean {
   return members.length > 0 || [...lives.values()].some(hasRoles);
 }
 
+/** A simulated run has measured itself. A file from another source has only its events. */
+function figuresOf(trace: ColumnTrace, info: RunInfo, faultsEndNs: number): RunFigures {
+  const { faults, outages } = info.summary;
+  if (faults !== undefined && outages !== undefined) return { ...info.summary, faults, outages };
+  const phases = { faultsEndNs, measured: { fromNs: 0, toNs: Infinity } };
+  const figures = measureRun({ trace, info }, faultGroupsIn(trace, info), builtInFaults, phases);
+  return isRecordedHistory(info.lanes) ? { ...figures, outages: [] } : figures;
+}
+
 export function modelOfColumns(columns: RunColumns): RunModel {
   const { info, flagged, messages, byKind, ...derived } = columns;
   builtInFaults.checkRecorded(info);
   const trace = new ColumnTrace(columns.trace, byKind);
+  const figures = figuresOf(trace, info, derived.metrics.faultsEndNs);
   return {
     ...derived,
+    figures,
     messages: {
       ...messages,
       ownTypes: info.messageTypes ?? [],
@@ -80,10 +94,7 @@ export function modelOfColumns(columns: RunColumns): RunModel {
     },
     info,
     trace,
-    flags: withViolations(
-      withFaultEnds(flagsOf(trace, info, flagged), trace, info, derived.lives),
-      info.verdict,
-    ),
+    flags: withViolations(withFaultEnds(flagsOf(trace, info, flagged), figures.faults), info.verdict),
     machines: info.lanes.filter(isMachine),
     members: info.lanes.filter(isEtcdMember),
     clients: info.lanes.filter((lane) => lane.kind === 'client'),

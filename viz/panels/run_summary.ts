@@ -1,14 +1,23 @@
 /** The top of the inspector while nothing is selected: what happened in the run, in totals and by chapter. */
 import { groupBy } from '../../sim/base/group_by.ts';
 import type { Family } from '../../sim/faults/classify.ts';
+import { describeLongestOutage, formatSpan } from '../../sim/trace/service_text.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { clampWindow, type TimeWindow } from '../drawing/frame.ts';
 import { section } from '../drawing/parts.ts';
 import type { Session } from '../drawing/session.ts';
-import { type Chapter, chaptersOf, formatSpan, type Incident } from '../model/chapters.ts';
+import { type Chapter, chaptersOf, type Incident } from '../model/chapters.ts';
 import { isRecordedHistory } from '../model/lanes.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { formatCount, plainName, t, tickText, translatable, translated } from '../model/text.ts';
+import {
+  formatCount,
+  plainName,
+  t,
+  tickText,
+  translatable,
+  translated,
+  translatedMessage,
+} from '../model/text.ts';
 
 /** The kinds of fault that etcd adds, and whose names do not explain themselves. */
 type EtcdKind =
@@ -43,8 +52,8 @@ const familyNames: Readonly<Record<Exclude<Family, 'service'> | EtcdKind, string
 };
 
 /** Returns the number of faults in each family, most frequent first. */
-export function faultCounts({ flags }: RunModel): (readonly [name: string, count: number])[] {
-  const families = flags.flatMap(({ fault }) => fault?.family ?? []);
+export function faultCounts({ figures }: RunModel): (readonly [name: string, count: number])[] {
+  const families = figures.faults.map(({ family }) => family);
   const nameOf = (family: string): string =>
     translated(
       Object.hasOwn(familyNames, family)
@@ -73,20 +82,18 @@ export function exercisedFacts({ info }: RunModel): (readonly [label: string, na
 
 /** Describes how the system responded, in a few sentences. */
 export function describeResponse(
-  { info, metrics, flags, trace }: RunModel,
+  { info, metrics, figures, trace }: RunModel,
   chapters: readonly Chapter[],
 ): string[] {
-  const { service, calls, outages } = metrics;
+  const { service, calls, faults, leaderChanges = 0 } = figures;
   const all = chapters.flatMap(({ incidents }) => incidents);
-  const count = (kind: Incident['kind']): number => all.filter((each) => each.kind === kind).length;
   // A failpoint is armed by one event, and crashes its machine at a later one.
-  const armed = flags.filter(({ fault }) => fault?.family === 'failpoint');
+  const armed = faults.filter(({ family }) => family === 'failpoint');
   const exits = all.filter(
     ({ kind, atNs, event }) =>
       kind === 'exit' &&
-      !armed.some((flag) => flag.atNs <= atNs && flag.fault?.targets.includes(trace.lanes[event] as number)),
+      !armed.some((fault) => fault.atNs <= atNs && fault.targets.includes(trace.lanes[event] as number)),
   ).length;
-  const longest = formatSpan(service?.longestOutageNs ?? 0);
   const sentences = [
     ...(info.summary.restores ?? []).map(
       ({ atMs, lostWrites }) =>
@@ -97,16 +104,12 @@ export function describeResponse(
     metrics.subject === 'messages' &&
       info.summary.messages.sent > 0 &&
       t`${formatCount(info.summary.messages.dropped)} of ${formatCount(info.summary.messages.sent)} messages were lost.`,
-    outages.length === 1 && t`There was one outage, of ${longest}.`,
-    outages.length > 1 && t`There were ${outages.length} outages, of up to ${longest}.`,
-    outages.length === 0 &&
-      service !== undefined &&
-      service.served > 0 &&
+    service !== undefined &&
       !isRecordedHistory(info.lanes) &&
-      (service.served === service.attempts ? t`There was no outage.` : t`There was no total outage.`),
+      t`Longest outage: ${translatedMessage(describeLongestOutage(service.longestOutage))}.`,
     calls !== undefined &&
       t`${formatCount(calls.served)} of the programs’ ${formatCount(calls.attempts)} own calls were served.`,
-    count('election') > 0 && t`A leader was elected ${count('election')} times.`,
+    leaderChanges > 0 && t`Leader changes: ${leaderChanges}.`,
     exits > 0 && t`A machine went down ${exits} times apart from those faults.`,
   ];
   return sentences.filter((sentence) => sentence !== false);

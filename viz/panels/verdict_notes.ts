@@ -1,5 +1,4 @@
 /** The notes next to a verdict, for the pages of a run, a swarm and a fleet. */
-import { formatShortDuration } from '../../sim/faults/fault.ts';
 import type { Note, RunName, VerdictNotes } from '../../sim/trace/notes.ts';
 import { h } from '../drawing/dom.ts';
 import { formatCount, t, translatable, translated, translatedMessage } from '../model/text.ts';
@@ -19,7 +18,7 @@ const labels: Readonly<Record<Note['kind'], string>> = {
 const notesShown = 50;
 
 /** Lists the notes, or returns null if there are none. */
-export function noteList({ runs, notes, recovery, service }: VerdictNotes): HTMLElement | null {
+export function noteList({ runs, notes }: VerdictNotes): HTMLElement | null {
   const item = (label: string, text: string, { scenario, seed }: RunName, stack: readonly string[] = []) =>
     h(
       'p',
@@ -30,26 +29,6 @@ export function noteList({ runs, notes, recovery, service }: VerdictNotes): HTML
       ...stack.flatMap((frame) => [h('br', {}), h('code', {}, frame)]),
     );
   const items = [
-    ...(recovery
-      ? [
-          item(
-            t`longest recovery`,
-            `${formatShortDuration(recovery.durationNs)}, ${recovery.subject}`,
-            recovery,
-          ),
-        ]
-      : []),
-    ...(service
-      ? [
-          item(
-            t`operations`,
-            service.longestOutageNs === 0
-              ? t`${formatCount(service.served)} of ${formatCount(service.attempts)} operations were served.`
-              : t`${formatCount(service.served)} of ${formatCount(service.attempts)} served, longest outage ${formatShortDuration(service.longestOutageNs)}`,
-            service,
-          ),
-        ]
-      : []),
     ...notes
       .slice(0, notesShown)
       .map((note) =>

@@ -8,7 +8,7 @@ import { h, svg } from '../drawing/dom.ts';
 import { t, translated } from '../model/text.ts';
 import { openRun, runAt, runName, type TalliedSubject } from './open_run.ts';
 import { positionAfter, section } from './parts.ts';
-import { formatMetric, isMetricShown, metricLabel } from '../../sim/trace/service_text.ts';
+import { formatMetric, metricLabel } from '../../sim/trace/service_text.ts';
 
 type Row = Distribution & { readonly subject: TalliedSubject };
 /** Maps a value to a percentage of the width, so that a chart needs no redrawing when the window changes. */
@@ -24,9 +24,9 @@ export function distributionSection(subjects: readonly TalliedSubject[]): HTMLEl
   const rows = subjects.flatMap((subject) =>
     subject.tally.distributions.map((each) => ({ ...each, subject })),
   );
-  const charts = [...group(rows, ({ metric }) => metric)]
-    .filter(([metric, own]) => own.some((row) => isMetricShown(metric, row.max)))
-    .map(([metric, own]) => chart(metric, own, subjects.length > 1));
+  const charts = [...group(rows, ({ metric }) => metric)].map(([metric, own]) =>
+    chart(metric, own, subjects.length > 1),
+  );
   const hints = [
     t`Each dot opens a run. A red ring did not pass. The square and the bold figure are the median, and the bar is its 95% interval.`,
     rows.some(({ runs, points }) => runs > points.length)

@@ -1,12 +1,11 @@
 /** The sections about one test, scenario or variant: its findings, fault grid, properties and runs. */
-import { formatShortDuration } from '../../sim/faults/fault.ts';
 import type { GridCell, RunFinding, RunIndex } from '../../sim/trace/results.ts';
-import { group, scaleSqrt } from 'd3';
+import { group } from 'd3';
 import { type Child, h } from '../drawing/dom.ts';
 import { formatCount, t, translatable, translated, translatedMessage } from '../model/text.ts';
 import { noteList } from '../panels/verdict_notes.ts';
 import { openRun, runAt, runName, type TalliedSubject } from './open_run.ts';
-import { folded, percent, section, shareOfRuns, statusLabels, table, withArrowKeys } from './parts.ts';
+import { folded, section, shareOfRuns, statusLabels, table, withArrowKeys } from './parts.ts';
 
 function runButton(subject: TalliedSubject, index: RunIndex, kind: string, ...content: Child[]): HTMLElement {
   const title = runName(runAt(subject, index));
@@ -60,40 +59,21 @@ export function gridSection(subject: TalliedSubject): HTMLElement | null {
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
     .map(([family, own]) => [
       family,
-      ...machines.map((name) =>
-        gridCell(
-          subject,
-          own.find(({ machine }) => machine === name),
-        ),
-      ),
+      ...machines.map((name) => gridCell(own.find(({ machine }) => machine === name))),
     ]);
   const untested = untestedFamilies.map((family) => h('span', { class: 'untested' }, family));
-  return section(
-    t`Faults and machines`,
-    t`The requests that were served during each fault, and the worst time to recover after it. Faults can overlap. A cell opens its worst run.`,
-    [
-      withArrowKeys(h('div', { class: 'fault-grid' }, table([t`fault`, ...machines], rows))),
-      untested.length === 0
-        ? null
-        : h('p', { class: 'chips quiet' }, t`Not tested on any machine:`, ...untested),
-    ],
-  );
+  return section(t`Faults and machines`, t`The faults that reached each machine, in all runs.`, [
+    h('div', { class: 'fault-grid' }, table([t`fault`, ...machines], rows)),
+    untested.length === 0
+      ? null
+      : h('p', { class: 'chips quiet' }, t`Not tested on any machine:`, ...untested),
+  ]);
 }
 
-/** Maps the share of errors to the strength of a cell's colour. The root makes a small share visible. */
-const heatPercent = scaleSqrt([0, 1], [0, 55]);
-
-function gridCell(subject: TalliedSubject, cell: GridCell | undefined): HTMLElement {
-  if (cell === undefined) return h('span', { class: 'untested' }, t`not tested`);
-  const { tries, served, errors, recoveryNs, worst } = cell;
-  const requests = served + errors;
-  const facts = [t`${tries} tries`];
-  if (recoveryNs !== null)
-    facts.push(recoveryNs === 0 ? t`no outage after` : t`back in ${formatShortDuration(recoveryNs)}`);
-  const share = h('b', {}, requests === 0 ? t`no requests` : t`${percent(served, requests)} served`);
-  const button = runButton(subject, worst, 'tested', share, facts.join(' \u00b7 '));
-  button.style.setProperty('--heat', `${heatPercent(errors / Math.max(1, requests))}%`);
-  return button;
+function gridCell(cell: GridCell | undefined): HTMLElement {
+  return cell === undefined
+    ? h('span', { class: 'untested' }, t`not tested`)
+    : h('span', { class: 'tested' }, t`${cell.tries} tries`);
 }
 
 const propertiesShown = 8;
@@ -120,9 +100,8 @@ export function coverageSections(subject: TalliedSubject): Child[] {
       `${run.passed ? '\u2713' : '\u2717'} ${runName(run)}`,
     ),
   );
-  // The distributions and the table of properties replace some of the notes.
-  const { service: _service, recovery: _recovery, ...others } = subject.tally;
-  const notes = others.notes.filter(({ status }) => status !== 'not exercised');
+  // The table of properties replaces some of the notes.
+  const notes = subject.tally.notes.filter(({ status }) => status !== 'not exercised');
   const runsTitle =
     listed.length === runs ? t`Runs: ${formatCount(runs)}` : t`${formatCount(listed.length)} of ${runs} runs`;
   return [
@@ -131,7 +110,7 @@ export function coverageSections(subject: TalliedSubject): Child[] {
       folded(t`and ${rows.length - propertiesShown} more`, table(heads, rows.slice(propertiesShown))),
       table([t`goal`, t`reached in`], goalRows),
     ]),
-    section(t`Notes on the verdict`, '', [noteList({ ...others, notes })]),
+    section(t`Notes on the verdict`, '', [noteList({ ...subject.tally, notes })]),
     folded(runsTitle, withArrowKeys(h('p', { class: 'chips seeds' }, ...seeds))),
   ];
 }

@@ -152,7 +152,7 @@ export class OperationGoals {
 }
 
 class KindGoal implements LastingGoal {
-  readonly subject: string;
+  private readonly kind: string;
   /** When its first usual outcome since the last abnormal one ended. */
   recoveredNs: number | undefined;
   private readonly all: OperationGoals;
@@ -173,7 +173,7 @@ class KindGoal implements LastingGoal {
   constructor(all: OperationGoals, kind: string, normal: NormalOutcomes, earlier: readonly Attempt[]) {
     const { world, clients } = all;
     this.all = all;
-    this.subject = kind;
+    this.kind = kind;
     this.normal = normal;
     const ended = earlier.filter(({ endNs }) => endNs < Infinity);
     const [first, last] = [ended[0] as Attempt, ended.at(-1) as Attempt];
@@ -225,7 +225,7 @@ class KindGoal implements LastingGoal {
   }
 
   onMissed(): void {
-    const { all, failures, hung, subject: kind } = this;
+    const { all, failures, hung, kind } = this;
     const { world, recovery } = all;
     // An error response says more than a timeout.
     const { server, client, disposition, outcome, event } =
@@ -269,7 +269,7 @@ class KindGoal implements LastingGoal {
 
   conclude(): void {
     const { world } = this.all;
-    const fields = { kind: this.subject };
+    const fields = { kind: this.kind };
     if (this.recoveredNs !== undefined) return;
     if (this.failures.length >= streakMax || this.shortfalls >= this.normal.shortfallsMax)
       world.leaveUndecided(
@@ -300,7 +300,7 @@ class KindGoal implements LastingGoal {
     return [...clients.pending].filter(
       (each) =>
         (each.startNs >= world.healedNs || !endedSince.has(each.client)) &&
-        this.all.kindOf(each) === this.subject,
+        this.all.kindOf(each) === this.kind,
     );
   }
 

@@ -83,7 +83,6 @@ function goalOf(
   };
   const hasEndedForGood = (): boolean => normal === undefined && process.isFinished;
   return {
-    subject: name,
     get defaultMs() {
       return goals.defaultMs + bootMs;
     },

@@ -12,13 +12,13 @@ import { literal } from '../../base/literal.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { hintFor, nearName } from '../../base/near_name.ts';
 import {
-  type Attempt,
   type MeasuredOperations,
   type Measurement,
   measureOperations,
   type OperationFilter,
   readServiceEvents,
   type ServiceEvents,
+  workloadEventsOf,
 } from '../../trace/availability.ts';
 import type { PropertyReport } from '../../trace/violation.ts';
 import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
@@ -48,6 +48,8 @@ export class Objectives {
   private readonly kinds: () => OperationKinds;
   private readonly reads: FigureRead[] = [];
   private events: ServiceEvents | undefined;
+  /** False while the scenario's `metrics` runs, whose figures are reported and not checked. */
+  private isObjective = true;
 
   constructor(world: World, kinds: () => OperationKinds) {
     this.world = world;
@@ -80,11 +82,14 @@ export class Objectives {
     { metrics }: CompleteScenario,
     state: RunState,
   ): { metrics?: Record<string, number>; error?: Error } {
-    if (metrics === undefined) return { metrics: finiteOf(this.select({}).figures) };
+    this.isObjective = false;
     try {
+      if (metrics === undefined) return { metrics: finiteOf(this.select({}).figures) };
       return { metrics: finiteOf(checkInput(metricsSchema, metrics(state), 'the result of `metrics`')) };
     } catch (error) {
       return { error: error as Error };
+    } finally {
+      this.isObjective = true;
     }
   }
 
@@ -109,13 +114,13 @@ export class Objectives {
 
   private select(filter: OperationFilter): MeasuredOperations {
     const { kind, client } = filter;
-    const { trace, sizes } = this.world;
-    const events = (this.events ??= workloadEventsOf(this.world));
+    const { trace, sizes, lanes, faultsEndNs, measured } = this.world;
+    const events = (this.events ??= workloadEventsOf(readServiceEvents(trace, lanes, faultsEndNs), measured));
     const kinds = kind === undefined ? undefined : this.kinds();
     const selected = events.attempts
       .filter(({ lane }) => client === undefined || lane === sizes.machines + client)
       .filter(({ event }) => kind === undefined || kinds?.get(trace.arg(event, 0))?.includes(kind));
-    return measureOperations(events, selected, filter);
+    return measureOperations(events, selected, filter, this.isObjective);
   }
 
   private describeNoData({ figure, name }: FigureRead): StructuredMessage {
@@ -130,15 +135,6 @@ export class Objectives {
       { figure, fromNs, toNs, kinds: [...new Set([...this.kinds().values()].flat())] },
     );
   }
-}
-
-/** Reads the trace without the setup and the final reads. An operation that ended later counts as pending. */
-function workloadEventsOf({ trace, lanes, faultsEndNs, measured: { fromNs, toNs } }: World): ServiceEvents {
-  const events = readServiceEvents(trace, lanes, faultsEndNs);
-  const attempts = events.attempts
-    .filter(({ isOfWorkload, startNs }) => isOfWorkload && startNs >= fromNs && startNs < toNs)
-    .map((each): Attempt => (each.endNs > toNs ? { ...each, endNs: toNs, result: 'none' } : each));
-  return { ...events, attempts };
 }
 
 /** `undefined > 2000` is false, so the objective would hold. Libraries probe other names, such as `then`. */

@@ -18,14 +18,11 @@
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import type { RecoveryTime } from '../../trace/run_info.ts';
 import type { World } from '../world/world.ts';
 import { livenessDeadlineMs } from './deadline.ts';
 
 /** Something that must happen in the recovery phase. */
 export interface RecoveryGoal {
-  /** The name under which its time is reported, such as `GET /orders`. Without one, it is not reported. */
-  readonly subject?: string;
   /** The deadline that the user has given this goal (default: none). */
   readonly withinMs?: number | undefined;
   /** The deadline that follows from the service's configuration (default: the runner's). */
@@ -43,7 +40,7 @@ export interface RecoveryGoal {
 }
 
 /** A condition that must hold again, and keep holding. Its deadline counts from the healing. */
-export interface LastingGoal extends Pick<RecoveryGoal, 'subject' | 'defaultMs'> {
+export interface LastingGoal extends Pick<RecoveryGoal, 'defaultMs'> {
   /** Returns the last time at which it was seen not to hold: -Infinity if never, and Infinity if for good. */
   brokenNs(): number;
   /** Whether it is known to have held until `lastedNs`. It must return true in the end, or break again. */
@@ -74,8 +71,6 @@ interface WatchedGoal {
 
 /** The recovery goals of one run. */
 export class RecoveryGoals {
-  /** The goal that took longest to be met. */
-  longest: RecoveryTime | undefined;
   private readonly world: World;
   private readonly limits: { readonly durationMs: number; readonly recoverWithinMs?: number };
   private readonly isDraft: boolean;
@@ -127,11 +122,6 @@ export class RecoveryGoals {
     ];
   }
 
-  /** Records the time that something needed to recover. */
-  private record(subject: string, durationNs: number): void {
-    if (durationNs > (this.longest?.durationNs ?? -1)) this.longest = { subject, durationNs };
-  }
-
   /** Starts a goal's deadline now, without running the world. */
   watch(goal: RecoveryGoal): GoalStatus {
     const { world, pending } = this;
@@ -164,7 +154,6 @@ export class RecoveryGoals {
         held.status = 'missed';
       } else if (nowNs >= lastedNs && goal.isConfirmed(lastedNs)) {
         held.status = 'met';
-        if (goal.subject !== undefined) this.record(goal.subject, Math.max(0, brokenNs - world.healedNs));
       } else world.after(lookNs, look);
     };
     this.held.push(held);
@@ -197,12 +186,11 @@ export class RecoveryGoals {
   }
 
   private poll(watched: WatchedGoal): void {
-    const { goal, startNs } = watched;
+    const { goal } = watched;
     const { nowNs } = this.world.scheduler;
     if (goal.isMet()) {
       watched.status = 'met';
       this.pending.delete(watched);
-      if (goal.subject !== undefined) this.record(goal.subject, nowNs - startNs);
       return;
     }
     const backlog = goal.backlog?.() ?? Infinity;

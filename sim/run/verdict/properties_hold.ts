@@ -136,7 +136,7 @@ export class Liveness {
     this.isWorkloadOver = true;
     const again = this.properties
       .filter(({ first }) => first.status === 'met')
-      .map(({ goal: { subject: _subject, ...goal } }) => this.goals.watch(goal));
+      .map(({ goal }) => this.goals.watch(goal));
     this.goals.settle(again);
   }
 }
@@ -158,7 +158,6 @@ function declareEventually(
   world.declare(property);
   let lastFailure: Failure | undefined;
   return {
-    subject: id,
     isMet() {
       [lastFailure] = failuresOf(world, id, () => requireTrue(holds()));
       return lastFailure === undefined;

@@ -147,7 +147,6 @@ export class Cluster {
   *recoveryGoals(step: RecoveryStep): RecoveryScript<void> {
     if (step === 'faulty') return;
     yield {
-      subject: this.name,
       defaultMs: recoveryMsMax,
       inBackground: step === 'healed',
       isMet: () => this.servers.every(acceptsConnections),

@@ -117,7 +117,6 @@ export class Deployment {
     const { world } = this;
     const all = [...this.servers, ...this.sentinels];
     yield {
-      subject: this.context.name,
       inBackground: step === 'healed',
       isMet: () => all.every(isServing),
       onMissed(waitedMs) {

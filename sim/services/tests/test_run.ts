@@ -75,7 +75,6 @@ export class TestRun {
   recoveryGoals(): LastingGoal[] {
     const { report, repeated, context } = this;
     return (context.world.hasHadFault ? [...repeated] : []).map((state) => ({
-      subject: state.file,
       brokenNs: () => state.lastFailure?.execution.startNs ?? -Infinity,
       isConfirmed: () => state.passesInRow > state.passesBefore || !repeated.has(state) || report.isDecided,
       onMissed() {

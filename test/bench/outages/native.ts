@@ -83,11 +83,11 @@ export function measureNative(experiment: Experiment, trials: number): Promise<n
     const clients = cluster.members.map((member, at) => runClient(at + 1, member, attempts, done.signal));
     const filters = await runTrials(cluster, experiment, trials).finally(() => done.abort());
     await Promise.all(clients);
-    const faultsNs = filters.map(({ fromMs = 0 }) => fromMs * nsPerMs);
-    const events = { attempts, faultsNs, leaderChangesNs: undefined };
+    const firstFaultNs = (filters[0]?.fromMs ?? 0) * nsPerMs;
+    const events = { attempts, firstFaultNs, leaderChanges: undefined };
     return filters.map((filter) => {
       const selected = attempts.filter(({ lane }) => filter.client === undefined || lane === filter.client);
-      return measureOperations(events, selected, filter).figures.longestOutageMs;
+      return measureOperations(events, selected, filter, true).figures.longestOutageMs;
     });
   });
 }

@@ -20,6 +20,7 @@ export function measureSimulated(experiment: Experiment, trials: number, version
     pauseMsMax,
   );
   const filters: OperationFilter[] = [];
+  let outagesMs: number[] = [];
   const simulation = scenario({
     machines: { etcd: etcd({ flags: experiment.flags ?? [], ...(version !== undefined && { version }) }) },
     clients: members.length,
@@ -39,12 +40,13 @@ export function measureSimulated(experiment: Experiment, trials: number, version
         filters.push({ ...filter, fromMs, toMs: nemesis.nowNs / nsPerMs });
       }
     },
-    metrics: ({ measure }) =>
-      Object.fromEntries(filters.map((filter, at) => [`trial${at}Ms`, measure(filter).longestOutageMs])),
+    // Only a check sees the outages below 250 ms.
+    check({ measure }) {
+      outagesMs = filters.map((filter) => measure(filter).longestOutageMs).filter(Number.isFinite);
+    },
   });
-  const { summary, violations } = run(simulation, { seed: 1 });
+  const { violations } = run(simulation, { seed: 1 });
   if (violations.length > 0) throw new Error(`${experiment.name}: ${violations[0]?.message}`);
-  const outagesMs = Object.values(summary.metrics ?? {});
   if (outagesMs.length !== trials)
     throw new Error(`${experiment.name}: only ${outagesMs.length} of ${trials} trials fit into the run.`);
   return outagesMs;

@@ -381,7 +381,7 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
     );
   });
 
-  it('states its time to recover, and fails a lower recoverWithinMs', () => {
+  it('recovers from a crash, and fails a low recoverWithinMs', () => {
     const scenario = complete({
       machines: { db: postgres({ setup: counter }) },
       *nemesis(nemesis) {
@@ -389,8 +389,7 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
         nemesis.crash('db');
       },
     });
-    const { verdict, summary } = runScenario({ scenario, seed: '1' }).info;
-    expect([verdict.violations, summary.recovery?.subject]).toEqual([[], 'db']);
+    expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
     const { info } = runScenario({ scenario: { ...scenario, recoverWithinMs: 1 }, seed: '1' });
     expect(info.verdict.violations).toContainEqual(
       expect.objectContaining({ id: 'postgres/recovers', fields: { machine: 'db', seconds: 0.001 } }),

@@ -6,7 +6,7 @@ import { readResults } from '../../../sim/files/results_files.ts';
 import { isResults } from '../../../viz/model/run_source.ts';
 import { translatedMessage } from '../../../viz/model/text.ts';
 import { campaignResults } from '../../../sim/report/results_tally.ts';
-import type { FaultImpact } from '../../../sim/trace/activity.ts';
+import type { FaultTries } from '../../../sim/trace/activity.ts';
 import type { SwarmResult } from '../../../sim/search/swarm.ts';
 import { parseResults } from '../../../sim/search/swarm_results.ts';
 import { collect } from '../../../sim/report/swarm_report.ts';
@@ -76,23 +76,22 @@ describe('the report of a swarm', () => {
     expect(reportOf(runs).subjects.map(({ status }) => status)).toEqual(['failed', 'passed']);
   });
 
-  it('adds up a cell, links it to its worst run, and has none for what was not tested', () => {
-    const impacts: FaultImpact[] = [
-      ['crash', 'a', 1, 5, 9, null],
-      ['crash', 'a', 2, 5, 1, 70],
-      ['crash', 'a', 1, 5, 2, 30],
-      ['network', null, 1, 5, 0, 0],
+  it('adds up a cell, and has none for what was not tested', () => {
+    const tries: FaultTries[] = [
+      ['crash', 'a', 1],
+      ['crash', 'a', 2],
+      ['network', null, 1],
     ];
-    const activity = { faults: {}, expectsFaults: true, reads: [], operations: [], machines: ['a', 'b'] };
+    const activity = { expectsFaults: true, reads: [], operations: [], machines: ['a', 'b'] };
     const { cells, untestedFamilies } = tallyOf(
-      impacts.map((each, at) =>
-        result({ seed: String(at), faults: { [each[0]]: 1 }, activity: { ...activity, impacts: [each] } }),
+      tries.map((each, at) =>
+        result({ seed: String(at), activity: { ...activity, faults: { [each[0]]: 1 }, tries: [each] } }),
       ),
     );
-    expect(cells).toMatchObject([
-      { family: 'crash', machine: 'a', tries: 4, served: 15, errors: 12, recoveryNs: 70, worst: 1 },
-      { family: 'network', machine: 'a' },
-      { family: 'network', machine: 'b' },
+    expect(cells).toEqual([
+      { family: 'crash', machine: 'a', tries: 3 },
+      { family: 'network', machine: 'a', tries: 1 },
+      { family: 'network', machine: 'b', tries: 1 },
     ]);
     expect(untestedFamilies).toContain('pause');
     expect(untestedFamilies).not.toContain('crash');

@@ -67,14 +67,12 @@ export class Recovery {
   hasRequested = false;
   private readonly cluster: BaseCluster;
   private readonly checks: RecoveryChecks;
-  private readonly name: string;
   private stalled: StructuredMessage | null = null;
   private waiting: readonly StructuredMessage[] = [];
 
   constructor(cluster: BaseCluster, checks: RecoveryChecks) {
     this.cluster = cluster;
     this.checks = checks;
-    this.name = cluster.world.shared.lanes[1]?.group ?? 'etcd';
   }
 
   goals(step: RecoveryStep, workloadContinues: boolean): RecoveryScript {
@@ -141,7 +139,6 @@ export class Recovery {
       const syncNs = Math.max(0, ...processes.map(({ disk }) => disk.busyUntilNs - scheduler.nowNs));
       return {
         ...goal,
-        subject: this.name,
         defaultMs: timing.catchUpMs + syncNs / nsPerMs,
         backlog: measureBacklog(cluster, watchLag),
         onMissed: (ms) =>
@@ -165,7 +162,6 @@ export class Recovery {
   ): RecoveryGoal {
     const { cluster } = this;
     return {
-      subject: this.name,
       defaultMs: cluster.world.timing.progressMs,
       isMet,
       ...(!cluster.isBroken && { backlog: measureBacklog(cluster) }),
