@@ -48,6 +48,7 @@ export function defineCompare(command: CliCommand): void {
       ...runOptions('seed'),
       knownFailuresOption(),
     ])
+    .verbose('every metric with its range, and every note')
     .json()
     .exitCodes(
       '0 PASSED (with or without a difference), 1 FAILED (a run failed), 2 usage error, 3 INCONCLUSIVE',
@@ -69,7 +70,7 @@ function compare(names: string[], flags: SwarmFlags & { readonly vary?: Variatio
     index === 0 ? first : join(dirname(first), `results-${index + 1}.jsonl`);
   return runSwarm(
     swarms.map((swarm, index) => ({ ...swarm, file: fileOf(index) })),
-    flags.json === true,
+    flags,
   );
 }
 

@@ -3,7 +3,8 @@ import { existsSync } from 'node:fs';
 import { replayCommand } from '../../sim/report/command_lines.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { styleFor } from '../../sim/report/format.ts';
-import { formatSwarmReport, reportJson } from '../../sim/report/swarm_report.ts';
+import { reportJson } from '../../sim/report/swarm_report.ts';
+import { formatSwarmReport } from '../../sim/report/swarm_text.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { shellQuote } from '../../core/host/printing.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -87,8 +88,7 @@ function showRun({ path, file: { info }, scenario }: SavedRun, { json, verbose }
 
 function showSwarm(path: string, { json, verbose }: ShowFlags): number {
   const swarm = readSwarm(path);
-  if (verbose) throw new UsageError(`--verbose applies only to a run, but ${path} is a swarm. Use --json.`);
   if (json) printJson(reportJson(swarm));
-  else print(formatSwarmReport(swarm, styleFor(process.stdout)));
+  else print(formatSwarmReport(swarm, styleFor(process.stdout), verbose));
   return exitCodes[swarm.verdict.outcome];
 }

@@ -8,7 +8,7 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { printError, rewriteLine, shellQuote } from '../../core/host/printing.ts';
+import { printError, rewriteLine } from '../../core/host/printing.ts';
 import { version } from '../../core/version.ts';
 import { isBuiltIn } from '../../sim/run/scenario/origin.ts';
 import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
@@ -34,17 +34,19 @@ import {
   type RunFlags,
   runOptions,
   sharedOption,
+  type VerboseFlags,
   writeOutput,
 } from '../shared/flags.ts';
 import { loader, prepareRuns, runChoice, withAllTests } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
-import { formatElapsed, plural, styleFor } from '../../sim/report/format.ts';
+import { formatElapsed, formatRow, plural, signOfLifeMs, styleFor } from '../../sim/report/format.ts';
 import { addCoverage, formatLcov, nodeCoverageReporter } from '../../sim/files/coverage_files.ts';
 import type { Coverage } from '../../sim/runtimes/node/code_coverage/counts.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import type { LoadedScenario } from '../../sim/load/loader.ts';
 import { ConfirmingRunner, failureKey } from '../../sim/pool/swarm_runs.ts';
-import { collect, reportJson, formatSwarmReport } from '../../sim/report/swarm_report.ts';
+import { collect, reportJson } from '../../sim/report/swarm_report.ts';
+import { formatSwarmReport } from '../../sim/report/swarm_text.ts';
 import { parseShard, readResults, resultsFileName, ResultsWriter } from '../../sim/files/results_files.ts';
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
 import { recordPass } from '../../sim/files/passed_runs.ts';
@@ -67,7 +69,6 @@ import {
 import { explained } from '../../sim/report/explained_run.ts';
 import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import { formatFooter } from '../shared/run_report.ts';
 import { withExplainProgress, withProgress } from '../shared/step_progress.ts';
 import { reproduceCommand } from '../../sim/report/command_lines.ts';
 import { reportAtOnce } from '../../sim/report/failure_notice.ts';
@@ -92,7 +93,7 @@ import { wantsDebugger } from '../../sim/runtimes/node/session.ts';
 import { failureDirectory, writeResultsPage } from '../../sim/report/results_page.ts';
 
 /** The flags of `detcd swarm`. */
-export interface SwarmFlags extends RunFlags, CrashPointFlags {
+export interface SwarmFlags extends RunFlags, CrashPointFlags, VerboseFlags {
   readonly seeds?: number;
   readonly time?: number;
   readonly from: number;
@@ -141,14 +142,13 @@ export function defineSwarm(command: CliCommand): void {
     .addOption(sharedOption('run-limit', 'default: 10m'))
     .option('--coverage <FILE>', 'write the line coverage of the Node programs, in the lcov format')
     .addOptions([...runOptions('seed'), knownFailuresOption()])
+    .verbose('each cause in full, every note, and the metrics')
     .json()
     .addMode(crashPointsOption(), crashPointOptions())
     .exitCodes(
       '0 PASSED, 1 FAILED (a run failed, a goal was never reached, or the canary was missed), 2 usage error, 3 INCONCLUSIVE (interrupted without a failure, the code changed meanwhile, or the runs checked nothing)',
     )
-    .runs((names: string[], flags: SwarmFlags) =>
-      runSwarm([swarmOptions(names, flags)], flags.json === true),
-    );
+    .runs((names: string[], flags: SwarmFlags) => runSwarm([swarmOptions(names, flags)], flags));
   const given = new Set<string>();
   for (const flag of ['canary', 'no-canary'])
     command.on(`option:${flag}`, () => {
@@ -157,7 +157,10 @@ export function defineSwarm(command: CliCommand): void {
 }
 
 /** Runs a swarm, or one for each variant of a comparison, and reports them. Returns the exit code. */
-export async function runSwarm(sessions: readonly SwarmOptions[], json: boolean): Promise<number> {
+export async function runSwarm(
+  sessions: readonly SwarmOptions[],
+  { json, verbose }: SwarmFlags,
+): Promise<number> {
   const options = sessions[0] as SwarmOptions;
   const { interrupted, confirmed, files } = await runSessions(sessions, !json);
   const sharded = options.shard.count > 1;
@@ -175,13 +178,12 @@ export async function runSwarm(sessions: readonly SwarmOptions[], json: boolean)
     );
   if (json) printJson({ ...reportJson(collected), ...failure });
   else {
-    print(formatSwarmReport(collected, styleFor(process.stdout), failure?.explanation));
-    print(`  results     ${options.variant ? dirname(options.file) : options.file}`);
-    print(`  all runs    npx detcd view ${shellQuote(dirname(options.file))}`);
-    if (options.lcovPath !== undefined) print(`  lcov        ${options.lcovPath}`);
-    for (const line of formatFooter(null, failure?.written ?? null)) print(line);
-    if (interrupted && !options.variant) print('  interrupted: add --resume to continue');
-    if (sharded) print('  goals are checked across all shards: run `detcd show` on their folder');
+    print(formatSwarmReport(collected, styleFor(process.stdout), verbose));
+    if (interrupted && !options.variant) print('  Add --resume to continue.');
+    if (sharded) print('  Goals are checked across all shards: run `detcd show` on their folder.');
+    if (options.lcovPath !== undefined) print(formatRow('lcov', options.lcovPath));
+    const shown = page === undefined ? undefined : join(dirname(options.file), basename(page));
+    print(formatRow(shown === undefined ? 'results' : 'report', shown ?? dirname(options.file)));
   }
   return exitCodes[collected.verdict.outcome];
 }
@@ -225,7 +227,7 @@ function explainFailure(
   const { explanation } = file.info;
   if (explanation === undefined) return undefined;
   const written = writeRunFiles(failureDirectory(options.file, result), file);
-  // Other failures may have been found since, but the report ends with this one.
+  // Other failures may have been found since, but the report starts with this one.
   recordLastFailure(dirname(written.trace), scenario);
   return { explanation, written };
 }
@@ -586,14 +588,13 @@ export function progressLine(
 }
 
 const redrawMs = 200;
-const logIntervalMs = 30_000;
 
 /** The progress on stderr, if `on` is true. It rewrites one line on a terminal, and adds lines to a pipe. */
 export class SwarmProgress {
   private readonly on: boolean;
   private readonly limits: SessionLimits;
   private readonly isTerminal = process.stderr.isTTY;
-  private dueMs = this.isTerminal ? 0 : logIntervalMs;
+  private dueMs = this.isTerminal ? 0 : signOfLifeMs;
 
   constructor(limits: SessionLimits, on: boolean) {
     this.limits = limits;
@@ -602,7 +603,7 @@ export class SwarmProgress {
 
   update(state: CampaignState): void {
     if (!this.on || state.elapsedMs < this.dueMs) return;
-    this.dueMs = state.elapsedMs + (this.isTerminal ? redrawMs : logIntervalMs);
+    this.dueMs = state.elapsedMs + (this.isTerminal ? redrawMs : signOfLifeMs);
     const line = `swarm  ${progressLine(state, this.limits)}`;
     if (this.isTerminal) rewriteLine(`${line} `);
     else printError(`${line}\n`);

@@ -26,22 +26,33 @@ export function styleFor(stream: { readonly isTTY?: boolean }): Style {
 }
 
 /**
- * Wraps text at spaces to `width` columns, and indents every line. Control characters are escaped, so that a
- * newline in a key or value cannot forge a line of detcd's output.
+ * Wraps text at spaces to `columnsMax` columns. The first line starts with `prefix`, and the others with `indent`
+ * spaces. Control characters are escaped, so that a newline in a value cannot forge a line of detcd's output.
  */
-export function wrapped(text: string, indent: string, width = 100): string {
-  const lines: string[] = [];
-  let line = '';
-  for (const word of printable(text).split(' ')) {
-    if (line.length > 0 && indent.length + line.length + 1 + word.length > width) {
-      lines.push(line);
-      line = word;
-    } else {
-      line = line.length === 0 ? word : `${line} ${word}`;
-    }
+export function hanging(prefix: string, text: string, indent = prefix.length, columnsMax = 100): string[] {
+  const [first = '', ...words] = printable(text).split(/(?<=\S) /);
+  const lines = [prefix + first];
+  for (const word of words) {
+    const joined = `${lines.at(-1)} ${word}`;
+    if (joined.length <= columnsMax) lines[lines.length - 1] = joined;
+    else lines.push(' '.repeat(indent) + word.trimStart());
   }
-  lines.push(line);
-  return lines.map((part) => indent + part).join('\n');
+  return lines;
+}
+
+/** Like `hanging`, with the same indentation in every line. */
+export function wrapped(text: string, indent: string, columnsMax?: number): string {
+  return hanging(indent, text, indent.length, columnsMax).join('\n');
+}
+
+/** Formats a labelled line. The value is not wrapped, so that a command or a path can be copied. */
+export function formatRow(label: string, value: string): string {
+  return `  ${label.padEnd(10)} ${value}`;
+}
+
+/** Like `formatRow`, for prose. */
+export function wrappedRow(label: string, value: string): string[] {
+  return hanging(formatRow(label, ''), value);
 }
 
 /** Formats rows as left-aligned columns. A cell that is longer than `widthMax` does not widen its column. */
@@ -80,6 +91,9 @@ export function formatViolation(violation: Pick<Violation, 'id' | 'message' | 'l
 export function escapeHtml(text: string): string {
   return text.replace(/&/g, '&amp;').replace(/</g, '&lt;').replace(/>/g, '&gt;').replace(/"/g, '&quot;');
 }
+
+/** The time between two lines of progress in a log, so that neither a reader nor CI takes a phase for a hang. */
+export const signOfLifeMs = 30_000;
 
 const redrawMs = 80;
 

@@ -4,7 +4,6 @@ import { messageOf, verbatim } from '../base/message.ts';
 import { faultFamilies } from '../faults/default_nemesis.ts';
 import { hasHeldOnData } from '../run/verdict/tested_something.ts';
 import { groupFailures, settingsOf, type SwarmResult, tallyGoals } from '../search/swarm.ts';
-import { headlineOf } from '../trace/headline.ts';
 import { notesOf, sumNotes } from '../trace/notes.ts';
 import { outcomeOf } from '../trace/outcome.ts';
 import type {
@@ -18,7 +17,7 @@ import type {
   SubjectTally,
 } from '../trace/results.ts';
 import { type CampaignResults, commandFor, neverArmed } from './swarm_report.ts';
-import { type MetricRow, tabulateMetrics } from '../trace/comparison.ts';
+import type { MetricRow } from '../trace/comparison.ts';
 
 const limits = { seeds: 100, findings: 20, examples: 8, points: 60, notes: 200 };
 
@@ -39,7 +38,7 @@ export function campaignResults(collected: CampaignResults, savedOf?: RunOrigin[
   const tested = [...groupBy(counted.results, ({ scenario }) => scenario)].map(([name, own]) => {
     const commandOf = (run: SwarmResult): string => commandFor(run, collected);
     const origin = { address: sources[name]?.path, tolerated: tolerated[name], commandOf, savedOf };
-    const rows = metrics.rows.filter(({ scenario }) => scenario === name);
+    const rows = metrics.rows.filter(({ scenario }) => variants.length > 0 && scenario === name);
     const ownReasons = reasons.filter(({ scenario, fields }) => (scenario ?? fields['scenario']) === name);
     const status = outcomeOf([...own.map(withOutcome), ...ownReasons]);
     return { name, status, tally: tallySubject(own, origin, rows) };
@@ -79,7 +78,7 @@ function withOutcome({ passed, outcome = 'failed' }: SwarmResult) {
 export function tallySubject(
   runs: readonly SwarmResult[],
   origin: RunOrigin,
-  metrics = tabulateMetrics(runs).rows,
+  metrics: readonly MetricRow[] = [],
 ): SubjectTally {
   const indexes = new Map(runs.slice(0, limits.seeds).map((run, at) => [run, at]));
   const list: ListRun = (run) => indexes.get(run) ?? indexes.set(run, indexes.size).size - 1;
@@ -89,12 +88,20 @@ export function tallySubject(
   const cells = gridCells(runs);
   const distributions = metrics.map((row) => distributionOf(row, runs, list));
   const notes = sumNotes(runs.map(notesOf));
+  const outage = notes.service?.longestOutage;
+  // The runs of a search of crash points share their seed.
+  const outageRun =
+    outage &&
+    runs.find(
+      ({ seed, service }) => seed === outage.seed && service?.longestOutage?.durationNs === outage.durationNs,
+    );
   return {
     ...notes,
     notes: notes.notes.slice(0, limits.notes),
     address: origin.address,
     tolerated: origin.tolerated,
-    failedRuns: runs.filter((run) => withOutcome(run).outcome === 'failed').length,
+    faults: runs.reduce((sum, run) => sum + countFaults(run), 0),
+    outageRun: outageRun && list(outageRun),
     findings: [...findings, ...known],
     findingCount: groups.length + known.length,
     machines: [...new Set(runs.flatMap(({ activity }) => activity?.machines ?? []))],
@@ -115,9 +122,10 @@ function listedRun(run: SwarmResult, { commandOf, savedOf }: RunOrigin): ListedR
   return { seed, passed, digest, options: settingsOf(run), crashPoint, command: commandOf(run), saved };
 }
 
+const countFaults = ({ faults }: SwarmResult): number => Object.values(faults).reduce((a, b) => a + b, 0);
+
 /** Returns the runs with the fewest faults, and the first run, which is the one that may have a report. */
 function examplesOf(runs: readonly SwarmResult[]): SwarmResult[] {
-  const countFaults = ({ faults }: SwarmResult): number => Object.values(faults).reduce((a, b) => a + b, 0);
   const bySize = runs.toSorted((a, b) => countFaults(a) - countFaults(b) || a.traceEvents - b.traceEvents);
   return [...new Set([...bySize.slice(0, limits.examples), ...runs.slice(0, 1)])];
 }
@@ -126,8 +134,8 @@ function newFinding(runs: readonly SwarmResult[], list: ListRun): RunFinding {
   const examples = examplesOf(runs);
   const { failures, outcome = 'failed' } = examples[0] as SwarmResult;
   const failure = failures[0] as SwarmResult['failures'][number];
-  const { id } = failure;
-  const messages = [headlineOf(failure, failures) ?? [], messageOf(failure)].flat();
+  const { id, headline } = failure;
+  const messages = [headline ?? [], messageOf(failure)].flat();
   return { id, messages, outcome, runs: runs.length, examples: examples.map(list) };
 }
 

@@ -6,6 +6,7 @@
 import { assert } from '../../core/base/assert.ts';
 import { compareStrings } from '../../core/base/bytes.ts';
 import type { Activity } from '../trace/activity.ts';
+import { headlineOf } from '../trace/headline.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { Fingerprint } from '../trace/fingerprint.ts';
 import type { RunInfo, RunOptions } from '../trace/run_info.ts';
@@ -167,6 +168,8 @@ interface Failure extends Violation {
   readonly signature: string;
   /** The pattern for a known failure. It is made by the run's thread, which can read the source. */
   readonly pattern?: FailurePattern;
+  /** Its headline, which may depend on violations that the result omits. Only a violation can have one. */
+  readonly headline?: StructuredMessage;
 }
 
 export interface Timing {
@@ -270,7 +273,8 @@ function failuresOf({ scenario, verdict }: RunInfo): Failure[] {
     return verdict.violations.slice(0, failuresMax).map((each) => {
       // The pattern lets the user list this violation as a known failure.
       const pattern = patternOf(each);
-      return { ...failureOf(scenario, each), ...(pattern && { pattern }) };
+      const headline = headlineOf(each, verdict.violations);
+      return { ...failureOf(scenario, each), ...(pattern && { pattern }), ...(headline && { headline }) };
     });
   // A check counts as undecided too if its checker marked it `violated`, but supplied no violation.
   const undecided = verdict.checks.filter(({ status }) => status === 'unknown' || status === 'violated');

@@ -14,6 +14,7 @@ import {
   warningSchema,
   errorsSchema,
   healthShape,
+  messageSchema,
 } from '../trace/run_info_schema.ts';
 import type { Shard, SwarmResult } from './swarm.ts';
 import {
@@ -183,7 +184,11 @@ const runSchema = z.object({
   knownFailures: knownFailureCountsSchema.optional(),
   strategies: strings.optional(),
   failures: arrayOf(
-    violationSchema.extend({ signature: z.string(), pattern: failurePatternSchema.optional() }),
+    violationSchema.extend({
+      signature: z.string(),
+      pattern: failurePatternSchema.optional(),
+      headline: messageSchema.optional(),
+    }),
   ),
 });
 

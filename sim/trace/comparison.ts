@@ -70,6 +70,33 @@ export function tabulateMetrics(runs: readonly MeasuredRun[], variants: readonly
   return { level, rows: names.flatMap((metric) => scenarios.flatMap((each) => rowOf(metric, each))) };
 }
 
+/** Whether the sign test has found a difference in this row. */
+export function isClear({ difference }: MetricRow): boolean {
+  return difference?.finding === 'higher' || difference?.finding === 'lower';
+}
+
+/** Whether all of a comparison's `variants` have these rows' metric, and none differs clearly in it. */
+export function isSettled(rows: readonly MetricRow[], variants: number): boolean {
+  return rows.length === variants && !rows.some(isClear);
+}
+
+/**
+ * Returns the row that answers a comparison, unless nothing was compared. That is the largest clear difference
+ * in the longest outage, or else in the first metric that has one. Without any, it is the least decided row.
+ */
+export function answerOf(rows: readonly MetricRow[]): Required<MetricRow> | undefined {
+  const compared = rows.filter((row): row is Required<MetricRow> => row.difference !== undefined);
+  const clear = compared.filter(isClear);
+  const first = clear.find(({ metric }) => metric === 'longestOutageMs') ?? clear[0];
+  if (first !== undefined)
+    return clear
+      .filter(({ metric }) => metric === first.metric)
+      .reduce((a, b) => (Math.abs(b.difference.median) > Math.abs(a.difference.median) ? b : a));
+  const having = (finding: MetricDifference['finding']) =>
+    compared.find(({ difference }) => difference.finding === finding);
+  return having('noise') ?? having('tooFewSeeds') ?? compared[0];
+}
+
 const sorted = (values: readonly number[]): number[] => values.toSorted((a, b) => a - b);
 
 function subtract(runs: readonly MeasuredRun[], baseline: readonly MeasuredRun[], metric: string): number[] {

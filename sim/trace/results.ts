@@ -58,7 +58,10 @@ export interface SubjectTally extends VerdictNotes {
   readonly address?: string | undefined;
   /** The known failures that an option or a flag added. */
   readonly tolerated?: readonly KnownFailure[] | undefined;
-  readonly failedRuns: number;
+  /** The number of faults in all runs. */
+  readonly faults: number;
+  /** The run with the longest outage. Absent if there was none. */
+  readonly outageRun?: RunIndex | undefined;
   /** The first seeds in their order, and then the other runs that the fields below refer to. */
   readonly listed: readonly ListedRun[];
   /** The most frequent findings, out of `findingCount`. */
@@ -68,6 +71,7 @@ export interface SubjectTally extends VerdictNotes {
   /** The pairs of fault family and machine that were tested. */
   readonly cells: readonly GridCell[];
   readonly untestedFamilies: readonly string[];
+  /** Empty outside a comparison. */
   readonly distributions: readonly Distribution[];
   /** The numbers of runs that exercised each property, and that violated it. */
   readonly properties: readonly { readonly id: string; readonly runs: number; readonly violated: number }[];

@@ -22,6 +22,9 @@ const sourceLine = z.object({
   function: z.optional(text),
 });
 
+/** A `StructuredMessage`. */
+export const messageSchema = message;
+
 /** A `RunWarning`. */
 export const warningSchema = message.extend({
   location: z.optional(sourceLine),

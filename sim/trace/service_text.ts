@@ -81,8 +81,21 @@ export function metricLabel(name: string): string {
 /** Formats a metric's value with the unit that its name implies. */
 export function formatMetric(name: string, value: number): string {
   if (value < 0) return `-${formatMetric(name, -value)}`;
-  if (name === 'availability') return `${Number((100 * value).toFixed(2))}%`;
+  // Rounding down keeps one error in a million from reading as 100%.
+  if (name === 'availability') return `${Math.floor(1000 * value + 1e-9) / 10}%`;
   if (name.endsWith('OutageMs')) return value === 0 ? 'none' : formatSpan(value * nsPerMs);
   if (name.endsWith('Ms') && value > 0) return formatShortDuration(value * nsPerMs);
   return value >= 1000 ? grouped(Math.round(value)) : String(Number(value.toPrecision(4)));
+}
+
+/** Formats the size of a difference in a metric, without its sign. One in availability is in points. */
+export function formatSize(name: string, difference: number): string {
+  if (difference === 0) return '0';
+  const size = Math.abs(difference);
+  return name === 'availability' ? `${Number((100 * size).toPrecision(3))} points` : formatMetric(name, size);
+}
+
+/** Formats a difference in a metric: `+6.6 s` or `-43 points`. */
+export function formatDifference(name: string, difference: number): string {
+  return `${difference < 0 ? '-' : difference > 0 ? '+' : ''}${formatSize(name, difference)}`;
 }

@@ -26,18 +26,11 @@ describePage('the results page', (stage) => {
     const { page, errors } = await stage.browser.open((await serve(testedProject(), 'runs')).url.href);
     await page.getByRole('searchbox').fill('passed');
     await page.locator('.subjects summary:visible').press('Enter');
-    expect(await page.getByRole('row', { name: /^pause/ }).textContent()).toMatch(
-      /not tested.*2 tries.*back in/,
-    );
-    await page.locator('.tested').press('Enter');
-    await page.waitForSelector('.debugger');
-    await page.goBack();
-    const plot = page.getByRole('slider', { name: 'longest outage' });
-    const highest = await plot.getAttribute('aria-valuetext');
-    await plot.press('ArrowLeft');
-    const [seed = ''] = (await plot.getAttribute('aria-valuetext'))?.split(':') ?? [];
-    expect(highest).not.toContain(seed);
-    await plot.press('Enter');
+    expect(await page.getByRole('row', { name: /^pause/ }).textContent()).toMatch(/not tested.*2 tries$/);
+    const figures = page.locator('.figures');
+    expect(await figures.textContent()).toMatch(/Longest outage: [\d.]+ m?s, during pause/);
+    const [seed = ''] = /seed \d+/.exec((await figures.getByRole('button').textContent()) ?? '') ?? [];
+    await figures.getByRole('button').press('Enter');
     await page.waitForSelector('.debugger');
     expect(await page.title()).toContain(seed);
     await page.goBack();
@@ -59,7 +52,7 @@ describePage('the results page', (stage) => {
       expect(await page.locator('h3').textContent()).toContain('</script><img src=x>');
       expect(await page.locator('.subjects b').allTextContents()).toEqual(['breaks', 'holds']);
       await page.locator('.subjects summary').last().click();
-      await page.getByRole('slider').first().click();
+      await page.locator('.figures button').click();
       expect(await page.locator('dialog pre').textContent()).toMatch(/^DETCD_SEED=\d node --test/);
       await page.keyboard.press('Escape');
       expect([...(await axeViolations(page)), ...(await accessProblems(page))]).toEqual([]);
@@ -77,8 +70,15 @@ describePage('the results page', (stage) => {
     expect(resultsIn(join(folder, 'runs/compare/results.html')).campaign?.isComparison).toBe(true);
     const { page, errors } = await stage.browser.open((await serve(folder, 'runs/compare')).url.href);
     const outages = page.getByRole('figure', { name: 'longest outage' });
-    expect(await outages.textContent()).toMatch(/=500.*=1500.*higher in 10 of 10 seeds\+.*\[\+/);
-    await outages.getByRole('slider').last().click();
+    expect(await outages.textContent()).toMatch(
+      /=500.*=1500.*worst, seed.*higher in 10 of 10 seedspaired difference \+.*\[\+/,
+    );
+    expect(await page.locator('h1').textContent()).toMatch(/warmUpMs=1500 raises the longest outage by/);
+    expect(await page.getByRole('figure', { name: 'p50 latency' }).count()).toBe(0);
+    const plot = outages.getByRole('slider').last();
+    await plot.press('ArrowLeft');
+    expect(await plot.getAttribute('aria-valuetext')).toMatch(/^seed/);
+    await plot.click();
     await page.waitForSelector('.debugger');
     expect(errors).toEqual([]);
     await page.close();

@@ -58,13 +58,15 @@ it('compares the values of a parameter, and each run can be reproduced', () => {
     variants,
     metrics,
     results = [],
-  } = compare('./pause.mjs --vary pauseMs=300,100 --seeds 9 --out a');
-  expect([code, variants, results.length]).toEqual([0, ['pauseMs=300', 'pauseMs=100'], 18]);
+  } = compare('./pause.mjs --vary pauseMs=480,320 --seeds 9 --out a');
+  expect([code, variants, results.length]).toEqual([0, ['pauseMs=480', 'pauseMs=320'], 18]);
   const outage = metrics.rows.findLast(({ metric }) => metric === 'longestOutageMs');
-  expect(outage?.difference).toMatchObject({ finding: 'lower', median: expect.closeTo(-200, -1) });
+  expect(outage?.difference).toMatchObject({ finding: 'lower', median: expect.closeTo(-160, -1) });
   const { reproduce = '', digest } = results.at(-1) ?? {};
   expect(detcd(reproduce.replaceAll(/npx detcd |'/g, '')).out).toContain(digest);
-  expect(detcd('show a').out).toContain('lower in 9 of 9');
+  expect(detcd('show a').out).toMatch(
+    /^pauseMs=320 lowers the longest outage by 160 ms, .*\(9 of 9 seeds\)\n/,
+  );
   expect(detcd('show a/results.jsonl').code).toBe(3);
 });
 

@@ -22,7 +22,7 @@ describe('detcd swarm', () => {
     const ran = swarm('crash-storm', 'calm-days', '--seeds', '6', '--from', '7', '--jobs', '1', ...short);
     expect(ran.err).toBe('');
     expect(ran.code).toBe(0);
-    expect(ran.out).toContain('PASSED  no violation in 6 runs');
+    expect(ran.out).toContain('PASSED  2 scenarios: no violation in 6 runs');
     const { results } = resultsIn('runs/swarm');
     expect(results.map(({ scenario, seed }) => `${scenario} ${seed}`).slice(0, 3)).toEqual([
       'crash-storm 7',
@@ -80,7 +80,7 @@ describe('detcd swarm', () => {
     const ran = swarm(...args, '--duration', '8s', '--members', '3');
     expect(ran.code).toBe(1);
     expect(ran.out).toMatch(
-      /\nFAILED {2}\d of 2 runs failed\n {2}reproduce .*\n {2}results .*\n {2}all runs .*\n {2}trace .*\n {2}report .*\n$/,
+      /^FAILED {2}power-failure: \d of 2 seeds, .*\(injected: respond-before-fsync\)\n {2}\dx {2}[A-Z][^]*\n {2}report {5}red.results\.html\n$/,
     );
     const again = /npx detcd (run power-failure --seed .*)/.exec(ran.out)?.[1] ?? '';
     expect(detcdIn(folder, ...again.split(' '), '--no-out').code).toBe(1);
@@ -101,7 +101,7 @@ describe('detcd swarm', () => {
       '0',
       ...short,
     );
-    expect(ran.out).toContain('canary      respond-before-fsync was found in 1 of 1 run');
+    expect(ran.out).toContain('The canary, respond-before-fsync, was found in 1 of 1 run');
     expect(ran.code).toBe(0);
     expect(resultsIn('canary').results).toHaveLength(11);
   });
@@ -151,7 +151,7 @@ describe('detcd swarm', () => {
     });
     expect(readFileSync(page, 'utf8')).toContain('"name":"hopeless","status":"failed","tally":{"runs":5,');
     const one = detcdHere('show', join(folder, 'parts', 'results-2-of-2.jsonl'));
-    expect(one.out).toMatch(/hopeless +2 +0/);
+    expect(one.out).toMatch(/^PASSED {2}hopeless: no violation in 2 seeds/);
     expect(one.code).toBe(0);
   });
 

@@ -5,7 +5,7 @@ import { callback, defaultNemesis, type Nemesis, run, type Scenario } from '../.
 import { faultsEndNsOf } from '../../sim/faults/schedule.ts';
 import { type Strategy, withDeadline } from '../../sim/faults/strategy.ts';
 import { withDefaults } from '../../sim/load/scenario_schema.ts';
-import { describeStrategies } from '../../sim/report/swarm_report.ts';
+import { describeStrategies } from '../../sim/report/swarm_text.ts';
 import { resultOf } from '../../sim/search/swarm.ts';
 import { injectionLines } from '../../sim/report/violation_text.ts';
 import { runScenario } from '../../sim/run/run.ts';

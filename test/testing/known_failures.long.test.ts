@@ -69,7 +69,10 @@ it('a swarm counts known failures across shards, and prints commands that apply 
   const folder = project(files);
   const swarm = (...flags: string[]) =>
     detcdIn(folder, 'swarm', './app.mjs', '--jobs=1', '--known-failures=known.json', ...flags);
-  writeFileSync(join(folder, 'known.json'), `[${entryIn(swarm('--seeds=1', '--out=first').out)}]`);
+  writeFileSync(
+    join(folder, 'known.json'),
+    `[${entryIn(swarm('--seeds=1', '--out=first', '--verbose').out)}]`,
+  );
   expect(swarm('--seeds=2', '--out=first', '--resume')).toMatchObject({
     code: 2,
     err: expect.stringContaining('knownFailures'),

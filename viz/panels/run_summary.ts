@@ -1,7 +1,7 @@
 /** The top of the inspector while nothing is selected: what happened in the run, in totals and by chapter. */
 import { groupBy } from '../../sim/base/group_by.ts';
 import type { Family } from '../../sim/faults/classify.ts';
-import { describeLongestOutage, formatSpan } from '../../sim/trace/service_text.ts';
+import { formatSpan } from '../../sim/trace/service_text.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { clampWindow, type TimeWindow } from '../drawing/frame.ts';
 import { section } from '../drawing/parts.ts';
@@ -9,15 +9,8 @@ import type { Session } from '../drawing/session.ts';
 import { type Chapter, chaptersOf, type Incident } from '../model/chapters.ts';
 import { isRecordedHistory } from '../model/lanes.ts';
 import type { RunModel } from '../model/run_model.ts';
-import {
-  formatCount,
-  plainName,
-  t,
-  tickText,
-  translatable,
-  translated,
-  translatedMessage,
-} from '../model/text.ts';
+import { formatCount, plainName, t, tickText, translatable, translated } from '../model/text.ts';
+import { describeService } from './verdict_notes.ts';
 
 /** The kinds of fault that etcd adds, and whose names do not explain themselves. */
 type EtcdKind =
@@ -99,14 +92,11 @@ export function describeResponse(
       ({ atMs, lostWrites }) =>
         t`The restore at ${formatSpan(atMs * 1e6)} lost ${lostWrites.length} acknowledged writes.`,
     ),
-    service !== undefined &&
-      t`${formatCount(service.served)} of ${formatCount(service.attempts)} operations were served.`,
+    // A recorded history does not show whether its clients kept trying.
+    ...describeService(service).slice(0, isRecordedHistory(info.lanes) ? 1 : undefined),
     metrics.subject === 'messages' &&
       info.summary.messages.sent > 0 &&
       t`${formatCount(info.summary.messages.dropped)} of ${formatCount(info.summary.messages.sent)} messages were lost.`,
-    service !== undefined &&
-      !isRecordedHistory(info.lanes) &&
-      t`Longest outage: ${translatedMessage(describeLongestOutage(service.longestOutage))}.`,
     calls !== undefined &&
       t`${formatCount(calls.served)} of the programs’ ${formatCount(calls.attempts)} own calls were served.`,
     leaderChanges > 0 && t`Leader changes: ${leaderChanges}.`,

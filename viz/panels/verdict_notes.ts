@@ -1,5 +1,7 @@
 /** The notes next to a verdict, for the pages of a run, a swarm and a fleet. */
 import type { Note, RunName, VerdictNotes } from '../../sim/trace/notes.ts';
+import type { ServiceSummary } from '../../sim/trace/run_info.ts';
+import { describeLongestOutage } from '../../sim/trace/service_text.ts';
 import { h } from '../drawing/dom.ts';
 import { formatCount, t, translatable, translated, translatedMessage } from '../model/text.ts';
 
@@ -16,6 +18,15 @@ const labels: Readonly<Record<Note['kind'], string>> = {
   incompleteWrite: translatable('incomplete write'),
 };
 const notesShown = 50;
+
+/** States the operations that were served, and the longest outage. */
+export function describeService(service: ServiceSummary | undefined): string[] {
+  if (service === undefined) return [];
+  return [
+    t`${formatCount(service.served)} of ${formatCount(service.attempts)} operations were served.`,
+    t`Longest outage: ${translatedMessage(describeLongestOutage(service.longestOutage))}.`,
+  ];
+}
 
 /** Lists the notes, or returns null if there are none. */
 export function noteList({ runs, notes }: VerdictNotes): HTMLElement | null {

@@ -7,8 +7,9 @@ import type { Distribution } from '../../sim/trace/results.ts';
 import { h, svg } from '../drawing/dom.ts';
 import { t, translated } from '../model/text.ts';
 import { openRun, runAt, runName, type TalliedSubject } from './open_run.ts';
-import { positionAfter, section } from './parts.ts';
-import { formatMetric, metricLabel } from '../../sim/trace/service_text.ts';
+import { folded, positionAfter, section } from './parts.ts';
+import { isClear, isSettled } from '../../sim/trace/comparison.ts';
+import { formatDifference, formatMetric, metricLabel } from '../../sim/trace/service_text.ts';
 
 type Row = Distribution & { readonly subject: TalliedSubject };
 /** Maps a value to a percentage of the width, so that a chart needs no redrawing when the window changes. */
@@ -19,26 +20,37 @@ const dotSize = 8;
 const stackHeight = 48;
 const baseline = stackHeight + dotSize;
 
-/** Returns the distributions of one subject, or of the variants of a comparison. */
+/** Returns the distributions of a comparison's variants. A clear difference folds the unclear ones away. */
 export function distributionSection(subjects: readonly TalliedSubject[]): HTMLElement | null {
   const rows = subjects.flatMap((subject) =>
     subject.tally.distributions.map((each) => ({ ...each, subject })),
   );
-  const charts = [...group(rows, ({ metric }) => metric)].map(([metric, own]) =>
-    chart(metric, own, subjects.length > 1),
-  );
+  const all = [...group(rows, ({ metric }) => metric)];
+  const unclear = all.filter(([, own]) => rows.some(isClear) && isSettled(own, subjects.length));
+  const charts = all.filter((each) => !unclear.includes(each));
+  const plots = (some: typeof all): HTMLElement =>
+    h('div', { class: 'plots' }, ...some.map(([metric, own]) => chart(metric, own)));
   const hints = [
     t`Each dot opens a run. A red ring did not pass. The square and the bold figure are the median, and the bar is its 95% interval.`,
+    t`A paired difference is the median of the differences on equal seeds, so it need not equal the difference of two medians.`,
     rows.some(({ runs, points }) => runs > points.length)
       ? t`The dots are evenly spaced by rank, from the lowest run to the highest.`
       : '',
   ];
   return charts.length === 0
     ? null
-    : section(t`Distributions`, hints.join(' '), [h('div', { class: 'plots' }, ...charts)]);
+    : section(t`Distributions`, hints.join(' '), [
+        plots(charts),
+        unclear.length === 0
+          ? null
+          : folded(
+              t`No clear difference: ${unclear.map(([metric]) => translated(metricLabel(metric))).join(', ')}`,
+              plots(unclear),
+            ),
+      ]);
 }
 
-function chart(metric: string, rows: readonly Row[], isComparison: boolean): HTMLElement {
+function chart(metric: string, rows: readonly Row[]): HTMLElement {
   const values = rows.flatMap(({ points }) => points.map(([value]) => value));
   const [low = 0, high = 0] = extent(values);
   const x = scaleLinear([low, high], [0, 100]).nice(3);
@@ -55,7 +67,7 @@ function chart(metric: string, rows: readonly Row[], isComparison: boolean): HTM
     const head = h(
       'p',
       {},
-      isComparison ? h('span', {}, row.subject.name) : null,
+      h('span', {}, row.subject.name),
       h('b', {}, formatMetric(metric, row.median)),
       readout,
     );
@@ -67,8 +79,7 @@ function chart(metric: string, rows: readonly Row[], isComparison: boolean): HTM
 function differenceOf({ metric, difference }: Row): HTMLElement | null {
   if (difference === undefined) return null;
   const { finding, median, interval, higher, lower, pairs } = difference;
-  const signed = (value: number): string =>
-    `${value < 0 ? '\u2212' : '+'}${formatMetric(metric, Math.abs(value))}`;
+  const signed = (value: number): string => formatDifference(metric, value);
   const label = {
     higher: t`higher in ${higher} of ${pairs} seeds`,
     lower: t`lower in ${lower} of ${pairs} seeds`,
@@ -81,7 +92,7 @@ function differenceOf({ metric, difference }: Row): HTMLElement | null {
     'p',
     { class: 'quiet' },
     h('span', { class: `tag ${finding}` }, label),
-    finding === 'same' ? null : size,
+    finding === 'same' ? null : t`paired difference ${size}`,
   );
 }
 
@@ -119,10 +130,14 @@ function dotPlot(row: Row, x: Scale, readout: HTMLElement): SVGElement {
     .attr('cy', ({ y }) => y)
     .attr('r', dotSize / 2);
   let selected = last;
+  const worst = metric === 'availability' ? 0 : last;
+  // For a metric of the scenario's own, a high value may be good.
+  const isKnown = ['availability', 'leaderChanges'].includes(metric) || metric.endsWith('Ms');
   const choose = (position: number): void => {
     selected = position;
     const { run = 0, value = 0 } = dots[position] ?? {};
-    readout.textContent = `${runName(runAt(subject, run))}: ${formatMetric(metric, value)}`;
+    const text = `${runName(runAt(subject, run))}: ${formatMetric(metric, value)}`;
+    readout.textContent = position !== worst ? text : isKnown ? t`worst, ${text}` : t`highest, ${text}`;
     plot.attr('aria-valuenow', position).attr('aria-valuetext', readout.textContent);
     circles.classed('is-chosen', (_, at) => at === position);
   };
@@ -141,7 +156,6 @@ function dotPlot(row: Row, x: Scale, readout: HTMLElement): SVGElement {
     if (next === undefined) open();
     else choose(next);
   });
-  // Start at the worst run.
-  choose(metric === 'availability' ? 0 : last);
+  choose(worst);
   return element;
 }

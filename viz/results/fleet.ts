@@ -2,7 +2,7 @@
 import type { FleetFailure, FleetReport } from '../../sim/trace/fleet_report.ts';
 import { type Child, h } from '../drawing/dom.ts';
 import { formatCount, t, translated, translatedMessage } from '../model/text.ts';
-import { noteList } from '../panels/verdict_notes.ts';
+import { describeService, noteList } from '../panels/verdict_notes.ts';
 import { countTable, folded, section, table } from './parts.ts';
 
 /** Returns a fleet's findings and builds. The paths of its traces are relative to `address`. */
@@ -30,7 +30,11 @@ export function fleetSections({ campaigns, failures }: FleetReport, address: str
       table([t`known failure`, t`campaign`, t`seeds`], known),
       folded(t`Closed failures`, ...cards(false)),
     ]),
-    section(t`Notes on the verdict`, '', [...reasons, newest && noteList(newest)]),
+    section(t`Notes on the verdict`, '', [
+      ...reasons,
+      ...describeService(newest?.service).map((text) => h('p', {}, text)),
+      newest && noteList(newest),
+    ]),
     section(t`Builds`, '', [table([t`build`, t`campaign`, t`state`, t`seeds`, t`failed`], builds)]),
   ];
 }

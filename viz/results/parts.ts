@@ -63,11 +63,6 @@ export function shareOfRuns(count: number, runs: number): HTMLElement {
   );
 }
 
-/** Formats a share, rounded down, so that one error in a million is not 100%. */
-export function percent(count: number, total: number): string {
-  return `${Math.floor((1000 * count) / total) / 10}%`;
-}
-
 /** Returns the position to which a key moves in a list whose last position is `last`, if it does. */
 export function positionAfter(key: string, at: number, last: number): number | undefined {
   const next = {
@@ -87,12 +82,7 @@ export function withArrowKeys(group: HTMLElement): HTMLElement {
   for (const button of buttons.slice(1)) button.tabIndex = -1;
   group.addEventListener('keydown', (event) => {
     const current = event.target as HTMLButtonElement;
-    const isVertical = event.key === 'ArrowUp' || event.key === 'ArrowDown';
-    const columnOf = (button: HTMLElement): number | undefined => button.closest('td')?.cellIndex;
-    const line = isVertical
-      ? buttons.filter((each) => columnOf(each) === columnOf(current)).toReversed()
-      : buttons;
-    const next = line[positionAfter(event.key, line.indexOf(current), line.length - 1) ?? -1];
+    const next = buttons[positionAfter(event.key, buttons.indexOf(current), buttons.length - 1) ?? -1];
     if (next === undefined || event.altKey) return;
     event.preventDefault();
     for (const button of buttons) button.tabIndex = button === next ? 0 : -1;

@@ -2,7 +2,7 @@
  * The one page for many runs: a suite of tests, a swarm, a comparison or a fleet. It has the verdict, the
  * findings, and then what was tested. Of several subjects, each is a row that is drawn when it unfolds.
  */
-import { max, sum } from 'd3';
+import { sum } from 'd3';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { precedence } from '../../sim/trace/outcome.ts';
 import type { FleetResults, Results, SubjectResults } from '../../sim/trace/results.ts';
@@ -12,9 +12,10 @@ import { distributionSection } from './distributions.ts';
 import { fleetSections, fleetThroughput } from './fleet.ts';
 import type { LoadedResults } from './load_results.ts';
 import type { TalliedSubject } from './open_run.ts';
-import { countTable, folded, percent, section, statusLabels, table } from './parts.ts';
-import { coverageSections, findingCard, gridSection } from './subject.ts';
-import { formatMetric } from '../../sim/trace/service_text.ts';
+import { countTable, folded, section, statusLabels, table } from './parts.ts';
+import { coverageSections, figuresOf, findingCard, gridSection } from './subject.ts';
+import { answerOf } from '../../sim/trace/comparison.ts';
+import { formatSize, metricLabel } from '../../sim/trace/service_text.ts';
 import '../style/results.css';
 
 type Status = SubjectResults['status'];
@@ -56,19 +57,18 @@ function resultsParts({ campaign }: Results, subjects: readonly Subject[]): Chil
     .filter(({ count }) => count > 0);
   const many = campaign ? t`${subjects.length} scenarios` : t`${subjects.length} tests`;
   const title = campaign?.isComparison
-    ? subjects.map(({ name }) => name).join(t` vs. `)
+    ? (describeAnswer(tallied) ?? subjects.map(({ name }) => name).join(t` vs. `))
     : (only?.name ?? many);
   const lines = campaign?.reasons.map((each) =>
     [each.scenario, each.id, translatedMessage(each)].filter(Boolean).join(': '),
   ) ?? [counts.map(({ status, count }) => `${count} ${translated(statusLabels[status])}`).join(' \u00b7 ')];
   return [
     heading(campaign?.outcome ?? counts[0]?.status ?? 'inconclusive', title, lines),
-    // The totals of different variants would mean nothing.
-    campaign?.isComparison ? null : totals(tallied),
+    only && isTallied(only) ? figuresOf(only) : null,
     findingsSection(tallied),
     campaign?.isComparison ? distributionSection(tallied) : null,
     ...(only
-      ? subjectDetails(only)
+      ? subjectDetails(only, false)
       : [section(campaign ? t`Scenarios` : t`Tests`, '', subjectList(subjects))]),
     campaign && folded(t`Throughput`, ...throughput(campaign)),
   ];
@@ -83,24 +83,20 @@ function heading(status: Status, title: string, lines: readonly string[]): HTMLE
   );
 }
 
-function totals(subjects: readonly TalliedSubject[]): HTMLElement {
-  const tallies = subjects.map(({ tally }) => tally);
-  const services = tallies.flatMap(({ service }) => service ?? []);
-  const attempts = sum(services, (service) => service.attempts);
-  const distributions = tallies.flatMap((tally) => tally.distributions);
-  const outageMs = max(distributions, (row) => (row.metric === 'longestOutageMs' ? row.max : undefined));
-  const served = sum(services, (service) => service.served);
-  const figures = [
-    [t`runs`, formatCount(sum(tallies, ({ runs }) => runs))],
-    [t`failed`, formatCount(sum(tallies, ({ failedRuns }) => failedRuns))],
-  ];
-  if (attempts > 0) figures.push([t`requests served`, percent(served, attempts)]);
-  if (outageMs !== undefined) figures.push([t`longest outage`, formatMetric('longestOutageMs', outageMs)]);
-  return h(
-    'ul',
-    { class: 'totals' },
-    ...figures.map(([name, value]) => h('li', {}, h('b', {}, value), name)),
-  );
+/** States the answer of a comparison, unless nothing was compared. */
+function describeAnswer(subjects: readonly TalliedSubject[]): string | undefined {
+  const answer = answerOf(subjects.flatMap(({ tally }) => tally.distributions));
+  if (answer === undefined) return undefined;
+  const { metric, scenario, difference } = answer;
+  const { finding, median, pairs } = difference;
+  const baseline = subjects[0]?.name ?? '';
+  if (finding === 'same') return t`No difference from ${baseline} on any seed`;
+  if (finding === 'noise') return t`No clear difference from ${baseline} in ${pairs} seeds`;
+  if (finding === 'tooFewSeeds') return t`Too few seeds (${pairs}) to tell a difference from ${baseline}`;
+  const label = translated(metricLabel(metric));
+  const change = finding === 'higher' ? t`raises the ${label}` : t`lowers the ${label}`;
+  const sized = median === 0 ? change : t`${change} by ${formatSize(metric, median)}`;
+  return t`${scenario} ${sized}, compared with ${baseline} (${difference[finding]} of ${pairs} seeds)`;
 }
 
 function findingsSection(subjects: readonly TalliedSubject[]): HTMLElement | null {
@@ -117,14 +113,14 @@ function findingsSection(subjects: readonly TalliedSubject[]): HTMLElement | nul
   ]);
 }
 
-function subjectDetails(subject: Subject): Child[] {
+function subjectDetails(subject: Subject, hasFigures: boolean): Child[] {
   const { summary, test } = subject;
   const time =
     test &&
     h('span', { class: 'quiet' }, `${test.file} \u00b7 ${new Date(test.recordedAt).toLocaleString()}\n`);
   const text = summary && h('p', { class: 'subject-summary' }, time, summary);
   if (!isTallied(subject)) return [text];
-  return [text, gridSection(subject), distributionSection([subject]), ...coverageSections(subject)];
+  return [text, hasFigures ? figuresOf(subject) : null, gridSection(subject), ...coverageSections(subject)];
 }
 
 /** Lists the subjects, failures first, below a filter. */
@@ -152,7 +148,7 @@ function subjectRow(subject: Subject): HTMLElement {
   // The history remembers the row, so that it is open again when the user comes back from a run.
   const row = h('details', { open: history.state === titleOf(subject) }, summary, body);
   row.addEventListener('toggle', () => {
-    replaceChildren(body, ...(row.open ? subjectDetails(subject) : []));
+    replaceChildren(body, ...(row.open ? subjectDetails(subject, true) : []));
     history.replaceState(row.open ? titleOf(subject) : null, '');
   });
   return row;

@@ -3,13 +3,29 @@ import type { GridCell, RunFinding, RunIndex } from '../../sim/trace/results.ts'
 import { group } from 'd3';
 import { type Child, h } from '../drawing/dom.ts';
 import { formatCount, t, translatable, translated, translatedMessage } from '../model/text.ts';
-import { noteList } from '../panels/verdict_notes.ts';
+import { describeService, noteList } from '../panels/verdict_notes.ts';
 import { openRun, runAt, runName, type TalliedSubject } from './open_run.ts';
 import { folded, section, shareOfRuns, statusLabels, table, withArrowKeys } from './parts.ts';
 
 function runButton(subject: TalliedSubject, index: RunIndex, kind: string, ...content: Child[]): HTMLElement {
   const title = runName(runAt(subject, index));
   return h('button', { class: kind, title, onclick: () => void openRun(subject, index) }, ...content);
+}
+
+/** Returns a subject's totals, and its longest outage with a link to that run. */
+export function figuresOf(subject: TalliedSubject): HTMLElement {
+  const { runs, faults, service, outageRun } = subject.tally;
+  return h(
+    'p',
+    { class: 'figures' },
+    [t`Runs: ${formatCount(runs)}.`, t`Faults: ${formatCount(faults)}.`, ...describeService(service)].join(
+      ' ',
+    ),
+    ' ',
+    outageRun === undefined
+      ? null
+      : runButton(subject, outageRun, 'chip', t`Open ${runName(runAt(subject, outageRun))}`),
+  );
 }
 
 /** Returns a finding, with links to its smallest runs. */
@@ -29,10 +45,14 @@ export function findingCard(
       runs === 1 ? t`Open ${name}` : t`Open the smallest run: ${name}`,
     );
   });
+  // A known issue of upstream etcd is not injected.
+  const bugs = examples
+    .slice(0, 1)
+    .flatMap((index) => runAt(subject, index).options.bugs.filter((bug) => !bug.startsWith('etcd-')));
   const label = {
     ...statusLabels,
     passed: translatable('known failure'),
-    failed: translatable('new failure'),
+    failed: bugs.length > 0 ? translatable('failed') : translatable('new failure'),
   }[outcome];
   const tag = h('span', { class: 'tag' }, translated(label));
   return h(
@@ -45,6 +65,7 @@ export function findingCard(
       subject.name,
       h('code', {}, id),
       shareOfRuns(runs, subject.tally.runs),
+      bugs.length === 0 ? null : h('b', {}, t`injected bug: ${bugs.join(', ')}`),
     ),
     h('h3', {}, headline),
     ...details.map((text) => h('p', {}, text)),

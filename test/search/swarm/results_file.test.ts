@@ -4,7 +4,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { UsageError } from '../../../sim/base/usage_error.ts';
 import { resultsPath } from '../../../cli/commands/swarm.ts';
-import { collect, formatSwarmReport, reportJson } from '../../../sim/report/swarm_report.ts';
+import { collect, reportJson } from '../../../sim/report/swarm_report.ts';
+import { verbatim } from '../../../sim/base/message.ts';
+import { formatSwarmReport } from '../../../sim/report/swarm_text.ts';
 import { readResults, ResultsWriter } from '../../../sim/files/results_files.ts';
 import { type SessionLine } from '../../../sim/search/swarm_results.ts';
 import { project } from '../../runtimes/node/project.ts';
@@ -124,7 +126,7 @@ describe('merged results files', () => {
     expect(found.missing).toEqual(['shard 3/3', `1 of 2 runs of ${two.path}`]);
     expect(found.verdict.outcome).toBe('inconclusive');
     expect(formatSwarmReport(found, (plain) => plain)).toMatch(
-      /\n {2}missing: shard 3\/3, 1 of 2 runs[^]*\nINCONCLUSIVE .*$/,
+      /^INCONCLUSIVE {2}a: no violation in 3 seeds, but:\n {2}missing: shard 3\/3, 1 of 2 runs/,
     );
     expect(campaignResults(found).campaign?.outcome).toBe('inconclusive');
     expect(reportJson(found).passed).toBe(false);
@@ -172,39 +174,56 @@ describe('the text and HTML reports', () => {
     failing('mine', 9, 'history/linearizability', 'get(<key2>) = "y"'),
   ];
 
-  it('are not called incomplete if every seed ran, but one was undecided', () => {
-    const path = written('undecided.jsonl', [result('a', 1, { passed: false, outcome: 'inconclusive' })]);
-    expect(formatSwarmReport(collect([readResults(path)]), (plain) => plain)).toMatch(
-      /^INCONCLUSIVE .* but 1 of 1 runs were not decided$/m,
+  const linesOf = (name: string, runs: typeof results, verbose = false): string[] => {
+    const path = written(`${name}.jsonl`, runs, { ...session, sources: source });
+    return formatSwarmReport(collect([readResults(path)]), (plain) => plain, verbose).split('\n');
+  };
+
+  it('do not count an undecided run as failed', () => {
+    const undecided = {
+      ...failing('mine', 8, 'scenario/check', 'unknown'),
+      outcome: 'inconclusive',
+    } as const;
+    expect(linesOf('undecided', [undecided])[0]).toBe('INCONCLUSIVE  mine: 1 of 1 seed, 1 cause');
+    expect(linesOf('mixed', [undecided, ...results.slice(2)])[0]).toBe('FAILED  mine: 2 of 3 seeds, 1 cause');
+  });
+
+  it('state the verdict first, each cause once with one command, and then the other reasons', () => {
+    expect(linesOf('words', results)).toEqual([
+      'FAILED  2 scenarios: 2 of 4 runs, 1 cause',
+      '  2x  get(<key1>) = "x"  (history/linearizability)',
+      "      npx detcd run './my own/<b>.ts' --seed 7 --members 3 --clients 2 --duration 1s",
+      '  calm-days never reached this goal in 2 runs: a goal',
+    ]);
+    expect(linesOf('verbose', results, true)).toEqual(
+      expect.arrayContaining(['      Seeds: 7, 9', '  faults     3: crash 3', '  calm-days  2     0']),
     );
   });
 
-  it('list each failure once with its reproducing commands, and the unreached goals', () => {
-    const path = written('words.jsonl', results, { ...session, sources: source });
-    const text = formatSwarmReport(collect([readResults(path)]), (plain) => plain);
-    expect(text).toContain(
-      '  calm-days never reached this goal in 2 runs: a goal\nFAILED  2 of 4 runs failed\n  reproduce ',
-    );
-    expect(text).toContain('failures, in 1 group');
-    expect(text).toContain('2 runs: history/linearizability');
-    expect(text).toContain("npx detcd run './my own/<b>.ts' --seed 7 --members 3 --clients 2 --duration 1s");
-    expect(text).toMatch(/failpoints {2}1 of \d+ fired; armed but never fired: afterSave/);
-    expect(text).toMatch(/injected +crash 3/);
-    expect(text).toMatch(/calm-days +2 +0 +3,000 +2 s +50 +50,000 +0\/1/);
+  it('of a pass name the longest outage, its fault and its seed', () => {
+    const runs = [1, 2].map((seed) => {
+      const faults = [verbatim(`pause n${seed}`)];
+      const longestOutage = { startNs: 0, durationNs: seed * 1e9, end: 'served', faults } as const;
+      const checks = { 'not exercised': ['raft/log'] };
+      return result('a', seed, {
+        checks,
+        faults: { pause: 2 },
+        service: { attempts: 5, served: 4, longestOutage },
+      });
+    });
+    expect(linesOf('pass', runs)).toEqual([
+      'PASSED  a: no violation in 2 seeds',
+      '  faults     4: pause 4',
+      '  workload   8 of 10 served',
+      '  outage     longest: 2 s, during pause n2 (seed 2)',
+    ]);
   });
 
   it('list unreached goals if there are few, and count them if there are many', () => {
-    const missed = Array.from({ length: 6 }, (_, at) => `goal ${at}`);
-    const reportFor = (count: number): string => {
-      const run = result('calm-days', 1, { missed: missed.slice(0, count), failpoints: { beforeSave: 1 } });
-      return formatSwarmReport(collect([readResults(written(`few${count}.jsonl`, [run]))]), (plain) => plain);
-    };
-    expect(reportFor(5)).toContain(
-      '0 of 5 reached at least once; the others are checked once a scenario has 2 runs',
-    );
-    expect(reportFor(5)).toContain('not in 1 run of calm-days: goal 4');
-    expect(reportFor(6)).not.toContain('not in 1 run');
-    expect(reportFor(6)).toMatch(/never armed: (?:\w+,\s+){7}\w+\s+and\s+\d+\s+more/);
+    const goalLines = (...missed: string[]): string[] =>
+      linesOf(`few${missed.length}`, [result('calm-days', 1, { missed })]).slice(2);
+    expect(goalLines('a', 'b')).toEqual(['  never reached: a', '  never reached: b']);
+    expect(goalLines('a', 'b', 'c')).toEqual(['  never reached: 3 goals (--verbose)']);
   });
 
   it("list a scenario's properties only when they change", () => {

@@ -1,0 +1,222 @@
+/**
+ * Formats a swarm or a comparison for the terminal. The verdict comes first, and each cause once:
+ *
+ *     FAILED  power-failure: 5 of 5 seeds, 1 cause  (injected: respond-before-fsync)
+ *       5x  An entry was committed before a quorum had it on disk  (raft/commit-quorum)
+ *           npx detcd run power-failure --seed 1 --duration 3s --bug respond-before-fsync
+ */
+import { printable } from '../../core/base/bytes.ts';
+import { grouped } from '../base/format_values.ts';
+import { groupBy } from '../base/group_by.ts';
+import { hasSubject } from '../run/verdict/tested_something.ts';
+import { type FailureGroup, isGoalFailed, type SwarmResult } from '../search/swarm.ts';
+import { hasOnlyKnownFailures } from '../trace/known_failure.ts';
+import type { Note } from '../trace/notes.ts';
+import { formatLongestOutage, formatService } from '../trace/service_text.ts';
+import { describeFailingPoints, summarizeSearch } from './crash_point_report.ts';
+import { alignColumns, formatElapsed, hanging, plural, type Style, wrappedRow } from './format.ts';
+import { formatEntry } from './known_failures.ts';
+import { comparisonLines, formatAnswer, metricLines } from './metric_table.ts';
+import { type CampaignResults, commandFor } from './swarm_report.ts';
+import { abridge, describeReason, formatVerdict, noteLines } from './verdict.ts';
+
+const causesShown = 10;
+const itemsShown = 3;
+
+/** Formats the report of `detcd swarm`, `detcd compare` and `detcd show`, without the rows of its files. */
+export function formatSwarmReport(collected: CampaignResults, style: Style, verbose = false): string {
+  const { counted, verdict, variants, metrics, surveys, searchReasons } = collected;
+  const isComparison = variants.length > 0;
+  const hasCauses = counted.failedRuns > 0;
+  // The title and the causes count the runs that did not pass. A lost subject is among the notes.
+  const reasons = (hasCauses ? searchReasons : verdict.reasons).filter(({ id }) => id !== hasSubject.id);
+  const answer = isComparison ? formatAnswer(metrics, variants) : undefined;
+  const opensWithAnswer = answer !== undefined && verdict.outcome === 'passed';
+  return [
+    ...(opensWithAnswer ? [] : [formatVerdict(verdict.outcome, titleOf(collected), style)]),
+    ...causeLines(collected, verbose),
+    ...reasons.flatMap((reason) => hanging('  ', describeReason(reason), 4)),
+    ...(answer === undefined
+      ? []
+      : [
+          ...hanging(opensWithAnswer ? '' : '  ', answer).map((line) => style(line, 'bold')),
+          ...comparisonLines(metrics, variants, verbose),
+          ...lowerBoundLines(collected),
+        ]),
+    ...(surveys.length > 0 ? wrappedRow('searched', summarizeSearch(surveys, counted.results)) : []),
+    ...(!isComparison && (!hasCauses || verbose) ? figureRows(collected) : []),
+    ...goalLines(collected, verbose),
+    ...remarkLines(collected, verbose),
+    ...(verbose ? verboseLines(collected) : []),
+  ].join('\n');
+}
+
+function titleOf({ counted, verdict, variants, surveys }: CampaignResults): string {
+  const { scenarios, runs, results, failedRuns, groups } = counted;
+  const only = scenarios.length === 1 ? scenarios[0]?.scenario : undefined;
+  const name = only ?? plural(scenarios.length, variants.length > 0 ? 'variant' : 'scenario');
+  const total = plural(runs, only !== undefined && surveys.length === 0 ? 'seed' : 'run');
+  // A known issue of upstream etcd is not injected.
+  const bugs = results.flatMap((run) => run.bugs).filter((bug) => !bug.startsWith('etcd-'));
+  const injected = bugs.length === 0 ? '' : `  (injected: ${abridge(bugs)})`;
+  if (failedRuns === 0) {
+    const known = results.filter(hasOnlyKnownFailures).length;
+    const held =
+      known === 0
+        ? `no violation in ${total}`
+        : `no new violation in ${total}, ${grouped(known)} of them with a known failure`;
+    return `${name}: ${held}${verdict.outcome === 'passed' ? '' : ', but:'}${injected}`;
+  }
+  // An undecided run has not failed, so it does not count under FAILED.
+  const hasOutcome = (run: SwarmResult): boolean => !run.passed && outcomeOf(run) === verdict.outcome;
+  const count = results.filter(hasOutcome).length;
+  if (count === 0) return `${name}: ${total}${injected}`;
+  const causes = groups.filter((group) => group.runs.some(hasOutcome)).length;
+  return `${name}: ${grouped(count)} of ${total}, ${plural(causes, 'cause')}${injected}`;
+}
+
+const outcomeOf = ({ outcome = 'failed' }: SwarmResult) => outcome;
+
+function causeLines(collected: CampaignResults, verbose: boolean): string[] {
+  const { groups } = collected.counted;
+  const shown = verbose ? groups : groups.slice(0, causesShown);
+  const width = Math.max(...shown.map(({ runs }) => grouped(runs.length).length));
+  const more = groups.length - shown.length;
+  return [
+    ...shown.flatMap((group) => {
+      const prefix = `  ${grouped(group.runs.length).padStart(width)}x  `;
+      const indent = ' '.repeat(prefix.length);
+      const below = [
+        ...describeFailingPoints(group.runs, verbose ? Infinity : itemsShown),
+        ...(verbose ? detailsOf(group) : []),
+      ];
+      const { pattern } = group.example;
+      return [
+        ...hanging(prefix, describeCause(group)),
+        ...below.flatMap((line) => hanging(indent, line, indent.length + 2)),
+        // These two are for copying, so they are not wrapped.
+        indent + commandFor(group.runs[0], collected),
+        ...(verbose && pattern ? [printable(`${indent}as a known failure: ${formatEntry(pattern)}`)] : []),
+      ];
+    }),
+    ...(more > 0 ? [`  and ${plural(more, 'more cause')} (--verbose)`] : []),
+  ];
+}
+
+function describeCause({ example }: FailureGroup): string {
+  const { id, location, message, headline } = example;
+  const text = headline?.message.replace(/\.$/, '') ?? message.split('\n')[0];
+  return `${text}  (${id}${location === undefined ? '' : `, ${location.file}:${location.line}`})`;
+}
+
+function detailsOf({ example, runs }: FailureGroup): string[] {
+  const seeds = runs.map(({ seed }) => seed);
+  return [
+    example.message,
+    ...example.details.map(({ message }) => message),
+    ...describeStrategies(runs),
+    `Seeds: ${abridge(seeds, 12)}`,
+  ];
+}
+
+/** Names the strategies of failing runs. Those that most of them share come first, as the likeliest cause. */
+export function describeStrategies(runs: readonly Pick<SwarmResult, 'strategies'>[]): string[] {
+  const uses = groupBy(
+    runs.flatMap(({ strategies = [] }) => strategies),
+    (name) => name,
+  );
+  const names = [...uses]
+    .sort(([, a], [, b]) => b.length - a.length)
+    .map(([name, { length }]) => (runs.length === 1 ? name : `${name} (${length})`));
+  return names.length === 0 ? [] : [`Fault strategies: ${names.join(', ')}`];
+}
+
+function figureRows({
+  counted: { faults, scenarios, runs },
+  verdict: { service },
+}: CampaignResults): string[] {
+  const families = Object.entries(faults).sort(([, a], [, b]) => b - a);
+  const total = families.reduce((sum, [, count]) => sum + count, 0);
+  const byFamily = abridge(families.map(([family, count]) => `${family} ${grouped(count)}`));
+  const rows = wrappedRow('faults', total === 0 ? 'none' : `${grouped(total)}: ${byFamily}`);
+  if (service === undefined) return rows;
+  const { longestOutage } = service;
+  const where =
+    longestOutage === undefined || runs === 1
+      ? ''
+      : ` (${scenarios.length > 1 ? `${longestOutage.scenario}, ` : ''}seed ${longestOutage.seed})`;
+  return [
+    ...rows,
+    ...wrappedRow('workload', formatService(service)),
+    ...wrappedRow(
+      'outage',
+      `${longestOutage ? 'longest: ' : ''}${formatLongestOutage(longestOutage)}${where}`,
+    ),
+  ];
+}
+
+/** A comparison's figures are too low for a variant whose outage was cut short. */
+function lowerBoundLines({ counted: { results }, metrics }: CampaignResults): string[] {
+  const open = results.filter(({ service }) => (service?.longestOutage?.end ?? 'served') !== 'served');
+  if (open.length === 0 || !metrics.rows.some(({ metric }) => metric === 'longestOutageMs')) return [];
+  const variants = abridge(open.map(({ scenario }) => scenario));
+  return hanging('  ', `The longest outage did not end in ${plural(open.length, 'run')} of ${variants}.`);
+}
+
+/** Names the goals that no run reached. Those that fail the swarm are among its reasons. */
+function goalLines({ counted: { scenarios }, goalRuns }: CampaignResults, verbose: boolean): string[] {
+  const missed = scenarios.flatMap(({ scenario, goals }) =>
+    goals
+      .filter((each) => each.reached === 0 && !isGoalFailed(each, goalRuns))
+      .map(
+        ({ goal, isOptional }) =>
+          `${scenarios.length > 1 ? `${scenario}: ` : ''}${goal}${isOptional ? ' (optional)' : ''}`,
+      ),
+  );
+  const shown = verbose || missed.length <= 2 ? missed : [`${missed.length} goals (--verbose)`];
+  return shown.flatMap((goal) => hanging('  never reached: ', goal, 4));
+}
+
+/** The notes that may explain a failure. */
+const kindsOfFailure: readonly Note['kind'][] = ['warning', 'stale', 'leftOut'];
+
+function remarkLines({ counted, verdict, notApplicable }: CampaignResults, verbose: boolean): string[] {
+  const { runs, knownFailures, tests } = verdict;
+  const { canary, failedRuns } = counted;
+  const isLogged = ({ kind }: Note): boolean => kind === 'error' || kind === 'exit';
+  const notes = verdict.notes.filter((note) =>
+    failedRuns > 0
+      ? kindsOfFailure.includes(note.kind)
+      : !isLogged(note) && note.status !== 'not exercised' && note.status !== 'not applicable',
+  );
+  const logged = verbose || failedRuns > 0 ? 0 : verdict.notes.filter(isLogged).length;
+  const { service: _service, ...all } = verdict;
+  return [
+    ...notApplicable.map(
+      (each) =>
+        `not applicable, and not counted: ${each.scenario} (${plural(each.runs, 'run')}): ${each.message}`,
+    ),
+    ...noteLines(verbose ? all : { runs, notes, knownFailures, ...(tests && { tests }) }, verbose),
+    ...(logged > 0 ? [`The programs had ${plural(logged, 'kind')} of error or exit (--verbose)`] : []),
+    ...(canary.found > 0
+      ? [`The canary, ${canary.bug}, was found in ${canary.found} of ${plural(canary.runs, 'run')}`]
+      : []),
+  ].flatMap((line) => hanging('  ', line, 4));
+}
+
+function verboseLines({ counted, metrics, variants, elapsedMs, seedsPerMinute }: CampaignResults): string[] {
+  const rows = counted.scenarios.map(({ scenario, runs, failedRuns }) => [
+    printable(scenario),
+    grouped(runs),
+    grouped(failedRuns),
+  ]);
+  const table = alignColumns([['', 'runs', 'did not pass'], ...rows]).map((line) => `  ${line}`);
+  return [
+    ...wrappedRow(
+      'took',
+      `${formatElapsed(elapsedMs)}, ${grouped(Math.round(seedsPerMinute))} seeds a minute`,
+    ),
+    ...(rows.length > 1 ? ['', ...table] : []),
+    ...(variants.length === 0 && metrics.rows.length > 0 ? ['', ...metricLines(metrics.rows), ''] : []),
+  ];
+}
