@@ -26,8 +26,9 @@ export function styleFor(stream: { readonly isTTY?: boolean }): Style {
 }
 
 /**
- * Wraps text at spaces to `columnsMax` columns. The first line starts with `prefix`, and the others with `indent`
- * spaces. Control characters are escaped, so that a newline in a value cannot forge a line of detcd's output.
+ * Wraps text at spaces to `columnsMax` columns. The first line starts with `prefix`, and the others with
+ * `indent` spaces. Control characters are escaped, so that a newline in a value cannot forge a line of
+ * detcd's output.
  */
 export function hanging(prefix: string, text: string, indent = prefix.length, columnsMax = 100): string[] {
   const [first = '', ...words] = printable(text).split(/(?<=\S) /);
@@ -92,7 +93,9 @@ export function escapeHtml(text: string): string {
   return text.replace(/&/g, '&amp;').replace(/</g, '&lt;').replace(/>/g, '&gt;').replace(/"/g, '&quot;');
 }
 
-/** The time between two lines of progress in a log, so that neither a reader nor CI takes a phase for a hang. */
+/**
+ * The time between two lines of progress in a log, so that neither a reader nor CI takes a phase for a hang.
+ */
 export const signOfLifeMs = 30_000;
 
 const redrawMs = 80;

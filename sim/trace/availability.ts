@@ -1,6 +1,6 @@
 /**
- * Measures availability, outages and latency from the operations in a trace. docs/reference/scenarios.md defines
- * each figure, and served.ts which operations are served.
+ * Measures availability, outages and latency from the operations in a trace. docs/reference/scenarios.md
+ * defines each figure, and served.ts which operations are served.
  *
  * An outage is a time in which the workload kept trying and no operation was served. It lasts from the first
  * to the last attempt that failed or stalled, so a workload that sleeps has none:
@@ -34,7 +34,7 @@ export interface OperationSeries {
 export interface Interruption {
   readonly startNs: number;
   readonly endNs: number;
-  /** The invocation time of the last operation that was served before it. */
+  /** The invocation time of the last operation that was served before it, or -Infinity. */
   readonly workedNs: number;
   /** Whether no operation was served after it. */
   readonly isFinal: boolean;
@@ -51,7 +51,10 @@ export interface OperationFilter {
   readonly kind?: string;
   /** The number of one client, from 1 (default: all together, so that any client can end an outage). */
   readonly client?: number;
-  /** The start in virtual time (default: the end of the system's startup, or the first fault if it is earlier). */
+  /**
+   * The start in virtual time (default: the end of the system's startup, or the first fault if it is
+   * earlier).
+   */
   readonly fromMs?: number;
   /** The end in virtual time (default: the end of the workload). */
   readonly toMs?: number;
@@ -253,7 +256,7 @@ function gapsOf(attempts: readonly Attempt[], upNs: number, firstFaultNs: number
     let end = oldest;
     while ((attempts[end]?.startNs ?? Infinity) < toNs) end++;
     const gap = gapBetween(fromNs, toNs, attempts.slice(oldest, end), stallFactor * usualNs);
-    if (gap !== undefined) gaps.push({ ...gap, workedNs: before?.startNs ?? 0 });
+    if (gap !== undefined) gaps.push({ ...gap, workedNs: before?.startNs ?? -Infinity });
   }
   return gaps;
 }

@@ -81,8 +81,9 @@ export function isSettled(rows: readonly MetricRow[], variants: number): boolean
 }
 
 /**
- * Returns the row that answers a comparison, unless nothing was compared. That is the largest clear difference
- * in the longest outage, or else in the first metric that has one. Without any, it is the least decided row.
+ * Returns the row that answers a comparison, unless nothing was compared. That is the largest clear
+ * difference in the longest outage, or else in the first metric that has one. Without any, it is the least
+ * decided row.
  */
 export function answerOf(rows: readonly MetricRow[]): Required<MetricRow> | undefined {
   const compared = rows.filter((row): row is Required<MetricRow> => row.difference !== undefined);

@@ -1,6 +1,7 @@
 /**
- * Computes the figures of a run's summary: its faults, its outages, its leader changes and the operations that
- * were served. The terminal, JSON and the viewer all show these. docs/reference/scenarios.md defines them.
+ * Computes the figures of a run's summary: its faults, its outages, its leader changes and the operations
+ * that were served. The terminal, JSON and the viewer all show these. docs/reference/scenarios.md defines
+ * them.
  */
 import { groupBy } from '../base/group_by.ts';
 import type { Lane } from '../base/lane.ts';
@@ -58,6 +59,7 @@ export function measureRun(
   const longestOutage = longest && {
     ...summaryOf(longest),
     startNs: longest.startNs,
+    ...(longest.workedNs === -Infinity && { isFromStart: true as const }),
     faults: faults
       .filter((fault) => overlaps(fault, longest))
       .sort((a, b) => Math.abs(a.atNs - longest.startNs) - Math.abs(b.atNs - longest.startNs))
@@ -101,7 +103,10 @@ function countServed(attempts: readonly Attempt[]): NonNullable<RunSummary['call
   return { attempts: ended.length, served: ended.filter(({ result }) => result === 'served').length };
 }
 
-/** Returns the family of a group. The faults that a service defines have nothing in common, so each kind is one. */
+/**
+ * Returns the family of a group. The faults that a service defines have nothing in common, so each kind is
+ * one.
+ */
 export function familyOfGroup({ kind, entries }: FaultGroup): string {
   const family = familyOf(entries[0] as ScheduledFault);
   return family === 'service' ? kind : family;

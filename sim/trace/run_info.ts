@@ -313,6 +313,8 @@ export interface OutageSummary extends Pick<Outage, 'end'> {
 export interface LongestOutage extends OutageSummary, Pick<Outage, 'startNs'> {
   /** The labels of the faults that were active in it. The one nearest to its start comes first. */
   readonly faults: readonly StructuredMessage[];
+  /** Set if nothing was served before it, so that it may include the system's startup. */
+  readonly isFromStart?: true;
 }
 
 /** A fault as a reader counts it: with both directions of a partition, and from its start to its repair. */

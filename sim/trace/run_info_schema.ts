@@ -51,7 +51,9 @@ export const healthShape = {
     z.object({
       attempts: count,
       served: count,
-      longestOutage: outageSummary.extend({ startNs: count, faults: arrayOf(message) }).optional(),
+      longestOutage: outageSummary
+        .extend({ startNs: count, faults: arrayOf(message), isFromStart: z.literal(true).optional() })
+        .optional(),
     }),
   ),
 };

@@ -32,7 +32,12 @@ export function describeOutage({ durationNs, end }: OutageSummary): StructuredMe
 /** Describes the longest outage: `none`, or `1.5 s, during crash n2 (leader)`. */
 export function describeLongestOutage(longest: LongestOutage | undefined): StructuredMessage {
   if (longest === undefined) return msg('outage/none', 'none');
-  const [outage, [fault, ...others]] = [describeOutage(longest), longest.faults];
+  const length = describeOutage(longest);
+  const outage =
+    longest.isFromStart && longest.end !== 'never'
+      ? msg('outage/from-start', '{outage} from the start', { outage: length })
+      : length;
+  const [fault, ...others] = longest.faults;
   if (fault === undefined) return outage;
   const faults =
     others.length === 0

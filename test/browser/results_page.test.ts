@@ -28,7 +28,7 @@ describePage('the results page', (stage) => {
     await page.locator('.subjects summary:visible').press('Enter');
     expect(await page.getByRole('row', { name: /^pause/ }).textContent()).toMatch(/not tested.*2 tries$/);
     const figures = page.locator('.figures');
-    expect(await figures.textContent()).toMatch(/Longest outage: [\d.]+ m?s, during pause/);
+    expect(await figures.textContent()).toMatch(/Longest outage: [\d.]+ m?s.*, during pause/);
     const [seed = ''] = /seed \d+/.exec((await figures.getByRole('button').textContent()) ?? '') ?? [];
     await figures.getByRole('button').press('Enter');
     await page.waitForSelector('.debugger');

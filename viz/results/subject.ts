@@ -18,9 +18,7 @@ export function figuresOf(subject: TalliedSubject): HTMLElement {
   return h(
     'p',
     { class: 'figures' },
-    [t`Runs: ${formatCount(runs)}.`, t`Faults: ${formatCount(faults)}.`, ...describeService(service)].join(
-      ' ',
-    ),
+    [t`${faults} faults in ${runs} runs.`, ...describeService(service)].join(' '),
     ' ',
     outageRun === undefined
       ? null

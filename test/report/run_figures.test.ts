@@ -97,6 +97,12 @@ describe('the figures of two stores', () => {
     expect(faultRows(info)).toEqual([['1.0 s', 'pause store-1 store-2', 'outage 990 ms', '']]);
   });
 
+  it('in an outage before anything was served', () => {
+    expect(outageOf(stores(pausing(0, 1, 2)))).toMatch(
+      /^9\d0 ms from the start, during pause store-1 store-2$/,
+    );
+  });
+
   it('with one hung member', () => {
     const info = stores(pausing(1000, 1));
     expect([info.summary.service, countFaults(info)]).toEqual([{ attempts: 80, served: 70 }, 1]);
