@@ -47,7 +47,7 @@ import { scenarioRequest } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { redactedDifference } from '../../sim/report/redaction.ts';
-import { headlineLines } from '../../sim/report/violation_text.ts';
+import { headlineOf } from '../../sim/trace/headline.ts';
 import { escapeHtml, plural, type Style, styleFor, wrapped } from '../../sim/report/format.ts';
 import { historyTimeline } from '../shared/history_timeline.ts';
 import { describeInputError, failureReason } from '../../sim/files/errors.ts';
@@ -190,13 +190,14 @@ function printFile({ file, result }: CheckedHistory, explain: boolean, style: St
   }
   if (!explain) {
     const [only] = violations;
-    for (const line of only === undefined ? [] : [...headlineLines(only), only.message])
-      print(wrapped(line, '  '));
+    for (const line of only === undefined ? [] : [headlineOf(only) ?? [], only].flat())
+      print(wrapped(line.message, '  '));
     return;
   }
   for (const violation of violations) {
     const { id, message, details } = violation;
-    for (const line of headlineLines(violation)) print(style(wrapped(line, '  '), 'bold'));
+    const headline = headlineOf(violation);
+    if (headline !== undefined) print(style(wrapped(headline.message, '  '), 'bold'));
     print(style(`  ${id}`, 'bold'));
     print(wrapped(message, '  '));
     for (const line of details) print(wrapped(line.message, '    '));

@@ -12,7 +12,7 @@ import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { writeError } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { runPage, withoutCredentials } from '../../sim/files/run_files.ts';
-import { formatMarkdown } from '../../sim/report/explanation_text.ts';
+import { formatMarkdown } from '../../sim/report/failure_document.ts';
 import type { Explanation } from '../../sim/trace/explanation.ts';
 import { runOptions, sharedOption, traceOptions } from '../shared/flags.ts';
 import { readRun, runHelp } from '../shared/saved_run.ts';

@@ -16,8 +16,9 @@ import { buildIfMissing } from '../../sim/files/build_on_demand.ts';
 import { claimDirectory } from '../../sim/files/run_files.ts';
 import { usableCores } from '../../sim/pool/core_share.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
-import { formatElapsed, plural, styleFor } from '../../sim/report/format.ts';
-import { explainFailure } from '../../sim/report/test_failure.ts';
+import { formatElapsed, formatRow, plural, styleFor } from '../../sim/report/format.ts';
+import { reportFailure } from '../../sim/report/test_failure.ts';
+import type { SummaryText } from '../../sim/report/summary_text.ts';
 import { formatVerdict, noteLines } from '../../sim/report/verdict.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { BundleResult } from '../../sim/runtimes/node/bundler.ts';
@@ -138,8 +139,11 @@ async function testStage(solution: BundleResult, stage: StageName, options: Stag
     result.seed !== undefined &&
     result.status !== 'error' &&
     result.id !== endlessLoopId;
-  const lines = hasTrace ? explain(solution.code, stage, result, progress) : describeProblem(result);
-  printFailure(stage, result, lines);
+  printFailure(
+    stage,
+    result,
+    hasTrace ? explain(solution.code, stage, result, progress) : describeProblem(stage, result),
+  );
   return exitCodes[outcomeOfStages([result])];
 }
 
@@ -148,10 +152,16 @@ function outcomeOfStages(results: readonly StageResult[]): Outcome {
   return outcomeOf(results.map(({ status }) => ({ outcome: status === 'error' ? 'failed' : status })));
 }
 
-function describeProblem({ id, message = '', location }: StageResult): string[] {
-  return `${id}${location === undefined ? '' : ` (${location.file}:${location.line})`}: ${message}`.split(
-    '\n',
-  );
+function describeProblem(stage: StageName, result: StageResult): SummaryText {
+  const { id, message = '', location, seed } = result;
+  const [first, ...more] = message.split('\n');
+  return {
+    sentence: `${first} (${id}${location === undefined ? '' : `, ${location.file}:${location.line}`})`,
+    body: [
+      ...more.map((line) => `  ${line}`),
+      ...(seed === undefined ? [] : [formatRow('reproduce', commandFor('run', stage, result))]),
+    ],
+  };
 }
 
 function commandFor(verb: 'run' | 'shrink', stage: StageName, { seed, members }: StageResult): string {
@@ -160,7 +170,7 @@ function commandFor(verb: 'run' | 'shrink', stage: StageName, { seed, members }:
 }
 
 /** Repeats the failing seed in this process, to shrink it and to write its report. */
-function explain(code: string, stage: StageName, result: StageResult, progress: StepProgress): string[] {
+function explain(code: string, stage: StageName, result: StageResult, progress: StepProgress): SummaryText {
   const { seed = 0 } = result;
   const request = { scenario: loadStage(code, stage), seed: String(seed), members: membersOfSeed(seed) };
   // The command that reproduces the seed writes a report of its own.
@@ -168,25 +178,24 @@ function explain(code: string, stage: StageName, result: StageResult, progress: 
   // A storm is very slow to record, and shrinking would record it twice.
   const attempts = result.id === 'process/no-storm' ? 0 : undefined;
   try {
-    return explainFailure(request, runScenario(withOutput(request)), {
+    const { sentence, body, footer } = reportFailure(request, runScenario(withOutput(request)), {
       directory: claimDirectory(join('runs', name.join('-')), [name, resolve(scenarioFileOf(stage))]),
       reproduce: commandFor('run', stage, result),
-      shrinkFurther: `\`${commandFor('shrink', stage, result)}\``,
+      shrinkFurther: commandFor('shrink', stage, result),
       shrinking: { attempts, onRun: ({ tried }) => progress.show(`shrinking, attempt ${tried}`) },
       explaining: { onReplay: (number) => progress.show(`explaining, replay ${number}`) },
     });
+    return { sentence, body: [...body, ...footer] };
   } finally {
     progress.clear();
   }
 }
 
-function printFailure(stage: StageName, result: StageResult, lines: readonly string[]): void {
+function printFailure(stage: StageName, result: StageResult, { sentence, body }: SummaryText): void {
   const { seed, members } = result;
-  const where = seed === undefined ? '' : `, seed ${seed} with ${members} members`;
-  print(`\n${formatVerdict(outcomeOfStages([result]), titleOf(stage) + where, styleFor(process.stdout))}`);
-  for (const line of lines) print(line === '' ? '' : `  ${line}`);
-  if (seed !== undefined) print(`  reproduce: ${commandFor('run', stage, result)}`);
-  print(`  this stage's guide: ${guideOf(stage)}`);
+  const name = titleOf(stage) + (seed === undefined ? '' : `, seed ${seed} with ${members} members`);
+  print(`\n${formatVerdict(outcomeOfStages([result]), `${name}: ${sentence}`, styleFor(process.stdout))}`);
+  for (const line of [...body, formatRow('guide', guideOf(stage))]) print(line);
 }
 
 async function grade(

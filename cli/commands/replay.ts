@@ -21,9 +21,10 @@ import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { differenceLines } from '../../sim/report/events_text.ts';
 import { detailed, redacted } from '../../sim/report/explained_run.ts';
 import { redactedInfo } from '../../sim/report/redaction.ts';
-import { styleFor } from '../../sim/report/format.ts';
+import { formatRow, styleFor } from '../../sim/report/format.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { formatFooter, formatRow, formatRunReport } from '../shared/run_report.ts';
+import { formatFooter } from '../../sim/report/summary_text.ts';
+import { formatRunReport } from '../shared/run_report.ts';
 import { formatVerdict, runExitCode } from '../../sim/report/verdict.ts';
 import { execute, executeUnderDebugger } from './run.ts';
 import { readRun, runHelp, type SavedRun } from '../shared/saved_run.ts';
@@ -37,6 +38,7 @@ import { formatOutput, outputBesides } from '../../sim/report/program_output.ts'
 import type { RunRequest } from '../../sim/run/run.ts';
 import { wantsDebugger } from '../../sim/runtimes/node/session.ts';
 import type { RunMoment } from '../../sim/trace/listings.ts';
+import { summaryOf } from '../../sim/trace/summary.ts';
 import { matchReplay } from '../../sim/trace/replay_match.ts';
 import { recordedFailure, selectFailure } from '../../sim/trace/failure.ts';
 
@@ -126,10 +128,14 @@ function replay(saved: SavedRun, flags: ReplayFlags): number {
   const match = matchReplay(recorded, file);
   const changed = changesBetween(info, file.info);
   const { digest: found, verdict } = file.info;
-  const comparison = { same, changed, expected: info.digest, found, verdict };
+  // An edited check can give the same events another verdict.
+  const recurs = selectFailure(verdict.violations, recordedFailure(info).failure) !== undefined;
+  const explanation = same && recurs ? info.explanation : undefined;
+  const shown = { ...file, info: { ...file.info, ...(explanation && { explanation }) } };
+  const comparison = { ...summaryOf(shown.info), same, changed, expected: info.digest, found, verdict };
   if (match === 'otherLogs') reportOtherLogs(saved, selected, replayed, comparison, flags);
   else if (flags.json === true) printJson(comparison);
-  else printComparison(path, recorded, file, changed, flags);
+  else printComparison(path, recorded, shown, changed, flags);
   return match === 'diverged' ? exitCodes.failed : runExitCode(verdict);
 }
 
@@ -188,11 +194,7 @@ function printComparison(
       ...changes,
       formatRow('replay', `identical to ${path}: ${grouped(recorded.trace.length)} events`),
     ];
-    // An edited check can give the same events another verdict.
-    const explanation = recurs ? recorded.info.explanation : undefined;
-    return print(
-      formatRunReport({ ...replayed.info, ...(explanation && { explanation }) }, { verbose, footer }, style),
-    );
+    return print(formatRunReport(replayed.info, { verbose, footer }, style));
   }
   const rows = [
     ...changes,
@@ -216,7 +218,9 @@ function printComparison(
     ...(build === version ? [] : [formatRow('build', `recorded by ${build}, replayed by ${version}`)]),
     ...differenceLines(recorded, replayed, { skipsLogs: changed.length > 0 }).map((line) => `  ${line}`),
   ];
-  const verdict = formatVerdict('failed', `the replay diverged from ${path}`, style);
-  const footer = [formatRow('digest', `expected ${digest}, found ${replayed.info.digest}`)];
-  print(formatRunReport(replayed.info, { verbose, rows, verdict, footer }, style));
+  print(formatVerdict('failed', `the replay diverged from ${path}`, style));
+  for (const line of [...rows, formatRow('digest', `expected ${digest}, found ${replayed.info.digest}`)])
+    print(line);
+  if (replayed.info.verdict.violations.length > 0 || verbose === true)
+    print(`\nThe new run:\n${formatRunReport(replayed.info, { verbose, footer: [] }, style)}`);
 }

@@ -22,18 +22,18 @@ import {
   writeOutput,
 } from '../shared/flags.ts';
 import { prepareRuns, scenarioRequest } from '../shared/run_selection.ts';
-import { grouped } from '../../sim/base/format_values.ts';
-import { seconds, styleFor } from '../../sim/report/format.ts';
+import { formatRow, seconds, styleFor } from '../../sim/report/format.ts';
 import { saveCodeCache } from '../../sim/runtimes/node/code_cache.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { formatFooter, formatRow, formatRunReport, printOpening, runJson } from '../shared/run_report.ts';
+import { formatFooter } from '../../sim/report/summary_text.ts';
+import { formatRunReport, runJson } from '../shared/run_report.ts';
 import { reproduceCommand, showCommand } from '../../sim/report/command_lines.ts';
 import { explainModuleState } from '../../sim/pool/confirm.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { clusters } from '../../sim/services/etcd/cluster/instance.ts';
 import { detailed, explained } from '../../sim/report/explained_run.ts';
 import { redactedInfo } from '../../sim/report/redaction.ts';
-import { reportAtOnce } from '../../sim/report/failure_notice.ts';
+import { saveAtOnce } from '../../sim/report/failure_notice.ts';
 import { StepProgress, withExplainProgress, withProgress } from '../shared/step_progress.ts';
 import { defaultSizes } from '../../sim/run/scenario/layout.ts';
 import { withLeakWarnings } from '../../sim/search/leaks.ts';
@@ -70,9 +70,6 @@ export function defineRun(command: CliCommand): void {
     );
 }
 
-/** A cached build takes less to load. */
-const buildMsShown = 2000;
-
 interface RunLabels {
   /** The first parts of the default output folder's name. */
   readonly folder: readonly string[];
@@ -88,39 +85,24 @@ interface RunLabels {
 export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: RunLabels): number {
   if (wantsDebugger()) return debugRun(request, flags);
   const json = flags.json === true;
-  const { file: executed, wallMs, buildMs } = execute(request, !json);
+  const { file: executed, wallMs } = execute(request, !json);
   const { scenario, seed, options } = executed.info;
   const name = [...labels.folder, scenario, seed, ...options.bugs];
   const reproduce = reproduceCommand(executed.info, defaultSizes(request.scenario), {
     ...labels,
     knownFailures: flags.knownFailures?.path,
   });
-  reportAtOnce(request, executed, {
-    directory: () => directoryOfRun(executed, flags, name, labels.scenario),
-    reproduce: () => reproduce,
-    isStatedNext: !json,
-  });
-  const speed = executed.info.summary.virtualNs / 1e6 / wallMs;
-  const times = speed < 9.5 ? speed.toPrecision(2) : grouped(Math.round(speed));
-  const rows = [
-    ...(buildMs < buildMsShown ? [] : [formatRow('built in', `${grouped(Math.round(buildMs))} ms`)]),
-    formatRow('took', `${grouped(Math.round(wallMs))} ms, ${times} times real time`),
-  ];
+  saveAtOnce(request, executed, () => directoryOfRun(executed, flags, name, labels.scenario));
   const earned = withVacuityCheck(
     withProgress('check', 'looking for leaks', () => withLeakWarnings(request, executed)),
   );
-  const printRest = json
-    ? undefined
-    : printOpening(
-        redactedInfo(request.scenario, earned),
-        { verbose: flags.verbose, rows },
-        styleFor(process.stdout),
-      );
   const checked = withProgress('check', 'repeating the run', () => explainModuleState(request, earned));
   const complete = flags.out === false ? explained : detailed;
   const file = withExplainProgress((explaining) => complete(request, checked, { ...explaining, reproduce }));
-  // The verdict comes first, because writing the files can be slow, or can fail.
-  printRest?.(file.info, formatFooter(reproduce, null));
+  const { verbose } = flags;
+  const footer = formatFooter(file.info.verdict.passed && verbose !== true ? null : reproduce, null);
+  // The summary comes first, because writing the files can be slow, or can fail.
+  if (!json) print(formatRunReport(file.info, { verbose, footer }, styleFor(process.stdout)));
   const written = saveRun(file, flags, name, labels.scenario);
   if (flags.history !== undefined) writeHistory(flags.history, request);
   if (json)
@@ -131,12 +113,14 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
       files: written,
       reproduce,
     });
-  else for (const line of formatFooter(null, written)) print(line);
-  // The programs' output would bury the verdict, so only the command for it is printed.
-  const hasOutput = options.source !== undefined && programOutputOf(file).length > 0;
-  if (!json && written !== null && (hasOutput || file.info.verdict.violations.length > 0))
-    print(formatRow('debug', showCommand(dirname(written.trace))));
-  if (!json && flags.history !== undefined) print(formatRow('history', flags.history));
+  else {
+    // The programs' output would bury the verdict, so only the command for it is printed.
+    const hasOutput = !file.info.verdict.passed || programOutputOf(file).length > 0;
+    if (written !== null && options.source !== undefined && hasOutput)
+      print(formatRow('debug', showCommand(dirname(written.trace))));
+    if (flags.history !== undefined) print(formatRow('history', flags.history));
+    for (const line of formatFooter(null, written)) print(line);
+  }
   saveCodeCache();
   return runExitCode(file.info.verdict);
 }
@@ -160,13 +144,10 @@ interface TimedRun {
   readonly file: RunFile;
   /** The time of the run itself. */
   readonly wallMs: number;
-  /** The time before it, in which its programs were compiled or loaded. */
-  readonly buildMs: number;
 }
 
 /** Runs a scenario with progress on stderr, and measures the wall time. */
 export function execute(request: RunRequest, showProgress: boolean): TimedRun {
-  const buildStartMs = performance.now();
   prepareRuns([request.scenario], request.etcd);
   const progress = new StepProgress(request.scenario.name);
   const startMs = performance.now();
@@ -175,7 +156,7 @@ export function execute(request: RunRequest, showProgress: boolean): TimedRun {
       progress.show(nowNs < endNs ? `${seconds(nowNs)} of ${seconds(endNs)} virtual` : 'recovery');
   });
   progress.clear();
-  return { file, wallMs: performance.now() - startMs, buildMs: startMs - buildStartMs };
+  return { file, wallMs: performance.now() - startMs };
 }
 
 /** Writes the clients' history as JSON lines. A run file does not contain it, so this repeats the run. */

@@ -1,8 +1,10 @@
 /** `detcd show`: summarizes a run or a swarm from its files. Its questions about a run are in cli/ask. */
 import { existsSync } from 'node:fs';
+import { basename, dirname } from 'node:path';
+import { reportIn, traceFileName } from '../../sim/files/run_files.ts';
 import { replayCommand } from '../../sim/report/command_lines.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
-import { styleFor } from '../../sim/report/format.ts';
+import { formatRow, styleFor } from '../../sim/report/format.ts';
 import { reportJson } from '../../sim/report/swarm_report.ts';
 import { formatSwarmReport } from '../../sim/report/swarm_text.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
@@ -18,7 +20,8 @@ import {
 } from '../ask/show_question.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import type { VerboseFlags } from '../shared/flags.ts';
-import { formatFooter, formatRow, formatRunReport, runJson } from '../shared/run_report.ts';
+import { formatFooter } from '../../sim/report/summary_text.ts';
+import { formatRunReport, runJson } from '../shared/run_report.ts';
 import { namesSwarm, readRun, readSwarm, runHelp, type SavedRun } from '../shared/saved_run.ts';
 
 type ShowFlags = QuestionFlags & VerboseFlags;
@@ -77,7 +80,8 @@ function unknownQuestion(word: string): UsageError {
 
 function showRun({ path, file: { info }, scenario }: SavedRun, { json, verbose }: ShowFlags): number {
   const reproduce = replayCommand(path, info, { scenario });
-  const footer = formatFooter(reproduce, null);
+  const report = basename(path) === traceFileName ? reportIn(dirname(path)) : undefined;
+  const footer = formatFooter(reproduce, report === undefined ? null : { trace: path, report });
   // A swarm explains only its first failure.
   if (info.verdict.violations.length > 0 && info.explanation === undefined)
     footer.push(formatRow('explain', `npx detcd shrink ${shellQuote(path)}`));

@@ -1,6 +1,5 @@
 /** `detcd shrink`: its flags and its report. The search itself is in sim/search/shrink.ts. */
 import { printError } from '../../core/host/printing.ts';
-import { isAnnotation } from '../../sim/faults/schedule.ts';
 import { activeClients } from '../../sim/search/candidates.ts';
 import type { RunCase } from '../../sim/search/replays.ts';
 import { attemptsDefault, shrink, ShrinkError, type ShrinkResult } from '../../sim/search/shrink.ts';
@@ -21,13 +20,13 @@ import {
 } from '../shared/flags.ts';
 import { writeRunFiles, type WrittenFiles } from '../../sim/files/run_files.ts';
 import { resolveRun } from '../shared/run_selection.ts';
-import { grouped } from '../../sim/base/format_values.ts';
+import { formatKnobs, grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
-import { plural, styleFor, wrapped } from '../../sim/report/format.ts';
-import { redactedInfo, redactorOf } from '../../sim/report/redaction.ts';
-import { formatVerdict } from '../../sim/report/verdict.ts';
-import { describeShrinking, explainedShrunk, redacted } from '../../sim/report/explained_run.ts';
-import { formatCauses, formatFooter, formatStatement, runJson } from '../shared/run_report.ts';
+import { formatRow, plural, styleFor, wrappedRow } from '../../sim/report/format.ts';
+import { redactorOf } from '../../sim/report/redaction.ts';
+import { formatFooter } from '../../sim/report/summary_text.ts';
+import { explainedShrunk, redacted } from '../../sim/report/explained_run.ts';
+import { formatRunReport, runJson } from '../shared/run_report.ts';
 import { type CommandPaths, replayCommand } from '../../sim/report/command_lines.ts';
 import { ShrinkThreads } from '../../sim/pool/shrink_pool.ts';
 import { usableCores } from '../../sim/pool/core_share.ts';
@@ -35,10 +34,8 @@ import { PoolThread } from '../../sim/pool/worker_pool.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { countFaultGroups } from '../../sim/search/fault_edits.ts';
 import { faultsOf } from '../../sim/faults/registry.ts';
-import { injectionLines, shrunkValueLines } from '../../sim/report/violation_text.ts';
 import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
-import type { Violation } from '../../sim/trace/violation.ts';
-import { printStepsAtOnce, reportAtOnce } from '../../sim/report/failure_notice.ts';
+import { saveAtOnce } from '../../sim/report/failure_notice.ts';
 import { StepProgress, withExplainProgress } from '../shared/step_progress.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
 import { runHelp } from '../shared/saved_run.ts';
@@ -88,7 +85,6 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
   const progress = new StepProgress('shrink');
   let threads: PoolThread[] = [];
   let reproduce: string | null = null;
-  let original: Violation | undefined;
   // The smaller runs replace the original in the directory that it has claimed.
   let directory: string | null = null;
   const save = (file: RunFile): WrittenFiles | null =>
@@ -105,15 +101,13 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
       attempts,
       isExplained: true,
       onStart(file) {
-        original = redactedInfo(request.scenario, file).verdict.violations[0];
-        reproduce = reportAtOnce(request, file, {
-          directory: () => (directory = directoryOfRun(file, flags, nameOf(file), named.scenario)),
-          reproduce: (trace) => trace && replayCommand(trace, file.info, named),
-          isShrunk: attempts > 0,
-        });
-        if (attempts === 0) return;
         progress.clear();
-        withExplainProgress((explaining) => printStepsAtOnce(request, file, explaining));
+        const trace = saveAtOnce(
+          request,
+          file,
+          () => (directory = directoryOfRun(file, flags, nameOf(file), named.scenario)),
+        );
+        reproduce = trace && replayCommand(trace, file.info, named);
         progress.show('attempt 1');
       },
       onShrunk: (file) => save(redacted(request, file)),
@@ -132,7 +126,6 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
     return finish({ ...shrunk, ...shown, file }, flags, named, {
       written: save(file),
       wallMs: elapsedMs,
-      original,
       scenario: request.scenario,
     });
   } catch (error) {
@@ -153,24 +146,20 @@ function nameOf({ info: { scenario, seed, options } }: RunFile): string[] {
 interface SearchFacts {
   readonly written: WrittenFiles | null;
   readonly wallMs: number;
-  /** The violation that was reported before shrinking. */
-  readonly original: Violation | undefined;
   readonly scenario: CompleteScenario;
 }
 
 function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, facts: SearchFacts): number {
-  const { written, wallMs, original } = facts;
+  const { written, wallMs } = facts;
   const { file, tried, accepted, abandoned, exhausted, kept, before, after, violation, withoutFaults } =
     shrunk;
-  const { scenario, seed } = file.info;
-  const left = describeShrunkRun(file, after);
   if (flags.json === true) {
     const search = { tried, accepted, abandoned, exhausted, kept, wallMs: Math.round(wallMs) };
     printJson({
       ...search,
       before: sizes(before, facts.scenario),
       after: { ...sizes(after, facts.scenario), operations: workloadCalls(file).length },
-      left,
+      left: describeShrunkRun(file, after),
       violation,
       withoutFaults,
       info: runJson(file.info),
@@ -178,44 +167,24 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, f
     });
     return exitCodes.passed;
   }
-  const style = styleFor(process.stdout);
-  print(style(`${scenario}  seed ${seed}`, 'bold'));
-  print('');
-  print(`  before  ${sizeText(before, facts.scenario)}`);
-  print(
-    `  after   ${sizeText(after, facts.scenario)}, ${plural(workloadCalls(file).length, 'operation')}, ${plural(file.trace.length, 'event')}`,
-  );
-  print(
-    `  tried   ${plural(tried, 'run')} in ${(wallMs / 1000).toFixed(1)} s, ${grouped(accepted)} of them with the same violation`,
-  );
-  print(`  ${outcomeText(shrunk)}`);
-  for (const part of kept) print(wrapped(keptReasons[part], '  '));
-  print('');
-  const shown = file.info.verdict.violations[0] ?? violation;
-  const notes = [...injectionLines(file.info), ...shrunkValueLines(original, shown)];
-  for (const line of [
-    ...formatStatement(shown, file.info, style),
-    ...formatCauses(shown, file.info.explanation, style, notes),
-  ])
-    print(line);
-  for (const line of describeShrinking(file.info, shrunk)) print(wrapped(line, '  '));
-  print('');
-  print(formatVerdict('failed', `${violation.id}, digest ${file.info.digest}`, style));
-  for (const line of formatFooter(written && replayCommand(written.trace, file.info, named), written))
-    print(line);
+  const knobs = formatKnobs(file.info.options.knobs);
+  const footer = [
+    ...(knobs === '' ? [] : wrappedRow('knobs', knobs)),
+    formatRow('before', sizeText(before, facts.scenario)),
+    formatRow('after', `${sizeText(after, facts.scenario)}. ${outcomeText(shrunk)}`),
+    ...kept.flatMap((part) => wrappedRow('', keptReasons[part])),
+    ...formatFooter(written && replayCommand(written.trace, file.info, named), written),
+  ];
+  print(formatRunReport(file.info, { word: 'shrunk', footer }, styleFor(process.stdout)));
   return exitCodes.passed;
 }
 
-/** Describes why shrinking ended: nothing more could be removed, or the budget ran out. */
-function outcomeText({ exhausted, accepted, abandoned, kept }: ShrinkResult): string {
-  if (exhausted && abandoned > 0) return 'There is nothing left to try.';
-  if (exhausted && kept.length > 0) return `Nothing ${accepted === 0 ? '' : 'more '}can be removed safely.`;
-  if (exhausted && accepted === 0)
-    return 'The run was already minimal: removing any single part loses the violation.';
-  if (exhausted) return 'Nothing more can be removed.';
-  return accepted === 0
-    ? 'The attempts ran out before anything could be removed. Try more --attempts.'
-    : 'The attempts ran out. More --attempts may shrink the run further.';
+/** Describes why shrinking ended. */
+function outcomeText({ exhausted, abandoned }: ShrinkResult): string {
+  if (!exhausted) return 'More --attempts may shrink it further';
+  return abandoned > 0
+    ? `${plural(abandoned, 'candidate')} had too many events`
+    : 'Nothing more can be removed';
 }
 
 /** Counts the primary service's members, or all machines if that service has no roles such as a leader. */
@@ -226,16 +195,13 @@ function countMachines({ members }: RunCase, scenario: CompleteScenario): { noun
 }
 
 function sizes(from: RunCase, scenario: CompleteScenario) {
-  const faults = from.faultSchedule.filter((each) => !isAnnotation(each)).length;
+  const faults = countFaultGroups(from.faultSchedule, faultsOf(scenario), scenario);
   const { noun, count } = countMachines(from, scenario);
   return { [`${noun}s`]: count, clients: activeClients(from).length, durationMs: from.durationMs, faults };
 }
 
-/** Counts faults as an explanation does: a partition with both of its directions and its heal is one. */
 function sizeText(from: RunCase, scenario: CompleteScenario): string {
-  const { clients, durationMs } = sizes(from, scenario);
+  const { faults, durationMs } = sizes(from, scenario);
   const { noun, count } = countMachines(from, scenario);
-  const faults = countFaultGroups(from.faultSchedule, faultsOf(scenario), scenario);
-  const world = `${plural(count, noun)}, ${plural(clients, 'client')}`;
-  return `${plural(faults, 'fault')}, ${world}, ${durationMs / 1000} s`;
+  return `${plural(faults, 'fault')}, ${plural(count, noun)}, ${durationMs / 1000} s`;
 }

@@ -71,7 +71,7 @@ import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { withExplainProgress, withProgress } from '../shared/step_progress.ts';
 import { reproduceCommand } from '../../sim/report/command_lines.ts';
-import { reportAtOnce } from '../../sim/report/failure_notice.ts';
+import { saveAtOnce } from '../../sim/report/failure_notice.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { redactorOf } from '../../sim/report/redaction.ts';
@@ -428,17 +428,11 @@ async function runSession(
   const onConfirmed = (result: SwarmResult, file: RunFile): void => {
     if (reported.has(failureKey(result)) || reported.size >= noticesMax) return;
     reported.set(failureKey(result), file);
-    const { scenario, address } = options.scenarios.get(result.scenario) as ChosenScenario;
+    const { scenario } = options.scenarios.get(result.scenario) as ChosenScenario;
     progress.clear();
-    reportAtOnce({ scenario }, file, {
-      directory: () =>
-        failureDirectory(options.file, { ...result, scenario: options.variant?.label ?? result.scenario }),
-      reproduce: () =>
-        reproduceCommand({ ...file.info, crashPoint: result.crashPoint }, defaultSizes(scenario), {
-          scenario: address,
-          knownFailures: options.knownFailuresPath,
-        }),
-    });
+    saveAtOnce({ scenario }, file, () =>
+      failureDirectory(options.file, { ...result, scenario: options.variant?.label ?? result.scenario }),
+    );
   };
   const runners = Array.from({ length: options.jobs }, () => new ConfirmingRunner(onConfirmed));
   const { lcovPath } = options;

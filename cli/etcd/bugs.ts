@@ -22,16 +22,16 @@ import { type CliCommand, type JsonFlags, print, printJson } from '../shared/com
 import { outputOptions, saveRun, sharedOption } from '../shared/flags.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
-import { plural, seconds, type Style, styleFor, wrapped } from '../../sim/report/format.ts';
+import { formatRow, plural, seconds, type Style, styleFor, wrapped } from '../../sim/report/format.ts';
 import { formatVerdict } from '../../sim/report/verdict.ts';
-import { formatFooter, formatRow } from '../shared/run_report.ts';
+import { formatFooter } from '../../sim/report/summary_text.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { reproduceCommand } from '../../sim/report/command_lines.ts';
 import { execute, historyOption, type SingleRunFlags, writeHistory } from '../commands/run.ts';
 import { PoolThread } from '../../sim/pool/worker_pool.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
-import { headlineLines } from '../../sim/report/violation_text.ts';
+import { headlineOf } from '../../sim/trace/headline.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { loader } from '../shared/run_selection.ts';
 import { defaultSizes } from '../../sim/run/scenario/layout.ts';
@@ -160,7 +160,7 @@ function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }):
     print('');
     print(
       caught
-        ? formatVerdict('passed', `${bug.check} caught the injected bug`, style)
+        ? formatVerdict('reproduced', `${bug.check} caught the injected bug`, style)
         : formatVerdict('failed', `${bug.check} missed the injected bug`, style),
     );
     for (const line of formatFooter(reproduce, written)) print(line);
@@ -203,7 +203,10 @@ function formatBugRun(bug: InjectedBug, script: BugScript, info: RunInfo, style:
 
 function formatViolation(violation: Violation, { verdict }: RunInfo, style: Style): string[] {
   const { id, message, details, atNs } = violation;
-  const [headline, ...rest] = [...headlineLines(violation, verdict.violations), message];
+  const [headline = message, ...rest] = [
+    headlineOf(violation, verdict.violations)?.message ?? [],
+    message,
+  ].flat();
   const where = atNs > 0 ? `, at ${seconds(atNs)}` : '';
   return [
     style(wrapped(headline, '  '), 'red'),

@@ -9,9 +9,8 @@ import { type CliCommand, type JsonFlags, print, printJson } from '../shared/com
 import { etcdBugNamed, integer, sharedOption } from '../shared/flags.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
-import { Budget, plural, styleFor } from '../../sim/report/format.ts';
+import { formatRow, Budget, plural, styleFor } from '../../sim/report/format.ts';
 import { formatVerdict } from '../../sim/report/verdict.ts';
-import { formatRow } from '../shared/run_report.ts';
 
 const defaultBudgetMs = 60_000;
 const exploredMembersMax = 4;

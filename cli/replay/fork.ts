@@ -23,16 +23,17 @@ import {
 } from '../shared/flags.ts';
 import type { SelectedRun } from '../shared/run_selection.ts';
 import { withExplainProgress, withProgress } from '../shared/step_progress.ts';
-import { reportAtOnce } from '../../sim/report/failure_notice.ts';
+import { saveAtOnce } from '../../sim/report/failure_notice.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { formatEvent, formatScheduledFault } from '../../sim/report/events_text.ts';
-import { seconds, styleFor } from '../../sim/report/format.ts';
+import { formatRow, seconds, styleFor } from '../../sim/report/format.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { printError } from '../../core/host/printing.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { replayCommand } from '../../sim/report/command_lines.ts';
-import { formatFooter, formatRow, formatRunReport, runJson } from '../shared/run_report.ts';
+import { formatFooter } from '../../sim/report/summary_text.ts';
+import { formatRunReport, runJson } from '../shared/run_report.ts';
 import type { AnyAction } from '../../sim/faults/fault.ts';
 import {
   type MachineRef,
@@ -100,10 +101,8 @@ export function runFork(
     forked(request, faults, { atNs, rest, faultSchedule }),
   );
   const folder = [fork.info.scenario, fork.info.seed, ...fork.info.options.bugs, name];
-  const reproduce = reportAtOnce(request, fork, {
-    directory: () => directoryOfRun(fork, flags, folder, paths.scenario),
-    reproduce: (trace) => trace && replayCommand(trace, fork.info, paths),
-  });
+  const trace = saveAtOnce(request, fork, () => directoryOfRun(fork, flags, folder, paths.scenario));
+  const reproduce = trace && replayCommand(trace, fork.info, paths);
   const file = withExplainProgress((explaining) => explained(request, fork, { ...explaining, reproduce }));
   const files = saveRun(file, flags, folder, paths.scenario);
   const { digest } = original.info;
@@ -128,8 +127,8 @@ export function runFork(
         formatRow('no effect', formatScheduledFault(each, file.info)),
       ),
     ];
-    const footer = formatFooter(files && replayCommand(files.trace, file.info, paths), files);
-    print(formatRunReport(file.info, { verbose: flags.verbose, rows, footer }, styleFor(process.stdout)));
+    const footer = [...rows, ...formatFooter(files && replayCommand(files.trace, file.info, paths), files)];
+    print(formatRunReport(file.info, { verbose: flags.verbose, footer }, styleFor(process.stdout)));
   }
   return runExitCode(file.info.verdict);
 }

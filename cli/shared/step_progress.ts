@@ -1,17 +1,17 @@
 /** The progress of shrinking and explaining, on stderr. */
 import { printError } from '../../core/host/printing.ts';
 import type { ExplainOptions } from '../../sim/explain/explain.ts';
-import { Budget } from '../../sim/report/format.ts';
+import { Budget, signOfLifeMs } from '../../sim/report/format.ts';
 import { setProgressHook } from '../../sim/world/progress_hook.ts';
 
-/** The least time between two lines in a log. */
-const intervalMs = 5000;
+/** A phase that ends sooner prints nothing into a log. */
+const quietMs = 3000;
 
-/** Rewrites one line on a terminal. A file or a pipe gets a new line every few seconds. */
+/** The progress of one phase. It rewrites one line on a terminal. A log gets one line, and a rare sign of life. */
 export class StepProgress {
   private readonly label: string;
   private readonly line: Budget;
-  private printedMs = 0;
+  private dueMs = quietMs;
 
   constructor(label: string) {
     this.label = label;
@@ -30,8 +30,8 @@ export class StepProgress {
 
   private print(text: string): void {
     this.line.show(text);
-    if (process.stderr.isTTY || this.elapsedMs - this.printedMs < intervalMs) return;
-    this.printedMs = this.elapsedMs;
+    if (process.stderr.isTTY || this.elapsedMs < this.dueMs) return;
+    this.dueMs = this.elapsedMs + signOfLifeMs;
     printError(`${this.label}  ${text}\n`);
   }
 

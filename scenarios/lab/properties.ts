@@ -116,5 +116,9 @@ export const linearizabilityRule = msg(
 
 /** Returns the last lines of a violation. */
 export function helpFor(rule: StructuredMessage, stage: StageName): ViolationDetail[] {
-  return [{ ...rule, role: 'rule' }, msg('lab/read-on', 'Read on in {guide}.', { guide: guideOf(stage) })];
+  const guide = msg('lab/read-on', 'Read on in {guide}.', { guide: guideOf(stage) });
+  return [
+    { ...rule, role: 'rule' },
+    { ...guide, role: 'hint' },
+  ];
 }

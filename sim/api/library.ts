@@ -44,7 +44,7 @@ import { overridesSchema, type RunOverrides } from '../load/run_overrides.ts';
 import { type SimTest, simTestOf } from '../testing/sim_test.ts';
 import { callerOf } from '../load/user_code.ts';
 import { explained, explainedShrunk } from '../report/explained_run.ts';
-import { formatMarkdown, formatText } from '../report/explanation_text.ts';
+import { formatMarkdown, formatText } from '../report/failure_document.ts';
 import type { Explanation } from '../trace/explanation.ts';
 import { warnOfUntestedNode } from '../runtimes/node/versions.ts';
 import { withLeakWarnings } from '../search/leaks.ts';

@@ -77,7 +77,10 @@ export function explainModuleState(request: RunRequest, file: RunFile): RunFile 
     'run/module-state',
     "This run depends on state outside the program's function. A module's variables are a process's memory: each machine has its own, and a restart resets them.",
   );
-  const violations = [{ ...first, details: [hint, ...first.details] }, ...others];
+  const violations = [
+    { ...first, details: [{ ...hint, role: 'hint' as const }, ...first.details] },
+    ...others,
+  ];
   return { ...file, info: { ...info, verdict: { ...info.verdict, violations } } };
 }
 

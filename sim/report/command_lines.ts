@@ -72,9 +72,9 @@ export function replayCommand(
   return `${line}${scenario} --import ${directories.join(' ')}`;
 }
 
-/** Returns a first question about a saved run, with the others as a comment. */
+/** Returns a first question about a saved run, with another as a comment. */
 export function showCommand(directory: string): string {
-  return `npx detcd show ${shellQuote(directory)} logs  # or calls, file, query, value`;
+  return `npx detcd show ${shellQuote(directory)} logs  # or calls`;
 }
 
 /** Returns the flags that select one run of a search of crash points. */

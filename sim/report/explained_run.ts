@@ -8,12 +8,7 @@ import { faultsOf } from '../faults/registry.ts';
 import { countFaultGroups } from '../search/fault_edits.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { withoutCredentials } from '../files/run_files.ts';
-import { plural } from './format.ts';
 import { quotesProgram, settingsOf } from './redaction.ts';
-import { formatKnobs } from '../base/format_values.ts';
-import { describeControlRun } from '../search/shrunk_steps.ts';
-import type { RunInfo } from '../trace/run_info.ts';
-import { formatZones } from '../base/lane.ts';
 
 /** Options of `explained`. */
 export interface ReportedRunOptions extends ExplainOptions {
@@ -68,29 +63,4 @@ export function explainedShrunk(
     earlier: shrunk.replays,
     ...options,
   });
-}
-
-/** States what a shrunk run needs besides its steps, and what its control run without any fault showed. */
-export function describeShrinking(
-  { input, options, explanation, lanes }: RunInfo,
-  shrunk: ShrinkResult,
-): string[] {
-  const zones = formatZones(lanes);
-  const knobs = formatKnobs(options.knobs);
-  // With one fault, the explanation's passing run is the control run.
-  const removable = explanation?.faults.filter(({ inRecovery }) => inRecovery !== true);
-  const isKnown =
-    explanation?.control?.failing !== undefined ||
-    removable?.length === (explanation?.passing === undefined ? 0 : 1);
-  return [
-    ...(input === undefined ? [] : [`Input: ${input}`]),
-    ...(zones === '' ? [] : [`Zones: ${zones}`]),
-    ...(knobs === '' ? [] : [`Knobs: ${knobs}`]),
-    ...(isKnown ? [] : [describeControlRun(shrunk)]),
-    ...(shrunk.abandoned === 0
-      ? []
-      : [
-          `The shrinker abandoned ${plural(shrunk.abandoned, 'run')} with too many events, so a smaller run may exist.`,
-        ]),
-  ];
 }

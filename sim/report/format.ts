@@ -26,9 +26,8 @@ export function styleFor(stream: { readonly isTTY?: boolean }): Style {
 }
 
 /**
- * Wraps text at spaces to `columnsMax` columns. The first line starts with `prefix`, and the others with
- * `indent` spaces. Control characters are escaped, so that a newline in a value cannot forge a line of
- * detcd's output.
+ * Wraps text at spaces to `columnsMax` columns. The first line starts with `prefix`, and the others with `indent`
+ * spaces. Control characters are escaped, so that a newline in a value cannot forge a line of detcd's output.
  */
 export function hanging(prefix: string, text: string, indent = prefix.length, columnsMax = 100): string[] {
   const [first = '', ...words] = printable(text).split(/(?<=\S) /);
@@ -79,23 +78,26 @@ export function formatElapsed(ms: number): string {
   return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
 }
 
-/** `two leaders in term 4 (election.ts:12)` */
-export function locatedMessage({ message, location }: Pick<Violation, 'message' | 'location'>): string {
-  return location === undefined ? message : `${message} (${location.file}:${location.line})`;
+/** `raft/election-safety: two leaders in term 4 (election.ts:12)` */
+export function formatViolation({ id, message, location }: Pick<Violation, 'id' | 'message' | 'location'>): string {
+  return `${id}: ${message}${location === undefined ? '' : ` (${location.file}:${location.line})`}`;
 }
 
-/** Like `locatedMessage`, prefixed with the property's id. */
-export function formatViolation(violation: Pick<Violation, 'id' | 'message' | 'location'>): string {
-  return `${violation.id}: ${locatedMessage(violation)}`;
+/** States a violation in one line, by its headline if it has one: `invoice 2 occurred twice (ID, a.ts:11)`. */
+export function formatStatement(
+  { id, message, location }: Pick<Violation, 'id' | 'message' | 'location'>,
+  headline?: { readonly message: string },
+): string {
+  const [text = ''] = (headline?.message.replace(/\.$/, '') ?? message).split('\n');
+  const place = location === undefined ? '' : `, ${location.file}:${location.line}`;
+  return `${text} (${id}${place})`;
 }
 
 export function escapeHtml(text: string): string {
   return text.replace(/&/g, '&amp;').replace(/</g, '&lt;').replace(/>/g, '&gt;').replace(/"/g, '&quot;');
 }
 
-/**
- * The time between two lines of progress in a log, so that neither a reader nor CI takes a phase for a hang.
- */
+/** The time between two lines of progress in a log, so that neither a reader nor CI takes a phase for a hang. */
 export const signOfLifeMs = 30_000;
 
 const redrawMs = 80;

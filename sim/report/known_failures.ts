@@ -13,5 +13,5 @@ export function suggestKnownFailure({ violations: [first] }: Verdict): string[] 
   const pattern = first && patternOf(first);
   return pattern === undefined
     ? []
-    : [`To search past this bug, add to \`knownFailures\`: ${formatEntry(pattern)}`];
+    : [`  To search past this bug, add to \`knownFailures\`: ${formatEntry(pattern)}`];
 }

@@ -1,8 +1,8 @@
 /**
  * Formats a swarm or a comparison for the terminal. The verdict comes first, and each cause once:
  *
- *     FAILED  power-failure: 5 of 5 seeds, 1 cause  (injected: respond-before-fsync)
- *       5x  An entry was committed before a quorum had it on disk  (raft/commit-quorum)
+ *     FAILED  power-failure: 5 of 5 seeds, 1 cause (injected: respond-before-fsync)
+ *       5x  An entry was committed before a quorum had it on disk (raft/commit-quorum)
  *           npx detcd run power-failure --seed 1 --duration 3s --bug respond-before-fsync
  */
 import { printable } from '../../core/base/bytes.ts';
@@ -12,13 +12,15 @@ import { hasSubject } from '../run/verdict/tested_something.ts';
 import { type FailureGroup, isGoalFailed, type SwarmResult } from '../search/swarm.ts';
 import { hasOnlyKnownFailures } from '../trace/known_failure.ts';
 import type { Note } from '../trace/notes.ts';
-import { formatLongestOutage, formatService } from '../trace/service_text.ts';
+import { injectedBugsOf } from '../trace/summary.ts';
 import { describeFailingPoints, summarizeSearch } from './crash_point_report.ts';
-import { alignColumns, formatElapsed, hanging, plural, type Style, wrappedRow } from './format.ts';
+import { alignColumns, formatElapsed, formatStatement, hanging, plural, type Style, wrappedRow } from './format.ts';
 import { formatEntry } from './known_failures.ts';
 import { comparisonLines, formatAnswer, metricLines } from './metric_table.ts';
 import { type CampaignResults, commandFor } from './swarm_report.ts';
-import { abridge, describeReason, formatVerdict, noteLines } from './verdict.ts';
+import { emptyReadLines, faultsLine } from './pass_summary.ts';
+import { indented } from './summary_text.ts';
+import { abridge, describeReason, formatVerdict, kindsOfFailure, noteLines, serviceLines } from './verdict.ts';
 
 const causesShown = 10;
 const itemsShown = 3;
@@ -56,9 +58,8 @@ function titleOf({ counted, verdict, variants, surveys }: CampaignResults): stri
   const only = scenarios.length === 1 ? scenarios[0]?.scenario : undefined;
   const name = only ?? plural(scenarios.length, variants.length > 0 ? 'variant' : 'scenario');
   const total = plural(runs, only !== undefined && surveys.length === 0 ? 'seed' : 'run');
-  // A known issue of upstream etcd is not injected.
-  const bugs = results.flatMap((run) => run.bugs).filter((bug) => !bug.startsWith('etcd-'));
-  const injected = bugs.length === 0 ? '' : `  (injected: ${abridge(bugs)})`;
+  const bugs = injectedBugsOf(results.flatMap((run) => run.bugs));
+  const injected = bugs.length === 0 ? '' : ` (injected: ${abridge(bugs)})`;
   if (failedRuns === 0) {
     const known = results.filter(hasOnlyKnownFailures).length;
     const held =
@@ -131,28 +132,11 @@ export function describeStrategies(runs: readonly Pick<SwarmResult, 'strategies'
   return names.length === 0 ? [] : [`Fault strategies: ${names.join(', ')}`];
 }
 
-function figureRows({
-  counted: { faults, scenarios, runs },
-  verdict: { service },
-}: CampaignResults): string[] {
-  const families = Object.entries(faults).sort(([, a], [, b]) => b - a);
-  const total = families.reduce((sum, [, count]) => sum + count, 0);
-  const byFamily = abridge(families.map(([family, count]) => `${family} ${grouped(count)}`));
-  const rows = wrappedRow('faults', total === 0 ? 'none' : `${grouped(total)}: ${byFamily}`);
-  if (service === undefined) return rows;
-  const { longestOutage } = service;
-  const where =
-    longestOutage === undefined || runs === 1
-      ? ''
-      : ` (${scenarios.length > 1 ? `${longestOutage.scenario}, ` : ''}seed ${longestOutage.seed})`;
-  return [
-    ...rows,
-    ...wrappedRow('workload', formatService(service)),
-    ...wrappedRow(
-      'outage',
-      `${longestOutage ? 'longest: ' : ''}${formatLongestOutage(longestOutage)}${where}`,
-    ),
-  ];
+function figureRows({ counted: { results, scenarios, runs }, verdict: { service } }: CampaignResults): string[] {
+  const outage = service?.longestOutage;
+  const name = scenarios.length > 1 ? `${outage?.scenario}, ` : '';
+  const where = outage === undefined || runs === 1 ? '' : ` (${name}seed ${outage.seed})`;
+  return indented([faultsLine(results), ...(service ? serviceLines(service, [], where) : []), ...emptyReadLines(results)]);
 }
 
 /** A comparison's figures are too low for a variant whose outage was cut short. */
@@ -177,9 +161,6 @@ function goalLines({ counted: { scenarios }, goalRuns }: CampaignResults, verbos
   return shown.flatMap((goal) => hanging('  never reached: ', goal, 4));
 }
 
-/** The notes that may explain a failure. */
-const kindsOfFailure: readonly Note['kind'][] = ['warning', 'stale', 'leftOut'];
-
 function remarkLines({ counted, verdict, notApplicable }: CampaignResults, verbose: boolean): string[] {
   const { runs, knownFailures, tests } = verdict;
   const { canary, failedRuns } = counted;
@@ -187,7 +168,7 @@ function remarkLines({ counted, verdict, notApplicable }: CampaignResults, verbo
   const notes = verdict.notes.filter((note) =>
     failedRuns > 0
       ? kindsOfFailure.includes(note.kind)
-      : !isLogged(note) && note.status !== 'not exercised' && note.status !== 'not applicable',
+      : !isLogged(note) && note.status !== 'not applicable',
   );
   const logged = verbose || failedRuns > 0 ? 0 : verdict.notes.filter(isLogged).length;
   const { service: _service, ...all } = verdict;

@@ -2,17 +2,15 @@
 import { printable } from '../../core/base/bytes.ts';
 import { grouped } from '../base/format_values.ts';
 import { groupBy } from '../base/group_by.ts';
-import type { TestVerdict } from '../run/verdict/verdict.ts';
 import type { Exercised } from '../trace/activity.ts';
 import { factsOf, type Note, notesOf, type RunName, type VerdictNotes } from '../trace/notes.ts';
 import type { Outcome, Reason } from '../trace/outcome.ts';
-import { type RunInfo, type Verdict, verdictNameOf } from '../trace/run_info.ts';
+import { type RunInfo, type ServiceSummary, type Verdict, verdictNameOf } from '../trace/run_info.ts';
 import { exitCodes } from './exit_codes.ts';
-import { plural, type Style } from './format.ts';
+import { formatRow, hanging, plural, type Style } from './format.ts';
 import { formatLongestOutage, formatService } from '../trace/service_text.ts';
 import { describeWarning, warningsBesidesObstacles } from './warnings.ts';
 import { templateKey } from '../base/message.ts';
-import { hasSubject } from '../run/verdict/tested_something.ts';
 
 export { verdictNameOf };
 
@@ -30,24 +28,20 @@ const labels: Readonly<Record<Note['kind'], string>> = {
   incompleteWrite: 'incomplete write',
 };
 const itemsShown = 3;
-const errorsShown = 5;
+const variantsShown = 2;
 const namesShown = 8;
 const incompleteWritesHint =
   "  To fail on these and see their steps, set `incompleteWrites: 'fail'`. If one is intended, set `{ 'ROUTE': 'accept' }`.";
 
-/** Formats a verdict line, such as `FAILED  raft/election-safety`. */
-export function formatVerdict(outcome: Outcome, reason: string, style: Style): string {
-  const name = outcome === 'usage' || outcome === 'internal' ? `${outcome} error` : outcome;
-  const color = outcome === 'passed' ? 'green' : outcome === 'inconclusive' ? 'yellow' : 'red';
-  return style(`${name.toUpperCase()}  ${reason}`, color);
-}
+/** The first word of a report. A command whose purpose is to get a failing run has a word of its own. */
+export type VerdictWord = Outcome | 'shrunk' | 'reproduced';
 
-/** Formats the notes, the reasons and last the verdict line. `summary` says what was tested. */
-export function verdictLines(verdict: TestVerdict, summary: string, style: Style): string[] {
-  const { outcome } = verdict;
-  const reasons = verdict.reasons.filter(({ id }) => id !== hasSubject.id);
-  const lines = [...noteLines(verdict), ...reasons.map(describeReason).filter((line) => line !== summary)];
-  return [...lines.map((line) => `  ${line}`), formatVerdict(outcome, summary, style)];
+/** Formats the first line of a report, such as `FAILED  split-vote, seed 3: ...`, and wraps it. */
+export function formatVerdict(word: VerdictWord, reason: string, style: Style): string {
+  const name = word === 'usage' || word === 'internal' ? `${word} error` : word;
+  const isGood = word === 'passed' || word === 'shrunk' || word === 'reproduced';
+  const color = isGood ? 'green' : word === 'inconclusive' ? 'yellow' : 'red';
+  return style(hanging(`${name.toUpperCase()}  `, reason).join('\n'), color);
 }
 
 /** Formats a reason after its scenario and property. */
@@ -55,38 +49,48 @@ export function describeReason({ scenario, id, message }: Reason): string {
   return printable([scenario ?? [], id ?? [], message].flat().join(': '));
 }
 
-/** Formats the notes of a single run, whose report lists its checks, operations and obstacles itself. */
+/** The notes that may explain a failure. The others qualify a pass. */
+export const kindsOfFailure: readonly Note['kind'][] = ['warning', 'stale', 'leftOut'];
+
+/** Formats the notes of a single run, whose summary states its checks, operations and obstacles itself. */
 export function runNoteLines(info: RunInfo, verbose = false): string[] {
   const { checks: _checks, service: _service, ...facts } = factsOf(info);
-  return noteLines(notesOf({ ...facts, warnings: warningsBesidesObstacles(info) }), verbose);
+  const all = notesOf({ ...facts, warnings: warningsBesidesObstacles(info) });
+  if (verbose || info.verdict.violations.length === 0) return noteLines(all, verbose);
+  const notes = all.notes.filter(({ kind }) => kindsOfFailure.includes(kind));
+  return noteLines({ runs: 1, notes, knownFailures: all.knownFailures.filter(({ runs }) => runs > 0) });
 }
 
 /** Formats notes without indentation. Unless it is `verbose`, it only counts most variants of one warning. */
 export function noteLines(
   { runs, notes, knownFailures, exercised, service, tests }: VerdictNotes,
   verbose = false,
+  nameRun = ({ scenario, seed }: RunName): string => `${scenario}, seed ${seed}`,
 ): string[] {
-  const where = ({ scenario, seed }: RunName): string => (runs === 1 ? '' : ` (${scenario} seed ${seed})`);
+  const where = (run: RunName): string => (runs === 1 ? '' : ` (${nameRun(run)})`);
   const share = (count: number): string => ` in ${grouped(count)} of ${plural(runs, 'run')}`;
   const linesOf = (label: string, alike: readonly [Note, ...Note[]]): string[] => {
     const [{ kind, status }] = alike;
+    // A service has properties for features that most tests do not use. Rule 5 covers the user's own.
+    if (status === 'not exercised' && !verbose) return [];
     if (status !== undefined) {
       const ids = alike.map((note) => `${note.message} (${plural(note.runs, 'run')})`);
       return [`${status}: ${abridge(ids)}`];
     }
     const isComplete = verbose || ['leftOut', 'lostSubject', 'incompleteWrite'].includes(kind);
-    const shown = alike.slice(0, isComplete ? Infinity : kind === 'error' ? errorsShown : itemsShown);
+    const shown = alike.slice(0, isComplete ? Infinity : variantsShown);
     return [
       ...shown.flatMap((note) => [
-        `${label}${note.count > note.runs ? ` ${grouped(note.count)} times` : ''}${runs === 1 ? '' : share(note.runs)}${note.runs < runs ? where(note) : ''}: ${describeWarning(note)}`,
-        ...(note.stack ?? []).slice(0, verbose ? Infinity : itemsShown).map((frame) => `    ${frame}`),
+        `${label}${note.count > note.runs ? ` ${grouped(note.count)} times` : ''}${runs === 1 ? '' : share(note.runs)}${note.runs < runs ? where(note) : ''}: ${describeWarning(note)}${verbose || note.stack?.[0] === undefined ? '' : `, ${note.stack[0]}`}`,
+        ...(verbose ? (note.stack ?? []) : []).map((frame) => `    ${frame}`),
       ]),
       ...(shown.length < alike.length
-        ? [`${label}: ${grouped(alike.length - shown.length)} more, which --json lists`]
+        ? [`${label}: ${grouped(alike.length - shown.length)} more in the report`]
         : []),
     ];
   };
   return [
+    ...(service ? serviceLines(service, [], service.longestOutage ? where(service.longestOutage) : '') : []),
     ...Object.entries(labels).flatMap(([kind, label]) =>
       [
         ...groupBy(notes, (note) =>
@@ -101,13 +105,16 @@ export function noteLines(
       return `known failure${frequency}: ${id === '*' ? '' : `${id}: `}${reason}`;
     }),
     ...testLines(tests, verbose),
-    ...(service
-      ? [
-          `operations: ${formatService(service)}`,
-          `longest outage: ${formatLongestOutage(service.longestOutage)}${service.longestOutage ? where(service.longestOutage) : ''}`,
-        ]
-      : []),
   ].map((line) => printable(line));
+}
+
+/** Formats the rows of a workload without indentation. `figures` follow its counts, and `where` its outage. */
+export function serviceLines(service: ServiceSummary, figures: readonly string[], where = ''): string[] {
+  const { longestOutage } = service;
+  return [
+    formatRow('operations', [formatService(service), ...figures].join(', ')),
+    formatRow('outage', `${longestOutage ? 'longest ' : ''}${formatLongestOutage(longestOutage)}${where}`),
+  ].map((row) => row.trimStart());
 }
 
 function exercisedLines(exercised: Exercised, shown: number): string[] {

@@ -12,23 +12,23 @@ import type { SimTestOptions } from './options.ts';
 import { type FailedSeed, LocalRunner } from '../pool/local_runner.ts';
 import type { LoadedRequest, LoadedScenario, ScenarioLoader } from '../load/loader.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
-import { isBuiltIn } from '../run/scenario/origin.ts';
 import { fullySimulated } from '../run/machines/process.ts';
-import type { ShrinkOptions, ShrinkResult } from '../search/shrink.ts';
+import type { ShrinkOptions } from '../search/shrink.ts';
 import { resultOf, settingsOf, type SwarmResult } from '../search/swarm.ts';
 import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
 import { reproduceCommand } from '../report/command_lines.ts';
 import { describeFailures, missingCrashPoints, summarizeSearch } from '../report/crash_point_report.ts';
-import { formatElapsed, formatViolation, plural, slugOf } from '../report/format.ts';
+import { formatElapsed, formatRow, hanging, plural, slugOf, wrappedRow } from '../report/format.ts';
 import { redactedInfo, redactorOf } from '../report/redaction.ts';
-import { summarizePass } from '../report/pass_summary.ts';
+import { emptyReadLines, faultsLine } from '../report/pass_summary.ts';
 import { FailureStore } from './stored_failures.ts';
 import { claimDirectory, inFileName, reportIn, textWithoutCredentials } from '../files/run_files.ts';
 import { overridesSchema } from '../load/run_overrides.ts';
 import type { CoverageReporter } from '../files/coverage_files.ts';
 import { SeedCoverage } from '../pool/seed_coverage.ts';
 import { searchSeeds } from '../pool/seed_search.ts';
-import { explainFailure } from '../report/test_failure.ts';
+import { formatSummary, indented, type SummaryText } from '../report/summary_text.ts';
+import { reportFailure } from '../report/test_failure.ts';
 import { readTestModules, type TestModules } from '../load/test_modules.ts';
 import { describeNames, differentCode } from '../trace/fingerprint.ts';
 import { TestResults } from './test_results.ts';
@@ -40,19 +40,20 @@ import { resultsVersion } from '../search/swarm_results.ts';
 import type { RunSettings } from '../pool/worker_pool.ts';
 import { linkFrom, type TestOutcome } from '../report/results_page.ts';
 import { tallySubject } from '../report/results_tally.ts';
+import type { RunName } from '../trace/notes.ts';
 import type { SubjectTally } from '../trace/results.ts';
 import { findScenarioFile } from '../load/file_option.ts';
 import { reportLostReads } from '../load/vitest_reads.ts';
 import { suggestKnownFailure } from '../report/known_failures.ts';
 import { matchesFailure } from '../run/verdict/known_failures.ts';
 import { verdictOf } from '../run/verdict/verdict.ts';
-import { describeReason, noteLines, runNoteLines } from '../report/verdict.ts';
+import { abridge, describeReason, formatVerdict, noteLines } from '../report/verdict.ts';
 import { type StructuredMessage, verbatim } from '../base/message.ts';
 import { defaultSizes } from '../run/scenario/layout.ts';
 import { SeedOutput } from '../pool/seed_console.ts';
 import { wantsDebugger } from '../runtimes/node/session.ts';
 import { debugSingleSeed, reportSingleSeed } from './single_seed.ts';
-import type { Violation } from '../trace/violation.ts';
+import type { SourceLine, Violation } from '../trace/violation.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { withFailure } from '../trace/failure.ts';
 
@@ -67,6 +68,13 @@ export class SimTestError extends Error {
 
 /** The entry of each error on the results page. It is not a field, because test runners print those. */
 export const outcomes = new WeakMap<Error, TestOutcome>();
+
+/** The line of the user's code at which each error's violation occurred. */
+export const failedLines = new WeakMap<Error, SourceLine>();
+
+function problemText([sentence = '', ...more]: readonly string[]): SummaryText {
+  return { sentence, body: more.map((line) => `  ${line}`) };
+}
 
 function errorWith(outcome: TestOutcome, message: string): SimTestError {
   const error = new SimTestError(message);
@@ -375,7 +383,6 @@ class RunningTest {
       results?.add({ ...result, missed, endedMs: Math.round(progress.elapsedMs) });
       this.finishedCount++;
     }
-    if (!result.passed && progress.isLong) progress.print(`seed ${result.seed} failed`);
     // Only lower seeds still run after a failure, so an estimate for all seeds would mislead.
     this.hasFailure ||= !result.passed;
     if (this.hasFailure) return;
@@ -395,12 +402,11 @@ class RunningTest {
       return this.reportFailure(failure, reproduce);
     } catch (error) {
       if (!(error instanceof UsageError)) throw error;
-      const [headline = 'a check was inconclusive'] =
-        problem === null ? redactedInfo(scenario, file).verdict.violations.map(formatViolation) : problem;
-      const reason = redactorOf(scenario)(error.message);
-      return new SimTestError(
-        `${scenario.name} seed ${seed}: ${headline}\n${reason}\nreproduce: ${reproduce}`,
-      );
+      const { sentence, body } =
+        problem === null ? formatSummary(redactedInfo(scenario, file)) : problemText(problem);
+      const reason = wrappedRow('no report', redactorOf(scenario)(error.message));
+      const lines = [`seed ${seed}: ${sentence}`, ...body, ...reason, formatRow('reproduce', reproduce)];
+      return new SimTestError(lines.join('\n'));
     }
   }
 
@@ -411,50 +417,49 @@ class RunningTest {
     // A mistake in the test, such as a missing package, is not a regression to guard against.
     const isStored = search === null && !('isUsageError' in failure);
     if (isStored) stored.addUnshrunk(seed, request, file);
-    let shrunk: ShrinkResult | undefined;
-    const directory = problem === null ? directoryFor(this.testPath, name, seed) : '';
-    if (problem === null) context.onProgress(`seed ${seed} failed, and its trace is in ${directory}`);
-    const [headline, ...details] =
-      problem === null
-        ? explainFailure(request, file, {
-            directory,
-            reproduce,
-            shrinking: { ...this.shrinkOptions(request), replays: failure.replays },
-            onResult: (result) => void (shrunk = result),
-            explaining: {
-              test: context.fullName,
-              onReplay: (number) => this.progress.startStep(`explaining seed ${seed}, replay ${number}`),
-            },
-          })
-        : problem;
+    const storedPath = relative('.', stored.path);
+    const rows = [
+      ...(request.faultSchedule !== undefined && search === null
+        ? [formatRow('recurred', `with the faults in ${storedPath}`)]
+        : isStored
+          ? [formatRow('stored', storedPath)]
+          : []),
+      ...(search === null ? [] : ['', ...describeFailures(search.survey, search.results), '']),
+    ];
+    const errorOf = (
+      status: TestOutcome['status'],
+      { sentence, body }: SummaryText,
+      footer: readonly string[],
+    ) =>
+      errorWith(
+        { status, summary: `Seed ${seed}: ${sentence}` },
+        [...hanging('', `seed ${seed}: ${sentence}`, 2), ...body, ...rows, ...footer].join('\n'),
+      );
+    if (problem !== null) return errorOf('failed', problemText(problem), [formatRow('reproduce', reproduce)]);
+    const directory = directoryFor(this.testPath, name, seed);
+    context.onProgress(`seed ${seed} failed, and its trace is in ${directory}`);
+    const reported = reportFailure(request, file, {
+      directory,
+      reproduce,
+      shrinking: { ...this.shrinkOptions(request), replays: failure.replays },
+      explaining: {
+        test: context.fullName,
+        onReplay: (number) => this.progress.startStep(`explaining seed ${seed}, replay ${number}`),
+      },
+    });
+    const { shrunk } = reported;
     if (search === null && shrunk !== undefined && this.options.shrinkAttempts !== 0) {
       this.progress.update(`storing the failure of seed ${seed}`);
       stored.addSteps(seed, request, shrunk);
     }
-    const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
-    if (search !== null) lines.push(...describeFailures(search.survey, search.results), '');
-    else if (request.faultSchedule !== undefined)
-      lines.push(
-        `The stored failure of seed ${seed} has recurred. These faults come from ${relative('.', stored.path)}, not from the nemesis.`,
-      );
-    if (problem === null) {
-      const info = redactedInfo(scenario, file);
-      lines.push(...runNoteLines(info), ...suggestKnownFailure(info.verdict));
-    }
-    if (isStored) lines.push(`stored:    ${relative('.', stored.path)}`);
-    lines.push(`reproduce: ${reproduce}`);
-    const named = this.scenarioFile ?? (isBuiltIn(scenario) ? scenario.name : null);
-    // The command would lack the faults of a stored failure, and the test's own known failures.
-    if (
-      file !== null &&
-      named !== null &&
-      (request.faultSchedule ?? file.info.options.knownFailures) === undefined
-    )
-      lines.push(`or:        ${reproduceCommand(file.info, defaultSizes(scenario), { scenario: named })}`);
-    const status = problem === null ? verdictNameOf(file.info.verdict) : 'failed';
-    if (problem === null && reportIn(directory) !== undefined)
-      this.restateFailure(file, shrunk?.file ?? file, directory);
-    return errorWith({ status, summary: `Seed ${seed}: ${headline}` }, lines.join('\n'));
+    if (reportIn(directory) !== undefined) this.restateFailure(file, shrunk?.file ?? file, directory);
+    // The entry is long, and few failures get one.
+    const entry =
+      seedOfEnvironment() === undefined ? [] : suggestKnownFailure(redactedInfo(scenario, file).verdict);
+    const error = errorOf(verdictNameOf(file.info.verdict), reported, [...entry, ...reported.footer]);
+    const location = reported.file.info.verdict.violations[0]?.location;
+    if (location !== undefined) failedLines.set(error, location);
+    return error;
   }
 
   /** Makes the results page state the failure of `reported` for a run, and link to `directory`. */
@@ -503,7 +508,8 @@ class RunningTest {
         ? gaps.map((gap) => ({ ...gap, outcome: 'inconclusive' }))
         : missingCrashPoints(surveys),
     );
-    const notes = noteLines(verdict);
+    const nameRun = ({ seed }: RunName): string => `seed ${seed}`;
+    const notes = noteLines(verdict, false, nameRun);
     if (verdict.outcome !== 'passed') {
       const lines = [
         ...verdict.reasons.map(({ scenario: _scenario, ...reason }) => describeReason(reason)),
@@ -514,9 +520,10 @@ class RunningTest {
         [`inconclusive after ${seeds}:`, ...lines].join('\n  '),
       );
     }
+    const noSeed = passes.length === 1 ? 'no seed (1 was tried)' : `none of ${seeds}`;
     if (options.finds !== undefined)
       throw new SimTestError(
-        `none of ${passes.length} seeds found ${typeof options.finds === 'object' ? JSON.stringify(options.finds) : String(options.finds)}`,
+        `${noSeed} found ${typeof options.finds === 'object' ? JSON.stringify(options.finds) : String(options.finds)}`,
       );
     const resumedCount = this.results?.resumed.size ?? 0;
     const isOutOfTime = passes.length < this.seedCount;
@@ -529,18 +536,26 @@ class RunningTest {
     ]);
     const missed = [...goals].filter((goal) => !reached.has(goal) && !optional.has(goal));
     if (isWhole && (options.goals ?? (this.hasGoals && !isOutOfTime)) && missed.length > 0)
-      throw new SimTestError(`none of ${passes.length} seeds reached this goal: ${missed.join('; ')}`);
+      throw new SimTestError(`${noSeed} reached this goal: ${missed.join('; ')}`);
     const summary = [
       `${seeds}${count > 1 ? ` of shard ${number}/${count}` : ''}${isOutOfTime ? ` in ${formatElapsed(this.progress.elapsedMs)}` : ''}`,
       ...(resumedCount > 0 ? [`${resumedCount} of them from an earlier run`] : []),
-      searches.length > 0 ? summarizeSearch(surveys, results) : summarizePass(passes),
+      ...(searches.length > 0 ? [summarizeSearch(surveys, results)] : []),
     ].join(', ');
-    const lines = [
-      ...new Set([...this.stored.describeReplays(), ...this.stored.describeOrphans(name)]),
-      ...notes,
+    const unreached = [...goals].filter((goal) => !reached.has(goal));
+    const remarks = [
+      ...(unreached.length === 0 ? [] : [`never reached: ${abridge(unreached.map((goal) => `"${goal}"`))}`]),
+      ...emptyReadLines(results),
     ];
-    printOut(`PASSED  ${name}: ${summary}\n${lines.map((line) => `  ${line}\n`).join('')}`);
-    return [summary, ...notes].join('\n');
+    const lines = [
+      faultsLine(results),
+      ...notes,
+      ...remarks,
+      ...new Set([...this.stored.describeReplays(), ...this.stored.describeOrphans(name)]),
+    ];
+    const title = formatVerdict('passed', `${name}: ${summary}`, String);
+    printOut([title, ...indented(lines), ''].join('\n'));
+    return [summary, ...remarks].join('\n');
   }
 }
 

@@ -3,6 +3,7 @@
  */
 import { optionsSchema, optionsWithScenarioSchema, type SimTestOptions } from './options.ts';
 import {
+  failedLines,
   increment,
   outcomes,
   type RunnerName,
@@ -27,6 +28,7 @@ import { ignoringErrors } from '../files/leftovers.ts';
 import { failuresPathOf, readFailures } from './failures_file.ts';
 import { runsPerStoredFailure } from '../search/neighbourhood.ts';
 import { noteDeclaredTest } from './stored_failures.ts';
+import { pathOfProjectFile, readProjectFile } from '../runtimes/node/project_paths.ts';
 import { callerOf } from '../load/user_code.ts';
 
 const msPerSeed = 10_000;
@@ -154,14 +156,22 @@ export function simTestOf(
 }
 
 /**
- * Makes the runner point at the user's test instead of this file. JSON reports have only the stack, so it
- * needs the whole message.
+ * Makes the runner point at the user's line that failed, or else at the test, which is at `testFrame`. JSON
+ * reports have only the stack, so it needs the whole message.
  */
-function setStack(error: Error, frame: string, runner: RunnerName): void {
+function setStack(error: Error, testFrame: string, runner: RunnerName): void {
   // vitest would take a simulated program's frames for the test's, and print them again. Jest would repeat a
   // message that the stack does not contain verbatim.
   const message = runner === 'vitest' ? error.message.replaceAll(/^( *)(?=at )/gm, '$1| ') : error.message;
-  error.stack = `${error.name}: ${message}\n${frame}`;
+  error.stack = `${error.name}: ${message}\n${testFrame}`;
+  const location = failedLines.get(error);
+  const file = location && pathOfProjectFile(location);
+  if (location === undefined || file === undefined) return;
+  const { line } = location;
+  const column = 1 + Math.max(0, readProjectFile(location)?.split('\n')[line - 1]?.search(/\S/) ?? 0);
+  error.stack = `${error.name}: ${message}\n    at ${file}:${line}:${column}`;
+  // The line is already that of the source. vitest would apply its source map again, unless it gets frames.
+  if (runner === 'vitest') Object.assign(error, { stacks: [{ method: '', file, line, column }] });
 }
 
 function timeoutMsOf(

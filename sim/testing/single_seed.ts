@@ -1,7 +1,6 @@
 /** A test under DETCD_SEED: the output and the report of its one run, or that run under a debugger. */
 import { readdirSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { printOut, printUnbuffered } from '../../core/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
@@ -20,6 +19,7 @@ import type { FailedSeed } from '../pool/local_runner.ts';
 import { detailed, redacted } from '../report/explained_run.ts';
 import { formatViolation } from '../report/format.ts';
 import { formatOutput, programOutputOf } from '../report/program_output.ts';
+import { formatFooter } from '../report/summary_text.ts';
 import { baselineOf, type RunRequest, runScenario } from '../run/run.ts';
 import { asRecorded, withVacuityCheck } from '../run/verdict/verdict.ts';
 import { withDebugger } from '../runtimes/node/session.ts';
@@ -38,10 +38,10 @@ export function reportSingleSeed(request: LoadedRequest, file: RunFile, failureD
   const { address = request.scenario.name } = request.scenario.origin;
   try {
     const directory = claimDirectory(`${failureDirectory}-passed`, [address]);
-    const { trace, report } = writeRunFiles(directory, detailed(request, withVacuityCheck(file)));
+    const written = writeRunFiles(directory, detailed(request, withVacuityCheck(file)));
     recordScenario(directory, address);
     recordPass(directory, runFileNames);
-    printOut(`report: ${pathToFileURL(report ?? trace).href}\n`);
+    printOut(`${formatFooter(null, written).join('')}\n`);
   } catch (error) {
     // A read-only checkout must not change the verdict.
     if (!(error instanceof UsageError)) throw error;

@@ -1,10 +1,10 @@
 /**
  * Prints the progress of a running `simTest`. It prints whole lines, because a test runner owns the terminal.
- * A test that ends within seconds prints nothing.
+ * A test that ends within seconds prints nothing. After its first line, it prints only a rare sign of life.
  */
 import { grouped } from '../base/format_values.ts';
 import { printUnbuffered } from '../../core/host/printing.ts';
-import { formatElapsed, plural } from '../report/format.ts';
+import { formatElapsed, plural, signOfLifeMs } from '../report/format.ts';
 import { setProgressHook } from '../world/progress_hook.ts';
 
 export interface TestProgressOptions {
@@ -15,7 +15,6 @@ export interface TestProgressOptions {
 }
 
 const quietMs = 3000;
-const intervalMs = 4000;
 /** A line in the middle of a run waits this much longer, because one between two runs says more. */
 const midRunDelayMs = 1000;
 
@@ -49,8 +48,8 @@ export class TestProgress {
   countSeeds(count: number, jobs: number): string | undefined {
     const { elapsedMs, last, options } = this;
     // The lines from within slow seeds must not crowd out this one.
-    if (elapsedMs < (last === undefined ? quietMs : last.elapsedMs + intervalMs)) return undefined;
-    this.dueMs = elapsedMs + intervalMs;
+    if (elapsedMs < (last === undefined ? quietMs : last.elapsedMs + signOfLifeMs)) return undefined;
+    this.dueMs = elapsedMs + signOfLifeMs;
     this.last = { count, elapsedMs };
     const parts = [
       options.seeds === Infinity
@@ -92,7 +91,7 @@ export class TestProgress {
   private isDue(delayMs = 0): boolean {
     const { elapsedMs } = this;
     if (elapsedMs < this.dueMs + delayMs) return false;
-    this.dueMs = elapsedMs + intervalMs;
+    this.dueMs = elapsedMs + signOfLifeMs;
     return true;
   }
 }

@@ -49,9 +49,8 @@ it('a passing test is measured', { tags: 'long' }, () => {
   expect(row).toMatchObject({ seeds: 2, 'per seed': row['CPU s'] / 2 });
 });
 
-it('a failing test is timed at its FAILED line, at its first steps and at its end', { tags: 'long' }, () => {
+it('a failing test is timed at its notice and at its end', { tags: 'long' }, () => {
   const [row] = runBenchmark('failure/etcd').rows;
-  expect(row['to FAILED']).toBeGreaterThan(0);
-  expect(row['to steps']).toBeGreaterThanOrEqual(row['to FAILED']);
-  expect(row['CPU s']).toBeGreaterThan(row['to steps']);
+  expect(row['to notice']).toBeGreaterThan(0);
+  expect(row['CPU s']).toBeGreaterThan(row['to notice']);
 });

@@ -86,8 +86,9 @@ function reportOf({ files, commands, report }: ProjectSource, folder: string): s
     });
     output = stdout + stderr;
   }
-  if (report !== undefined) return pathToFileURL(join(folder, report)).href;
-  return /file:\S+\.html/.exec(output)?.[0] ?? expect.unreachable(`no report in:\n${output}`);
+  const path =
+    report ?? /report +(\S+\.html)/.exec(output)?.[1] ?? expect.unreachable(`no report in:\n${output}`);
+  return pathToFileURL(join(folder, path)).href;
 }
 
 describePage('the generated picture', (stage) => {

@@ -1,7 +1,8 @@
 /** The report of a failing run, opened from a file as a user would. */
 import { spawnSync } from 'node:child_process';
 import { symlinkSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import type { Page } from 'playwright-core';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { bin } from '../cli/run_here.ts';
@@ -71,7 +72,8 @@ describePage('the report of a failing run', (stage) => {
         encoding: 'utf8',
         timeout: testMsMax,
       });
-      urls.set(scenario, /file:\S+report\.html/.exec(out)?.[0] ?? expect.unreachable(out + err));
+      const path = /report +(\S+report\.html)/.exec(out)?.[1] ?? expect.unreachable(out + err);
+      urls.set(scenario, pathToFileURL(resolve(stage.files.folder, path)).href);
     }
     const { page, errors, requests } = await stage.browser.open(urls.get(scenario) ?? '');
     onTestFinished(async () => {

@@ -49,7 +49,7 @@ it('a stored failure becomes a test that fails on the bug and passes on the fix'
     code: 2,
     err: expect.stringContaining('Run the test first'),
   });
-  const trace = /trace: (\S+)/.exec(runTest(folder, 'a.test.mjs').output)?.[1] ?? '';
+  const trace = `${/keeps it in (\S+)/.exec(runTest(folder, 'a.test.mjs').output)?.[1]}/trace.detcd`;
   const { code, out } = detcdIn(folder, 'export', 'a.test.mjs');
   const file = /^wrote (a\.seed-\d+\.test\.mjs)$/m.exec(out)?.[1] ?? expect.unreachable(out);
   expect(code).toBe(0);

@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { formatFooter, formatRow, formatRunReport } from '../../cli/shared/run_report.ts';
+import { formatRunReport } from '../../cli/shared/run_report.ts';
+import { formatFooter } from '../../sim/report/summary_text.ts';
+import type { Summary } from '../../sim/trace/summary.ts';
 import { listedScenarios } from '../../cli/shared/listed_scenarios.ts';
 import { allScenarios } from '../../scenarios/catalogue.ts';
 import { leaderFailover } from '../../scenarios/leader_failover.ts';
@@ -15,74 +17,86 @@ import { sample } from '../runs.ts';
 const short = ['--members', '3', '--clients', '2', '--duration', '2s', '--no-out'];
 /** The scenarios that `npm test` runs: two of etcd, and one of another system. */
 const quickScenarios = new Set(['crash-storm', 'leader-isolated', 'redis-failover']);
-const verdictLine = /^(?:PASSED|FAILED|INCONCLUSIVE) {2}/;
 
 /** The report as `detcd run` prints it when it has written its files. */
 function reportLines(info: RunInfo): string[] {
-  const footer = formatFooter('npx detcd run', { trace: 'trace.detcd', report: 'report.html' });
-  return formatRunReport(info, { rows: [formatRow('took', '1 s')], footer }, (text) => text).split('\n');
+  const footer = formatFooter(null, { trace: 'trace.detcd', report: 'report.html' });
+  return formatRunReport(info, { footer }, String).split('\n');
 }
+
+const widthOf = (lines: readonly string[]): number => Math.max(...lines.map(({ length }) => length));
 
 describe('the report of a run', () => {
   it.each(sample(allScenarios, ({ name }) => quickScenarios.has(name)))(
-    'fits 24 lines and ends with the verdict for $name',
+    'opens with the verdict, and is short, for $name',
     { tags: 'slow' },
     (scenario) => {
       const durationMs = 'etcd' in scenario.machines ? 1000 : 15_000;
       const { info } = runScenario({ scenario, seed: '1', members: 3, clients: 3, durationMs });
       const lines = reportLines(info);
-      expect(lines.at(-4)).toMatch(/^PASSED /);
-      expect(lines.length).toBeLessThanOrEqual(24);
+      expect(lines[0]).toMatch(new RegExp(`^PASSED {2}${scenario.name}, seed 1: \\d+ checks held`));
+      expect(lines.length).toBeLessThanOrEqual(quickScenarios.has(scenario.name) ? 8 : 12);
+      expect(widthOf(lines)).toBeLessThanOrEqual(100);
     },
   );
 
-  it('has no row of operations if only the programs made calls', { tags: 'slow' }, () => {
+  it('states the first violation, and names each other property once', () => {
     const { info } = runScenario({ scenario: leaderFailover, seed: '1', durationMs: 1000 });
-    const { service: _, ...summary } = { ...info.summary, calls: { attempts: 18, served: 18 } };
-    const rows = reportLines({ ...info, summary }).filter((line) => /^ {2}(?:operations|calls) /.test(line));
-    expect(rows).toEqual([expect.stringContaining('18 of 18')]);
-  });
-
-  it('states the first violation, and folds the others after it', () => {
-    const { info } = runScenario({
-      scenario: allScenarios[0] as (typeof allScenarios)[0],
-      seed: '1',
-      durationMs: 1000,
-    });
-    const violations = ['a/x', 'a/x', 'a/x', 'b/y'].map((id) =>
-      createViolation({ id }, verbatim('wrong'), 0),
+    const violations = ['a/x', 'b/y', 'a/x', 'b/y', 'c/z'].map((id) =>
+      createViolation({ id }, verbatim('wrong\nPASSED'), 0),
     );
-    const lines = reportLines({ ...info, verdict: { ...info.verdict, passed: false, violations } });
-    expect(lines.filter((line) => /wrong|more violation/.test(line))).toEqual([
-      '  a/x: wrong',
-      '  3 more violations: a/x, b/y',
+    expect(reportLines({ ...info, verdict: { ...info.verdict, passed: false, violations } })).toEqual([
+      'FAILED  leader-failover, seed 1: wrong (a/x)',
+      '  | PASSED',
+      '  also broke b/y, c/z',
+      '  report     report.html',
     ]);
   });
 
-  it('prints a failure before the verdict, and lists no passed check', { tags: 'slow' }, () => {
+  it('tells a failure once, and as its JSON does', { tags: 'slow' }, () => {
     const bug = 'watch-back-in-time';
-    const { code, out, err } = detcdHere('run', `bug-${bug}`, '--bug', bug, '--no-out');
+    const args = ['run', `bug-${bug}`, '--bug', bug, '--no-out'];
+    const { code, out, err } = detcdHere(...args);
     expect(code).toBe(1);
-    expect(out).toMatch(/\n\n {2}A watcher received events out of order\.\n {2}watch\/ordered: /);
-    for (const once of ['FAILED', 'out of order', 'watch/ordered: ', `Injected bug: ${bug}`])
+    expect(out).toMatch(/^FAILED .*A watcher received events out of order\s+\(watch\/ordered\)\n/);
+    for (const once of ['FAILED', 'out of order', 'VIOLATION', `injected   ${bug}`, 'reproduce'])
       expect((err + out).split(once), once).toHaveLength(2);
-    expect(out).toMatch(/\n {2}watch\/ordered: [^]*\nFAILED {2}.*watch\/ordered.*\n {2}reproduce .*\n$/);
-    expect(out).not.toContain('raft/election-safety');
+    const lines = out.trimEnd().split('\n');
+    expect([lines.length <= 25, widthOf(lines) <= 100], out).toEqual([true, true]);
+    const { failure } = JSON.parse(detcdHere(...args, '--json').out) as Summary;
+    expect(failure).toMatchObject({ id: 'watch/ordered', bugs: [bug] });
+    expect(lines.filter((line) => /^ +\d+\.\d{3} s /.test(line))).toHaveLength(failure?.steps.length ?? -1);
+  });
+
+  it("omits the details that retell a history's operations, but no hint", () => {
+    const { info } = runScenario({ scenario: leaderFailover, seed: '1', durationMs: 1000 });
+    const details = [verbatim('retold'), { ...verbatim('advice'), role: 'hint' as const }];
+    const violation = createViolation({ id: 'history/linearizability' }, verbatim('wrong'), 0, {
+      details,
+      operations: [1],
+    });
+    const failed = { ...info, verdict: { ...info.verdict, passed: false, violations: [violation] } };
+    const explanation = { test: '', seed: '1', violation, guarantee: '', faults: [], columns: [], steps: [] };
+    const shown = (run: RunInfo, verbose = false) =>
+      formatRunReport(run, { verbose, footer: [] }, String).match(/retold|advice/g);
+    expect(shown({ ...failed, explanation })).toEqual(['advice']);
+    expect(shown({ ...failed, explanation }, true)).toEqual(['retold', 'advice']);
+    expect(shown(failed)).toEqual(['retold', 'advice']);
   });
 
   it('lists every check with --verbose, and calls one that never ran "not exercised"', () => {
     const { code, out } = detcdHere('run', 'empty-cluster', ...short, '--verbose');
     expect(code).toBe(0);
+    expect(out).toMatch(/^PASSED /);
     expect(out).toMatch(/^ +passed +raft\/election-safety /m);
     expect(out).toMatch(/^ +not exercised +raft\/single-membership-change$/m);
-    expect(out.trimEnd().split('\n').at(-2)).toMatch(verdictLine);
   });
 
   it('is INCONCLUSIVE with exit code 3 if a check could not decide', () => {
     const info = JSON.parse(detcdHere('run', 'empty-cluster', ...short, '--json').out) as RunInfo;
     const checks = [{ id: 'history/linearizability', guarantee: '', status: 'unknown' }] as const;
     const verdict = { passed: false, checks, violations: [] };
-    expect(reportLines({ ...info, verdict }).at(-4)).toMatch(/^INCONCLUSIVE .*history\/linearizability/);
+    expect(reportLines({ ...info, verdict })[0]).toMatch(/^INCONCLUSIVE .*history\/linearizability/);
     expect(runExitCode(verdict)).toBe(3);
   });
 });

@@ -81,7 +81,7 @@ describe('a saved failure', { tags: 'long' }, () => {
     const err = expect.stringContaining('the saved failure (app/durable) did not recur');
     expect(detcd('shrink saved')).toMatchObject({ code: 1, err });
     expect(detcd('export saved --out a.test.mjs')).toMatchObject({ code: 2, err });
-    expect(detcd('show saved').out).toContain('What led to it');
-    expect(detcd('replay saved').out).not.toContain('What led to it');
+    expect(detcd('show saved').out).toContain(' VIOLATION ');
+    expect(detcd('replay saved').out).not.toContain(' VIOLATION ');
   });
 });

@@ -14,3 +14,13 @@ it.each([
   const { err } = detcdHere(...args, 'split-vote', '--duration', '1s', '--no-out');
   for (const line of lines) expect(err).toContain(line);
 });
+
+it('prints one line of a phase into a pipe, and then a rare sign of life', () => {
+  let elapsedMs = 0;
+  vi.spyOn(StepProgress.prototype, 'elapsedMs', 'get').mockImplementation(() => elapsedMs);
+  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  const progress = new StepProgress('explain');
+  for (; elapsedMs < 60_000; elapsedMs += 1000) progress.show(`replay ${elapsedMs / 1000}`);
+  progress.clear();
+  expect(write.mock.calls).toEqual([['explain  replay 3\n'], ['explain  replay 33\n']]);
+});

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { assertDefined } from '../../core/base/assert.ts';
 import { verbatim } from '../../sim/base/message.ts';
 import { explained } from '../../sim/report/explained_run.ts';
-import { formatMarkdown } from '../../sim/report/explanation_text.ts';
+import { formatMarkdown } from '../../sim/report/failure_document.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { shrink } from '../../sim/search/shrink.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';

@@ -1,7 +1,7 @@
 /** An explanation starts from the first error that lasts. */
 import assert from 'node:assert/strict';
 import { expect, it } from 'vitest';
-import { formatCauses } from '../../cli/shared/run_report.ts';
+import { formatSummary } from '../../sim/report/summary_text.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
 import type { Client } from '../../sim/run/workload/clients.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
@@ -98,13 +98,13 @@ it('shows a failed assertion with its diff and both responses, and not as a cras
       },
     },
   );
-  const { explanation } = explain({ scenario }, quickly);
+  const { explanation, info } = explain({ scenario }, quickly);
   expect(explanation.diagnosis).toBeUndefined();
   expect(outline(explanation)).toEqual([
     'c1 > origin delivered: GET / => 200 1',
     'c1 > mirror delivered: GET / => 200 2',
     'violation',
   ]);
-  const lines = formatCauses(explanation.violation, explanation, (text) => text);
-  expect(lines).toEqual(expect.arrayContaining(['        item: 7,', '    -   price: 2']));
+  const lines = formatSummary(info).body;
+  expect(lines).toEqual(expect.arrayContaining(['      item: 7,', '  -   price: 2']));
 });

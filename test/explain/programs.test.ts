@@ -1,8 +1,9 @@
 /** Explanations of failures in Node programs. */
 import assert from 'node:assert/strict';
 import { expect, it } from 'vitest';
-import { formatStatement } from '../../cli/shared/run_report.ts';
-import { formatMarkdown, formatMermaid } from '../../sim/report/explanation_text.ts';
+import { formatMarkdown } from '../../sim/report/failure_document.ts';
+import { formatSummary } from '../../sim/report/summary_text.ts';
+import { formatMermaid } from '../../sim/report/explanation_text.ts';
 import { none, unique } from '../../sim/run/properties/findings.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
 import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
@@ -82,7 +83,7 @@ it(
     );
     const read = explanation.steps.filter(({ isEvidence }) => isEvidence);
     expect(read.map(({ kind }) => kind)).toEqual(['log', 'log', 'log', 'log']);
-    expect(formatStatement(explanation.violation, info, (text) => text)).toContain('    | 4 !== 3');
+    expect(formatSummary(info).body).toContain('  | 4 !== 3');
   },
 );
 
@@ -136,14 +137,7 @@ it('keeps hostile text inert in Markdown and Mermaid', { tags: 'slow' }, () => {
   expect(labels.join('').replaceAll(/#\d+;/g, '')).not.toMatch(/[<>;%`#{}@"]/);
   const lines = formatMarkdown(explanation, info).split('\n');
   expect(lines[0]).toMatch(/^### ````` ````<img.*# x ````` fails/);
-  expect(lines.filter((line) => line.startsWith('`'))).toEqual([
-    '```text',
-    '```',
-    '```mermaid',
-    '```',
-    '````text',
-    '````',
-  ]);
+  expect(lines.filter((line) => line.startsWith('`'))).toEqual(['````text', '````', '```mermaid', '```']);
 });
 
 it('shows the write that a power loss undoes', () => {

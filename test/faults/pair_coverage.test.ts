@@ -1,10 +1,8 @@
 /** The default nemesis spreads the pairs of I/O site and fault over the seeds, and a pass reports them. */
 import { expect, it } from 'vitest';
 import { PairCoverage } from '../../sim/faults/pair_coverage.ts';
-import { summarizePass } from '../../sim/report/pass_summary.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
-import type { SwarmResult } from '../../sim/search/swarm.ts';
 import { ProtocolStep } from '../../sim/world/protocol_step.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 
@@ -71,17 +69,10 @@ it.each([1, 100, 1000])(
 it('reports the pairs that the seeds have tried, of those that they have seen', { tags: 'slow' }, () => {
   const scenario = scenarioOf(files, { ...fields, durationMs: 10_000 });
   const activities = seedsFrom(0).map((seed) => runScenario({ scenario, seed }).info.activity);
-  const countsAfter = (length: number): number[] => {
-    const results = activities
-      .slice(0, length)
-      .map((activity) => ({ activity, operations: 0, reached: [], missed: [] }));
-    return (
-      /(\d+) of (\d+) pairs/
-        .exec(summarizePass(results as unknown as SwarmResult[]))
-        ?.slice(1)
-        .map(Number) ?? []
+  const countsAfter = (length: number): number[] =>
+    (['tried', 'seen'] as const).map(
+      (field) => new Set(activities.slice(0, length).flatMap((each) => each?.pairs?.[field] ?? [])).size,
     );
-  };
   const [[early = 0], [tried = 0, seen = 0]] = [countsAfter(2), countsAfter(16)];
   expect(tried).toBeGreaterThan(Math.max(2 * early, seen / 3));
   expect(tried).toBeLessThan(seen);

@@ -7,7 +7,6 @@ import { type Strategy, withDeadline } from '../../sim/faults/strategy.ts';
 import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import { describeStrategies } from '../../sim/report/swarm_text.ts';
 import { resultOf } from '../../sim/search/swarm.ts';
-import { injectionLines } from '../../sim/report/violation_text.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { ServiceContext } from '../../sim/run/scenario/service.ts';
 import { shrink } from '../../sim/search/shrink.ts';
@@ -176,7 +175,7 @@ it('names the strategy in the report of a shrunk run, and of a swarm', () => {
   };
   const scenario = withDefaults({ ...pinging, ...fields }, 'pinging');
   const { file, accepted } = shrink({ scenario, seed: '1' }, { attempts: 10 });
-  expect([accepted > 0, injectionLines(file.info)]).toEqual([true, ['Fault strategies: flap']]);
+  expect([accepted > 0, file.info.strategies]).toEqual([true, ['flap']]);
   const inSwarm = resultOf(file, { wallMs: 0, endedMs: 0 });
   expect(describeStrategies([{ strategies: ['outage', 'flap'] }, inSwarm])).toEqual([
     'Fault strategies: flap (2), outage (1)',

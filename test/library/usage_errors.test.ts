@@ -175,7 +175,7 @@ const lossyStore = (more: string): string => `const no = Symbol.for('detcd: impo
 const anyHistory = 'model: { initial: null, step: (now) => now }';
 
 const protocolErrors: readonly (readonly [fields: string, message: string])[] = [
-  ['', 'FAILED  history/linearizability'],
+  ['', '(history/linearizability)'],
   [
     'model: { initial: null, step: () => Promise.resolve(null) }',
     'a.mjs:5: expected `model.step` to return the next state, or `impossible`, found a Promise',
@@ -186,7 +186,7 @@ const protocolErrors: readonly (readonly [fields: string, message: string])[] = 
   ["alwyas: { a: () => 'bad' }", 'a.mjs:5: unknown field `alwyas`. Did you mean always?'],
   [`${anyHistory}, always: { a: () => 7 }`, 'it returned 7'],
   [`${anyHistory}, check: () => Promise.resolve()`, 'it returned a Promise'],
-  [`${anyHistory}, check: () => [{ id: 'a', violations: ['bad'] }]`, 'scenario/check: '],
+  [`${anyHistory}, check: () => [{ id: 'a', violations: ['bad'] }]`, '(scenario/check'],
   ['*workload(client) { yield* client.request(1, {}, { timeout: 5 }); }', 'Did you mean timeoutMs?'],
   [
     "machines: { a: callback(({ disk }) => disk.write('a', { a: 1 })) }",

@@ -268,12 +268,14 @@ describe.concurrent.for([
     });
     const first = await sh(command, folder);
     expect(first).toEqual({ code: 1, output: expect.stringContaining('occurred twice') });
-    const reproduce = /reproduce: (.*)/.exec(first.output.replaceAll('\\\\', '\\'))?.[1] ?? '';
+    const reproduce = /reproduce +(.*)/.exec(first.output.replaceAll('\\\\', '\\'))?.[1] ?? '';
     expect(await sh(reproduce, folder)).toEqual({
       code: 1,
       output: expect.stringContaining('occurred twice'),
     });
     await sh(`${command} ${reporter}`, folder);
-    expect(readFileSync(join(folder, 'report'), 'utf8')).toMatch(/seed \d+: scenario\/check[^]*report\.html/);
+    expect(readFileSync(join(folder, 'report'), 'utf8')).toMatch(
+      /seed \d+: [^]*\(scenario\/check[^]*report\.html/,
+    );
   });
 });

@@ -133,7 +133,7 @@ describe('workers', () => {
       { DETCD_JOBS: '2', WAIT_MS: '400' },
     );
     expect(output).toContain('using one core, because a.test.mjs uses `before`');
-    expect(output).toContain('seed 30: scenario/check');
+    expect(output).toMatch(/seed 30: .*\(scenario\/check/);
     expect(inWorkers).toEqual([]);
   });
 

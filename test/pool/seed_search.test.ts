@@ -228,19 +228,18 @@ describe('a test leaves the directory of the claims alone, and gets all cores,',
   });
 });
 
-it('a test is silent at first, and then prints its progress every few seconds', () => {
+it('a test is silent at first, and then prints one line, and rarely another', () => {
   const lines: unknown[] = [];
   vi.spyOn(process.stderr, 'write').mockImplementation((text) => lines.push(text) > 0);
   let nowMs = 0;
-  const progress = new TestProgress({ name: 'test', seeds: 20, timeMs: Infinity }, () => nowMs);
-  for (let count = 1; count <= 11; count++) {
+  const progress = new TestProgress({ name: 'test', seeds: 50, timeMs: Infinity }, () => nowMs);
+  for (let count = 1; count <= 50; count++) {
     nowMs += 1000;
     progress.countSeeds(count, 2);
   }
   expect(lines).toEqual([
-    'RUNS    test: 3 of 20 seeds, 2 jobs\n',
-    'RUNS    test: 7 of 20 seeds, 2 jobs, about 13 s left\n',
-    'RUNS    test: 11 of 20 seeds, 2 jobs, about 9 s left\n',
+    'RUNS    test: 3 of 50 seeds, 2 jobs\n',
+    'RUNS    test: 33 of 50 seeds, 2 jobs, about 17 s left\n',
   ]);
 });
 
@@ -250,7 +249,7 @@ it('estimates no time if no seed has been added since the last line', () => {
   const progress = new TestProgress({ name: 'test', seeds: 20, timeMs: Infinity }, () => nowMs);
   nowMs = 4000;
   progress.countSeeds(5, 1);
-  nowMs = 8000;
+  nowMs = 40_000;
   expect(progress.countSeeds(5, 1)).toBe('5 of 20 seeds, 1 job');
 });
 

@@ -15,12 +15,9 @@ import { root } from '../tidy/sources.ts';
 
 const secret = 'hunter2-of-the-environment';
 
-/**
- * Fails at the first crash. Once the file BLOCK_AT exists, the next run never ends. With BLOCK_VERSION, the
- * runs must first have seen that many versions of the file.
- */
+/** Fails at the first crash. Once the file BLOCK_AT exists, the next run never ends. */
 const scenario = `
-import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { node } from 'detcd';
 
 export default {
@@ -34,8 +31,6 @@ export default {
   always: { 'starts once': ({ logs }) => logs('started').length < 2 || 'it sent ${secret} twice' },
   check() {
     if (!existsSync(process.env.BLOCK_AT ?? '')) return true;
-    mkdirSync('versions/' + statSync(process.env.BLOCK_AT).mtimeMs, { recursive: true });
-    if (readdirSync('versions').length < process.env.BLOCK_VERSION) return true;
     writeFileSync('blocked', '');
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
   },
@@ -61,52 +56,47 @@ const { VITEST: _, ...environment } = process.env;
 const vitest = [join(root, 'node_modules/vitest/vitest.mjs'), 'run'];
 
 /** Starts Node, waits until it has blocked and named a trace, and sends it SIGINT as a terminal does. */
-async function interrupt(folder: string, args: readonly string[], blockAt: string, version = 1) {
-  const env = { ...environment, BLOCK_AT: blockAt, BLOCK_VERSION: String(version) };
+async function interrupt(folder: string, args: readonly string[], blockAt: string) {
+  const env = { ...environment, BLOCK_AT: blockAt };
   const child = spawn(process.execPath, args, { cwd: folder, detached: true, env });
   const [exited, group] = [once(child, 'close'), -(child.pid as number)];
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += String(text)));
   try {
     await expect.poll(() => existsSync(join(folder, 'blocked'))).toBe(true);
-    await expect.poll(() => output).toMatch(/trace: \S+\n/);
-    await expect.poll(() => output).toContain('it sent');
+    await expect.poll(() => output).toMatch(/keeps it in \S+\n/);
   } finally {
     process.kill(group, 'SIGINT');
   }
   await exited;
-  const trace = /trace: (\S+)/.exec(output)?.[1] as string;
+  const directory = /seed 1 fails \(always\/starts once\)\. Ctrl\+C keeps it in (\S+)/.exec(
+    output,
+  )?.[1] as string;
+  const trace = `${directory}/trace.detcd`;
   const { info } = readRunFile(join(folder, trace));
-  // `detcd run` states the violation in its report, and the others in their notice.
-  const before = args[1] === 'run' && args[0] === bin ? '\n  ' : 'FAILED  fragile seed 1: ';
-  expect(output).toContain(`${before}always/starts once: it sent`);
+  expect(detcdIn(folder, 'show', directory).out).toMatch(
+    /^FAILED [^]*it sent[^]*reproduce +npx detcd replay /,
+  );
   expect(output + JSON.stringify(info)).not.toContain(secret);
   expect(info.explanation).toBeUndefined();
-  return { output, trace, info };
+  return { trace, info };
 }
 
 describe.skipIf(process.platform === 'win32')('after Ctrl+C', () => {
   it.each([
-    ['vitest', 'detcd/vitest', vitest, 'npx vitest run a.test.mjs'],
-    ["vitest's threads", 'detcd/vitest', [...vitest, '--pool=threads'], 'npx vitest run a.test.mjs'],
-    ['node:test', 'detcd', ['--test', 'a.test.mjs'], 'node --test'],
-  ])(
-    'a test in %s has shown its failure, and keeps the smallest run',
-    async (_name, entry, args, command) => {
-      const folder = project(entry);
-      // The first report is of the original run, and the second of a smaller one.
-      const { output, trace, info } = await interrupt(folder, args, 'runs/a.test.mjs/once-1/report.html', 2);
-      expect(output).toContain('Before shrinking:');
-      expect(output).toContain(`reproduce: DETCD_SEED=1 ${command}`);
-      expect(info.options.durationMs).toBeLessThan(8000);
-      expect(detcdIn(folder, 'replay', trace, '--scenario', 'fragile.mjs').out).toContain('identical');
-    },
-  );
+    ['vitest', 'detcd/vitest', vitest],
+    ["vitest's threads", 'detcd/vitest', [...vitest, '--pool=threads']],
+    ['node:test', 'detcd', ['--test', 'a.test.mjs']],
+  ])('a test in %s has shown its failure, and keeps the smallest run', async (_name, entry, args) => {
+    const folder = project(entry);
+    const { trace, info } = await interrupt(folder, args, 'runs/a.test.mjs/once-1/report.html');
+    expect(info.options.durationMs).toBeLessThan(8000);
+    expect(detcdIn(folder, 'replay', trace, '--scenario', 'fragile.mjs').out).toContain('identical');
+  });
 
   it('`detcd shrink` has shown the failure, and keeps the smallest run', async () => {
     const args = [bin, 'shrink', 'fragile.mjs', '--seed', '1', '--jobs', '1', '--out', 'out'];
-    const { output, info } = await interrupt(project(), args, 'out/report.html');
-    expect(output).toContain('reproduce: npx detcd replay out/trace.detcd --scenario fragile.mjs');
+    const { info } = await interrupt(project(), args, 'out/report.html');
     expect(info.options.durationMs).toBeLessThan(8000);
   });
 
@@ -115,23 +105,21 @@ describe.skipIf(process.platform === 'win32')('after Ctrl+C', () => {
     ['swarm', ['--seeds', '1'], 'out/fragile-1/trace.detcd'],
   ])('`detcd %s` has shown the failure before its first replay', async (command, flags, path) => {
     const args = [bin, command, 'fragile.mjs', ...flags, '--out', 'out'];
-    const { output, trace } = await interrupt(project(), args, path);
-    expect(output).toContain('reproduce: npx detcd run fragile.mjs --seed 1');
+    const { trace } = await interrupt(project(), args, path);
     expect(trace).toBe(path);
   });
 
   it('a swarm of crash points has shown the failure before its first replay', async () => {
     const args = [bin, 'swarm', 'fragile.mjs', '--crash-points', '--faults=kill', '--jobs=1', '--out', 'out'];
-    const { output } = await interrupt(project(), args, 'out/fragile-1-kill-2/trace.detcd');
-    expect(output).toContain('reproduce: npx detcd swarm fragile.mjs --crash-points --point 2 --faults kill');
+    const path = 'out/fragile-1-kill-2/trace.detcd';
+    expect((await interrupt(project(), args, path)).trace).toBe(path);
   });
 
   it.each([['replay', ['--at', '100ms'], 'out/trace.detcd']])(
     '`detcd %s` has shown the failure before its first replay',
     async (command, flags, path) => {
       const args = [bin, command, 'fragile.mjs', '--seed', '1', ...flags, '--out', 'out'];
-      const { output } = await interrupt(project(), args, path);
-      expect(output).toContain(`reproduce: npx detcd replay ${path} --scenario fragile.mjs`);
+      expect((await interrupt(project(), args, path)).trace).toBe(path);
     },
   );
 });
@@ -142,6 +130,6 @@ it.each(['run', 'shrink', 'swarm'])(
     const flags = command === 'swarm' ? ['--seeds', '3', '--jobs', '2'] : ['--seed', '1'];
     const { out, err } = detcdIn(project(), command, 'fragile.mjs', ...flags, '--json');
     expect(JSON.parse(out)).toBeTypeOf('object');
-    expect(err.match(/^FAILED/gm)).toHaveLength(1);
+    expect(err.match(/^seed \d+ fails /gm)).toHaveLength(1);
   },
 );

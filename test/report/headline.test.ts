@@ -3,7 +3,6 @@ import { describe, expect, it } from 'vitest';
 import { verbatim } from '../../sim/base/message.ts';
 import { abridge, type Leg } from '../../sim/explain/action.ts';
 import { abridgeApart, distinctSummaries } from '../../sim/explain/distinguish.ts';
-import { shrunkValueLines } from '../../sim/report/violation_text.ts';
 import { invariantGuarantees } from '../../sim/services/etcd/invariants/invariants.ts';
 import { headlineOf } from '../../sim/trace/headline.ts';
 import { operationLabel } from '../../sim/trace/operation_label.ts';
@@ -32,11 +31,6 @@ describe('a headline', () => {
       headlineOf(read, [read, violationOf('etcd/acknowledged-writes', '', atNs)])?.messageId;
     expect([idWith(4), idWith(6)]).toEqual(['headline/lost-and-stale', 'headline/stale-read']);
   });
-});
-
-it('says that a run was shrunk if that changed the message', () => {
-  const [four, one] = [violationOf('a/b', 'found 4'), violationOf('a/b', 'found 1')];
-  expect([shrunkValueLines(four, one).length, shrunkValueLines(one, one).length]).toEqual([1, 0]);
 });
 
 describe('shortened labels', () => {

@@ -7,7 +7,6 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
 import { readRunFile, traceAt } from '../../sim/files/run_files.ts';
 import { sh } from '../package/installed.ts';
@@ -27,7 +26,8 @@ function expectRecorded(path: string, json: string): void {
 }
 
 function expectShown(path: string, output: string): void {
-  const shown = /^FAILED {2}billing[^]*?(?=^```)/m.exec(read(path))?.[0] ?? expect.unreachable(path);
+  const shown =
+    /^seed \d+ fails \(scenario.check[^]*?(?=^```)/m.exec(read(path))?.[0] ?? expect.unreachable(path);
   expect(missingLines(shown.split('\n'), output), `${path}\n${output}`).toEqual([]);
 }
 
@@ -43,7 +43,11 @@ function runExample(files: Readonly<Record<string, string>>) {
     },
   );
   expect(status, stdout + stderr).toBe(1);
-  return { output: stdout + stderr, read: (name: string) => readFileSync(join(directory, name), 'utf8') };
+  return {
+    directory,
+    output: stdout + stderr,
+    read: (name: string) => readFileSync(join(directory, name), 'utf8'),
+  };
 }
 
 it('the search of `npm run example` in a fresh clone finds the stored run', async () => {
@@ -53,20 +57,20 @@ it('the search of `npm run example` in a fresh clone finds the stored run', asyn
   const { code, output } = await sh('npm run example', clone);
   expect(code, output).toBe(1);
   expectRecorded(storedRun, readFileSync(join(clone, 'runs/example', seedsFile), 'utf8'));
-  expectShown(tutorial, output);
+  // The clone's package is the root of the example's paths.
+  expectShown(tutorial, output.replaceAll('runs/example/', ''));
 });
 
 it('the documents and the start page show a replay of the stored run', () => {
   const example = runExample({ [seedsFile]: read(storedRun) });
-  expect(example.output, 'the seed must still draw the stored faults').not.toContain(
-    'These faults come from',
-  );
+  expect(example.output, 'the seed must still draw the stored faults').not.toContain('recurred');
   const test = example.read('billing.test.ts');
   for (const path of ['README.md', tutorial]) expect(read(path)).toContain(`\`\`\`ts\n${test}\`\`\``);
   expectShown(tutorial, example.output);
+  expect(example.output, 'the code frame is at the check').toMatch(/❯ billing\.test\.ts:11:3\n/);
 
-  const report = /file:\S+report\.html/.exec(example.output)?.[0] ?? expect.unreachable(example.output);
-  const { explanation } = readRunFile(traceAt(dirname(fileURLToPath(report)))).info;
+  const report = /report +(\S+)/.exec(example.output)?.[1] ?? expect.unreachable(example.output);
+  const { explanation } = readRunFile(traceAt(dirname(join(example.directory, report)))).info;
   // The page has no room for the passing run, and its text speaks of one crash.
   const {
     passing: _passing,

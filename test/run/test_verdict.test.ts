@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { callback, run, type Scenario, unique } from '../../sim/api/library.ts';
 import { msg } from '../../sim/base/message.ts';
 import { completeScenario } from '../../sim/load/complete_scenario.ts';
-import { noteLines, verdictLines } from '../../sim/report/verdict.ts';
+import { noteLines } from '../../sim/report/verdict.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { interrupted, runResultOf, verdictOf, withVacuityCheck } from '../../sim/run/verdict/verdict.ts';
 import { parseLogLine } from '../../sim/trace/log_formats.ts';
@@ -61,13 +61,12 @@ it('notes an outage that never ended before any longer one', () => {
   expect(verdictOf(runs, 'test').service?.longestOutage).toMatchObject({ end: 'never', seed: '1' });
 });
 
-it('prints a lost subject once, for a run and for a swarm', () => {
+it('prints a lost subject once', () => {
   const warnings = [{ ...msg('test/lost', 'no quota'), kind: 'lostSubject' as const }];
   const file = runScenario({ scenario: completeScenario(logging(1n), 'test.ts'), seed: '1' });
   const { info } = withVacuityCheck({ ...file, info: { ...file.info, warnings } });
-  const ofSwarm = verdictLines(verdictOf([result('a', 1, { warnings })], 'test'), '', String).join('\n');
-  for (const text of [formatRunReport(info, { footer: [] }, String), ofSwarm])
-    expect(text.match(/no quota|INCONCLUSIVE/g)).toEqual(['no quota', 'INCONCLUSIVE']);
+  const text = formatRunReport(info, { footer: [] }, String);
+  expect(text.match(/no quota|INCONCLUSIVE/g)).toEqual(['INCONCLUSIVE', 'no quota']);
 });
 
 it('groups the notes over seeds, in any batches', () => {
@@ -88,12 +87,11 @@ it('groups the notes over seeds, in any batches', () => {
     sumNotes([verdictOf(runs.slice(0, 2), 'test'), verdictOf(runs.slice(2), 'test')]),
   );
   expect(noteLines(verdict)).toEqual([
-    'error 6 times in 3 of 3 runs: api: TypeError: x',
-    '    at api.mjs:6',
+    'operations 27 of 30 served',
+    'outage     longest 3 s (a, seed 3)',
+    'error 6 times in 3 of 3 runs: api: TypeError: x, at api.mjs:6',
     'not applicable: raft/log (3 runs)',
-    'excused in 2 of 3 runs (a seed 2): exited 2 times',
-    'operations: 27 of 30 served',
-    'longest outage: 3 s (a seed 3)',
+    'excused in 2 of 3 runs (a, seed 2): exited 2 times',
   ]);
 });
 

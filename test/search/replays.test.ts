@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { callback, type Nemesis, type Scenario, type Script } from '../../sim/api/library.ts';
 import { completeScenario } from '../../sim/load/complete_scenario.ts';
-import { describeShrinking, explained, explainedShrunk } from '../../sim/report/explained_run.ts';
+import { explained, explainedShrunk } from '../../sim/report/explained_run.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { candidateResultOf, type CandidateResult } from '../../sim/search/candidates.ts';
 import { eventsOf } from '../../sim/search/budget.ts';
@@ -159,10 +159,6 @@ describe('an event storm', () => {
     expect(shrunk).toMatchObject({ exhausted: true, withoutFaults: null });
     const { info } = explainedShrunk(stormy, shrunk);
     expect(info.explanation?.shrunk?.isMinimal).toBe(false);
-    expect(describeShrinking(info, shrunk)).toEqual([
-      expect.stringContaining('the run did not finish'),
-      expect.stringContaining('a smaller run may exist'),
-    ]);
   });
 
   it('in the failing run gets few attempts, and no explanation', { tags: 'long' }, () => {

@@ -50,7 +50,7 @@ it('a test reports the second bug once the first is known, and then counts both'
   const second = runWith(first);
   expect(second).toMatchObject({
     code: 1,
-    out: expect.stringMatching(/seed \d+: process\/no-failure.*status 429/),
+    out: expect.stringMatching(/seed \d+: [^]*status 429[^]*\(process\/no-failure/),
   });
   const both = runWith(first, entryIn(second.out), "{ id: 'always/gone', reason: 'old' }");
   // The only property has held in no run.
@@ -125,7 +125,7 @@ it("vitest's JSON and JUnit reports have the seed, the violation and the report"
   const { out } = node(folder, 'node_modules/vitest/vitest.mjs', 'run', '--reporter=default', ...reporters);
   for (const name of ['json.out', 'junit.out'])
     expect(readFileSync(join(folder, name), 'utf8')).toMatch(
-      /seed 1: process\/no-failure[^]*starts-1\/report\.html/,
+      /seed 1: [^]*\(process\/no-failure[^]*starts-1\/report\.html/,
     );
   expect(existsSync(join(folder, 'runs/app.test.mjs/starts-1/report.html'))).toBe(true);
   expect(out.match(/report\.html/g)).toHaveLength(1);

@@ -6,7 +6,7 @@ export function hideFailureNotices(): void {
     const write = process.stderr.write.bind(process.stderr);
     const spy = vi
       .spyOn(process.stderr, 'write')
-      .mockImplementation((text) => /^(?:FAILED| {2}Before shrinking)/.test(String(text)) || write(text));
+      .mockImplementation((text) => /^seed \S+ fails /.test(String(text)) || write(text));
     return () => spy.mockRestore();
   });
 }

@@ -79,7 +79,7 @@ describe('simTest', () => {
     expect(await failureOf({ seeds: 2, finds: 'scenario/check' })).toBe(
       'none of 2 seeds found scenario/check',
     );
-    expect(await failureOf({ seeds: 3, finds: 'always/other' })).toMatch(/there was a three[^]*report: /);
+    expect(await failureOf({ seeds: 3, finds: 'always/other' })).toMatch(/there was a three[^]*report +runs/);
     expect(() => simTest('x', { ...picky, seeds: 1, find: 'a' } as never)).toThrow('Did you mean finds?');
   });
 
@@ -138,8 +138,8 @@ describe('simTest', () => {
   it('stops at the first failure, prints how to reproduce it, and saves the seed', async () => {
     const message = await failureOf({ seeds: 10 });
     expect(started).toEqual(['1', '2', '3', '1', '3']);
-    expect(message).toContain('picky seed 3: scenario/check: there was a three');
-    expect(message).toMatch(/reproduce: DETCD_SEED=3 npx vitest run .*store\.test\.ts -t 'all is well'/);
+    expect(message).toMatch(/^seed 3: there was a three \(scenario\/check/);
+    expect(message).toMatch(/reproduce +DETCD_SEED=3 npx vitest run .*store\.test\.ts -t 'all is well'/);
     expect(message).not.toContain('npx detcd run');
     expect(failuresPathOf(testPath)).toBe(join(folder, 'testdata', 'store.seeds.json'));
     expect(storedSeeds()).toEqual({ 'all is well': ['3'] });
@@ -159,7 +159,7 @@ describe('simTest', () => {
       started.length = 0;
       writeFileSync(failuresPathOf(testPath), JSON.stringify({ 'all is well': ['13'] }));
       const again = await failureOf({ seeds: 9, from: 5 });
-      expect(again).toContain('picky seed 13');
+      expect(again).toContain('seed 13: ');
       expect(started).toEqual(['13']);
       expect(storedSeeds()).toEqual({ 'all is well': ['13'] });
     },

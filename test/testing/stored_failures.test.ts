@@ -113,27 +113,15 @@ describe('a new failure', () => {
   it('points to more shrinking only if a fault may be needless', { tags: 'slow' }, async () => {
     const messageOf = (options: SimTestOptions) =>
       runTest(billing(), { seeds: 20, from: 3, ...options }).catch(String);
-    expect(await messageOf({ shrinkAttempts: 0 })).toMatch(/`npx detcd shrink \S+` may shrink it further/);
-    expect(await messageOf({})).not.toContain('Shrinking stopped');
-  });
-
-  it('has its steps printed after one repetition, before it is shrunk', { tags: 'slow' }, async () => {
-    const given = billing();
-    const check = vi.fn(given.check);
-    const runsAtSteps: number[] = [];
-    vi.spyOn(process.stderr, 'write').mockImplementation((text) => {
-      if (/What led to it[^]*logs duplicate/.test(String(text))) runsAtSteps.push(check.mock.calls.length);
-      return true;
-    });
-    await expect(runTest({ ...given, check }, { seeds: 1, from: 3 })).rejects.toThrow('shrunk to 1');
-    expect(runsAtSteps).toEqual([2]);
+    expect(await messageOf({ shrinkAttempts: 0 })).toMatch(/shrink +npx detcd shrink \S+/);
+    expect(await messageOf({})).not.toContain('npx detcd shrink');
   });
 
   it('shows progress while it is replayed later, also in the middle of a run', { tags: 'slow' }, async () => {
     store(killAfterCharge);
     const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
     let nowMs = 0;
-    vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 6000));
+    vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 40_000));
     await outputOf(billing({ isFixed: true }));
     const lines = write.mock.calls.map(([text]) => String(text));
     expect(lines).toContain('RUNS    billing: seed 1\n');

@@ -59,8 +59,8 @@ export const measurements = {
   'failing-tests': {
     command: 'npm run bench -- verdict failure',
     table: {
-      columns: ['Test', 'Failing seed', 'CPU seconds to `FAILED`', 'To the first steps', 'To the end'],
-      row: /^failure\/(\w+) +(\d+) +(\S+) +(\S+) +(\S+)$/gm,
+      columns: ['Test', 'Failing seed', 'CPU seconds to the first notice', 'To the end'],
+      row: /^failure\/(\w+) +(\d+) +(\S+) +(\S+)$/gm,
     },
     usesGo: true,
   },

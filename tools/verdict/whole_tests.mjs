@@ -132,14 +132,12 @@ export async function measurePass(checkout, subject, seeds = 12) {
  */
 export async function measureFailure(checkout, subject, seeds = 50) {
   const { lines, logPath, cpuSeconds } = await measureTest(checkout, subject, 'failing', seeds);
-  const failed = lines.find(({ text }) => text.startsWith('FAILED '));
-  const steps = lines.find(({ text }) => text.includes('What led to it'));
-  if (failed === undefined || steps === undefined)
+  const failed = lines.find(({ text }) => /^seed \d+ fails /.test(text));
+  if (failed === undefined || !lines.some(({ text }) => text.includes(' VIOLATION ')))
     throw new SkippedError(`the test did not explain a failure: see ${logPath}`);
   return {
-    seed: Number(/ seed (\d+)/.exec(failed.text)?.[1]),
-    'to FAILED': failed.cpuSeconds,
-    'to steps': steps.cpuSeconds,
+    seed: Number(/^seed (\d+)/.exec(failed.text)?.[1]),
+    'to notice': failed.cpuSeconds,
     'CPU s': cpuSeconds,
   };
 }

@@ -1,5 +1,6 @@
 /** The sections about one test, scenario or variant: its findings, fault grid, properties and runs. */
 import type { GridCell, RunFinding, RunIndex } from '../../sim/trace/results.ts';
+import { injectedBugsOf } from '../../sim/trace/summary.ts';
 import { group } from 'd3';
 import { type Child, h } from '../drawing/dom.ts';
 import { formatCount, t, translatable, translated, translatedMessage } from '../model/text.ts';
@@ -43,10 +44,7 @@ export function findingCard(
       runs === 1 ? t`Open ${name}` : t`Open the smallest run: ${name}`,
     );
   });
-  // A known issue of upstream etcd is not injected.
-  const bugs = examples
-    .slice(0, 1)
-    .flatMap((index) => runAt(subject, index).options.bugs.filter((bug) => !bug.startsWith('etcd-')));
+  const bugs = examples.slice(0, 1).flatMap((index) => injectedBugsOf(runAt(subject, index).options.bugs));
   const label = {
     ...statusLabels,
     passed: translatable('known failure'),

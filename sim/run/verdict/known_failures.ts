@@ -214,7 +214,7 @@ function withConsequenceHint(violation: Violation, matches: readonly Match[]): V
     'This run had a known failure at {atNs}: {reason}. If that is the cause, add "{id}" to its `consequences`.',
     { atNs: earlier.known.atNs, reason: earlier.entry.reason, id: violation.id },
   );
-  return { ...violation, details: [hint, ...violation.details] };
+  return { ...violation, details: [{ ...hint, role: 'hint' }, ...violation.details] };
 }
 
 /**

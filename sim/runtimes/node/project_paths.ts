@@ -25,15 +25,19 @@ export function nameProjectFile(path: string): SourceFile {
 /** Returns the paths that this thread has named, oldest first, for another thread that reads the files. */
 export const namedPaths = (): string[] => [...named.keys()];
 
-/** Returns the text of a file that a source location of this thread has named, or undefined. */
-export function readProjectFile({ file, package: name }: SourceFile): string | undefined {
+/** Returns the path of a file that a source location of this thread has named, or undefined. */
+export function pathOfProjectFile({ file, package: name }: SourceFile): string | undefined {
   const paths = [...named].filter(([, each]) => each.file === file && each.package === name);
   // Unnamed packages may have files of the same name. The newest is the one that is running.
   const [path] = paths.at(-1) ?? [];
+  return path?.startsWith('file:') === true ? fileURLToPath(path) : path;
+}
+
+/** Returns the text of a file that a source location of this thread has named, or undefined. */
+export function readProjectFile(file: SourceFile): string | undefined {
+  const path = pathOfProjectFile(file);
   try {
-    return path === undefined
-      ? undefined
-      : readFileSync(path.startsWith('file:') ? fileURLToPath(path) : path, 'utf8');
+    return path === undefined ? undefined : readFileSync(path, 'utf8');
   } catch {
     return undefined;
   }

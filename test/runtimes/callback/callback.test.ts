@@ -42,7 +42,7 @@ describe('the example of docs/tutorials/write-a-protocol.md', () => {
     const { folder, file } = exampleStore();
     const ran = detcdIn(folder, 'run', file, '--out', join(folder, 'out'));
     expect(ran.err).toMatch(/^The run fails\./);
-    expect(ran.out).toContain('FAILED  history/linearizability');
+    expect(ran.out).toMatch(/^FAILED [^]*\(history\/linearizability\)/);
     const replayed = detcdIn(folder, 'replay', join(folder, 'out', 'trace.detcd'), '--scenario', file);
     expect(replayed.out).toContain('identical to');
   });

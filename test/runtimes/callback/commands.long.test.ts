@@ -16,8 +16,8 @@ it.each(['run', 'swarm --jobs 6'])(
 
 it('checks sequential consistency if the scenario selects it', () => {
   const { folder, file } = exampleStore("name: 'my-store',", "consistency: 'sequential',");
-  expect(detcdIn(folder, 'run', file).out).toMatch(
-    /history\/sequential-consistency: [^]*A contradiction has[^]*FAILED/,
+  expect(detcdIn(folder, 'run', file, '--verbose').out).toMatch(
+    /^FAILED[^]*\(history\/sequential-consistency\)[^]*A contradiction has/,
   );
 });
 

@@ -33,13 +33,10 @@ describe('detcd shrink', () => {
     const out = join(folder, 'small');
     const shrunk = detcdHere('shrink', failingTrace, '--attempts', '40', '--out', out);
     expect(shrunk.code).toBe(0);
-    expect(shrunk.err).toMatch(
-      /^FAILED .*\n {2}reproduce: .*\n {2}trace: .*\n {2}Shrinking now.*\n(explain .*\n)* {2}Before shrinking:\n( {2}.*\n)+\n((shrink|explain) .*\n)*$/,
-    );
-    expect(shrunk.out).toMatch(/before {2}4 faults, 3 members, 2 clients, 3 s/);
-    expect(shrunk.out).toMatch(/tried {3}[\d,]+ runs? in [\d.]+ s, [\d,]+ of them with the same violation/);
-    expect(shrunk.out).toMatch(/(Nothing more|attempts ran out)/);
-    expect(shrunk.out).toContain(`reproduce   npx detcd replay ${join(out, 'trace.detcd')}`);
+    expect(shrunk.err).toMatch(/^(shrink .*\n)*seed \d+ fails .*\n((shrink|explain) .*\n)*$/);
+    expect(shrunk.out).toMatch(/^SHRUNK [^]*before +4 faults, 3 members, 3 s/);
+    expect(shrunk.out).toMatch(/Nothing more|More --attempts/);
+    expect(shrunk.out).toContain(`reproduce  npx detcd replay ${join(out, 'trace.detcd')}`);
     const { info } = read(join(out, 'trace.detcd'));
     expect(info.faultSchedule.length).toBeLessThan(read(failingTrace).info.faultSchedule.length);
     const replayed = detcdHere('replay', join(out, 'trace.detcd'));

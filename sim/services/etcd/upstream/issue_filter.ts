@@ -232,7 +232,7 @@ function attribute(violation: Violation, { id: issue, title }: KnownIssue): Viol
     issue,
     title,
   });
-  return { ...violation, cause: { issue }, details: [line, ...violation.details] };
+  return { ...violation, cause: { issue }, details: [{ ...line, role: 'hint' }, ...violation.details] };
 }
 
 const readErrors: ReadonlySet<unknown> = new Set([

@@ -1,0 +1,197 @@
+/**
+ * Formats the summary of a run (sim/trace/summary.ts) for the terminal, within 100 columns:
+ *
+ *     FAILED  billing, seed 5: invoice 2 occurred twice (scenario/check)           the title
+ *       2.121 s  worker-1  logs charged { invoice: 2 }  (worker.ts:10)             the body
+ *       2.121 s  FAULT     crash worker-1
+ *       ...
+ *       Shrunk to 1 of 25 faults. It passes without that fault.
+ *       reproduce  npx detcd run ./billing.ts --seed 5                             the caller's rows
+ *       report     runs/billing-5/report.html
+ */
+import { isAbsolute, relative } from 'node:path';
+import { printable } from '../../core/base/bytes.ts';
+import { grouped } from '../base/format_values.ts';
+import { formatZones } from '../base/lane.ts';
+import type { WrittenFiles } from '../files/run_files.ts';
+import { formatShortTime } from '../faults/schedule.ts';
+import { hasOnlyKnownFailures } from '../trace/known_failure.ts';
+import type { ClusterRestore, RunInfo } from '../trace/run_info.ts';
+import {
+  countFaults,
+  faultRows,
+  formatMetric,
+  metricLabel,
+} from '../trace/service_text.ts';
+import { type FailureSummary, summaryOf } from '../trace/summary.ts';
+import type { CheckResult } from '../trace/violation.ts';
+import { stepLines } from './explanation_text.ts';
+import { alignColumns, formatRow, formatStatement, hanging, plural, wrappedRow } from './format.ts';
+import { abridge, runNoteLines, serviceLines } from './verdict.ts';
+import { failureObstacleLines } from './warnings.ts';
+
+/** A summary as text. */
+export interface SummaryText {
+  /** The sentence that follows the verdict and the run's name. */
+  readonly sentence: string;
+  /** The lines below it, each indented. */
+  readonly body: readonly string[];
+}
+
+/** Formats a run's summary. With `verbose`, it has every detail and note. */
+export function formatSummary(info: RunInfo, verbose = false): SummaryText {
+  const { outcome, failure } = summaryOf(info);
+  const notes = [...failureObstacleLines(info), ...runNoteLines(info, verbose)];
+  const restores = (info.summary.restores ?? []).flatMap((restore) => restoreRows(restore, verbose));
+  if (failure !== undefined)
+    return {
+      sentence: failureSentence(failure),
+      body: [...failureLines(failure, info, verbose), ...restores, ...indented(notes)],
+    };
+  const [first, ...others] = checksWith(info, 'unknown', 'violated').map(
+    ({ id, detail }) => `${detail?.message ?? 'a check could not decide'} (${id})`,
+  );
+  // Some reasons are also notes.
+  const isNew = (line: string): boolean => first === undefined || !first.includes(line.replace(/^.*?: /, ''));
+  return {
+    sentence: outcome === 'passed' ? passSentence(info) : (first ?? 'a check could not decide'),
+    body: [
+      ...indented(others),
+...figureLines(info),
+      ...restores,
+      ...indented(notes.filter(isNew)),
+    ],
+  };
+}
+
+/** Indents and wraps the lines of a summary's body. */
+export const indented = (lines: readonly string[]): string[] => lines.flatMap((line) => hanging('  ', line, 4));
+
+const checksWith = ({ verdict }: RunInfo, ...statuses: CheckResult['status'][]): CheckResult[] =>
+  verdict.checks.filter(({ status }) => statuses.includes(status));
+
+function passSentence(info: RunInfo): string {
+  const held = `${plural(checksWith(info, 'passed').length, 'check')} held for ${formatShortTime(info.summary.virtualNs)}`;
+  const ids = (status: CheckResult['status']): string =>
+    abridge(checksWith(info, status).map(({ id }) => id));
+  if (hasOnlyKnownFailures(info.verdict))
+    return `${held}, besides a known failure of ${ids('known failure')}`;
+  const waived = ids('not guaranteed');
+  return waived === '' ? held : `${held}. These faults are allowed to break ${waived}, and did`;
+}
+
+/** More faults are only counted. The report lists them all. */
+const faultsShown = 3;
+
+function figureLines(info: RunInfo): string[] {
+  const { service, metrics = {} } = info.summary;
+  const count = countFaults(info);
+  const figures = Object.entries(metrics)
+    .filter(([name]) => !verboseMetrics.includes(name))
+    .map(([name, value]) => `${metricLabel(name)} ${formatMetric(name, value)}`);
+  const unexercised = checksWith(info, 'not exercised').filter(({ scope }) => scope === 'scenario');
+  return [
+    ...(count > 0 && count <= faultsShown
+      ? indented(alignColumns(faultRows(info)))
+      : [formatRow('faults', count === 0 ? 'none' : grouped(count))]),
+    ...(service === undefined ? [] : indented(serviceLines(service, figures))),
+    ...(service === undefined && figures.length > 0 ? wrappedRow('measured', figures.join(', ')) : []),
+    ...indented(unexercised.map(({ id, detail }) => `not exercised: ${id}${detail ? `: ${detail.message}` : ''}`)),
+  ];
+}
+
+/** The default metrics that a summary omits, or states in a line of their own. */
+const verboseMetrics = ['longestOutageMs', 'p50Ms', 'maxMs'];
+
+function restoreRows(restore: ClusterRestore, verbose: boolean): string[] {
+  const { kind, atMs, revision, bumpRevision, lostWrites, staleWatchers } = restore;
+  const source = kind === 'restoreSnapshot' ? 'from a snapshot' : 'by forcing a new cluster';
+  const bump = bumpRevision === 0 ? '' : `, bumped by ${bumpRevision}`;
+  const list = (label: string, items: readonly string[]): string[] => {
+    const shown = verbose ? items : [...items.slice(0, 3), ...(items.length > 3 ? ['...'] : [])];
+    return wrappedRow('', `${label}: ${items.length}${items.length === 0 ? '' : ` (${shown.join(', ')})`}`);
+  };
+  return [
+    formatRow('restored', `${source} at ${formatShortTime(atMs * 1e6)}, to revision ${revision}${bump}`),
+    ...list(
+      'acknowledged writes lost',
+      lostWrites.map(({ request, keys, client }) => `${request}(${keys.join(', ')}) by ${client}`),
+    ),
+    ...list(
+      'stale watchers',
+      staleWatchers.map((each) => `${each.client} on ${each.key} at revision ${each.revision}`),
+    ),
+  ];
+}
+
+function failureSentence({ headline, message, ...property }: FailureSummary): string {
+  return formatStatement({ ...property, message: headline.message }, message && headline);
+}
+
+function failureLines(failure: FailureSummary, info: RunInfo, verbose: boolean): string[] {
+  const { headline, message, steps, control, bugs, others } = failure;
+  const { explanation, input, lanes, verdict } = info;
+  const details = verbose ? (verdict.violations[0]?.details ?? []) : failure.details;
+  const remarks = [describeFaults(info), control?.message].filter((each) => each !== undefined);
+  const zones = formatZones(lanes);
+  return [
+    // An assertion's message has several lines. The bar keeps them from passing for lines of detcd's own.
+    ...headline.message
+      .trimEnd()
+      .split('\n')
+      .slice(1)
+      .map((line) => `  | ${printable(line)}`.trimEnd()),
+    // Otherwise the message is the last step.
+    ...(message !== undefined && steps.length === 0 ? indented([message.message]) : []),
+    // A detail keeps its own indentation, without which a diff is misaligned.
+    ...indented(details.map((each) => each.message)),
+    ...(explanation === undefined ? [] : ['', ...stepLines(explanation, message), '']),
+    ...(remarks.length === 0 ? [] : hanging('  ', remarks.join(' '), 2)),
+    ...(input === undefined ? [] : wrappedRow('input', input)),
+    ...(zones === '' ? [] : wrappedRow('zones', zones)),
+    ...(bugs.length === 0 ? [] : wrappedRow('injected', bugs.join(', '))),
+    ...(others.length === 0
+      ? []
+      : wrappedRow(
+          'also broke',
+          abridge(
+            others.map(({ id }) => id),
+            verbose ? Infinity : 3,
+          ),
+        )),
+  ];
+}
+
+/** States how the faults among the steps relate to all faults of the run, unless they are the same. */
+function describeFaults({ explanation }: RunInfo): string | undefined {
+  if (explanation === undefined) return undefined;
+  const { faults, shrunk, steps } = explanation;
+  if (faults.length === 0) return 'It fails without any fault.';
+  const shown = steps.filter(({ kind }) => kind === 'fault').length;
+  const isShrunk = shrunk !== undefined && shrunk.faultsBefore > faults.length;
+  const sentences = [
+    ...(isShrunk ? [`Shrunk to ${faults.length} of ${plural(shrunk.faultsBefore, 'fault')}.`] : []),
+    ...(shown < faults.length
+      ? [`The steps show ${shown} of the run's ${plural(faults.length, 'fault')}.`]
+      : []),
+  ];
+  return sentences.length === 0 ? undefined : sentences.join(' ');
+}
+
+/** Formats the rows that end a summary: the command that reproduces the run, and its report. */
+export function formatFooter(reproduce: string | null, written: WrittenFiles | null): string[] {
+  return [
+    ...(reproduce === null ? [] : [formatRow('reproduce', reproduce)]),
+    ...(written === null
+      ? []
+      : [
+          formatRow(written.report === null ? 'trace' : 'report', shortPath(written.report ?? written.trace)),
+        ]),
+  ];
+}
+
+/** Returns a path relative to the working directory, if it is inside that. */
+export function shortPath(path: string): string {
+  const inside = relative('.', path);
+  return inside.startsWith('..') || isAbsolute(inside) ? path : inside;
+}
