@@ -79,7 +79,11 @@ export function formatElapsed(ms: number): string {
 }
 
 /** `raft/election-safety: two leaders in term 4 (election.ts:12)` */
-export function formatViolation({ id, message, location }: Pick<Violation, 'id' | 'message' | 'location'>): string {
+export function formatViolation({
+  id,
+  message,
+  location,
+}: Pick<Violation, 'id' | 'message' | 'location'>): string {
   return `${id}: ${message}${location === undefined ? '' : ` (${location.file}:${location.line})`}`;
 }
 

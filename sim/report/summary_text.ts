@@ -17,12 +17,7 @@ import type { WrittenFiles } from '../files/run_files.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import { hasOnlyKnownFailures } from '../trace/known_failure.ts';
 import type { ClusterRestore, RunInfo } from '../trace/run_info.ts';
-import {
-  countFaults,
-  faultRows,
-  formatMetric,
-  metricLabel,
-} from '../trace/service_text.ts';
+import { countFaults, faultRows, formatMetric, metricLabel } from '../trace/service_text.ts';
 import { type FailureSummary, summaryOf } from '../trace/summary.ts';
 import type { CheckResult } from '../trace/violation.ts';
 import { stepLines } from './explanation_text.ts';
@@ -55,17 +50,13 @@ export function formatSummary(info: RunInfo, verbose = false): SummaryText {
   const isNew = (line: string): boolean => first === undefined || !first.includes(line.replace(/^.*?: /, ''));
   return {
     sentence: outcome === 'passed' ? passSentence(info) : (first ?? 'a check could not decide'),
-    body: [
-      ...indented(others),
-...figureLines(info),
-      ...restores,
-      ...indented(notes.filter(isNew)),
-    ],
+    body: [...indented(others), ...figureLines(info), ...restores, ...indented(notes.filter(isNew))],
   };
 }
 
 /** Indents and wraps the lines of a summary's body. */
-export const indented = (lines: readonly string[]): string[] => lines.flatMap((line) => hanging('  ', line, 4));
+export const indented = (lines: readonly string[]): string[] =>
+  lines.flatMap((line) => hanging('  ', line, 4));
 
 const checksWith = ({ verdict }: RunInfo, ...statuses: CheckResult['status'][]): CheckResult[] =>
   verdict.checks.filter(({ status }) => statuses.includes(status));
@@ -96,7 +87,9 @@ function figureLines(info: RunInfo): string[] {
       : [formatRow('faults', count === 0 ? 'none' : grouped(count))]),
     ...(service === undefined ? [] : indented(serviceLines(service, figures))),
     ...(service === undefined && figures.length > 0 ? wrappedRow('measured', figures.join(', ')) : []),
-    ...indented(unexercised.map(({ id, detail }) => `not exercised: ${id}${detail ? `: ${detail.message}` : ''}`)),
+    ...indented(
+      unexercised.map(({ id, detail }) => `not exercised: ${id}${detail ? `: ${detail.message}` : ''}`),
+    ),
   ];
 }
 

@@ -14,13 +14,28 @@ import { hasOnlyKnownFailures } from '../trace/known_failure.ts';
 import type { Note } from '../trace/notes.ts';
 import { injectedBugsOf } from '../trace/summary.ts';
 import { describeFailingPoints, summarizeSearch } from './crash_point_report.ts';
-import { alignColumns, formatElapsed, formatStatement, hanging, plural, type Style, wrappedRow } from './format.ts';
+import {
+  alignColumns,
+  formatElapsed,
+  formatStatement,
+  hanging,
+  plural,
+  type Style,
+  wrappedRow,
+} from './format.ts';
 import { formatEntry } from './known_failures.ts';
 import { comparisonLines, formatAnswer, metricLines } from './metric_table.ts';
 import { type CampaignResults, commandFor } from './swarm_report.ts';
 import { emptyReadLines, faultsLine } from './pass_summary.ts';
 import { indented } from './summary_text.ts';
-import { abridge, describeReason, formatVerdict, kindsOfFailure, noteLines, serviceLines } from './verdict.ts';
+import {
+  abridge,
+  describeReason,
+  formatVerdict,
+  kindsOfFailure,
+  noteLines,
+  serviceLines,
+} from './verdict.ts';
 
 const causesShown = 10;
 const itemsShown = 3;
@@ -93,7 +108,7 @@ function causeLines(collected: CampaignResults, verbose: boolean): string[] {
       ];
       const { pattern } = group.example;
       return [
-        ...hanging(prefix, describeCause(group)),
+        ...hanging(prefix, formatStatement(group.example, group.example.headline)),
         ...below.flatMap((line) => hanging(indent, line, indent.length + 2)),
         // These two are for copying, so they are not wrapped.
         indent + commandFor(group.runs[0], collected),
@@ -102,12 +117,6 @@ function causeLines(collected: CampaignResults, verbose: boolean): string[] {
     }),
     ...(more > 0 ? [`  and ${plural(more, 'more cause')} (--verbose)`] : []),
   ];
-}
-
-function describeCause({ example }: FailureGroup): string {
-  const { id, location, message, headline } = example;
-  const text = headline?.message.replace(/\.$/, '') ?? message.split('\n')[0];
-  return `${text}  (${id}${location === undefined ? '' : `, ${location.file}:${location.line}`})`;
 }
 
 function detailsOf({ example, runs }: FailureGroup): string[] {
@@ -132,11 +141,18 @@ export function describeStrategies(runs: readonly Pick<SwarmResult, 'strategies'
   return names.length === 0 ? [] : [`Fault strategies: ${names.join(', ')}`];
 }
 
-function figureRows({ counted: { results, scenarios, runs }, verdict: { service } }: CampaignResults): string[] {
+function figureRows({
+  counted: { results, scenarios, runs },
+  verdict: { service },
+}: CampaignResults): string[] {
   const outage = service?.longestOutage;
   const name = scenarios.length > 1 ? `${outage?.scenario}, ` : '';
   const where = outage === undefined || runs === 1 ? '' : ` (${name}seed ${outage.seed})`;
-  return indented([faultsLine(results), ...(service ? serviceLines(service, [], where) : []), ...emptyReadLines(results)]);
+  return indented([
+    faultsLine(results),
+    ...(service ? serviceLines(service, [], where) : []),
+    ...emptyReadLines(results),
+  ]);
 }
 
 /** A comparison's figures are too low for a variant whose outage was cut short. */
@@ -166,9 +182,7 @@ function remarkLines({ counted, verdict, notApplicable }: CampaignResults, verbo
   const { canary, failedRuns } = counted;
   const isLogged = ({ kind }: Note): boolean => kind === 'error' || kind === 'exit';
   const notes = verdict.notes.filter((note) =>
-    failedRuns > 0
-      ? kindsOfFailure.includes(note.kind)
-      : !isLogged(note) && note.status !== 'not applicable',
+    failedRuns > 0 ? kindsOfFailure.includes(note.kind) : !isLogged(note) && note.status !== 'not applicable',
   );
   const logged = verbose || failedRuns > 0 ? 0 : verdict.notes.filter(isLogged).length;
   const { service: _service, ...all } = verdict;

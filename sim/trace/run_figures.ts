@@ -54,16 +54,18 @@ export function measureRun(
     return wasTriedAgain && !wasServedLater ? 'never' : 'stopped';
   };
   const summaryOf = (gap: Interruption): OutageSummary => ({ durationNs: lengthOf(gap), end: endOf(gap) });
+  const faultsIn = (gap: Interruption): RunFault[] =>
+    faults
+      .filter((fault) => overlaps(fault, gap))
+      .sort((a, b) => Math.abs(a.atNs - gap.startNs) - Math.abs(b.atNs - gap.startNs));
+  const gapsByFault = groupBy(gaps, (gap) => faultsIn(gap)[0] ?? null);
   // An outage that never ended is longer than any other.
   const longest = gaps.find((gap) => endOf(gap) === 'never') ?? longestOf(gaps, lengthOf);
   const longestOutage = longest && {
     ...summaryOf(longest),
     startNs: longest.startNs,
     ...(longest.workedNs === -Infinity && { isFromStart: true as const }),
-    faults: faults
-      .filter((fault) => overlaps(fault, longest))
-      .sort((a, b) => Math.abs(a.atNs - longest.startNs) - Math.abs(b.atNs - longest.startNs))
-      .map(({ label }) => label),
+    faults: faultsIn(longest).map(({ label }) => label),
   };
   const service = { ...countServed(operations), ...(longestOutage && { longestOutage }) };
   const calls = countServed(events.attempts.filter(({ isOfWorkload }) => !isOfWorkload));
@@ -73,10 +75,7 @@ export function measureRun(
   );
   return {
     faults: faults.map((fault, at) => {
-      const outage = longestOf(
-        gaps.filter((gap) => overlaps(fault, gap)),
-        lengthOf,
-      );
+      const outage = longestOf(gapsByFault.get(fault) ?? [], lengthOf);
       const elected = info.lanes[electedAfter.get(at)?.[0].lane ?? -1]?.name;
       return { ...fault, ...(outage && { outage: summaryOf(outage) }), ...(elected && { elected }) };
     }),

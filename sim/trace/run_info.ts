@@ -333,7 +333,7 @@ export interface RunFault {
   readonly targets: readonly number[];
   /** Whether its only target was a leader. */
   readonly isOnLeader: boolean;
-  /** The longest outage that overlapped it. Absent if none did. */
+  /** The longest outage during it. An outage counts only for the fault that is nearest to its start. */
   readonly outage?: OutageSummary;
   /** The first machine that took over as a leader before the next fault. Absent if none did. */
   readonly elected?: string;

@@ -13,7 +13,7 @@ import {
   unique,
   type Client,
 } from '../../sim/api/library.ts';
-import { summarizePass } from '../../sim/report/pass_summary.ts';
+import { emptyReadLines, faultsLine } from '../../sim/report/pass_summary.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { resultOf, type SwarmResult, tally } from '../../sim/search/swarm.ts';
 import { chain } from './chain.ts';
@@ -300,15 +300,6 @@ it('the summary of a pass counts faults by family, without their repairs', () =>
     sometimes: { always: () => true, never: 'reported' },
     check: ({ logs }) => logs('up').length > logs('dwon').length,
   });
-  expect(summarizePass(results)).toBe(
-    "0 operations, 12 faults (crash 6, network 3, partition 3), 1 of 2 goals reached; always empty: logs('dwon')",
-  );
-});
-
-it("the summary of a pass counts the workload's operations, without the programs' own calls", () => {
-  const service = { attempts: 4, served: 3 };
-  const results = resultsOf({ machines: { app: callback(() => ({})) }, durationMs: 100 });
-  expect(summarizePass(results.map((each) => ({ ...each, operations: 50, service })))).toMatch(
-    /^12 operations/,
-  );
+  expect(faultsLine(results)).toBe('faults     12: crash 6, network 3, partition 3');
+  expect(emptyReadLines(results)).toEqual(["always empty: logs('dwon')"]);
 });

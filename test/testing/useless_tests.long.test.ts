@@ -173,7 +173,7 @@ it('a useful test passes without a warning, if it declares that a key is never f
   const fields = requests(['GET', 'http://api/kv/a'], ['GET', 'http://api/kv/absent']);
   const operationKind = (_: unknown, kind: string) => (kind === 'GET /kv/absent' ? null : kind);
   expect(await outcomeOf({ api: store }, { ...fields, operationKind })).toMatch(
-    /^PASSED {2}it works: 3 seeds, no faults\n {2}operations \d+ of \d+ served\n {2}outage +none\n(?: {2}routes that .*\n){2}$/,
+    /^PASSED {2}it works: 3 seeds\n {2}faults +none\n {2}operations \d+ of \d+ served\n {2}outage +none\n(?: {2}routes that .*\n){2}$/,
   );
 });
 
