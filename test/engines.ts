@@ -5,7 +5,8 @@ import { reportSkip } from './oracle.ts';
 
 /**
  * Returns whether the tests that need this engine should run, and reports it if not. With
- * DETCD_REQUIRE_ENGINES=1 they run and fail instead. The merge gate does not set that, as it builds no engine.
+ * DETCD_REQUIRE_ENGINES=1 they run and fail instead. The merge gate does not set that, as it builds no
+ * engine.
  */
 export function canUseEngine(name: EngineName): boolean {
   if (hasEngine(name) || process.env['DETCD_REQUIRE_ENGINES'] === '1') return true;
@@ -13,7 +14,9 @@ export function canUseEngine(name: EngineName): boolean {
   return false;
 }
 
-/** Returns the source tree that `npm run engines` built the engine from. It has the server's own test suites. */
+/**
+ * Returns the source tree that `npm run engines` built the engine from. It has the server's own test suites.
+ */
 export function engineSourceDirectory(name: EngineName): string {
   return join(enginesCacheDirectory(), `${name}-source`);
 }

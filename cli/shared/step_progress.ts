@@ -7,7 +7,10 @@ import { setProgressHook } from '../../sim/world/progress_hook.ts';
 /** A phase that ends sooner prints nothing into a log. */
 const quietMs = 3000;
 
-/** The progress of one phase. It rewrites one line on a terminal. A log gets one line, and a rare sign of life. */
+/**
+ * The progress of one phase. It rewrites one line on a terminal. A log gets one line, and a rare sign of
+ * life.
+ */
 export class StepProgress {
   private readonly label: string;
   private readonly line: Budget;

@@ -26,8 +26,9 @@ export function styleFor(stream: { readonly isTTY?: boolean }): Style {
 }
 
 /**
- * Wraps text at spaces to `columnsMax` columns. The first line starts with `prefix`, and the others with `indent`
- * spaces. Control characters are escaped, so that a newline in a value cannot forge a line of detcd's output.
+ * Wraps text at spaces to `columnsMax` columns. The first line starts with `prefix`, and the others with
+ * `indent` spaces. Control characters are escaped, so that a newline in a value cannot forge a line of
+ * detcd's output.
  */
 export function hanging(prefix: string, text: string, indent = prefix.length, columnsMax = 100): string[] {
   const [first = '', ...words] = printable(text).split(/(?<=\S) /);
@@ -87,7 +88,9 @@ export function formatViolation({
   return `${id}: ${message}${location === undefined ? '' : ` (${location.file}:${location.line})`}`;
 }
 
-/** States a violation in one line, by its headline if it has one: `invoice 2 occurred twice (ID, a.ts:11)`. */
+/**
+ * States a violation in one line, by its headline if it has one: `invoice 2 occurred twice (ID, a.ts:11)`.
+ */
 export function formatStatement(
   { id, message, location }: Pick<Violation, 'id' | 'message' | 'location'>,
   headline?: { readonly message: string },
@@ -101,7 +104,9 @@ export function escapeHtml(text: string): string {
   return text.replace(/&/g, '&amp;').replace(/</g, '&lt;').replace(/>/g, '&gt;').replace(/"/g, '&quot;');
 }
 
-/** The time between two lines of progress in a log, so that neither a reader nor CI takes a phase for a hang. */
+/**
+ * The time between two lines of progress in a log, so that neither a reader nor CI takes a phase for a hang.
+ */
 export const signOfLifeMs = 30_000;
 
 const redrawMs = 80;

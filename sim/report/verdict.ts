@@ -108,12 +108,14 @@ export function noteLines(
   ].map((line) => printable(line));
 }
 
-/** Formats the rows of a workload without indentation. `figures` follow its counts, and `where` its outage. */
+/**
+ * Formats the rows of a workload without indentation. `figures` follow its counts, and `where` its outage.
+ */
 export function serviceLines(service: ServiceSummary, figures: readonly string[], where = ''): string[] {
   const { longestOutage } = service;
   return [
     formatRow('operations', [formatService(service), ...figures].join(', ')),
-    formatRow('outage', `${longestOutage ? 'longest ' : ''}${formatLongestOutage(longestOutage)}${where}`),
+    formatRow('outage', `${longestOutage ? 'longest: ' : ''}${formatLongestOutage(longestOutage)}${where}`),
   ].map((row) => row.trimStart());
 }
 

@@ -520,7 +520,7 @@ class RunningTest {
         [`inconclusive after ${seeds}:`, ...lines].join('\n  '),
       );
     }
-    const noSeed = passes.length === 1 ? 'no seed (1 was tried)' : `none of ${seeds}`;
+    const noSeed = passes.length === 1 ? 'no seed' : `none of ${seeds}`;
     if (options.finds !== undefined)
       throw new SimTestError(
         `${noSeed} found ${typeof options.finds === 'object' ? JSON.stringify(options.finds) : String(options.finds)}`,

@@ -5,9 +5,9 @@
  * It is derived when it is shown, and is never stored. Every string may come from the program under test, so
  * a renderer must escape it.
  */
-import { type StructuredMessage, verbatimText } from '../base/message.ts';
+import { messageOf, type StructuredMessage, verbatimText } from '../base/message.ts';
 import { describeControl } from './control_text.ts';
-import type { Explanation, Step } from './explanation.ts';
+import type { Step } from './explanation.ts';
 import { headlineOf } from './headline.ts';
 import { type RunInfo, type VerdictName, verdictNameOf } from './run_info.ts';
 import type { Violation, ViolationDetail } from './violation.ts';
@@ -21,7 +21,7 @@ export interface Summary {
 
 /** The summary of a run's failure, which is its first violation. */
 export interface FailureSummary extends Pick<Violation, 'id' | 'location'> {
-  /** What went wrong: the headline of one of detcd's properties, or else the violation's own message. */
+  /** The headline of one of detcd's properties, or else the violation's own message. */
   readonly headline: StructuredMessage;
   /** The name that the scenario has given to the property, unless the headline contains it. */
   readonly name?: string;
@@ -52,22 +52,21 @@ function failureSummaryOf({ verdict, options, explanation }: SummarizedRun): Fai
   const { violations } = verdict;
   const [violation] = violations;
   if (violation === undefined) return undefined;
-  const { id, location, name, messageId, fields } = violation;
-  const message = { messageId, fields, message: violation.message };
+  const { id, location, name } = violation;
+  const message = messageOf(violation);
   const headline = headlineOf(violation, violations);
+  const steps = explanation?.steps ?? [];
   const control = explanation && describeControl(explanation);
-  // The details of a history's contradiction retell its operations, which are among the steps.
-  const isRetold = headline !== undefined && violation.operations.length > 0 && violation.kind !== 'liveness';
+  // The details of detcd's own safety properties list operations and events, as the steps do.
+  const isRetold = headline !== undefined && violation.kind !== 'liveness' && steps.length > 1;
   return {
     id,
     ...(location && { location }),
     ...(headline === undefined ? { headline: message } : { headline, message }),
     // The message of a property that the user named may say no more than that it returned false.
     ...(name !== undefined && !(verbatimText(violation) ?? '').includes(name) && { name }),
-    details: violation.details.filter(
-      (detail) => explanation === undefined || !isAmongSteps(detail, explanation, isRetold),
-    ),
-    steps: explanation?.steps ?? [],
+    details: violation.details.filter((detail) => !isAmongSteps(detail, steps, isRetold)),
+    steps,
     ...(control && { control }),
     bugs: injectedBugsOf(options.bugs),
     others: violations.filter(
@@ -81,7 +80,7 @@ export function injectedBugsOf(bugs: readonly string[]): string[] {
   return bugs.filter((bug) => !bug.startsWith('etcd-'));
 }
 
-function isAmongSteps({ role, fields }: ViolationDetail, { steps }: Explanation, isRetold: boolean): boolean {
+function isAmongSteps({ role, fields }: ViolationDetail, steps: readonly Step[], isRetold: boolean): boolean {
   if (role === 'logLine') return steps.some(({ isEvidence, atNs }) => isEvidence && atNs === fields['atNs']);
   return isRetold && role === undefined;
 }

@@ -41,7 +41,7 @@ it('a fork reports the injected faults that had no effect', () => {
     ...faults,
     ...kill,
   );
-  expect(out).toContain('no effect   at 0.601 s  kill n1\n');
+  expect(out).toContain('no effect  at 0.601 s  kill n1\n');
   expect(out.match(/no effect/g)).toHaveLength(1);
 });
 

@@ -68,15 +68,21 @@ describe('the report of a run', () => {
     expect(lines.filter((line) => /^ +\d+\.\d{3} s /.test(line))).toHaveLength(failure?.steps.length ?? -1);
   });
 
-  it("omits the details that retell a history's operations, but no hint", () => {
+  it('omits the details that retell the steps, but no hint', () => {
     const { info } = runScenario({ scenario: leaderFailover, seed: '1', durationMs: 1000 });
     const details = [verbatim('retold'), { ...verbatim('advice'), role: 'hint' as const }];
-    const violation = createViolation({ id: 'history/linearizability' }, verbatim('wrong'), 0, {
-      details,
-      operations: [1],
-    });
+    const violation = createViolation({ id: 'history/linearizability' }, verbatim('wrong'), 0, { details });
     const failed = { ...info, verdict: { ...info.verdict, passed: false, violations: [violation] } };
-    const explanation = { test: '', seed: '1', violation, guarantee: '', faults: [], columns: [], steps: [] };
+    const step = { kind: 'violation' as const, atNs: 0, label: violation, events: [] };
+    const explanation = {
+      test: '',
+      seed: '1',
+      violation,
+      guarantee: '',
+      faults: [],
+      columns: [],
+      steps: [step, step],
+    };
     const shown = (run: RunInfo, verbose = false) =>
       formatRunReport(run, { verbose, footer: [] }, String).match(/retold|advice/g);
     expect(shown({ ...failed, explanation })).toEqual(['advice']);

@@ -67,7 +67,7 @@ describe.each([
       await expect(
         runSimTest(loader, 'a', { seeds: 1, shrinkAttempts: 2 }, failing, join(project({}), 'a.test.ts')),
       ).rejects.toThrow(
-        /scenario\/check: expected "5 s", got "5000 ms"\n[^]*without any fault[^]*report: file:/,
+        /expected "5 s", got "5000 ms" \(scenario\/check\)\n[^]*without any fault[^]*report +\S+\.html/,
       );
     },
   );

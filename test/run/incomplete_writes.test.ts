@@ -116,7 +116,7 @@ describe('a pass', () => {
   it('lists its routes and the tables that were written', () => {
     const verdict = verdictFor(['/login', '/notes/1', '/locked'], exemptsLocked);
     expect(verdict.outcome).toBe('passed');
-    expect(noteLines(verdict).slice(0, 3)).toEqual([
+    expect(noteLines(verdict).slice(2, 5)).toEqual([
       'routes that succeeded: POST /login, POST /notes/*',
       'routes that never succeeded: POST /locked',
       'data written: audit, notes',

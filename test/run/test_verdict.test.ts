@@ -88,7 +88,7 @@ it('groups the notes over seeds, in any batches', () => {
   );
   expect(noteLines(verdict)).toEqual([
     'operations 27 of 30 served',
-    'outage     longest 3 s (a, seed 3)',
+    'outage     longest: 3 s (a, seed 3)',
     'error 6 times in 3 of 3 runs: api: TypeError: x, at api.mjs:6',
     'not applicable: raft/log (3 runs)',
     'excused in 2 of 3 runs (a, seed 2): exited 2 times',

@@ -88,8 +88,8 @@ describe('simTest', () => {
     { tags: 'slow' },
     async () => {
       const messages = [await failureOf({ seeds: 3 }), await failureOf({ seeds: 3 })];
-      const [first, second] = messages.map((message) => /report: (.*)/.exec(message)?.[1]);
-      expect(first).toContain('/runs/store.test.ts/all-is-well-3');
+      const [first, second] = messages.map((message) => /report +(.*)/.exec(message)?.[1]);
+      expect(first).toContain('runs/store.test.ts/all-is-well-3');
       expect(second).not.toBe(first);
     },
   );
@@ -173,7 +173,7 @@ describe('simTest', () => {
 
   it('runs all seeds if DETCD_SEED is empty', async () => {
     process.env['DETCD_SEED'] = '';
-    expect(await failureOf({ seeds: 3 })).toContain('picky seed 3');
+    expect(await failureOf({ seeds: 3 })).toMatch(/^seed 3: /);
   });
 
   it('rejects a DETCD_SEED that the file of failures could not hold', async () => {
@@ -207,7 +207,7 @@ describe('simTest', () => {
   it.each(['testdata', 'runs'])('reports a failure although it cannot write to %s', async (name) => {
     writeFileSync(join(folder, name), '');
     expect(await failureOf({ seeds: 3 })).toMatch(
-      /^picky seed 3: scenario\/check: there was a three[^]*can't write there[^]*reproduce: DETCD_SEED=3 /,
+      /^seed 3: there was a three[^]*can't\s+write\s+there[^]*reproduce +DETCD_SEED=3 /,
     );
   });
 
@@ -217,21 +217,15 @@ describe('simTest', () => {
     expect(await failureOf({ seeds: 9, from: 14, goals: true })).toBe('');
   });
 
-  it(
-    'finds an injected bug, and prints a `detcd run` command for a built-in scenario',
-    { tags: 'slow' },
-    async () => {
-      const powerFailure = findScenario('power-failure') as Scenario;
-      const sizes = { members: 3, clients: 3, durationMs: 8000 };
-      const message = await failureOf(
-        { seeds: 5, bugs: ['respond-before-fsync'], shrinkAttempts: 0, ...sizes },
-        powerFailure,
-      );
-      expect(message).toMatch(
-        /or: +npx detcd run power-failure --seed \d+ --members 3 --clients 3 --duration 8s --bug respond-before-fsync/,
-      );
-    },
-  );
+  it('finds an injected bug, and names it', { tags: 'slow' }, async () => {
+    const powerFailure = findScenario('power-failure') as Scenario;
+    const sizes = { members: 3, clients: 3, durationMs: 8000 };
+    const message = await failureOf(
+      { seeds: 5, bugs: ['respond-before-fsync'], shrinkAttempts: 0, ...sizes },
+      powerFailure,
+    );
+    expect(message).toMatch(/injected +respond-before-fsync\n/);
+  });
 
   it('reports a run that throws', async () => {
     const throws: Scenario = {

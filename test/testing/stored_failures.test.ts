@@ -131,7 +131,7 @@ describe('a new failure', () => {
   });
 
   it('is stored as a few steps with names and anchors', { tags: 'slow' }, async () => {
-    await expect(runTest(billing(), { seeds: 20, from: 3 })).rejects.toThrow(/shrunk to 1 of [4-9] faults/);
+    await expect(runTest(billing(), { seeds: 20, from: 3 })).rejects.toThrow(/Shrunk to 1 of [4-9] faults/);
     const [stored, ...others] = entries() as StoredFailure[];
     expect(others).toEqual([]);
     expect(stored).toMatchObject({
@@ -155,7 +155,7 @@ describe('a new failure', () => {
     await expect(runTest(billing(), { seeds: 20, shrinkAttempts: 1 })).rejects.toThrow('scenario/check');
     const before = entries();
     await expect(runTest(billing(), { seeds: 20, shrinkAttempts: 1 })).rejects.toThrow('scenario/check');
-    await expect(runTest({ ...billing(), ...harmless }, { seeds: 0 })).rejects.toThrow('has recurred');
+    await expect(runTest({ ...billing(), ...harmless }, { seeds: 0 })).rejects.toThrow('recurred');
     expect(entries()).toEqual(before);
   });
 
@@ -181,7 +181,7 @@ describe('a new failure', () => {
       /stored failure of seed \d+: exercised in 9 runs/,
     );
     await expect(runTest({ ...billing({ startMs: 237 }), ...harmless }, { seeds: 0 })).rejects.toThrow(
-      'has recurred',
+      'recurred',
     );
     expect(entries()).toMatchObject([{ steps: expect.any(Array) }]);
   });
@@ -357,7 +357,7 @@ describe('a replay', () => {
   it('warns if a trigger never occurs', { tags: 'slow' }, async () => {
     store(killAfterCharge);
     const output = await outputOf(billing({ isFixed: true, topic: 'billed' }));
-    expect(output).toMatch(
+    expect(output.replaceAll(/\n +/g, ' ')).toMatch(
       /warning: .*billing\.seeds\.json: stored failure of seed 1 .*worker-2 logs "charged"/,
     );
     expect(output).not.toMatch(/remove|delete/);

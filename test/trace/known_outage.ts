@@ -17,8 +17,8 @@ export const pausedStore = {
 };
 
 /**
- * Asserts the outage of `pausedStore`. The client may sleep for 100 ms at each end, and an attempt that starts
- * in the last 200 ms is served.
+ * Asserts the outage of `pausedStore`. The client may sleep for 100 ms at each end, and an attempt that
+ * starts in the last 200 ms is served.
  */
 export function expectOutageOfPause({ service, outages, metrics }: RunSummary): void {
   expect(outages).toHaveLength(1);

@@ -6,14 +6,17 @@ import { huntedPath, huntedSource } from './hunted.mjs';
 /**
  * @typedef {object} Measurement
  * @property {string} command A shell command, which runs in the repository's root.
- * @property {{ columns: string[], row: RegExp }} [table] Each match in the output is a row, with a cell for each
+ * @property {{ columns: string[], row: RegExp }} [table] Each match in the output is a row, with a cell for
+ * each
  *   group.
- * @property {RegExp[]} [lines] The matches in the output are shown as they are, after the table. Each pattern must
+ * @property {RegExp[]} [lines] The matches in the output are shown as they are, after the table. Each pattern
+ * must
  *   match.
  * @property {import('./bug_report.mjs').ReportView} [view] Shows the JSON of a command that ends in `--json`.
  * @property {true} [showsFailures] Whether exit code 1 is recorded too, because its view lists the failures.
  * @property {true} [usesGo] Whether the record names the version of Go.
- * @property {{ path: string, source: typeof huntedSource, update: string }} [module] For a record that is a source
+ * @property {{ path: string, source: typeof huntedSource, update: string }} [module] For a record that is a
+ * source
  *   file, and has no block in the docs. `update` is the shell command that writes the files which derive from it,
  *   given DETCD_UPDATE=1.
  */

@@ -29,7 +29,8 @@ The rows of pass and failure are ${Object.keys(subjects).join(', ')}.
 /**
  * @typedef {object} Row
  * @property {string} name `PART` or `PART/ROW`.
- * @property {(checkout: string, seeds?: number) => Figures | Promise<Figures>} measure May throw SkippedError.
+ * @property {(checkout: string, seeds?: number) => Figures | Promise<Figures>} measure May throw
+ * SkippedError.
  */
 
 /** @type {Row[]} */

@@ -9,7 +9,8 @@ import { executableOf, measure, SkippedError } from './measure.mjs';
  * @property {string} file The test file. Each checkout runs its own version of an example.
  * @property {string} passing The name of a test in it that passes.
  * @property {string} failing The name of one that meets a bug.
- * @property {string} [packages] The directory that installs its dependencies (default: the repository's root).
+ * @property {string} [packages] The directory that installs its dependencies (default: the repository's
+ * root).
  */
 
 /** @type {Record<string, Subject>} */

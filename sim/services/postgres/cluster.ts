@@ -69,6 +69,7 @@ export interface Server {
 
 const recovers: Property = {
   id: 'postgres/recovers',
+  kind: 'liveness',
   guarantee: 'Every server accepts connections again once the faults are healed.',
 };
 

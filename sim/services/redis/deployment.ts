@@ -51,6 +51,7 @@ export interface Instance {
 
 const recovers: Property = {
   id: 'redis/recovers',
+  kind: 'liveness',
   guarantee: 'Every server and Sentinel starts again once the faults are healed.',
 };
 

@@ -52,7 +52,7 @@ it('the documented test fails, is shrunk and writes a report', () => {
     ...limits,
   });
   expect(stderr).toMatch(
-    /occurred twice[^]*shrunk to 1 of \d+ faults[^]*charged \{ invoice[^]*report: file:[^]*reproduce: DETCD_SEED=\d/,
+    /occurred twice[^]*charged \{ invoice[^]*Shrunk to 1 of \d+ faults[^]*reproduce +DETCD_SEED=\d[^]*report +runs/,
   );
 });
 

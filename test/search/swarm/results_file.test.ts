@@ -191,7 +191,7 @@ describe('the text and HTML reports', () => {
   it('state the verdict first, each cause once with one command, and then the other reasons', () => {
     expect(linesOf('words', results)).toEqual([
       'FAILED  2 scenarios: 2 of 4 runs, 1 cause',
-      '  2x  get(<key1>) = "x"  (history/linearizability)',
+      '  2x  get(<key1>) = "x" (history/linearizability)',
       "      npx detcd run './my own/<b>.ts' --seed 7 --members 3 --clients 2 --duration 1s",
       '  calm-days never reached this goal in 2 runs: a goal',
     ]);
@@ -214,7 +214,7 @@ describe('the text and HTML reports', () => {
     expect(linesOf('pass', runs)).toEqual([
       'PASSED  a: no violation in 2 seeds',
       '  faults     4: pause 4',
-      '  workload   8 of 10 served',
+      '  operations 8 of 10 served',
       '  outage     longest: 2 s, during pause n2 (seed 2)',
     ]);
   });

@@ -1,4 +1,6 @@
-/** `redis()` on the real Valkey. The examples and the compatibility table test it with real client libraries. */
+/**
+ * `redis()` on the real Valkey. The examples and the compatibility table test it with real client libraries.
+ */
 import { describe, expect, it } from 'vitest';
 import {
   nodeWorkload,
@@ -18,7 +20,9 @@ import { explain, outline } from '../../explain/support.ts';
 import { project, scenarioOf, simulated } from '../../runtimes/node/project.ts';
 import { expectOutageOfPause, pausedStore } from '../../trace/known_outage.ts';
 
-/** `connect(host, port)` returns a function that sends one command, and resolves to the next bytes received. */
+/**
+ * `connect(host, port)` returns a function that sends one command, and resolves to the next bytes received.
+ */
 const client = String.raw`const { setTimeout: sleep } = require('timers/promises'), { once } = require('events');
 function connect(host, port = 6379) {
   const socket = require('net').connect(port, host).setEncoding('utf8');
