@@ -34,8 +34,8 @@ export interface FailurePattern {
 }
 
 /**
- * A bug that is known and not fixed yet. Its violations are counted apart, and do not fail a run. A failing
- * test or swarm prints the entry that matches its failure.
+ * A bug that is known and not fixed yet. Its violations are counted apart, and do not fail a run. A test
+ * prints the entry that matches its failure under `DETCD_SEED`, and a swarm with `--verbose`.
  */
 export interface KnownFailure extends FailurePattern {
   /** Why the failure is tolerated, such as a link to its ticket. */

@@ -4,6 +4,7 @@
  *     ts, js, go, sql   A file, named by its first line.
  *     sh                Commands. They must exit with 0, or 1 after `# fails` and 3 after `# inconclusive`.
  *     console           Commands after `$ `, with expected output lines. Numbers and `...` match anything.
+ *                       README.md and the tutorials must show consecutive lines, without `...`.
  *     typescript, text  A fragment of code, and anything else. They are not executed.
  */
 import { readdirSync, readFileSync } from 'node:fs';
@@ -20,6 +21,8 @@ export interface Command {
   readonly expectedOutput: string[];
   /** The command is stopped once its output matches this. */
   readonly until?: RegExp;
+  /** Whether `expectedOutput` must be consecutive lines of the output, without any `...`. */
+  readonly isVerbatim?: boolean;
 }
 
 export const read = (path: string): string => readFileSync(join(root, path), 'utf8');
@@ -108,6 +111,9 @@ async function begin(line: string, folder: string, until: RegExp): Promise<void>
   await job.prints(until).finally(() => job.stop());
 }
 
+/** The lines that a command prints only if it is slow, or has to build something first. */
+const progressLine = /^(?:RUNS|building|explain replay|shrink (?:attempt|N fault)) /;
+
 /** Runs a command, and checks its exit code and output. One that keeps running is added to `jobs`. */
 export async function runCommand(command: Command, folder: string, jobs: Job[]): Promise<void> {
   const { line } = command;
@@ -124,6 +130,14 @@ export async function runCommand(command: Command, folder: string, jobs: Job[]):
   }
   const { code, output } = await sh(line, folder);
   expect(command.code === null ? [0, 1] : [command.code], `${line}\n${output}`).toContain(code);
+  if (command.isVerbatim === true) {
+    const linesOf = (lines: readonly string[]): string =>
+      lines
+        .map(masked)
+        .filter((each) => each !== '' && !progressLine.test(each))
+        .join('\n');
+    expect(linesOf(output.split('\n')), `${line}\n${output}`).toContain(linesOf(command.expectedOutput));
+  }
   const missing = command.expectedOutput.filter(
     (each) => !each.split('...').every((part) => masked(output).includes(masked(part))),
   );
@@ -141,6 +155,7 @@ export async function followBlocks(
   lineOf: (command: Command) => string | null,
 ): Promise<string[]> {
   const files: string[] = [];
+  const isVerbatim = path === 'README.md' || isTutorial(path);
   let cwd = folder;
   for (const { language, text } of blocksOf(path)) {
     if (fileLanguages.includes(language)) {
@@ -151,7 +166,7 @@ export async function followBlocks(
         const line = lineOf(command);
         const [, target] = /^cd (\S+)$/.exec(command.line) ?? [];
         if (target !== undefined) cwd = join(cwd, target);
-        else if (line !== null) await runCommand({ ...command, line }, cwd, jobs);
+        else if (line !== null) await runCommand({ ...command, line, isVerbatim }, cwd, jobs);
       }
   }
   return files;

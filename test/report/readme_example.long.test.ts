@@ -27,7 +27,7 @@ function expectRecorded(path: string, json: string): void {
 
 function expectShown(path: string, output: string): void {
   const shown =
-    /^seed \d+ fails \(scenario.check[^]*?(?=^```)/m.exec(read(path))?.[0] ?? expect.unreachable(path);
+    /^SimTestError: .*occurred twice[^]*?(?=^```)/m.exec(read(path))?.[0] ?? expect.unreachable(path);
   expect(missingLines(shown.split('\n'), output), `${path}\n${output}`).toEqual([]);
 }
 
