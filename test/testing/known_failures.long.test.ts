@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { detcdIn } from '../cli/run_here.ts';
 import { project } from '../runtimes/node/project.ts';
 
@@ -45,14 +45,21 @@ it('a test reports the second bug once the first is known, and then counts both'
     writeFileSync(join(folder, 'app.test.mjs'), testOf('detcd', entries.join()));
     return node(folder, 'app.test.mjs');
   };
-  const first = entryIn(runWith().out);
+  const entryAfter = ({ out }: { out: string }): string => {
+    expect(entryIn(out)).toBe('');
+    vi.stubEnv('DETCD_SEED', /DETCD_SEED=(\d+)/.exec(out)?.[1]);
+    const entry = entryIn(node(folder, 'app.test.mjs').out);
+    vi.unstubAllEnvs();
+    return entry;
+  };
+  const first = entryAfter(runWith());
   expect(first).toContain('status 500');
   const second = runWith(first);
   expect(second).toMatchObject({
     code: 1,
     out: expect.stringMatching(/seed \d+: [^]*status 429[^]*\(process\/no-failure/),
   });
-  const both = runWith(first, entryIn(second.out), "{ id: 'always/gone', reason: 'old' }");
+  const both = runWith(first, entryAfter(second), "{ id: 'always/gone', reason: 'old' }");
   // The only property has held in no run.
   expect(both).toMatchObject({ code: 1, out: expect.stringContaining('inconclusive after 12 seeds') });
   for (const line of [
