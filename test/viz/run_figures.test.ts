@@ -8,7 +8,7 @@ import { resultOf } from '../../sim/search/swarm.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { countFaults, faultRows, formatLongestOutage } from '../../sim/trace/service_text.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { chaptersOf, describeResponse, faultCounts, modelOf } from '../viz/page_model.ts';
+import { chaptersOf, describeResponse, faultCounts, modelOf } from './page_model.ts';
 
 type FaultScript = (nemesis: Nemesis) => Script;
 
