@@ -28,7 +28,6 @@ import { formatRunReport } from '../shared/run_report.ts';
 import { formatVerdict, runExitCode } from '../../sim/report/verdict.ts';
 import { execute, executeUnderDebugger } from './run.ts';
 import { readRun, runHelp, type SavedRun } from '../shared/saved_run.ts';
-import { replayControl } from '../replay/control.ts';
 import { type DiffFlags, diffRuns } from '../replay/diff.ts';
 import { type ForkFlags, forkOptions, runFork } from '../replay/fork.ts';
 import { debugAt } from '../replay/inspect.ts';
@@ -44,7 +43,6 @@ import { recordedFailure, selectFailure } from '../../sim/trace/failure.ts';
 
 interface ReplayFlags extends ForkFlags, DiffFlags {
   readonly at?: RunMoment | 'end';
-  readonly control?: true;
   readonly diff?: string;
   readonly inspect?: true;
 }
@@ -72,13 +70,6 @@ export function defineReplay(command: CliCommand): void {
         'for Node programs: wait for a debugger on port 9229 (or DETCD_INSPECT). With --at, wait at that step instead of forking',
       ),
     )
-    .addOption(
-      new Option('--control', 'instead, repeat the run that has shown that a fault is not needed').conflicts([
-        'at',
-        'diff',
-        'inspect',
-      ]),
-    )
     .verbose()
     .json()
     .addMode(
@@ -105,7 +96,6 @@ export function defineReplay(command: CliCommand): void {
     )
     .runs((name: string | undefined, flags: ReplayFlags) => {
       if (flags.diff !== undefined) return diffRuns(readRun(name), readRun(flags.diff), flags);
-      if (flags.control === true) return replayControl(readRun(name), flags);
       const { at } = flags;
       if (isDebugged(flags))
         command.rejectFlags(forkFlags, 'cannot be used with a debugger. Fork first, and debug the fork');

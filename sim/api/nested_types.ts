@@ -107,12 +107,9 @@ export type { RedisDirectives } from '../services/redis/config.ts';
 export type { RedisCommandOptions } from '../services/redis/queries.ts';
 export type {
   AlignedRow,
-  ControlRuns,
-  Diagnosis,
   ExplainedFault,
   ExplanationColumn,
   FaultStep,
-  FaultWindow,
   LocalStep,
   MessageFate,
   MessageStep,

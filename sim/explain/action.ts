@@ -93,7 +93,8 @@ export type FileChange = { readonly path: string } & Readonly<
 
 /** An event in the life of a machine's process, or of a further process that it runs. */
 export type ProcessChange = Readonly<
-  | { kind: 'start' | 'restart' | 'exit' }
+  | { kind: 'start' | 'restart' }
+  | { kind: 'exit'; isIdle?: true }
   | { kind: 'failure'; reason: string }
   | { kind: 'childStart'; name: string }
   | { kind: 'childExit'; name: string; code: number }
@@ -123,6 +124,12 @@ export type Action = MessageAction | LocalAction;
 /** Returns when a trace event happened. */
 export function momentOf(trace: Trace, event: number): Moment {
   return { atNs: trace.timesNs[event] as number, order: event, cause: trace.causes[event] as number };
+}
+
+/** Returns the moment just after the last trace event of a time. */
+export function momentAfter(trace: Trace, atNs: number): Moment {
+  const event = trace.timesNs.subarray(0, trace.length).findLastIndex((each) => each <= atNs);
+  return { atNs, order: event + 0.5, cause: -1 };
 }
 
 /** Returns the last trace event at or before an order. Something without an event of its own links to it. */
@@ -223,6 +230,10 @@ export function isDisrupted(action: Action): boolean {
   const isHeldUp = legs.some((leg) => leg.obstacle !== undefined || isSlow(leg, leg.arrival));
   return isHeldUp || action.failure !== undefined;
 }
+
+/** Whether a call's response has an HTTP status of 400 or more. */
+export const isErrorResponse = ({ response, sql, isUnpaired }: MessageAction): boolean =>
+  sql === undefined && isUnpaired !== true && /^[45]\d\d\b/.test(response?.payload?.title ?? '');
 
 /** Whether an action is a client library's handshake or ping, and nothing went wrong with it. */
 export function isHousekeeping(action: Action): boolean {

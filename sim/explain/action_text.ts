@@ -1,7 +1,7 @@
 /** Renders actions for the reader. The analysis uses their typed facts instead (action.ts). */
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
+import type { SourceLine } from '../trace/violation.ts';
 import {
-  abridge,
   type Action,
   changesDirectory,
   type FileChange,
@@ -9,7 +9,6 @@ import {
   type ProcessChange,
 } from './action.ts';
 
-const quoteLengthMax = 56;
 const lossesShownMax = 3;
 
 /** Returns the label of an action's row in the diagram. */
@@ -39,8 +38,8 @@ export function textOf(action: Action): string {
   return action.text ?? labelOf(action).message;
 }
 
-/** Quotes the text of an action within a sentence. */
-export const quote = (action: Action): string => `"${abridge(textOf(action), quoteLengthMax)}"`;
+/** Formats a line of code as `app.js:7`. */
+export const placeOf = ({ file, line }: SourceLine): string => `${file}:${line}`;
 
 /** Describes a call together with its result or its error. */
 export function describeOutcome(call: string, outcome: string): StructuredMessage {
@@ -86,7 +85,9 @@ function describeProcessChange(change: ProcessChange): StructuredMessage {
     case 'restart':
       return msg('explain/restarts', 'starts again');
     case 'exit':
-      return msg('explain/exits', 'exits with code 0');
+      return change.isIdle
+        ? msg('explain/exits-idle', 'exits, because its event loop is empty')
+        : msg('explain/exits', 'exits with code 0');
     case 'failure':
       return msg('explain/fails', 'ends: {reason}', { reason: change.reason });
     case 'childStart':

@@ -3,8 +3,7 @@
  *
  *     1 replay     with a recorder: source lines, headers, bodies and the services' events
  *     up to 3      each without one suspected fault, until one passes
- *     up to 16     without that fault in other timings, until one fails alike (control.ts)
- *     up to 6      with that fault at other times
+ *     up to 1      without any fault, if none of those passes
  *
  * A long run gets fewer of the optional replays, and each ends at the violation that decides it. The budget
  * counts events and not wall time, so the same run always gets the same explanation.
@@ -13,28 +12,26 @@
  * machine or a client. A fault group is what a reader sees as one fault, such as all links of a partition.
  * A service, such as etcd, may explain a violation with steps of its own, its account. `passing` is a replay
  * that passes because it lacks one fault group.
- * The window is the range of times at which that fault causes the failure. The detail is extra data for the
- * viewer's timeline. `endNs` is the violation's time in the diagram, and an `order` is a position in the
- * trace.
+ * The detail is extra data for the viewer's timeline. `endNs` is the violation's time in the diagram, and an
+ * `order` is a position in the trace.
  */
 import { messageOf } from '../base/message.ts';
 import { faultsOf } from '../faults/registry.ts';
-import { faultsEndNsOf, isAnnotation, type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
+import { type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
 import { noLivelock } from '../run/normal/traffic.ts';
 import type { RunRequest } from '../run/run.ts';
 import { eventsOf } from '../search/budget.ts';
-import { type Outcome, Replays } from '../search/replays.ts';
+import { Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { CapturedDetail, EventDetail } from '../trace/detail.ts';
 import type {
   ExplainedFault,
   Explanation,
-  FaultWindow,
   PassingRun,
   SourceExcerpt,
   Step,
 } from '../trace/explanation.ts';
-import { type SourceFile, type SourceLine, type Violation, violationKey } from '../trace/violation.ts';
+import type { SourceFile, SourceLine, Violation } from '../trace/violation.ts';
 import {
   type Action,
   byOrder,
@@ -45,19 +42,18 @@ import {
   type MessageAction,
 } from './action.ts';
 import { align, counterparts, describeDifference, firstDifference } from './compare.ts';
-import { runControls } from './control.ts';
-import { completeDiagnosis, diagnose } from './diagnose.ts';
+import { runWithoutFaults } from './control.ts';
 import { distinctSummaries } from './distinguish.ts';
-import { withFaultGroupMoved, withoutFaultGroup } from '../search/fault_edits.ts';
+import { withoutFaultGroup } from '../search/fault_edits.ts';
 import { type FaultGroup, faultGroupsOf } from '../trace/fault_groups.ts';
 import { ReplayBudget, type ReplayBudgetOptions } from './replay_budget.ts';
 import { RunActions } from './run_actions.ts';
-import { select, type Selection } from './select.ts';
+import { lacksProgress, selectLiveness } from './liveness.ts';
+import { selectSafety, type Selection } from './select.ts';
 import type { Difference, Failure, Passing } from './failure.ts';
 import { serviceAccountsOf } from './service_accounts.ts';
 import { StackLabels } from './stacks.ts';
 import { Columns, fateOf, type Layout, layOut, type PlacedStep, shownEndOf } from './steps.ts';
-import { findWindow, movesMax, type TrialResult } from './window.ts';
 
 /** Options of `explainRun`. */
 export interface ExplainOptions extends Pick<Explanation, 'shrunk'>, ReplayBudgetOptions {
@@ -82,32 +78,28 @@ const detailedEventsMax = 5000;
 /**
  * Returns the run with `explanation` and `detail` for its first violation. `request` is the one that the run,
  * or the run that it was shrunk from, was started with. Returns the run as it is if it has no violation, if
- * it has a livelock or millions of events, or if its replay differs from it. Credentials are not redacted
+ * it has millions of events, or if its replay differs from it. Credentials are not redacted
  * yet: see `redactRun`.
  */
 export function explainRun(request: RunRequest, file: RunFile, options: ExplainOptions = {}): RunFile {
   const { info } = file;
   const [violation] = info.verdict.violations;
   if (violation === undefined || eventsOf(info) > explainedEventsMax) return file;
-  // Its details show the loop, and every replay would have to sit through it again.
-  if (violation.id === noLivelock.id) return file;
-  const budget = new ReplayBudget(options.earlier ?? new Replays(request, file), file, options);
+  // Each further replay might have to sit through a livelock again.
+  const limits = violation.id === noLivelock.id ? { ...options, replays: 0 } : options;
+  const budget = new ReplayBudget(options.earlier ?? new Replays(request, file), file, limits);
   const capture = budget.recordFailing();
   if (capture?.info.digest !== info.digest) return file;
   const faultTypes = faultsOf(request.scenario);
   const analysis = analyze(capture, violation, faultGroupsOf(file, faultTypes));
-  if (analysis.diagnosis?.isInsideProcess === true) budget.allowForDeadlock();
   // Each replay derives the faults of the final recovery phase again, so they are not part of its input.
   const schedule = withoutRecovery(info.faultSchedule);
-  const suspected = { ...analysis, passing: findPassing(analysis, schedule, budget) };
-  const control = runControls(suspected, schedule, budget);
-  // If the fault is not needed, the passing run was luck, and a comparison with it would mislead.
-  const failure = control?.failing === undefined ? suspected : analysis;
-  const window = findFaultWindow(failure, schedule, budget);
+  const failure = { ...analysis, passing: findPassing(analysis, schedule, budget) };
+  const withoutFaults = failure.passing ? undefined : runWithoutFaults(failure, schedule, budget);
   const selection = select(failure);
   // A crash may have kept the failing run from reaching a wrapper's other callers.
   const code = codeReaderOf([...failure.run.all, ...(failure.passing?.run.all ?? [])], options.readSource);
-  const { diagnosis, accounts, faultGroups } = failure;
+  const { accounts, faultGroups } = failure;
   const explanation: Explanation = {
     test: options.test ?? info.scenario,
     seed: info.seed,
@@ -115,11 +107,9 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
     guarantee: info.verdict.checks.find(({ id }) => id === violation.id)?.guarantee ?? '',
     faults: faultGroups.map(explainedFaultOf),
     ...(options.shrunk && { shrunk: options.shrunk }),
-    ...(diagnosis && { diagnosis: completeDiagnosis(diagnosis, code.excerptOf) }),
     ...drawDiagram(failure, selection, code),
     ...(accounts.figures.length > 0 && { figures: accounts.figures }),
-    ...(control && { control }),
-    ...(window && { window }),
+    ...(withoutFaults && { withoutFaults }),
   };
   const detail = detailOf(failure.run, selection.endNs, code);
   return { ...file, info: { ...info, explanation, detail } };
@@ -139,16 +129,19 @@ export function withDetail(
   return { ...file, info: { ...file.info, detail } };
 }
 
-/** Collects the recorded run's actions and faults, and diagnoses the violation unless a service does. */
+/** Collects the recorded run's actions and faults, and the services' accounts of the violation. */
 function analyze(capture: Capture, violation: Violation, allFaults: readonly FaultGroup[]): Failure {
   const run = new RunActions(capture);
   // A fault of the recovery phase matters only if it came before the violation.
   const faultGroups = allFaults.filter(({ inRecovery, atNs }) => !inRecovery || atNs < violation.atNs);
   const accounts = serviceAccountsOf(run, violation);
   const isExplainedByService = accounts.steps.length > 0;
-  const diagnosis = isExplainedByService ? undefined : diagnose(run, violation);
-  return { run, violation, faultGroups, accounts, isExplainedByService, diagnosis };
+  return { run, violation, faultGroups, accounts, isExplainedByService };
 }
+
+/** Selects the actions and faults to show. */
+const select = (failure: Failure): Selection =>
+  lacksProgress(failure) ? selectLiveness(failure) : selectSafety(failure);
 
 /** Returns the fields of a fault that an explanation stores. */
 function explainedFaultOf(faultGroup: FaultGroup): ExplainedFault {
@@ -184,44 +177,6 @@ function findPassing(
     return { run, faultGroup, difference: firstDifference(failure.run, run, selectedLanes, endNs) };
   }
   return undefined;
-}
-
-/** Moves the fault without which the run passes, to find at which other times it causes the failure. */
-function findFaultWindow(
-  { run, violation, faultGroups, passing }: Failure,
-  schedule: ScheduledFault[],
-  budget: ReplayBudget,
-): FaultWindow | undefined {
-  if (passing === undefined) return undefined;
-  const { faultGroup } = passing;
-  const { bootMs = 0, options, faultSchedule } = run.capture.info;
-  return findWindow({
-    fault: faultGroups.indexOf(faultGroup),
-    atNs: faultGroup.atNs,
-    // The fault must not move into the recovery phase.
-    limitNs: faultsEndNsOf(bootMs + options.durationMs, faultSchedule),
-    trialsMax: Math.min(budget.left, movesMax),
-    tryAt: (atNs) => {
-      const moved = withFaultGroupMoved(schedule, faultGroup, faultGroups, atNs - faultGroup.atNs);
-      const canStopEarly = (soFar: Outcome): boolean => trialResultOf(soFar, violation, atNs) === 'fails';
-      const outcome = budget.outcomeOf(moved, canStopEarly);
-      // There is no outcome if the budget is used up, or if the replay could not be run.
-      return outcome === undefined ? 'unknown' : trialResultOf(outcome, violation, atNs);
-    },
-  });
-}
-
-/** Classifies a replay in which a fault was moved to `faultNs`. Only the same violation is a failure. */
-function trialResultOf(
-  { verdict, faultSchedule }: Outcome,
-  violation: Violation,
-  faultNs: number,
-): TrialResult {
-  const wasInjected = faultSchedule.some((entry) => entry.atNs === faultNs && !isAnnotation(entry));
-  // A replay proves nothing if it skipped the moved fault, or has no verdict because it did not finish.
-  if (!wasInjected || !verdict) return 'unknown';
-  if (verdict.violations.some((each) => violationKey(each) === violationKey(violation))) return 'fails';
-  return verdict.passed ? 'passes' : 'unknown';
 }
 
 // --- The diagram
@@ -267,6 +222,7 @@ function sharedSettingsOf(
     columns: columnsOf(failure, selection, passingActions),
     endNs: selection.endNs,
     evidence: selection.evidence,
+    repeats: selection.repeats,
     ...code,
     firings: failure.accounts.firings, // The failpoints that fired.
     faultGroups: failure.faultGroups,

@@ -2,7 +2,6 @@
 import type { FaultGroup } from '../trace/fault_groups.ts';
 import type { Violation } from '../trace/violation.ts';
 import type { Action } from './action.ts';
-import type { DraftDiagnosis } from './diagnosis.ts';
 import type { RunActions } from './run_actions.ts';
 import type { ServiceAccounts } from './service_accounts.ts';
 
@@ -14,7 +13,6 @@ export interface Failure {
   readonly accounts: ServiceAccounts;
   /** Whether a service explains the violation with steps of its own. */
   readonly isExplainedByService: boolean;
-  readonly diagnosis: DraftDiagnosis | undefined;
   readonly passing?: Passing | undefined;
 }
 

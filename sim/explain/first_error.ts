@@ -7,8 +7,6 @@
  * A line or a call that no longer occurs, such as `paid`, shows that the program still worked.
  */
 import { groupBy } from '../base/group_by.ts';
-import { msg } from '../base/message.ts';
-import { formatShortTime } from '../faults/schedule.ts';
 import { argument, Kind, logLevelNames } from '../trace/kinds.ts';
 import type { Trace } from '../trace/trace.ts';
 import {
@@ -21,7 +19,6 @@ import {
   withoutNumbers,
 } from './action.ts';
 import { textOf } from './action_text.ts';
-import type { DraftFinding } from './diagnosis.ts';
 import type { RunActions } from './run_actions.ts';
 
 const errorLengthMax = 200;
@@ -80,16 +77,4 @@ export function findLastingError(run: RunActions, actions: readonly Action[], re
   const series = groupBy([...exits, ...logged], (each) => each.kind + withoutNumbers(errorText(run, each)));
   const recurring = [...series.values()].find((alike) => alike.length > 1 && alike.some(isRecent));
   return recurring ?? (ongoing.size === 0 ? logged.slice(-1) : []);
-}
-
-/** States an error, which is the first of `count` that differ only in numbers and ids. */
-export function describeError(run: RunActions, first: Action, count = 1): DraftFinding {
-  const more = count === 1 ? '' : msg('error/repeats', ' ({count} times from then on)', { count });
-  const time = formatShortTime(first.atNs);
-  const fields = { machine: run.nameOf(first.lane), time, more, text: errorText(run, first) };
-  const label =
-    first.kind === 'log'
-      ? msg('error/logged', 'At {time}{more}, {machine} logged: {text}', fields)
-      : msg('error/exited', 'At {time}{more}, {machine} failed: {text}', fields);
-  return { label, source: first.source, actions: [first] };
 }

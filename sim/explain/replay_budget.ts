@@ -20,7 +20,7 @@ export interface ReplayBudgetOptions {
 
 export class ReplayBudget {
   /** The number of optional replays that may still start. */
-  left: number;
+  private left: number;
   private readonly replayer: Replays;
   private readonly failing: RunFile;
   private readonly onReplay: ReplayBudgetOptions['onReplay'];
@@ -37,13 +37,6 @@ export class ReplayBudget {
     this.onReplay = options.onReplay;
   }
 
-  /** Raises the budget to that for a deadlock, unless the caller has set the number of replays. */
-  allowForDeadlock(): void {
-    if (this.workLeft === Infinity) return;
-    this.workLeft = budgetFor('explainingDeadlock', this.replayer.original);
-    this.left = Math.floor(this.workLeft / workOf(this.failing));
-  }
-
   /** Records the failing run. This replay is not optional. */
   recordFailing(): Capture | undefined {
     return captureOf(this.attempt(() => this.replayer.record(this.failing)));
@@ -56,13 +49,9 @@ export class ReplayBudget {
     return replay?.outcome.verdict?.passed === true ? captureOf(replay) : undefined;
   }
 
-  /** Returns the outcome of the run with other faults or another seed, unless the budget is used up. */
-  outcomeOf(
-    faultSchedule: readonly ScheduledFault[],
-    isDecided: (soFar: Outcome) => boolean,
-    seed?: string,
-  ): Outcome | undefined {
-    return this.runOptional(faultSchedule, { isDecided }, seed)?.outcome;
+  /** Returns the outcome of the run with other faults, unless the budget is used up. */
+  outcomeOf(faultSchedule: readonly ScheduledFault[], isDecided: (soFar: Outcome) => boolean): Outcome | undefined {
+    return this.runOptional(faultSchedule, { isDecided })?.outcome;
   }
 
   /**
@@ -72,10 +61,9 @@ export class ReplayBudget {
   private runOptional(
     faultSchedule: readonly ScheduledFault[],
     options: ReplayOptions,
-    seed?: string,
   ): Replay | undefined {
     if (this.left <= 0) return undefined;
-    const edited = { ...caseOf(this.failing.info), faultSchedule, ...(seed !== undefined && { seed }) };
+    const edited = { ...caseOf(this.failing.info), faultSchedule };
     const known = this.replayer.known(edited);
     // Only a passing run is compared with the failure, so a failing one needs no recording.
     const needsRecording = options.capture !== undefined && known?.verdict?.passed === true;

@@ -250,7 +250,13 @@ function processActions(capture: Capture): LocalAction[] {
     const reason = trace.text(event, argument('failed', 'text'));
     if (reason !== 'killed') changes.set(event, { kind: 'failure', reason: abridge(reason, labelMax) });
   }
-  return [...changes].map(([event, change]) => ({ kind: 'process', ...actionAt(capture, event), change }));
+  return [...changes].map(([event, change]): LocalAction => {
+    const action = { kind: 'process' as const, ...actionAt(capture, event), change };
+    // Node exits when its event loop is empty, even if an `await` is still pending.
+    const idle = capture.recorder.idleExits.find(({ lane, atNs }) => lane === action.lane && atNs === action.atNs);
+    if (change.kind !== 'exit' || idle?.awaited === undefined) return action;
+    return { ...action, change: { kind: 'exit', isIdle: true }, source: idle.awaited };
+  });
 }
 
 /** Returns an action for each election of a leader, and for each event that a service has reported. */

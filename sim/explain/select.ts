@@ -1,9 +1,9 @@
 /**
- * Selects the actions and faults that explain a violation. Several rules each nominate actions with a score,
- * and the best ones fill the rows:
+ * Selects the actions and faults that explain the violation of a safety property. Several rules each nominate
+ * actions with a score, and the best ones fill the rows:
  *
  *     evidence      what the violation cites, or else what its property read
- *     diagnosis     the actions behind the findings about a hang, a crash or a race (diagnose.ts)
+ *     runtime       what the runtime knows about a crash or a race (crash.ts, race.ts)
  *     errors        each program's first error that lasts (first_error.ts)
  *     causes        the ancestors of the evidence, and what went wrong among its descendants
  *     faults        for each fault, what it interrupted, the first message that it disrupted, and the retry
@@ -21,7 +21,7 @@
  * in numbers and ids. A service may explain a failure with steps of its own, its account.
  *
  * `cited` is the actions that the violation itself points to. `evidence` also has the actions that its
- * property read, the main action of each finding of the diagnosis, and an account's faulty steps (`flaws`).
+ * property read, and an account's faulty steps (`flaws`).
  * `internalLanes` are the machines of services such as a database, as opposed to the user's programs.
  * `passing` is a replay that passes because it lacks one fault, or undefined if none was found.
  * `end` is the time and the order at which the violation is complete. An id is a word with a digit, such as
@@ -46,9 +46,11 @@ import {
   outcomeOf,
   shapeOf,
 } from './action.ts';
+import { crashActions } from './crash.ts';
 import type { Failure } from './failure.ts';
 import { findLastingError } from './first_error.ts';
 import { lastOfEach, sortByPreference } from './lists.ts';
+import { raceActions } from './race.ts';
 import type { RunActions } from './run_actions.ts';
 import { disrupts, interruptsProcess, suspectFaults } from './suspect_faults.ts';
 import { isBegin, Transactions } from './transactions.ts';
@@ -58,6 +60,8 @@ export interface Selection {
   readonly actions: readonly Action[];
   /** Those of `actions` that the violation cites or that its property read. */
   readonly evidence: ReadonlySet<Action>;
+  /** By the first action of a series, which stands for all of it: their number, and whether they are equal. */
+  readonly repeats?: ReadonlyMap<Action, Readonly<{ count: number; areEqual: boolean }>> | undefined;
   /** The faults to show, the likeliest cause first. */
   readonly faultGroups: readonly FaultGroup[];
   /** When the violation is complete. Nothing later is shown. */
@@ -66,8 +70,6 @@ export interface Selection {
 
 /** The rows for actions and faults. With the violation, they fit one screen. */
 export const rowsMax = 13;
-/** The diagram gives up one row for this many sentences of the diagnosis. */
-const findingsPerRow = 2;
 const evidenceMax = 5;
 /** The most actions that a rule takes from a chain of causes or a sequence. */
 const chainMax = 3;
@@ -85,12 +87,11 @@ const idLengthMin = 4;
 /** The score of an action, by the reason for its nomination. */
 const Score = {
   cited: 100,
-  /** A step of a service's account, or the main action of a finding. */
-  diagnosed: 95,
+  /** A step that a service or a runtime has reported. */
+  reported: 95,
   causeOfCrash: 93,
   /** From this score on, an action is shown even if there is no room. */
   firstDifference: 92,
-  findingContext: 88,
   transaction: 88,
   rivalTransaction: 87,
   readByProperty: 84,
@@ -129,7 +130,7 @@ const Penalty = {
 const disruptionBonus = 14;
 
 /** Selects the actions and faults to show for a failure. */
-export function select(failure: Failure): Selection {
+export function selectSafety(failure: Failure): Selection {
   return new Selector(failure).select();
 }
 
@@ -140,8 +141,6 @@ class Selector {
   private readonly evidence: Set<Action>;
   private readonly cited: readonly Action[];
   private readonly end: ViolationEnd;
-  /** The time of the violation, or of the first exit of a crash loop. Nothing later can be the cause. */
-  private readonly failedNs: number;
   /** The actions up to the violation. */
   private readonly actions: readonly Action[];
 
@@ -152,21 +151,21 @@ class Selector {
     this.evidence = new Set(failure.accounts.flaws);
     this.cited = citedBy(failure.violation, this.run.all);
     this.end = endOfViolation(failure, this.cited);
-    const firstError = failure.diagnosis?.firstError;
-    this.failedNs = firstError?.kind === 'process' ? firstError.atNs : this.end.atNs;
     this.actions = this.run.all.filter((action) => this.canExplainViolation(action));
   }
 
   /** Applies the rules, and fills the rows. Later rules build on the nominations of earlier ones. */
   select(): Selection {
-    const { accounts, isExplainedByService, diagnosis } = this.failure;
+    const { accounts, isExplainedByService, violation } = this.failure;
     // A service's account already has the cause, so the rules that only guess at one would add noise.
     const needsGuesses = !isExplainedByService;
     const citesNothing = this.cited.length === 0;
-    for (const step of accounts.steps) this.nominate(step, Score.diagnosed);
+    const ofRuntime = needsGuesses
+      ? [...crashActions(this.run, violation), ...raceActions(this.run, violation.atNs)]
+      : [];
+    this.nominateEach([...accounts.steps, ...ofRuntime], Score.reported);
     for (const action of this.cited) this.addEvidence(action, Score.cited);
     if (needsGuesses) this.addLastingErrors();
-    this.addDiagnosis();
     // The actions that the property read stand in for cited ones.
     if (citesNothing) this.addReads();
     if (needsGuesses) {
@@ -175,18 +174,16 @@ class Selector {
       this.nominateEach(mentions, Score.mentionsValue);
       this.addTransactions(mentions);
     }
-    const faultGroups = suspectFaults(this.failure, [...this.scores.keys()], this.failedNs);
+    const faultGroups = suspectFaults(this.failure, [...this.scores.keys()], this.end.atNs);
     if (needsGuesses) {
       faultGroups.forEach((fault, position) => this.addConsequences(fault, position * Penalty.perFault));
       // With no better lead, show where each program stopped.
-      if (citesNothing && diagnosis === undefined) this.addLastActions();
+      if (citesNothing && ofRuntime.length === 0) this.addLastActions();
       this.addServiceEvents(faultGroups);
     }
     this.addStalls();
-    this.addFirstDifference();
-    // The faults and the sentences of the diagnosis share one screen with the actions.
-    const diagnosisRows = Math.ceil((diagnosis?.findings.length ?? 0) / findingsPerRow);
-    const actions = this.fillRows(rowsMax - faultGroups.length - diagnosisRows);
+    this.nominate(this.failure.passing?.difference?.failing, Score.firstDifference);
+    const actions = this.fillRows(rowsMax - faultGroups.length);
     return { actions, evidence: this.evidence, faultGroups, endNs: this.end.atNs };
   }
 
@@ -196,18 +193,15 @@ class Selector {
 
   /** Rejects actions after the violation, a machine's first start, and a library's handshakes and pings. */
   private canExplainViolation(action: Action): boolean {
-    if (action.atNs > this.failedNs) return false;
     return this.startsByViolationEnd(action) && !isProcessChange(action, 'start') && !isHousekeeping(action);
   }
 
   /**
-   * Proposes an action for a row. Its best score counts. It is ignored if it comes after the violation, is
-   * routine (a first start, a handshake or a ping), or involves a machine that the diagnosis rules out.
+   * Proposes an action for a row. Its best score counts. It is ignored if it comes after the violation, or is
+   * routine (a first start, a handshake or a ping).
    */
   private nominate(action: Action | undefined, score: number): void {
     if (action === undefined || !this.canExplainViolation(action)) return;
-    const onlyLanes = this.failure.diagnosis?.lanes;
-    if (onlyLanes !== undefined && !lanesOf(action).every((lane) => onlyLanes.has(lane))) return;
     this.scores.set(action, Math.max(score, this.scores.get(action) ?? 0));
   }
 
@@ -225,37 +219,10 @@ class Selector {
     return this.actions.filter((action) => action.lane === lane);
   }
 
-  /** Nominates each program's first error that lasts. The line of the diagnosed one is evidence. */
+  /** Nominates each program's first error that lasts. */
   private addLastingErrors(): void {
     for (const own of groupBy(this.actions, ({ lane }) => lane).values())
       this.nominate(findLastingError(this.run, own, this.run.capture.world.healedNs)[0], Score.disrupted);
-    const error = this.failure.diagnosis?.firstError;
-    if (error === undefined) return;
-    const lines = this.actionsOf(error.lane).filter(
-      ({ kind, atNs }) => kind === 'log' && atNs === error.atNs,
-    );
-    this.addEvidence(error.kind === 'log' ? error : (lines.at(-1) ?? error), Score.diagnosed);
-  }
-
-  /** Nominates each finding's actions. The main one is sure of a row, unless it follows the violation. */
-  private addDiagnosis(): void {
-    for (const { actions = [] } of this.failure.diagnosis?.findings ?? []) {
-      const [main, ...others] = actions;
-      this.nominateEach(others, Score.findingContext, Penalty.tieBreak);
-      if (main === undefined || !this.startsByViolationEnd(main)) continue;
-      // Bypass `nominate`, which rejects handshakes. This replaces even a higher score, but `Score.diagnosed`
-      // is enough to guarantee a row.
-      this.scores.set(main, Score.diagnosed);
-      this.evidence.add(main);
-    }
-  }
-
-  /** Nominates the first action that differs from the passing run. */
-  private addFirstDifference(): void {
-    const { diagnosis, passing } = this.failure;
-    // Where the diagnosis traces the failure to a fault, that fault's other effects only distract.
-    if (diagnosis?.findings.some(({ fault }) => fault !== undefined)) return;
-    this.nominate(passing?.difference?.failing, Score.firstDifference);
   }
 
   // --- Evidence and its causes
@@ -317,8 +284,6 @@ class Selector {
   /** Nominates the log lines and file changes that the property read. They stand in for cited evidence. */
   private addReads(): void {
     const read = this.actionsRead();
-    // For a hang, the last one is enough: it shows where progress stopped.
-    if (this.failure.diagnosis?.kind === 'hang') return this.nominate(read.at(-1), Score.readByProperty);
     for (const [position, action] of likelyEvidence(read, this.failure).entries()) {
       // All guesses score the same, but the causes and effects of a less likely one score lower.
       const contextScore = Score.readByProperty - position * Penalty.perRead;
@@ -417,23 +382,12 @@ class Selector {
   private addConsequences(fault: FaultGroup, faultPenalty: number): void {
     const disrupted = this.actions.filter((action) => disrupts(fault, action));
     this.addDisruptedMessage(disrupted, faultPenalty);
-    this.nominateEach(this.mainLosses(disrupted), Score.disrupted - faultPenalty);
+    const evidence = [...valuesIn(this.failure.violation), ...[...this.evidence].map(contentOf)].join(' ');
+    this.nominateEach(mainLosses(disrupted, evidence), Score.disrupted - faultPenalty);
     this.nominateEach(this.callsBeforeFailover(fault).slice(-examplesMax), Score.beforeFault - faultPenalty);
     const programs = fault.targets.filter((lane) => !this.run.internalLanes.has(lane));
     if (interruptsProcess(fault))
       for (const lane of programs) this.addInterruption(fault, lane, faultPenalty);
-  }
-
-  /** Returns the last lost or failed local work, once per file. Files that the evidence names come first. */
-  private mainLosses(disrupted: readonly Action[]): Action[] {
-    const keyOf = (action: Action): string => (action.kind === 'file' ? action.change.path : shapeOf(action));
-    const losses = lastOfEach(
-      disrupted.filter(({ kind }) => kind !== 'message'),
-      keyOf,
-    );
-    const evidence = [...valuesIn(this.failure.violation), ...[...this.evidence].map(contentOf)].join(' ');
-    const isNamed = (action: Action): boolean => evidence.includes(keyOf(action).replace(/.*\//, ''));
-    return sortByPreference(losses.sort(byOrder).reverse(), isNamed).slice(0, chainMax);
   }
 
   /** Nominates the most relevant `disrupted` message, its retry, and how the receiver acted on each. */
@@ -539,8 +493,19 @@ class Selector {
   }
 }
 
+/** Returns the last lost or failed local work, once per file. Files that `evidence` names come first. */
+export function mainLosses(disrupted: readonly Action[], evidence: string): Action[] {
+  const keyOf = (action: Action): string => (action.kind === 'file' ? action.change.path : shapeOf(action));
+  const losses = lastOfEach(
+    disrupted.filter(({ kind }) => kind !== 'message'),
+    keyOf,
+  );
+  const isNamed = (action: Action): boolean => evidence.includes(keyOf(action).replace(/.*\//, ''));
+  return sortByPreference(losses.sort(byOrder).reverse(), isNamed).slice(0, chainMax);
+}
+
 /** Returns the rows that an action needs. A call that fails has one for its arrow and one for its error. */
-function rowsOf(action: Action): number {
+export function rowsOf(action: Action): number {
   const hasArrow = action.kind === 'message' && action.to !== action.lane;
   return hasArrow && action.failure !== undefined ? 2 : 1;
 }

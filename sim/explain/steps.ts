@@ -12,6 +12,7 @@ import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import type { ServiceAccount } from '../run/scenario/service.ts';
 import type {
   ExplanationColumn,
+  FaultStep,
   MessageFate,
   MessageStep,
   SourceExcerpt,
@@ -25,6 +26,7 @@ import {
   type Action,
   byOrder,
   type Capture,
+  isErrorResponse,
   isSlow,
   type Leg,
   type LocalAction,
@@ -35,7 +37,7 @@ import {
 import { describeOutcome, labelOf } from './action_text.ts';
 import { sortByPreference } from './lists.ts';
 import type { FaultGroup } from '../trace/fault_groups.ts';
-import { rowsMax } from './select.ts';
+import { rowsMax, type Selection } from './select.ts';
 import { nameTransactions } from './transactions.ts';
 
 const callLengthMax = 32;
@@ -90,6 +92,7 @@ export interface Layout {
   /** The time by which a message must have arrived, or else it counts as lost. */
   readonly endNs: number;
   readonly evidence: ReadonlySet<Action>;
+  readonly repeats: Selection['repeats'];
   readonly excerptOf: (line: SourceLine) => SourceExcerpt;
   /** Returns the line that labels a call site, and its stack. */
   readonly codeOf: (site: CallSite) => Pick<Step, 'source' | 'stack'>;
@@ -154,7 +157,7 @@ export function layOut(
   const faults = faultGroups.map((faultGroup) => faultStep(layout, faultGroup));
   const names = nameTransactions(actions);
   const steps = actions
-    .flatMap((action) => stepsOf(layout, action, separatorsFor(action, actions, faults)))
+    .flatMap((action) => withRepeats(layout, action, stepsOf(layout, action, separatorsFor(action, actions, faults))))
     .map((placed) => withTransactionName(placed, names));
   const rows = [...steps, ...faults].sort(byOrder);
   // A routine row is a response that simply arrived. Such rows are the first to go if room is short.
@@ -162,6 +165,17 @@ export function layOut(
   // Even with room, drop the routine rows after the last action or fault: they lead to nothing shown.
   const lastStartOrder = Math.max(...[...actions, ...faults].map(({ order }) => order));
   return rows.filter(({ isRoutine, order }) => !isRoutine || order < lastStartOrder);
+}
+
+/** Adds the count to the first row of an action that stands for a series. */
+function withRepeats({ repeats }: Layout, action: Action, rows: PlacedStep[]): PlacedStep[] {
+  const [series, [first, ...others]] = [repeats?.get(action), rows];
+  if (series === undefined || first === undefined) return rows;
+  const fields = { count: series.count, step: first.step.label };
+  const label = series.areEqual
+    ? msg('explain/repeated', '{count} times: {step}', fields)
+    : msg('explain/similar', '{count} similar: {step}', fields);
+  return [{ ...first, step: { ...first.step, label } }, ...others];
 }
 
 /** Returns the orders of the rows that split a call into two rows if they come before its response. */
@@ -172,19 +186,30 @@ function separatorsFor(call: Action, actions: readonly Action[], faults: readonl
 }
 
 /** Returns the step of a fault. One that only arms a failpoint is shown when that fires. */
-function faultStep({ columns, faultGroups, firings, capture }: Layout, faultGroup: FaultGroup): PlacedStep {
-  const { atNs, label, event, targets } = faultGroup;
+function faultStep(layout: Layout, faultGroup: FaultGroup): PlacedStep {
+  const { columns, faultGroups, firings, capture } = layout;
+  const { atNs, event, targets } = faultGroup;
   const isShown = (column: number): boolean => column >= 0;
   const affected = new Set(targets.map((lane) => columns.indexOf(lane)).filter(isShown));
   const faultIndex = faultGroups.indexOf(faultGroup);
   const base = { kind: 'fault' as const, fault: faultIndex, columns: [...affected] };
   const firing = firings.find(({ fault: armingEvent }) => armingEvent === event);
   if (firing === undefined)
-    return { order: event, step: { ...base, atNs, label, events: [event], ...shownEndOf(faultGroup) } };
+    return { order: event, step: { ...base, atNs, events: [event], ...extentOf(layout, faultGroup) } };
   // A firing is an instant, so its row has no `endNs`.
   const fired = momentOf(capture.trace, firing.event);
   const step = { ...base, atNs: fired.atNs, label: firing.label, events: [firing.event, event] };
   return { order: fired.order, step };
+}
+
+/** Returns a fault's label, and its end unless that is in the same millisecond or after the violation. */
+function extentOf(layout: Layout, fault: FaultGroup): Pick<FaultStep, 'label' | 'endNs'> {
+  const { label, kind, atNs } = fault;
+  const { endNs = Infinity } = shownEndOf(fault);
+  if (endNs > layout.endNs) return { label };
+  if (roundToMs(endNs) > roundToMs(atNs)) return { label, endNs };
+  const restarts = kind === 'crash' || kind === 'kill' || kind === 'stop';
+  return { label: restarts ? msg('explain/restarts-at-once', '{fault}; restarts at once', { fault: label }) : label };
 }
 
 /** Returns the time until which a fault is shown, if it ends. A partition ends when its first link heals. */
@@ -209,7 +234,7 @@ function withTransactionName(placed: PlacedStep, names: ReadonlyMap<number, stri
 function describeLockWait(name: string, wait: LockWait, names: ReadonlyMap<number, string>) {
   const holders = wait.holders.map((number) => names.get(number)).filter((each) => each !== undefined);
   if (holders.length === 0) return undefined;
-  const lock = wait.lock.name;
+  const { lock } = wait;
   return msg('explain/transaction-waits', '{name} waits for {holders} ({lock})', { name, holders, lock });
 }
 
@@ -299,7 +324,11 @@ function arrowSteps(layout: Layout, action: MessageAction, separatorOrders: read
   const hasFailedFirst = failure !== undefined && failure.order < response.order;
   const hasRowBetween = separatorOrders.some((other) => other > order && other < response.order);
   if (hasFailedFirst || hasRowBetween) return [requestRow, responseStep(layout, action, response, arrow)];
-  const roundTrip = { ...arrow, reply: labelAndFate(layout, response) };
+  // One row has room for one line. For an error response, the server's says more than the caller's.
+  const site = action.source === undefined || isErrorResponse(action) ? response.source : undefined;
+  const { source: _, stack: __, ...withoutCode } = arrow;
+  const placed = site === undefined ? arrow : { ...withoutCode, ...layout.codeOf(site) };
+  const roundTrip = { ...placed, reply: labelAndFate(layout, response) };
   return [{ order, action, legs: [request, response], step: roundTrip }];
 }
 
@@ -338,7 +367,7 @@ function responseStep(layout: Layout, action: MessageAction, response: Leg, arro
     to: from,
     atNs: response.atNs,
   };
-  const hasSucceeded = step.fate.status === 'delivered' && action.failure === undefined;
+  const hasSucceeded = step.fate.status === 'delivered' && action.failure === undefined && !isErrorResponse(action);
   // A routine row may be left out. SQL results and evidence never are, because their content matters.
   const isRoutine = hasSucceeded && action.sql === undefined && !layout.evidence.has(action);
   return { order: response.order, action, legs: [response], step, isRoutine };

@@ -24,10 +24,6 @@ const Weight = { decisive: 8, strong: 4, sameTime: 2, samePlace: 1 } as const;
 export const interruptsProcess = ({ kind }: FaultGroup): boolean =>
   ['crash', 'kill', 'stop', 'pause', 'upgrade'].includes(kind);
 
-/** Whether the diagnosis traces the failure to this fault. */
-const isBlamed = ({ diagnosis }: Failure, { event }: FaultGroup): boolean =>
-  diagnosis?.findings.some(({ fault }) => fault === event) === true;
-
 /** Returns the few faults up to the violation that most likely led to these actions, the likeliest first. */
 export function suspectFaults(
   failure: Failure,
@@ -35,24 +31,15 @@ export function suspectFaults(
   violationNs: number,
 ): FaultGroup[] {
   const faults = failure.faultGroups.filter(({ atNs }) => atNs <= violationNs);
-  // If the diagnosis blames no fault, none counts as coming after it.
-  const blamedNs = faults.find((fault) => isBlamed(failure, fault))?.atNs ?? Infinity;
   const ranked = faults
     .map((fault) => ({ fault, score: scoreOf(fault, failure, actions, violationNs) }))
     // A tie goes to the later fault, which is closer to the failure.
     .sort((a, b) => b.score - a.score || b.fault.event - a.fault.event);
-  const relevant = ranked.filter(({ fault, score }, position) => {
-    // Always keep a fault that a replay, the diagnosis or several signs point to.
-    if (score >= Weight.decisive) return true;
-    // Once a replay has found the cause, a fault on unrelated machines only distracts.
-    if (failure.passing !== undefined && missesDiagnosedLanes(fault, failure)) return false;
-    // The remaining rules only save room, so they do not apply if all faults fit.
-    if (faults.length <= faultsMax) return true;
-    // A fault after the one that the diagnosis blames came too late to be the cause.
-    if (fault.atNs > blamedNs) return false;
-    // Keep a fault that at least coincides with the actions, and the best few in any case.
-    return score >= Weight.sameTime + Weight.samePlace || position < faultsMin;
-  });
+  // If not all faults fit, keep those that at least coincide with the actions, and the best few in any case.
+  const relevant = ranked.filter(
+    ({ score }, position) =>
+      faults.length <= faultsMax || score >= Weight.sameTime + Weight.samePlace || position < faultsMin,
+  );
   return relevant.slice(0, faultsMax).map(({ fault }) => fault);
 }
 
@@ -63,17 +50,16 @@ function scoreOf(
   actions: readonly Action[],
   violationNs: number,
 ): number {
-  const { run, passing, accounts, faultGroups } = failure;
+  const { run, passing, accounts } = failure;
   const startNs = Math.min(violationNs, ...actions.map(({ atNs }) => atNs));
   // A fault that arms a failpoint takes effect only when that fires.
   const firings = accounts.firings.filter((firing) => firing.fault === fault.event);
-  const isCauseKnown = passing !== undefined || faultGroups.some((each) => isBlamed(failure, each));
   const passesWithoutIt = fault === passing?.faultGroup;
   const disruptsAction = actions.some((action) => disrupts(fault, action));
   const causesServiceStep = accounts.steps.some(({ cause }) => cause === fault.event);
   const firesDuringActions = firings.some(({ event }) => momentOf(run.capture.trace, event).atNs >= startNs);
   // A long outage expires timeouts and leases, so it is a good guess as long as there is no better one.
-  const isDefaultSuspect = !isCauseKnown && isLongOutage(fault);
+  const isDefaultSuspect = passing === undefined && isLongOutage(fault);
   // A fault without a recorded end counts as an instant.
   const lastsIntoActions = (fault.endNs ?? fault.atNs) >= startNs;
   const targetsTheirMachine = actions.flatMap(lanesOf).some((lane) => fault.targets.includes(lane));
@@ -82,7 +68,7 @@ function scoreOf(
   );
   const count = (...signs: boolean[]): number => signs.filter(Boolean).length;
   return (
-    Weight.decisive * count(passesWithoutIt, isBlamed(failure, fault)) +
+    Weight.decisive * count(passesWithoutIt) +
     Weight.strong *
       count(disruptsAction, interruptsAction, causesServiceStep, firesDuringActions, isDefaultSuspect) +
     Weight.sameTime * count(lastsIntoActions) +
@@ -94,15 +80,6 @@ function scoreOf(
 function isLongOutage(fault: FaultGroup): boolean {
   const { kind, atNs, endNs = atNs } = fault;
   return (kind === 'partition' || interruptsProcess(fault)) && endNs - atNs > ordinaryOutageMsMax * nsPerMs;
-}
-
-/** Whether a fault affects neither a machine of the diagnosis nor a link between two of them. */
-function missesDiagnosedLanes({ lanes, isOnLinks }: FaultGroup, { diagnosis }: Failure): boolean {
-  // A fault without lanes affects the whole network.
-  if (diagnosis?.lanes === undefined || lanes.length === 0) return false;
-  const diagnosed = lanes.filter((lane) => diagnosis.lanes?.has(lane));
-  const endsOfLink = 2;
-  return isOnLinks ? diagnosed.length < endsOfLink : diagnosed.length === 0;
 }
 
 /** Whether something went wrong with an action while a fault was active on its machines or their link. */

@@ -122,7 +122,8 @@ function pairStreams(recorder: Capture['recorder']): Streams[] {
     const { from, to } = stream;
     // The trace already has the calls of a `traced` client as operations, so its bytes add nothing.
     const isTraced = recorder.traced.has(from.machine) || recorder.traced.has(to.machine);
-    if (isTraced || serverStreams.has(stream) || stream.writes.length === 0) continue;
+    const isProbe = recorder.probes.has(from) || recorder.probes.has(to);
+    if (isTraced || isProbe || serverStreams.has(stream) || stream.writes.length === 0) continue;
     // The reverse direction, which is empty if the server never wrote.
     const server = recorder.streamOf(to, from);
     serverStreams.add(server);

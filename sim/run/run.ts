@@ -272,7 +272,7 @@ export class Run {
     this.world = world;
     this.injector = injector;
     this.recovery = new RecoveryGoals(world, scenario, request.draftRecoveryMs !== undefined);
-    this.input = scenario.input && DrawnInput.draw(scenario.input, world.workloadRandom, request.inputPath);
+    this.input = scenario.input && DrawnInput.draw(scenario.input, world.random, request.inputPath);
     if (this.input !== undefined) world.addEvent('note', `input ${this.input.text}`);
     this.services = layout.groups.map((group) => {
       const instance = group.service.create({

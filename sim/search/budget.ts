@@ -20,10 +20,8 @@ const unitsFor = {
   simplifyingInput: 10,
   /** Removing each remaining fault once more, in a full run. */
   confirmingFaults: 4,
-  /** A passing run, and the three other timings that it takes to blame a fault. The unit is the shown run. */
+  /** The search for a passing run, and the run without faults. The unit is the shown run. */
   explaining: 4,
-  /** The same for a deadlock inside one process. It is often a race, which few timings without faults hit. */
-  explainingDeadlock: 16,
   /** One of the attempts that the user has asked for: a candidate and its control run. */
   attempt: 3,
 };

@@ -35,7 +35,7 @@ export interface RunCase {
   readonly inputPath?: readonly number[];
   /** See `RunRequest.draftRecoveryMs`. */
   readonly draftRecoveryMs?: number;
-  /** The request's seed, that of its baseline, or another timing of either: see `withTiming`. */
+  /** The request's seed, or that of its baseline. */
   readonly seed?: string;
 }
 

@@ -10,7 +10,7 @@
  */
 import { DrawnInput } from '../run/workload/input.ts';
 import { type RunRequest, worldSeedOf } from '../run/run.ts';
-import { workloadStream } from '../run/world/world.ts';
+import { rootStream } from '../run/world/world.ts';
 import type { Search } from './candidates.ts';
 import type { RunCase } from './replays.ts';
 import { workloadCalls } from './shrunk_steps.ts';
@@ -27,7 +27,7 @@ export function shrinkInput(
 ): void {
   const { input: arbitrary } = request.scenario;
   if (arbitrary === undefined) return;
-  const seedStream = workloadStream(worldSeedOf(request));
+  const seedStream = rootStream(worldSeedOf(request));
   let hasShrunk = true;
   while (hasShrunk) {
     const input = DrawnInput.draw(arbitrary, seedStream, search.current.inputPath);
@@ -44,7 +44,7 @@ const depthMax = 1000;
 export function withSimplestInput(runCase: RunCase, request: RunRequest): RunCase | null {
   const { input: arbitrary } = request.scenario;
   if (arbitrary === undefined) return null;
-  const seedStream = workloadStream(worldSeedOf(request));
+  const seedStream = rootStream(worldSeedOf(request));
   // Start from the seed's value. A shrunk value no longer offers the candidates that were tried before it.
   let input = DrawnInput.draw(arbitrary, seedStream);
   // Keep taking the first candidate. An arbitrary may offer simpler values forever, hence the limit.

@@ -8,7 +8,6 @@ import { argument, type KindName } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
 import { formatKnobs } from '../base/format_values.ts';
 import type { RunCase } from './replays.ts';
-import { type Violation, violationKey } from '../trace/violation.ts';
 import { FaultRegistry } from '../faults/registry.ts';
 import { compareStrings } from '../../core/base/bytes.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -71,29 +70,6 @@ function healingTimeNs({ trace, info }: RunFile): number | null {
     }))
     .filter(({ atNs, kind }) => !scheduled.has(`${atNs} ${kind}`));
   return unscheduled.at(-1)?.atNs ?? null;
-}
-
-/**
- * States whether the shrunk run `after` needs its faults. `withoutFaults` has the violations of the same run
- * without them, or is null if that run did not finish.
- */
-export function describeControlRun({
-  after,
-  violation,
-  withoutFaults,
-}: {
-  readonly after: RunCase;
-  readonly violation: Violation;
-  readonly withoutFaults: readonly Violation[] | null;
-}): string {
-  if (after.faultSchedule.every(isAnnotation)) return 'It reproduces without any fault.';
-  if (withoutFaults === null)
-    return 'Without these faults, the run did not finish, so they may be unnecessary.';
-  if (withoutFaults.length === 0) return 'Without these faults, the run has no violation.';
-  // Prefer to name the violation that was shrunk.
-  const other =
-    withoutFaults.find((each) => violationKey(each) === violationKey(violation)) ?? withoutFaults[0];
-  return `Without these faults, the run also fails: ${other?.id}: ${other?.message}`;
 }
 
 /** A part of a run that the shrinker may have to leave alone. */

@@ -1,46 +1,20 @@
-/** States what an explanation's control runs have shown, for the terminal and the viewer. */
+/** States what an explanation's control run has shown, for the terminal and the viewer. */
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import type { Explanation } from './explanation.ts';
 
-const timingsToBlame = 3;
-
-/** Returns the sentence about the control runs, or undefined if there is nothing to state. */
-export function describeControl({ control, faults }: Explanation): StructuredMessage | undefined {
-  if (control === undefined) return undefined;
-  const { tried, passed, failing } = control;
-  const fault = faults[control.withoutFault ?? -1];
-  if (failing !== undefined) {
-    let needless = msg('control/no-scheduled-fault', 'No fault before the recovery phase is needed');
-    if (!failing.isAfterFault) needless = msg('control/no-fault', 'No fault is needed');
-    else if (fault !== undefined)
-      needless = msg('control/not-this-fault', 'The fault at {time} is not needed', {
-        time: formatShortTime(fault.atNs),
-      });
-    return msg(
-      'control/fails',
-      "{needless}: the same workload has this failure without it, in 1 timing of {tried} tried. To reproduce that, pass this run's trace to `npx detcd replay --control`.",
-      { needless, tried },
-    );
-  }
-  if (tried === 0)
-    return (
-      fault && msg('control/untried', 'No other timing was tried, so the failure may not need that fault.')
-    );
-  let rest: StructuredMessage | string = '';
-  if (passed < tried) rest = msg('control/rest', ' The rest failed in another way or had no verdict.');
-  else if (passed < timingsToBlame)
-    rest = msg('control/too-few', ' That is too few to tell whether the failure needs a fault.');
-  const fields = { passed, tried, rest };
-  return fault === undefined
-    ? msg(
-        'control/passes',
-        'Without these faults, it passes in {passed} of {tried} timings tried.{rest}',
-        fields,
-      )
-    : msg(
-        'control/also-passes',
-        'Without that fault, it passes in {passed} of {tried} other timings tried.{rest}',
-        fields,
-      );
+/** Returns the one sentence about the control run, or undefined if nothing was learned. */
+export function describeControl(explanation: Explanation): StructuredMessage | undefined {
+  const { passing, withoutFaults, faults } = explanation;
+  if (withoutFaults === 'fails') return msg('control/fails', 'It also fails without any fault.');
+  if (withoutFaults === 'passes') return msg('control/passes', 'It passes without faults.');
+  const fault = faults[passing?.withoutFault ?? -1];
+  if (fault === undefined) return undefined;
+  if (faults.length === 1) return msg('control/only-fault', 'It passes without that fault.');
+  // A fault that arms a failpoint is shown when that fires.
+  const { atNs } = explanation.steps.find((step) => step.kind === 'fault' && faults[step.fault] === fault) ?? fault;
+  const time = formatShortTime(atNs);
+  if (faults.filter((other) => formatShortTime(other.atNs) === time).length > 1)
+    return msg('control/named-fault', 'It passes without this fault: {fault}.', { fault: fault.label });
+  return msg('control/one-fault', 'It passes without the fault at {time}.', { time });
 }

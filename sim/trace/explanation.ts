@@ -33,31 +33,19 @@ export interface Explanation {
    * Whether the run was shrunk, and from how many faults. Absent if its faults may include irrelevant ones.
    */
   readonly shrunk?: { readonly faultsBefore: number; readonly isMinimal: boolean };
-  /** Why the run hangs, how a process crashed, or what raced. Absent for other failures. */
-  readonly diagnosis?: Diagnosis;
   /** The participants of `steps` and of `passing.steps`, from left to right. */
   readonly columns: readonly ExplanationColumn[];
   /** The steps in time order. The last one is the violation. */
   readonly steps: readonly Step[];
   /** Pictures of the object that the violation is about. Absent if there are none. */
   readonly figures?: readonly Figure[];
-  /**
-   * The same run without the decisive fault. Absent if removing no single fault was found to make it pass,
-   * or if a control run fails without it.
-   */
+  /** The same run without one fault. Absent if removing no single fault was found to make it pass. */
   readonly passing?: PassingRun;
-  /** The test of whether the failure needs its faults. Absent if the run has no fault to remove. */
-  readonly control?: ControlRuns;
-  /** The time window in which the decisive fault causes the failure. Absent if it was not moved. */
-  readonly window?: FaultWindow;
-}
-
-/** A few sentences about the cause of a failure. Each states a fact of the run. */
-export interface Diagnosis {
-  /** The class of the failure. A `race` is one between the tasks of a single process. */
-  readonly kind: 'hang' | 'crash' | 'race';
-  /** The sentences in reading order, each with the line of code that it is about, if any. */
-  readonly findings: readonly { readonly label: StructuredMessage; readonly source?: SourceExcerpt }[];
+  /**
+   * Whether the run passes, or has the same violation, without any fault. Absent if there is a `passing` run,
+   * or if that is not known.
+   */
+  readonly withoutFaults?: 'passes' | 'fails';
 }
 
 /** A fault of the failing run. */
@@ -173,7 +161,7 @@ export interface FaultStep extends StepBase {
   readonly fault: number;
   /** The columns that it affects. Empty if it affects all of them or none. */
   readonly columns: readonly number[];
-  /** When it was repaired. See `ExplainedFault.endNs`. */
+  /** When it was repaired. Absent if that was at once, or after the violation. See `ExplainedFault.endNs`. */
   readonly endNs?: number;
 }
 
@@ -210,18 +198,6 @@ export interface PassingRun {
   readonly firstDifference?: { readonly row: number; readonly label: StructuredMessage };
 }
 
-/** Replays with the same workload and fewer faults, each in another timing. */
-export interface ControlRuns {
-  /** The one fault that they lack, as an index into `Explanation.faults`. Absent if they lack all. */
-  readonly withoutFault?: number;
-  /** Their number, which does not include the passing run. It is 0 if the budget allowed none. */
-  readonly tried: number;
-  /** The number of those that passed. */
-  readonly passed: number;
-  /** The last one, if it has the same violation: its seed, and whether any fault preceded that violation. */
-  readonly failing?: { readonly seed: string; readonly isAfterFault: boolean };
-}
-
 /** A row of the comparison. It has a step of at least one run. */
 export interface AlignedRow {
   /** An index into `Explanation.steps`. */
@@ -230,18 +206,4 @@ export interface AlignedRow {
   readonly passing?: number;
   /** Whether both runs have the step, with the same outcome. */
   readonly isSame: boolean;
-}
-
-/** The results of replays in which the decisive fault, with its repair, was moved in time. */
-export interface FaultWindow {
-  /** The fault, as an index into `Explanation.faults`. */
-  readonly fault: number;
-  /** The first time of the unbroken series of failing trials that includes the fault's own time. */
-  readonly fromNs: number;
-  /** The last time of that series. Nothing is known about the times between two trials. */
-  readonly toNs: number;
-  /** Every time that was tried, in ascending order, including the fault's own. */
-  readonly trials: readonly { readonly atNs: number; readonly fails: boolean }[];
-  /** States the window and what was tried, in one sentence. */
-  readonly label: StructuredMessage;
 }

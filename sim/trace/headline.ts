@@ -19,7 +19,7 @@ export function headlineOf(
   violation: HeadlineSource,
   all: readonly Violation[] = [],
 ): StructuredMessage | undefined {
-  return ofStaleRead(violation, all) ?? ofSubject(violation) ?? ofProperty(violation.id);
+  return ofStaleRead(violation, all) ?? ofOperation(violation) ?? ofSubject(violation) ?? ofProperty(violation.id);
 }
 
 /** A history cannot tell a lost write from a lagging replica, but the service's own invariant can. */
@@ -35,6 +35,12 @@ function ofStaleRead(
         { key },
       )
     : msg('headline/stale-read', 'A client saw a stale value of {key}.', { key });
+}
+
+/** Names the kind of operation that is no longer served. */
+function ofOperation({ id, fields: { kind } }: HeadlineSource): StructuredMessage | undefined {
+  if (id !== 'workload/serves-again' || kind === undefined) return undefined;
+  return msg('headline/kind-fails', '{kind} never recovered.', { kind });
 }
 
 /** The subjects that allow a more specific headline than their property. */
@@ -399,8 +405,6 @@ function ofProperty(id: string): StructuredMessage | undefined {
       return msg('headline/server-recovers', 'A server did not come back after the faults were healed.');
     case 'http/no-hang':
       return msg('headline/request-hangs', 'A request still hung after the faults were healed.');
-    case 'workload/serves-again':
-      return msg('headline/kind-fails', 'A kind of operation kept failing after the faults were healed.');
     default:
       return undefined;
   }

@@ -213,12 +213,6 @@ const explanation = z.object({
     }),
   ),
   shrunk: z.object({ faultsBefore: count, isMinimal: flag }).optional(),
-  diagnosis: z
-    .object({
-      kind: z.enum(['hang', 'crash', 'race']),
-      findings: arrayOf(z.object({ label: message, source: excerpt.optional() })),
-    })
-    .optional(),
   columns: arrayOf(z.object({ name, lanes: arrayOf(count) })),
   steps: arrayOf(step),
   figures: z.optional(arrayOf(figure)),
@@ -230,23 +224,7 @@ const explanation = z.object({
       firstDifference: z.object({ row: count, label: message }).optional(),
     })
     .optional(),
-  control: z
-    .object({
-      withoutFault: count.optional(),
-      tried: count,
-      passed: count,
-      failing: z.object({ seed: name, isAfterFault: flag }).optional(),
-    })
-    .optional(),
-  window: z
-    .object({
-      fault: count,
-      fromNs: count,
-      toNs: count,
-      trials: arrayOf(z.object({ atNs: count, fails: flag })),
-      label: message,
-    })
-    .optional(),
+  withoutFaults: z.enum(['passes', 'fails']).optional(),
 });
 
 const detail = z.object({

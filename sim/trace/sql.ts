@@ -47,8 +47,8 @@ export interface SqlFacts {
 
 /** A transaction's wait for a lock that other transactions hold. */
 export interface LockWait {
-  /** The lock's `name`, such as `ShareLock on relation 5`, and its `object`, such as `relation 5`. */
-  readonly lock: { readonly name: string; readonly object: string; readonly isAdvisory: boolean };
+  /** The lock's name, such as `ShareLock on relation 5`. */
+  readonly lock: string;
   readonly transaction: number;
   readonly holders: readonly number[];
   /** The clients' ends of the holders' connections. A session may hold a lock outside any transaction. */

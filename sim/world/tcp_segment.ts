@@ -119,7 +119,6 @@ export interface TcpPath {
 /** The state of one end of a connection, for explanations. */
 export interface SocketState extends Omit<ConnectionEnd, 'path'>, Readonly<TcpPath> {
   readonly state: 'connecting' | 'established' | 'over';
-  readonly keepAlive: KeepAlive | null;
   /** When the connection ended at this end, and at the other. Null while it lasts. */
   readonly endedNs: number | null;
   readonly peerEndedNs: number | null;
@@ -130,9 +129,6 @@ export interface SocketState extends Omit<ConnectionEnd, 'path'>, Readonly<TcpPa
   /** Whether that FIN came from a proxy instead. */
   readonly isClosedByProxy: boolean;
   readonly isRetransmitting: boolean;
-  /** Whether a write waits for room in the buffer. */
-  readonly isBlocked: boolean;
-  readonly unreadBytes: number;
 }
 
 /** The timing of the probes on an idle connection: TCP_KEEPIDLE, TCP_KEEPINTVL and TCP_KEEPCNT in tcp(7). */

@@ -156,22 +156,19 @@ export class TcpSocket {
 
   /** @internal */
   inspect(): SocketState {
-    const { local, remote, isAccepted, state, keepAlive, endedNs, failure, finNs, isBlocked } = this;
+    const { local, remote, isAccepted, state, endedNs, failure, finNs } = this;
     return {
       ...this.path,
       local,
       remote,
       isAccepted,
       state,
-      keepAlive,
       endedNs,
       peerEndedNs: this.peer?.endedNs ?? null,
       failure,
       finNs,
       isClosedByProxy: this.isClosedByProxy,
       isRetransmitting: this.unsent.length > 0 || this.retries > 0,
-      isBlocked,
-      unreadBytes: this.unread.reduce((sum, { length }) => sum + length, 0),
     };
   }
 

@@ -48,12 +48,10 @@ export class WhatIfPanel implements Panel {
     this.rows = groups.map(
       (group) => new FaultRow(group, limitNs, isResizable(group, groups), () => this.rerun()),
     );
-    const { faults = [], window, passing } = info.explanation ?? {};
+    const { faults = [], passing } = info.explanation ?? {};
     const decisive = this.rows.find(
-      ({ group }) => group.event === faults[window?.fault ?? passing?.withoutFault ?? -1]?.event,
+      ({ group }) => group.event === faults[passing?.withoutFault ?? -1]?.event,
     );
-    for (const { atNs, fails } of window?.trials ?? [])
-      decisive?.markTrial(atNs, fails ? 'failed' : 'passed');
     if (!run.replays.canReplay) {
       this.element.append(scroller(t`Faults`, this.command((decisive ?? this.rows.at(-1))?.group)));
       return;

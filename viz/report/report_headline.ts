@@ -9,7 +9,6 @@ import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import { h } from '../drawing/dom.ts';
 import { t, translatedMessage } from '../model/text.ts';
-import { diagnosisSection } from './diagnosis.ts';
 
 /** Renders the top of a report. Without a `headline`, it leads with the violation's message. */
 export function reportHeadline(
@@ -46,7 +45,6 @@ export function reportHeadline(
     ...violation.details
       .filter(({ role }) => role === 'rule' || role === 'beyondLimits')
       .map((rule) => h('p', { class: 'report-rule' }, translatedMessage(rule))),
-    diagnosisSection(explanation),
   );
 }
 

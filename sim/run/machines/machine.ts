@@ -103,9 +103,7 @@ export abstract class VirtualMachine implements Endpoint {
 
   /** The random stream of its processes. */
   get programRandom(): RandomStream {
-    const { lanes, random, workloadRandom } = this.sharedWorld;
-    const root = lanes[this.number]?.kind === 'client' ? workloadRandom : random;
-    return (this.programStream ??= root.fork(`program/n${this.number}`));
+    return (this.programStream ??= this.sharedWorld.random.fork(`program/n${this.number}`));
   }
 
   /** @internal */

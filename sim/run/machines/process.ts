@@ -329,12 +329,9 @@ export class ProcessHost {
   }
 
   private reportTo(recorder: Recorder): void {
-    const describe = (): ProcessSnapshot | undefined => {
-      const [waits, { ports, open }] = [this.describeWaits?.(), this.tcp];
-      // A host may exist only to write a machine's initial files.
-      if (waits === undefined && ports.length + open.size === 0) return undefined;
-      const sockets = [...open].map((socket) => socket.inspect());
-      return { lane: this.machine.number, sockets, ports, tasks: [], timers: undefined, ...waits };
+    const describe = (): ProcessSnapshot => {
+      const sockets = [...this.tcp.open].map((socket) => socket.inspect());
+      return { lane: this.machine.number, sockets, tasks: [], ...this.describeWaits?.() };
     };
     this.onSocket = (inspect) => recorder.onSocket(this.machine, inspect);
     recorder.processes.add(describe);

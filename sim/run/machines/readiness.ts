@@ -179,7 +179,7 @@ export class Readiness {
     let status = 0;
     const conclude = (failure: string): void =>
       finish(status === 0 ? failure : `status ${status}`, status >= 200 && status < 400);
-    startExchange(
+    const { socket } = startExchange(
       prober,
       remote,
       { ...target, method: 'GET' },
@@ -194,6 +194,7 @@ export class Readiness {
         onError: (_, code) => conclude(code),
       },
     );
+    world.recorder?.probes.add(socket.local);
   }
 }
 

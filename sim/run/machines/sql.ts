@@ -87,7 +87,7 @@ export class SqlSession implements SqlConnection {
   waitsFor(server: ProcessHost['machine'], lock: LockWait['lock'], holders: readonly SqlSession[]): void {
     const fields = {
       machine: this.host.name,
-      lock: lock.name,
+      lock,
       holders: holders.map(({ host }) => host.name),
     };
     this.host.world.recorder?.addServiceEvent(

@@ -228,14 +228,12 @@ class KindGoal implements LastingGoal {
     const { all, failures, hung, kind } = this;
     const { world, recovery } = all;
     // An error response says more than a timeout.
-    const { server, client, disposition, outcome, event } =
+    const { server, client, outcome, event, startNs } =
       hung ?? failures.findLast((each) => each.disposition !== 'unanswered') ?? (failures.at(-1) as Attempt);
     const machine = server === 0 ? client : world.nameOf(server);
     const fields = {
       kind,
       machine,
-      // The diagnosis of a hang starts at these.
-      ...(disposition === 'unanswered' && { clients: [client] }),
       seconds: Math.floor((world.scheduler.nowNs - world.healedNs) / nsPerSecond),
       outcome: outcome?.slice(0, outcomeCharsMax) ?? msg('workload/unanswered', 'no response'),
     };
@@ -264,6 +262,11 @@ class KindGoal implements LastingGoal {
         line: exemptionOf(kind),
       }),
     ];
+    if (world.recorder !== null) {
+      const isUsual = (each: Attempt): boolean => rankOf(each) >= this.normal.usual && all.kindOf(each) === kind;
+      const success = all.clients.ended.findLast((each) => each.startNs < startNs && isUsual(each));
+      if (success !== undefined) world.recorder.lastSuccesses.set(kind, success.id);
+    }
     world.report(servesAgain, message, { cause: { operation: kind }, evidence: [event], details });
   }
 

@@ -280,7 +280,7 @@ export class ScriptClients implements ClientPool<Client> {
     return {
       number,
       members: this.members.map((_, i) => i + 1),
-      random: world.workloadRandom.fork(`client/${number}`),
+      random: world.random.fork(`client/${number}`),
       get over() {
         return isOver();
       },

@@ -124,16 +124,18 @@ export class Recorder {
   readonly streams = new Map<string, ByteStream>();
   /** The clients whose calls the trace has as operations. The bytes on their connections add nothing. */
   readonly traced = new Set<number>();
+  /** The local addresses of detcd's own readiness probes, which are no part of a program. */
+  readonly probes = new Set<Address>();
   readonly calls: RecordedCall[] = [];
   readonly sockets: RecordedSocket[] = [];
   /** For each running process, a function that describes it. */
-  readonly processes = new Set<() => ProcessSnapshot | undefined>();
-  /** By the id of a property that a hang has violated. One for the final check has the key ''. */
+  readonly processes = new Set<() => ProcessSnapshot>();
+  /** By the id of a property that a hang has violated. */
   readonly snapshots = new Map<string, Snapshot>();
   /** The `log` events that are a runtime's report of a crash, such as a stack trace. */
   readonly crashLines = new Set<number>();
-  /** The DNS lookups of Node programs. */
-  readonly lookups: OnLane<{ readonly name: string }>[] = [];
+  /** By kind of operation that has not recovered: the id of its last success. */
+  readonly lastSuccesses = new Map<string, number>();
   /** The exits because of an empty event loop, with the newest `await` that was still pending. */
   readonly idleExits: OnLane<{ readonly awaited: SourceLine | undefined }>[] = [];
   /** The lines that other goroutines reached while one was stalled. */
@@ -220,7 +222,7 @@ export class Recorder {
   /** Takes the snapshot for a property, unless it has one. Call it only while no Node process runs. */
   takeSnapshot(id: string): void {
     if (this.snapshots.has(id)) return;
-    const processes = [...this.processes].flatMap((describe) => describe() ?? []);
+    const processes = [...this.processes].map((describe) => describe());
     this.snapshots.set(id, { ...this.now({ number: 0, cause: -1 }), processes });
   }
 

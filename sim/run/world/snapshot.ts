@@ -1,6 +1,6 @@
 /**
  * The waits of a run's processes at one instant. A recorder takes a snapshot when a liveness
- * property is violated, and sim/explain/hang.ts interprets it. Taking one runs no code of any program.
+ * property is violated, and sim/explain/waits.ts interprets it. Taking one runs no code of any program.
  */
 import type { SourceLine } from '../../trace/violation.ts';
 import type { SocketState } from '../../world/tcp_segment.ts';
@@ -17,7 +17,7 @@ export interface Moment {
 /** A pending `await`, or a blocked goroutine. */
 export interface BlockedTask<Time = Moment> {
   readonly reason:
-    'promise' | 'pool' | 'lock' | 'send' | 'receive' | 'select' | 'group' | 'network' | 'sleep';
+    'promise' | 'lock' | 'send' | 'receive' | 'select' | 'group' | 'network' | 'sleep';
   /** The innermost line of the user's code or, if `isInLibrary`, of a dependency. */
   readonly source: SourceLine;
   readonly isInLibrary: boolean;
@@ -29,27 +29,15 @@ export interface BlockedTask<Time = Moment> {
   readonly lastLock?: LastLock | undefined;
 }
 
-/** The last call that has acquired a mutex, and the present state of the task that made it. */
+/** The last call that has acquired a mutex, and whether the task that made it has ended. */
 export interface LastLock {
   readonly source: SourceLine;
   readonly hasEnded: boolean;
-  readonly waitsAt: SourceLine | undefined;
-}
-
-/** A timer that has neither fired nor been cleared. */
-export interface ArmedTimer {
-  readonly durationMs: number;
-  /** The line that set it, which may be a dependency's. */
-  readonly source: SourceLine | undefined;
-  /** How often, at least, that line has started a timer of this duration since one last fired. */
-  readonly starts: number;
 }
 
 /** The part of a process's state that only its runtime knows. */
 export interface RuntimeWaits<Time = Moment> {
   readonly tasks: readonly BlockedTask<Time>[];
-  /** Undefined if the runtime cannot list them. */
-  readonly timers: readonly ArmedTimer[] | undefined;
 }
 
 /** A running process. */
@@ -57,8 +45,6 @@ export interface ProcessSnapshot extends RuntimeWaits {
   readonly lane: number;
   /** The sockets that it has not closed. */
   readonly sockets: readonly SocketState[];
-  /** The ports that it listens on. */
-  readonly ports: readonly (number | string)[];
 }
 
 /** All running processes. */

@@ -123,18 +123,8 @@ export interface Shutdown extends ProcessExit {
  */
 const violationGraceNs = 3000 * nsPerMs;
 
-/**
- * Returns a seed with the same input and workload as `seed`. All else is drawn again: latencies, timers, the
- * order of goroutines and the programs' random numbers.
- */
-export const withTiming = (seed: string, timing: number): string => `${seed}~${timing}`;
-
-/** Returns the random stream from which those of a world's input and clients derive. */
-export function workloadStream(worldSeed: string): RandomStream {
-  return rootStream(worldSeed.replaceAll(/~\d+/g, ''));
-}
-
-const rootStream = (worldSeed: string): RandomStream => new RandomStream(`detcd/${worldSeed}`);
+/** Returns the random stream from which all others of a world derive. */
+export const rootStream = (worldSeed: string): RandomStream => new RandomStream(`detcd/${worldSeed}`);
 
 /** Unwinds the phases of a run that has stopped early. */
 export class RunStopped extends Error {}
@@ -151,11 +141,6 @@ export class World implements Topology {
   readonly sizes: Topology['sizes'];
   /** The run's root random stream. Use `fork` to derive a stream of your own. */
   readonly random: RandomStream;
-  /**
-   * The root of the streams that all timings of a seed share.
-   * @internal
-   */
-  readonly workloadRandom: RandomStream;
   /** @internal */
   readonly scheduler = new Scheduler();
   /** @internal */
@@ -350,7 +335,6 @@ export class World implements Topology {
     const farthestNs = Math.max(0, ...zoneDelaysNs.map((row) => Math.max(...row)));
     this.slowestLinks = { ...links, delayMinNs: links.delayMinNs + farthestNs };
     this.random = rootStream(seed);
-    this.workloadRandom = workloadStream(seed);
     this.resolver = new Resolver(dns, this.random, () => this.scheduler.nowNs);
     this.bootRandom = this.random.fork('boot');
     this.network = new VirtualNetwork(
@@ -456,7 +440,6 @@ export class World implements Topology {
    * @internal
    */
   end(servers: readonly number[]): void {
-    if (this.violations.length === 0) this.recorder?.takeSnapshot('');
     this.isOver = true;
     this.observers.length = 0;
     for (const { id } of this.lanes)

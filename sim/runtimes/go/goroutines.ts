@@ -185,8 +185,7 @@ export class Goroutines {
     if (!call?.site) return undefined;
     const { goroutine: g, goroutineId, site } = call;
     const hasEnded = memory.uint32(g + G.status) === Status.dead || memory.uint64(g + G.id) !== goroutineId;
-    const waitsAt = hasEnded ? undefined : ownLineOf(this.stackOf(g).slice(0, 1));
-    return { source: { file: site.file, line: site.line }, hasEnded, waitsAt };
+    return { source: { file: site.file, line: site.line }, hasEnded };
   }
 
   /** Returns the descriptor of the running goroutine. Only the first call has to search for it. */

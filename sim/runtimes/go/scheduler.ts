@@ -100,7 +100,6 @@ export class GoScheduler {
     const goroutines = (this.goroutines = new Goroutines(memory, symbols));
     host.describeWaits = (): RuntimeWaits => ({
       tasks: goroutines.blocked(this.lastTurn),
-      timers: this.deadlineNs === Infinity ? [] : undefined,
     });
   }
 

@@ -59,12 +59,6 @@ export interface Timer {
   readonly _destroyed: boolean;
 }
 
-/** Observes the timers of a process. A timer is also set when it is refreshed or repeated. */
-export interface TimerWatcher {
-  onTimerSet(timer: Timer, durationMs: number): void;
-  onTimerFired(timer: Timer): void;
-}
-
 /** The parts of Node's `internal/timers` that the loop drives. */
 interface InternalTimers {
   readonly timerListMap: Readonly<Record<number, TimerList>>;
@@ -98,7 +92,8 @@ export class EventLoop implements ActiveHandle {
   readonly what = 'timer';
   /** This process's instance of `node:timers`. */
   readonly timers: typeof timers;
-  watcher: TimerWatcher | undefined;
+  /** Called before a timer's callback. */
+  onTimerFired: (() => void) | undefined;
   private readonly process: NodeProcess;
   private readonly random: RandomStream;
   private readonly internal: InternalTimers;
@@ -148,7 +143,7 @@ export class EventLoop implements ActiveHandle {
       emitBefore: (id: number, ...rest: unknown[]): void => {
         send.restoreCause(id);
         this.isCauseKept = false;
-        this.watcher?.onTimerFired(rest[1] as Timer);
+        this.onTimerFired?.();
         asyncHooks.emitBefore(id, ...rest);
       },
     };
@@ -157,7 +152,6 @@ export class EventLoop implements ActiveHandle {
   /** Node appends a timer to the list of its duration whenever it is set, refreshed or repeated. */
   private readonly appendTimer = (list: TimerList, timer: Timer): void => {
     linkedList.append(list, timer);
-    this.watcher?.onTimerSet(timer, list.msecs);
     if (list.msecs >= timeoutMsMin) this.newTimeouts.set(timer, list.msecs);
   };
 

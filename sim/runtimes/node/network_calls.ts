@@ -30,7 +30,6 @@ export function networkCalls(process: RemoteProcess) {
   const { world, machine } = process.host;
   return {
     lookUp(name: string): Lookup {
-      world.recorder?.lookups.push({ ...world.recorder.now(machine), lane: machine.number, name });
       return world.resolver.lookUp(machine.number, name);
     },
     /** Returns the machines with this name or IP address, whatever faults DNS has. */

@@ -91,9 +91,9 @@ export class RemoteProcess implements WorldCalls {
   }
 
   private describeWaits(): RuntimeWaits {
-    const { tasks = [], timers, paths = [] } = this.session.describeWaits(this.id) ?? {};
+    const { tasks = [], paths = [] } = this.session.describeWaits(this.id) ?? {};
     for (const path of paths) nameProjectFile(path);
-    return { tasks: tasks.map((task) => ({ ...task, since: this.moments[task.since ?? -1] })), timers };
+    return { tasks: tasks.map((task) => ({ ...task, since: this.moments[task.since ?? -1] })) };
   }
 
   /** Runs `work` now, or after the thread has been woken. */

@@ -10,17 +10,15 @@
  *     left out            `source`                  `inside`
  */
 import { promiseHooks } from 'node:v8';
-import { getOrInsert } from '../../../core/base/maps.ts';
-import { framesOf, isInPool, type StackFrame } from '../../run/world/location.ts';
-import type { ArmedTimer, BlockedTask, RuntimeWaits } from '../../run/world/snapshot.ts';
+import { framesOf, type StackFrame } from '../../run/world/location.ts';
+import type { BlockedTask, RuntimeWaits } from '../../run/world/snapshot.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import { creationOf } from './call_sites.ts';
-import { loopOf, type Timer, type TimerWatcher } from './event_loop.ts';
-import { captureStack, currentOrNone, type NodeProcess, realStackOf } from './process.ts';
+import { loopOf } from './event_loop.ts';
+import { currentOrNone, type NodeProcess, realStackOf } from './process.ts';
 
 /** Formatting a stack is slow, so only this many of the oldest and of the newest promises are examined. */
 const promisesMax = 1000;
-const startsMax = 100;
 
 const trackers = new Map<NodeProcess | null, WaitTracker>();
 let removeHooks = (): void => undefined;
@@ -44,13 +42,10 @@ export function waitTrackerOf(process: NodeProcess): WaitTracker | undefined {
   return trackers.get(process);
 }
 
-/** The unsettled promises and the timers of one process. A time is the index of a `markMoment` call. */
-class WaitTracker implements TimerWatcher {
+/** The unsettled promises of one process. A time is the index of a `markMoment` call. */
+class WaitTracker {
   readonly pending = new Map<object, { readonly parent: object; readonly since: number }>();
   private readonly process: NodeProcess;
-  private readonly timerStacks = new WeakMap<Timer, Error>();
-  /** By duration: the stacks of the timers that were last started. See `ArmedTimer.starts`. */
-  private readonly starts = new Map<number, Error[]>();
   private moment = -1;
   private isMarked = false;
 
@@ -60,7 +55,7 @@ class WaitTracker implements TimerWatcher {
 
   /** Call it before each turn. */
   onTurn(): void {
-    this.process.own(loopOf).watcher = this;
+    this.process.own(loopOf).onTimerFired = () => (this.isMarked = false);
     this.isMarked = false;
   }
 
@@ -74,21 +69,6 @@ class WaitTracker implements TimerWatcher {
     this.pending.set(promise, { parent, since: this.moment });
   }
 
-  onTimerSet(timer: Timer, durationMs: number): void {
-    const [stack, stacks] = [
-      this.timerStacks.get(timer) ?? captureStack(),
-      this.starts.get(durationMs) ?? [],
-    ];
-    this.timerStacks.set(timer, stack);
-    if (stacks.push(stack) > startsMax) stacks.shift();
-    this.starts.set(durationMs, stacks);
-  }
-
-  onTimerFired({ _idleTimeout }: Timer): void {
-    this.starts.delete(Math.trunc(_idleTimeout));
-    this.isMarked = false;
-  }
-
   /** Call it when the process is about to exit because its event loop is empty. */
   onIdleExit(): void {
     const task = this.tasks().findLast(({ isInLibrary }) => !isInLibrary);
@@ -97,25 +77,7 @@ class WaitTracker implements TimerWatcher {
 
   /** Call it while the process is the current one. */
   describe(): RuntimeWaits<number> {
-    const lineOf = (stack: Error | undefined): string => {
-      const [frame] = framesIn(stack);
-      return frame === undefined ? '' : keyOf(frame.source);
-    };
-    const linesByDuration = new Map<number, string[]>();
-    const timers = this.process.own(loopOf).armed.map((timer): ArmedTimer => {
-      const durationMs = Math.trunc(timer._idleTimeout);
-      const stack = this.timerStacks.get(timer);
-      const lines = getOrInsert(linesByDuration, durationMs, () =>
-        (this.starts.get(durationMs) ?? []).map(lineOf),
-      );
-      const own = lineOf(stack);
-      return {
-        durationMs,
-        source: framesIn(stack)[0]?.source,
-        starts: lines.filter((each) => each === own).length,
-      };
-    });
-    return { tasks: this.tasks(), timers };
+    return { tasks: this.tasks() };
   }
 
   private tasks(): BlockedTask<number>[] {
@@ -149,13 +111,12 @@ class WaitTracker implements TimerWatcher {
       const { source, isDependency: isInLibrary } = top;
       if (callers.has(keyOf(source))) continue;
       const inside = insides.get(keyOf(source)) ?? [];
-      const pool = inside.findLast(isInPool);
       // One statement can create several promises, as `await fetch().then()` does.
       tasks.set(`${keyOf(source)} ${since}`, {
-        reason: pool === undefined ? 'promise' : 'pool',
+        reason: 'promise',
         source,
         isInLibrary,
-        inside: (pool ?? inside.at(-1))?.source,
+        inside: inside.at(-1)?.source,
         since,
       });
     }

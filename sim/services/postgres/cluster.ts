@@ -77,7 +77,7 @@ const recovers: Property = {
 const recoveryMsMax = 90_000;
 const stoppingLine = /^LOG: +(?:terminating any other active server processes|received \w+ shutdown request)/;
 /** tools/engines/postgres/hooks.c writes this line. */
-const lockLine = /^\[\d+\] (LOCK: +waits for (\w+ on (.*)); held by(.*))/;
+const lockLine = /^\[\d+\] (LOCK: +waits for (\w+ on .*); held by(.*))/;
 
 /** The servers of one run. */
 export class Cluster {
@@ -276,12 +276,11 @@ export class Cluster {
 
   private onLog(host: ProcessHost, line: string, pid: number): void {
     const server = this.serverAt(host.machine.number);
-    const [, text = line, name, object = '', holders = ''] = lockLine.exec(line) ?? [];
+    const [, text = line, name, holders = ''] = lockLine.exec(line) ?? [];
     const ready = readyLine.exec(line);
     if (name !== undefined) {
-      const lock = { name, object, isAdvisory: object.startsWith('advisory') };
       const known = holders.split(' ').flatMap((holder) => server.sessions.get(Number(holder)) ?? []);
-      server.sessions.get(pid)?.waitsFor(host.machine, lock, known);
+      server.sessions.get(pid)?.waitsFor(host.machine, name, known);
     } else if (ready !== null) this.onReady(host, server, ready[1] !== undefined);
     else if (stoppingLine.test(line)) server.state = 'starting';
     else if (server.state === 'ready' && /^LOG: +started streaming WAL/.test(line))

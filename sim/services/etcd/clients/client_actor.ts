@@ -197,7 +197,7 @@ export class ClientActor implements ClientPorts {
     this.number = number;
     this.endpoint = world.shared.endpointOfClient(number);
     this.history = history;
-    const random = world.shared.workloadRandom.fork(`client/${number}`);
+    const random = world.shared.random.fork(`client/${number}`);
     this.random = random.fork('retry');
     this.options = {
       endpoints: members,

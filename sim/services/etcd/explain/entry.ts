@@ -181,6 +181,7 @@ export function describeCopies(past: Past, lane: number, index: number, order: n
   const ids: readonly number[] = isQuorum(after) && !isQuorum(before) ? after : before;
   const holders = ids.filter(holds);
   const [voters, synced] = [past.namesOf(ids), past.namesOf(holders)];
+  if (holders.length === ids.length) return msg('etcd-step/all-copies', 'synced on all');
   return holders.length === 0
     ? msg('etcd-step/no-copy', 'none of the voters {voters} has synced it', { voters })
     : msg('etcd-step/copies', 'synced on {synced} of the voters {voters}', { synced, voters });
@@ -233,23 +234,23 @@ export function addElection(account: Account, elected: number, missing?: number)
   const votes = past
     .all('vote')
     .filter((event) => event <= elected && trace.arg(event, 0) === term && trace.arg(event, 1) === lane);
+  const electors = [...new Set([lane, ...votes.map((event) => past.laneOf(event))])].sort((a, b) => a - b);
+  const voters: readonly number[] = past.statusAt(lane, elected)?.configuration.voters ?? past.members;
+  const isUnanimous = electors.length === voters.length && electors.every((each) => voters.includes(each));
+  const names = { votes: past.namesOf(electors), voters: past.namesOf(voters) };
   const fields = {
     term,
-    votes: past.namesOf(
-      [...new Set([lane, ...votes.map((event) => past.laneOf(event))])].sort((a, b) => a - b),
-    ),
-    voters: past.namesOf(past.statusAt(lane, elected)?.configuration.voters ?? past.members),
+    votes: isUnanimous ? msg('etcd-step/all', 'all') : msg('etcd-step/votes-of', '{votes} of the voters {voters}', names),
   };
   account.add(
     elected,
     Rank.turn,
     missing === undefined
-      ? msg('etcd-step/elected', 'is elected in term {term} by {votes} of the voters {voters}', fields)
-      : msg(
-          'etcd-step/elected-without',
-          'is elected in term {term} without entry {index}, by {votes} of the voters {voters}',
-          { ...fields, index: missing },
-        ),
+      ? msg('etcd-step/elected', 'is elected in term {term} by {votes}', fields)
+      : msg('etcd-step/elected-without', 'is elected in term {term} without entry {index}, by {votes}', {
+          ...fields,
+          index: missing,
+        }),
   );
   const own = endOfLog(past, lane, past.sends('MsgVote', lane).findLast((send) => send < elected) ?? elected);
   for (const vote of votes.filter((event) => past.laneOf(event) !== lane).slice(0, listedMax - 1)) {

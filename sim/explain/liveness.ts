@@ -1,0 +1,224 @@
+/**
+ * Selects the steps of a failure in which something never happened. They are facts, in time order:
+ *
+ *     4.0 s  c1 -> api  GET /export => 200               the last progress
+ *     4.5 s  FAULT      kill archive                     the faults around it
+ *     5.0 s  api        GET archive/: ECONNREFUSED       the failed calls and error lines since
+ *     6.0 s  c1 -> api  70 times: GET /export => 429     a repeated one has one row, at its first time
+ *     6.0 s  api        waits for a mutex from here on   the waits that began then and never ended (waits.ts)
+ *
+ * A lane is the number of a machine or a client.
+ */
+import { groupBy } from '../base/group_by.ts';
+import { noLivelock } from '../run/normal/traffic.ts';
+import type { FaultGroup } from '../trace/fault_groups.ts';
+import { argument, statusNames } from '../trace/kinds.ts';
+import { eventsOfKind } from '../trace/trace.ts';
+import {
+  type Action,
+  byOrder,
+  contentOf,
+  isErrorResponse,
+  isProcessChange,
+  lanesOf,
+  outcomeOf,
+  withoutNumbers,
+} from './action.ts';
+import type { Failure } from './failure.ts';
+import { isWarning } from './first_error.ts';
+import { lastOfEach, sortByPreference } from './lists.ts';
+import type { RunActions } from './run_actions.ts';
+import { mainLosses, rowsMax, rowsOf, type Selection } from './select.ts';
+import { disrupts } from './suspect_faults.ts';
+import { endlessWaits } from './waits.ts';
+
+const faultsMax = 3;
+/** The rows that the waits get if there are many failures too. */
+const waitRowsMin = 5;
+
+/** Actions that differ only in numbers and ids, in order. */
+type Series = readonly [Action, ...Action[]];
+
+/** Whether a failure is a lack of progress: a missed deadline, a crash loop, or a deadlock that Go reports. */
+export function lacksProgress({ run, violation, isExplainedByService }: Failure): boolean {
+  if (isExplainedByService) return false;
+  if (violation.kind === 'liveness' || violation.subject?.kind === 'process:crashLoop') return true;
+  return run.capture.recorder.snapshots.get(violation.id)?.atNs === violation.atNs;
+}
+
+/** Selects the actions and faults to show for a failure that `lacksProgress`. */
+export function selectLiveness(failure: Failure): Selection {
+  const { run, violation } = failure;
+  const { world, recorder } = run.capture;
+  const endNs = violation.atNs;
+  const actions = run.all.filter(({ atNs }) => atNs <= endNs);
+  // What still happens in the second half of the wait for a recovery has not stopped.
+  const lateNs = ((world.healedNs < endNs ? world.healedNs : 0) + endNs) / 2;
+  const progress = findLastProgress(failure, actions, lateNs);
+  const sinceNs = progress?.atNs ?? 0;
+  const cited = actions.filter(({ events }) => violation.evidence.includes(events[0] as number));
+  const lanes = new Set([run.failedLaneOf(violation), ...[...cited, progress ?? []].flat().flatMap(lanesOf)]);
+  const isInvolved = (action: Action): boolean => lanesOf(action).some((lane) => lanes.has(lane));
+
+  const isSince = (action: Action): boolean => action !== progress && endOf(action) >= sinceNs;
+  const failures = seriesOf(run, failuresAmong(run, actions, endNs).filter(isSince));
+  const isLasting = (series: Series): boolean => (series.at(-1) as Action).atNs >= lateNs;
+  const first = progress && failures.find(([action]) => isInvolved(action));
+  const series = [
+    ...loopOf(failure, actions),
+    ...sortByPreference(
+      // Without a known start of the trouble, the latest failures say most.
+      progress === undefined ? failures.toReversed() : failures,
+      (each) => each === first,
+      isLasting,
+      ([action]) => isInvolved(action),
+    ),
+  ];
+  const snapshot = recorder.snapshots.get(violation.id);
+  // Go reports a deadlock at once, so its waits are not long.
+  const untilNs = violation.kind === 'liveness' ? lateNs : endNs;
+  const waits = snapshot === undefined ? [] : endlessWaits(run, snapshot, { sinceNs, untilNs, isInvolved });
+
+  const symptoms = [series[0]?.[0], waits[0]].filter((action) => action !== undefined);
+  const faultGroups = faultsAround(failure, progress?.atNs, Math.min(endNs, ...symptoms.map(endOf)));
+  const failed = series.map(([action]) => action);
+  const unsynced = actions.filter(
+    (action) => action.kind === 'file' && faultGroups.some((fault) => disrupts(fault, action)),
+  );
+  const byImportance = [
+    ...(progress === undefined ? [] : [progress]),
+    ...failed.slice(0, 1),
+    ...waits.slice(0, waitRowsMin),
+    ...mainLosses(unsynced, failed.map(contentOf).join(' ')).slice(0, 1),
+    ...failed,
+    ...waits,
+  ];
+  const shown = fitRows([...new Set(byImportance)], rowsMax - faultGroups.length);
+  return {
+    actions: shown,
+    evidence: new Set(shown.filter((action) => action === failed[0] || action === waits[0])),
+    repeats: new Map(series.filter(({ length }) => length > 1).map((each) => [each[0], repeatsOf(each)])),
+    faultGroups,
+    endNs,
+  };
+}
+
+/** Returns when an action has had its outcome, or else when it began. */
+function endOf(action: Action): number {
+  if (action.kind !== 'message') return action.atNs;
+  return (action.failure ?? action.response?.arrival ?? action).atNs;
+}
+
+/**
+ * Returns the last success of the operation that has not recovered. For a property, it returns the last line
+ * or write that it reads of a machine that has stopped making them. If it reads several topics or files, the
+ * one that stopped first counts.
+ */
+function findLastProgress(failure: Failure, actions: readonly Action[], lateNs: number): Action | undefined {
+  const { run, violation } = failure;
+  const { world, trace, recorder } = run.capture;
+  const success = recorder.lastSuccesses.get(String(violation.cause?.['operation']));
+  if (success !== undefined) return actions.find(({ operation }) => operation === success);
+  const { topics, files } = run.readsOf(violation);
+  const ofTopics = topics.map((topic) => {
+    const events = new Set(world.logs.eventsOf(topic));
+    return actions.filter((each) => each.kind === 'log' && events.has(each.order) && !isWarning(trace, each));
+  });
+  const ofFiles = files.map(({ lane, path }) =>
+    actions.filter((each) => each.kind === 'file' && each.lane === lane && each.change.path === path),
+  );
+  const stopped = [...ofTopics, ...ofFiles].flatMap((read) => {
+    const lastOfMachines = lastOfEach(read, ({ lane }) => lane).sort(byOrder);
+    return lastOfMachines.findLast(({ atNs }) => atNs < lateNs) ?? [];
+  });
+  return stopped.sort(byOrder)[0];
+}
+
+/** Returns the calls that have failed by `endNs`, the error lines, the exits and the losses of data. */
+function failuresAmong({ capture }: RunActions, actions: readonly Action[], endNs: number): Action[] {
+  const { trace } = capture;
+  const failedOperations = new Set<number | undefined>(
+    eventsOfKind(trace, 'return')
+      .filter((event) => statusNames[trace.arg(event, argument('return', 'status'))] !== 'ok')
+      .map((event) => trace.arg(event, argument('return', 'operation'))),
+  );
+  const instantOf = ({ lane, atNs }: Action): string => `${lane} ${atNs}`;
+  const exits = new Set(actions.filter((action) => isProcessChange(action, 'failure')).map(instantOf));
+  const linesAtExits = actions.filter((action) => action.kind === 'log' && exits.has(instantOf(action)));
+  const lastWords = new Set(lastOfEach(linesAtExits, instantOf));
+  return actions.filter((action) => {
+    if (action.kind === 'log') return isWarning(trace, action) || lastWords.has(action);
+    if (action.kind === 'file') return action.change.kind === 'failedSync';
+    if (action.kind === 'process') return isProcessChange(action, 'failure', 'exit', 'dataLoss');
+    if (endOf(action) > endNs) return false;
+    if (failedOperations.has(action.operation) || action.sql?.result?.error !== undefined) return true;
+    return action.kind === 'message' && (action.failure !== undefined || isErrorResponse(action));
+  });
+}
+
+/** Returns the commonest messages of a livelock since the last fault began, or none for another failure. */
+function loopOf({ run, violation, faultGroups }: Failure, actions: readonly Action[]): Series[] {
+  if (violation.id !== noLivelock.id) return [];
+  const machines = violation.fields['machines'] as readonly string[];
+  const fromNs = faultGroups.at(-1)?.atNs ?? 0;
+  const messages = actions.filter(
+    (action) =>
+      action.kind === 'message' &&
+      action.atNs >= fromNs &&
+      lanesOf(action).every((lane) => machines.includes(run.nameOf(lane))),
+  );
+  const commonestFirst = seriesOf(run, messages).sort((a, b) => b.length - a.length);
+  // One for each direction.
+  return lastOfEach(commonestFirst.toReversed(), ([{ lane }]) => lane);
+}
+
+/** Groups the actions that differ only in their client, numbers and ids. An HTTP status is not ignored. */
+function seriesOf({ capture }: RunActions, actions: readonly Action[]): Series[] {
+  const keyOf = (action: Action): string => {
+    const actor = capture.info.lanes[action.lane]?.kind === 'client' ? 'client' : action.lane;
+    const outcome = action.kind === 'operation' ? action.outcome : outcomeOf(action);
+    const [status] = /^\d{3}\b/.exec(outcome) ?? [];
+    const receiver = action.kind === 'message' && action.to !== action.lane ? action.to : '';
+    return `${actor} ${receiver} ${status} ${withoutNumbers(`${headOf(action)} ${outcome}`)}`;
+  };
+  return [...groupBy(actions, keyOf).values()];
+}
+
+/** Returns an action's content without a request's body, or a log line's timestamp. */
+function headOf(action: Action): string {
+  if (action.kind === 'log') return action.summary;
+  return (action.kind === 'message' && action.request.payload?.title) || contentOf(action);
+}
+
+/** Counts a series, and tells whether its rows would all read the same. */
+function repeatsOf(series: Series) {
+  const textOf = (action: Action): string =>
+    `${action.lane} ${action.kind === 'log' ? action.summary : contentOf(action)} ${outcomeOf(action)}`;
+  return { count: series.length, areEqual: new Set(series.map(textOf)).size === 1 };
+}
+
+/**
+ * Returns the few faults that are nearest to the last progress, or else to the first symptom, the nearest
+ * first. A fault that follows both that symptom and another fault came too late to start the trouble.
+ */
+function faultsAround(
+  { faultGroups, passing, violation }: Failure,
+  progressNs: number | undefined,
+  symptomNs: number,
+): FaultGroup[] {
+  const anchorNs = progressNs ?? symptomNs;
+  const faults = faultGroups.filter(({ atNs }) => atNs <= violation.atNs);
+  const lastNs = Math.max(symptomNs, faults.find(({ atNs }) => atNs >= anchorNs)?.atNs ?? 0);
+  const distanceOf = ({ atNs, endNs = atNs }: FaultGroup): number =>
+    Math.max(0, atNs - anchorNs, anchorNs - endNs);
+  const nearestFirst = faults
+    .filter(({ atNs }) => atNs <= lastNs)
+    .sort((a, b) => distanceOf(a) - distanceOf(b) || b.event - a.event);
+  return [...new Set([...(passing ? [passing.faultGroup] : []), ...nearestFirst])].slice(0, faultsMax);
+}
+
+/** Returns the first actions that fit the rows, in time order. */
+function fitRows(actions: readonly Action[], rows: number): Action[] {
+  let rowsLeft = rows;
+  return actions.filter((action) => (rowsLeft -= rowsOf(action)) >= 0).sort(byOrder);
+}

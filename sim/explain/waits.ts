@@ -1,0 +1,129 @@
+/**
+ * Finds the waits that never ended, from the snapshot of the processes at a violation. An idle program waits
+ * too, so a wait counts only if it began when the progress stopped, or if nothing idle has one like it.
+ * A lane is the number of a machine or a client, and a task is a pending `await` or a blocked goroutine.
+ */
+import { msg, type StructuredMessage } from '../base/message.ts';
+import type { BlockedTask, Moment, Snapshot } from '../run/world/snapshot.ts';
+import { abridge, type Action, byOrder, isHousekeeping, type MessageAction, momentAfter, noteAt } from './action.ts';
+import { placeOf } from './action_text.ts';
+import { type Connection, connectionsOf } from './connections.ts';
+import { lastOfEach, sortByPreference } from './lists.ts';
+import type { RunActions } from './run_actions.ts';
+
+const callLengthMax = 34;
+
+/** The waits of interest. */
+interface WaitFilter {
+  /** The time of the last progress. */
+  readonly sinceNs: number;
+  /** A wait that began later may be an ordinary one. */
+  readonly untilNs: number;
+  /** Whether an action is on a machine that the violation is about. */
+  readonly isInvolved: (action: Action) => boolean;
+}
+
+/** Returns an action for each wait that never ended, the most telling first. */
+export function endlessWaits(run: RunActions, snapshot: Snapshot, filter: WaitFilter): Action[] {
+  const { sinceNs, untilNs, isInvolved } = filter;
+  const connections = connectionsOf(run, snapshot).filter(({ lane }) => !run.internalLanes.has(lane));
+  const open = connections.filter(({ isOpen }) => isOpen);
+  const tasks = snapshot.processes
+    .filter(({ lane }) => !run.internalLanes.has(lane))
+    .flatMap(({ lane, tasks: own }) => own.flatMap((task) => (task.since ? { ...task, ...task.since, lane } : [])))
+    .filter((task) => task.atNs <= untilNs && (task.atNs >= sinceNs || isContended(task)))
+    // A library's own promises cannot be told from its background work.
+    .filter(({ isInLibrary, reason }) => !isInLibrary || reason !== 'promise')
+    .sort(byOrder);
+  // The first that waits at a line stands for the others.
+  const distinct = lastOfEach(tasks.toReversed(), ({ lane, source }) => `${lane} ${placeOf(source)}`).sort(byOrder);
+  // Later requests on a connection usually queue behind its oldest.
+  const calls = open
+    .flatMap(({ sent }) => sent.find((call) => isPending(call, snapshot) && call.atNs >= sinceNs) ?? [])
+    .filter(({ atNs }) => atNs <= untilNs)
+    .sort(byOrder);
+  const distinctCalls = lastOfEach(calls.toReversed(), ({ lane, source, request }) =>
+    [lane, source ? placeOf(source) : request.payload?.title].join(),
+  ).sort(byOrder);
+  const deaths = open.flatMap((each) => deathOf(run, each) ?? []).filter(({ atNs }) => atNs >= sinceNs);
+  const uncontended = distinct.filter((task) => !isContended(task));
+  const groups = [
+    ...distinct.filter(isContended).map(rowsOfTask),
+    ...distinctCalls.map((call) => [call, ...whyPending(run, call, connections, snapshot)]),
+    ...lastOfEach(deaths, ({ lane, label }) => `${lane} ${label.message}`).map((death) => [death]),
+    ...sortByPreference(uncontended, ({ isInLibrary }) => !isInLibrary).map(rowsOfTask),
+  ];
+  return sortByPreference(groups, ([first]) => isInvolved(first as Action)).flat();
+}
+
+/** Whether a goroutine waits for a mutex or for a receiver, which an idle one does not. */
+const isContended = ({ reason }: BlockedTask): boolean => reason === 'lock' || reason === 'send';
+
+/** Whether a request still needs a response at a moment, or the end of one. */
+function isPending(call: MessageAction, { order }: Moment): boolean {
+  if (call.isUnpaired === true || isHousekeeping(call) || (call.failure?.order ?? Infinity) < order) return false;
+  return call.response?.isUnfinished === true || (call.response?.arrival?.order ?? Infinity) > order;
+}
+
+/**
+ * Returns the row which states that a call gets no response. If a database has reported that it waits for a
+ * lock, returns that report instead, with the last statement of each session that held the lock then.
+ */
+function whyPending(
+  run: RunActions,
+  call: MessageAction,
+  connections: readonly Connection[],
+  snapshot: Snapshot,
+): Action[] {
+  const { lane, sql, request, response } = call;
+  const report = run.all.findLast(
+    ({ lockWait, order }) =>
+      sql !== undefined && lockWait?.transaction === sql.transaction && order > call.order && order < snapshot.order,
+  );
+  if (report?.lockWait === undefined) {
+    const label = response?.isUnfinished
+      ? msg('wait/response-end', 'never gets the end of that response')
+      : msg('wait/response', 'never gets a response to {call}', { call: abridge(request.summary, callLengthMax) });
+    const { atNs, order, cause } = response?.isUnfinished ? response : request;
+    return [noteAt({ atNs, order, cause, lane }, 'operation', label)];
+  }
+  const holders = report.lockWait.sessions.flatMap(({ machine, port }) => {
+    const session = connections.findLast(({ state }) => state.local.machine === machine && state.local.port === port);
+    return session?.sent.findLast((each) => !isPending(each, snapshot)) ?? [];
+  });
+  return [report, ...holders];
+}
+
+/** Returns the row of a connection that looks established although nothing can arrive on it, if it is one. */
+function deathOf({ capture: { trace } }: RunActions, { lane, address, opened, state }: Connection) {
+  if (state.state !== 'established' || state.finNs !== null) return undefined;
+  const isPathBroken = state.fault === 'blackhole' || state.fault === 'forgotten';
+  const faultNs = isPathBroken ? trace.timesNs[state.faultEvent ?? -1] : undefined;
+  const atNs = Math.min(faultNs ?? Infinity, state.peerEndedNs ?? Infinity);
+  if (atNs === Infinity) return undefined;
+  const label = msg('wait/dead-connection', 'never notices that its connection with {address} is dead', { address });
+  return { ...noteAt({ ...momentAfter(trace, atNs), lane, source: opened.source }, 'operation', label), label };
+}
+
+/** Returns the row of a task, and that of the last `Lock` of its mutex if that is known. */
+function rowsOfTask(task: BlockedTask & Moment & { readonly lane: number }): Action[] {
+  const { atNs, order, cause, lane, source, inside, lastLock } = task;
+  const what = inside ? msg('wait/inside', '{what} in {place}', { what: awaited[task.reason], place: placeOf(inside) }) : awaited[task.reason];
+  const wait = noteAt({ atNs, order, cause, lane, source }, 'operation', msg('wait/forever', 'never stops waiting for {what}', { what }));
+  if (lastLock === undefined) return [wait];
+  const label = lastLock.hasEnded
+    ? msg('wait/locker-ended', 'the goroutine that last locked that mutex has ended')
+    : msg('wait/last-lock', 'that mutex was last locked here');
+  return [wait, noteAt({ atNs, order, cause, lane, source: lastLock.source }, 'operation', label)];
+}
+
+const awaited: Readonly<Record<BlockedTask['reason'], StructuredMessage>> = {
+  promise: msg('wait/promise', 'a promise'),
+  lock: msg('wait/lock', 'a mutex'),
+  send: msg('wait/send', 'a receiver'),
+  receive: msg('wait/receive', 'a channel'),
+  select: msg('wait/select', 'a select'),
+  group: msg('wait/group', 'a WaitGroup or a Cond'),
+  network: msg('wait/network', 'the network'),
+  sleep: msg('wait/sleep', 'a sleep'),
+};
