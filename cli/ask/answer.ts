@@ -33,6 +33,7 @@ const questionSchema = z.discriminatedUnion('kind', [
     file: text,
     line: z.int().min(1),
     expression: text.optional(),
+    onlyChanges: z.boolean().optional(),
     limit: z.int().min(0).optional(),
   }),
 ]);

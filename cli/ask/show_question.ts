@@ -52,7 +52,7 @@ export function questionOptions(): Option[] {
     new Option('--to <LAST>', 'the end of the range (a time or an event)').argParser(parseMoment),
     new Option('--failed', 'only the calls that got an error or no response'),
     new Option('--durable', 'only the data that would survive any power loss'),
-    sharedOption('limit', 'the hits of a line; default: 100'),
+    sharedOption('limit', 'the changes of a value; default: 100'),
     ...traceOptions(),
     etcdOption(),
   ];
@@ -119,7 +119,15 @@ function parseQuestion(
     case 'value': {
       const [, file, line] = /^(.+?):([1-9]\d*)(?::\d+)?$/.exec(subject) ?? [];
       return file
-        ? { kind, ...period, file, line: Number(line), expression: text || undefined, limit }
+        ? {
+            kind,
+            ...period,
+            file,
+            line: Number(line),
+            expression: text || undefined,
+            onlyChanges: true,
+            limit,
+          }
         : undefined;
     }
   }
@@ -163,7 +171,8 @@ function* remarksOn(answer: ShownAnswer, subject: string, flags: QuestionFlags):
   if (answer.kind !== 'value') return;
   if (answer.hits.length > 0 && answer.hits.every(({ value, error }) => error ?? value === 'undefined'))
     yield 'Values are read before the line runs. Leave out the expression to list the variables there.';
-  const times = plural(answer.hits.length, 'time');
+  const times = plural(answer.count, 'time');
+  if (answer.count > answer.hits.length) yield 'Only changes are shown.';
   if (answer.isTruncated)
     yield `${subject} ran more than ${times}. For the others, use --from, --machine or --limit.`;
   else yield `${subject} ${answer.hits.length === 0 ? 'never ran' : `ran ${times}`} ${scope}.`;

@@ -6,6 +6,7 @@ import { existsSync, realpathSync } from 'node:fs';
 import { basename, isAbsolute, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Script } from 'node:vm';
+import { getOrInsert } from '../../core/base/maps.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { nearName } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -55,6 +56,16 @@ function checkQuestion({ file, expression }: ValueQuestion): void {
   }
 }
 
+/** A file that the question may mean. */
+interface Candidate {
+  hasCode: boolean;
+  /** The hits to return, and the number of all. */
+  readonly hits: Hit[];
+  count: number;
+  /** By machine: its last values, as JSON. */
+  readonly lastValues: Map<number, string>;
+}
+
 class LineHits implements HitCollector {
   private readonly replay: Replay;
   private readonly question: ValueQuestion;
@@ -63,8 +74,8 @@ class LineHits implements HitCollector {
   private readonly isInPeriod: ReturnType<typeof periodFilter>;
   private readonly fromNs: number;
   private readonly loaded = new Set<string>();
-  /** The files that the question may mean, by path. */
-  private readonly candidates = new Map<string, { hasCode: boolean; readonly hits: Hit[] }>();
+  /** By path. */
+  private readonly candidates = new Map<string, Candidate>();
   private loopedAtNs: number | undefined;
   private isDone = false;
 
@@ -91,18 +102,23 @@ class LineHits implements HitCollector {
     for (const { path, hasBreakpoint } of sources) {
       this.loaded.add(path);
       if (!namesPath(this.question.file, path)) continue;
-      const { hasCode = false, hits = [] } = this.candidates.get(path) ?? {};
-      this.candidates.set(path, { hasCode: hasCode || hasBreakpoint, hits });
+      getOrInsert(this.candidates, path, emptyCandidate).hasCode ||= hasBreakpoint;
     }
   }
 
   addHit(machine: number, { path, stack, evaluation }: RawHit): boolean {
     const { world } = this.replay.run;
     const place = { ...this.replay.position, machine: world.nameOf(machine) };
-    const hits = this.candidates.get(path)?.hits ?? [];
+    const candidate = this.candidates.get(path) ?? emptyCandidate();
+    const { hits, lastValues } = candidate;
     if (evaluation === 'timeout') this.loopedAtNs ??= place.atNs;
-    else if (this.isInPeriod(place))
-      hits.push({ ...place, stack: framesOf(stack).map(({ source }) => source), ...evaluation });
+    else if (this.isInPeriod(place)) {
+      const values = JSON.stringify(evaluation);
+      if (this.question.onlyChanges !== true || lastValues.get(machine) !== values)
+        hits.push({ ...place, stack: framesOf(stack).map(({ source }) => source), ...evaluation });
+      lastValues.set(machine, values);
+      if (hits.length <= this.limit) candidate.count++;
+    }
     this.isDone ||= evaluation === 'timeout' || (hits.length > this.limit && this.bestPaths().includes(path));
     if (this.isDone) world.stop();
     return !this.isDone;
@@ -126,6 +142,7 @@ class LineHits implements HitCollector {
     return {
       kind: 'value',
       hits: found.hits.slice(0, this.limit),
+      count: found.count,
       isTruncated: found.hits.length > this.limit,
     };
   }
@@ -155,6 +172,8 @@ class LineHits implements HitCollector {
     return similar.length === 0 ? problem : `${problem} It loaded ${listPaths(similar)}.`;
   }
 }
+
+const emptyCandidate = (): Candidate => ({ hasCode: false, hits: [], count: 0, lastValues: new Map() });
 
 const listPaths = (paths: readonly string[]): string =>
   describeNames(paths.map((path) => relative('.', path)));

@@ -4,6 +4,7 @@
  */
 import { Command, Option } from 'commander';
 import { printOut } from '../../core/host/printing.ts';
+import { whenLoaded } from '../../sim/load/still_loading.ts';
 import { wrapped } from '../../sim/report/format.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 
@@ -114,7 +115,8 @@ export class CliCommand extends Command {
    */
   runs(handler: (...args: never[]) => ExitCode): this {
     return this.action(() => {
-      this.outcome.code = handler(...([...this.processedArgs, this.optsWithGlobals()] as never[]));
+      const args = [...this.processedArgs, this.optsWithGlobals()] as never[];
+      this.outcome.code = whenLoaded(() => handler(...args));
     });
   }
 

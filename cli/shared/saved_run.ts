@@ -25,6 +25,9 @@ export interface SavedRun {
   readonly scenario: string | undefined;
 }
 
+/** A command starts again once a test file with a top-level await has loaded. */
+let announced: string | undefined;
+
 /** Reads a run from its directory or trace. Without a name, reads the last failure. Throws UsageError. */
 export function readRun(name: string | undefined): SavedRun {
   const path = name === undefined ? traceOfLastFailure() : traceAt(name);
@@ -34,7 +37,7 @@ export function readRun(name: string | undefined): SavedRun {
     throw new UsageError(
       `${path} was the last failure, but a run without a violation has replaced it. Name a run's directory.`,
     );
-  if (name === undefined) printError(`Using the last failure: ${path}\n`);
+  if (name === undefined && path !== announced) printError(`Using the last failure: ${(announced = path)}\n`);
   const scenario =
     file.info.options.source && ignoringErrors(() => addressInProject(readScenario(dirname(path))));
   return { path, file, scenario };

@@ -44,6 +44,8 @@ export function headersOf(path: string): OutgoingHttpHeaders {
   return {
     'content-type': contentTypes[extname(withIndex(path))] ?? 'application/octet-stream',
     'x-content-type-options': 'nosniff',
+    // Another site could otherwise load a scenario's bundle with a script tag, and read its functions.
+    'cross-origin-resource-policy': 'same-origin',
     'cache-control': 'no-cache',
   };
 }

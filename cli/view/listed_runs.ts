@@ -3,10 +3,11 @@
  * untrusted as a trace. So the file that they name is loaded only if they were written in this very
  * directory and it is in the project, or if the user names it too.
  */
-import { existsSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
+import { traceFileName } from '../../sim/files/run_files.ts';
 import { stampOf } from '../../sim/files/run_records.ts';
 import { isWithin } from '../../sim/load/fingerprint.ts';
 import { parseTestPath } from '../../sim/load/test_file.ts';
@@ -50,8 +51,7 @@ export function findListedRun(
   const run = tally?.listed[request.run];
   if (tally === undefined || run?.digest !== request.digest)
     throw new UsageError(`Other results have replaced those in ${path}. Reload the page.`);
-  if (run.saved !== undefined && isWithin(resolve(path, run.saved), resolve(path)))
-    return join(path, run.saved);
+  if (run.saved !== undefined && hasTraceWithin(join(path, run.saved), path)) return join(path, run.saved);
   const checkout = checkoutOf(run.options);
   if (checkout !== undefined && !isOwn && flags.etcd !== checkout) throw untrusted('--etcd', checkout);
   const { address = name, tolerated } = tally;
@@ -64,6 +64,12 @@ export function findListedRun(
   throw new UsageError(
     `${file}: no such file. Start \`detcd view\` in the directory in which the runs started.`,
   );
+}
+
+/** Whether a run's trace is inside a directory, after all symbolic links. */
+function hasTraceWithin(run: string, directory: string): boolean {
+  const trace = ignoringErrors(() => realpathSync(join(run, traceFileName)));
+  return trace !== undefined && isWithin(trace, realpathSync(directory));
 }
 
 function untrusted(flag: string, path: string): UsageError {

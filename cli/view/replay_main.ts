@@ -6,6 +6,7 @@ import { isAnnotation } from '../../sim/faults/schedule.ts';
 import { writeTrace } from '../../sim/files/run_files.ts';
 import type { LoadedRequest } from '../../sim/load/loader.ts';
 import { changesBetween } from '../../sim/load/recorded_run.ts';
+import { whenLoaded } from '../../sim/load/still_loading.ts';
 import { detailed, redacted } from '../../sim/report/explained_run.ts';
 import { redactorOf } from '../../sim/report/redaction.ts';
 import { runScenario } from '../../sim/run/run.ts';
@@ -54,12 +55,12 @@ process.once('message', (job: ReplayJob | RepeatJob) => {
   // The user's modules must not send messages of their own.
   const send = process.send?.bind(process);
   delete process.send;
-  send?.(outcomeOf(job), () => process.exit());
+  void outcomeOf(job).then((outcome) => send?.(outcome, () => process.exit()));
 });
 
-function outcomeOf(job: ReplayJob | RepeatJob): ReplayOutcome {
+async function outcomeOf(job: ReplayJob | RepeatJob): Promise<ReplayOutcome> {
   try {
-    return { result: 'run' in job ? repeat(job) : replay(job) };
+    return { result: await whenLoaded(() => ('run' in job ? repeat(job) : replay(job))) };
   } catch (error) {
     if (!isUsageError(error)) throw error;
     return { problem: error.message };

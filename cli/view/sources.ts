@@ -19,7 +19,10 @@ const goPrefix = '<go> ';
 
 /** Returns the files under the names that they have in stacks. `replayed` must not come from a trace. */
 export function sourcesOf({ origin }: LoadedScenario, replayed: RunInfo): SourceText[] {
-  const names = Object.keys(replayed.fingerprint ?? {});
+  // The value `file` means that the run has only asked whether a file exists.
+  const names = Object.entries(replayed.fingerprint ?? {}).flatMap(([name, value]) =>
+    value === 'file' ? [] : name,
+  );
   const pathOf = (name: string): string => resolve(origin.code.folder, name);
   // Only the stacks name the sources of compiled code.
   const scripts = [...names.map(pathOf), ...namedPaths()]
@@ -47,7 +50,8 @@ function goFilesIn(directory: string, importPath: string): SourceText[] {
   return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
     const [path, file] = [join(directory, entry.name), `${importPath}/${entry.name}`];
     if (/^[._]|^(?:vendor|testdata|node_modules)$|_test\.go$/.test(entry.name)) return [];
-    if (entry.isDirectory()) return goFilesIn(path, file);
+    // A directory with a go.mod is another module.
+    if (entry.isDirectory()) return existsSync(join(path, 'go.mod')) ? [] : goFilesIn(path, file);
     return entry.isFile() && file.endsWith('.go') ? { file, text: readOpened(path, String) } : [];
   });
 }

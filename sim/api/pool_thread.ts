@@ -19,6 +19,7 @@ import type {
   SeedReply,
   SeedTask,
 } from '../pool/worker_pool.ts';
+import { StillLoading, whenLoaded } from '../load/still_loading.ts';
 import { consoleOfSeed } from '../pool/seed_console.ts';
 
 const { port, completed } = workerData as PoolThreadData;
@@ -38,14 +39,15 @@ function replyTo({ scenario, base, candidate, target, eventsMax }: CandidateTask
     const replay = unwatched(() => simulate(request, candidate, eventsMax));
     const { outcome, file } = candidateResultOf(replay, target);
     return { outcome, bytes: file && encodeRunFile(file) };
-  } catch {
+  } catch (error) {
+    if (error instanceof StillLoading) throw error;
     // The shrinker then runs the candidate itself, and gets the error if the candidate is its cause.
     return null;
   }
 }
 
 /* oxlint-disable unicorn/require-post-message-target-origin */
-parentPort?.on('message', (task: SeedTask | CandidateTask) => {
+function perform(task: SeedTask | CandidateTask): void {
   if (task.kind === 'candidate') port.postMessage(replyTo(task));
   else {
     const scenario = scenarioOf(task.scenario);
@@ -71,4 +73,6 @@ parentPort?.on('message', (task: SeedTask | CandidateTask) => {
   Atomics.add(completed, 0, 1);
   Atomics.notify(completed, 0);
   saveCodeCache();
-});
+}
+
+parentPort?.on('message', (task: SeedTask | CandidateTask) => void whenLoaded(() => perform(task)));

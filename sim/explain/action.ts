@@ -129,7 +129,8 @@ export function momentOf(trace: Trace, event: number): Moment {
 /** Returns the moment just after the last trace event of a time. */
 export function momentAfter(trace: Trace, atNs: number): Moment {
   const event = trace.timesNs.subarray(0, trace.length).findLastIndex((each) => each <= atNs);
-  return { atNs, order: event + 0.5, cause: -1 };
+  // The recorder's moments between two events come later.
+  return { atNs, order: event + 1e-7, cause: -1 };
 }
 
 /** Returns the last trace event at or before an order. Something without an event of its own links to it. */

@@ -35,7 +35,8 @@ export function connectionsOf(
   const statesAtSnapshot = new Map(openSockets.map((state) => [keyOf(state), state]));
   const messages = all.filter((each): each is MessageAction => each.kind === 'message' && each.order < order);
   const byStream = groupBy(messages, ({ stream }) => stream);
-  const isProbe = ({ local, remote }: SocketState): boolean => recorder.probes.has(local) || recorder.probes.has(remote);
+  const isProbe = ({ local, remote }: SocketState): boolean =>
+    recorder.probes.has(local) || recorder.probes.has(remote);
   const sockets = recorder.sockets.filter((each) => each.order < order && !isProbe(each.inspect()));
   return sockets.map((opened) => {
     // The run is over, so this is the socket's final state. The snapshot has only the open sockets.

@@ -16,7 +16,10 @@ export function runWithoutFaults(
   const sameViolationIn = ({ verdict }: Outcome) =>
     verdict?.violations.find((each) => violationKey(each) === violationKey(violation));
   // Without its settings, a run that a long outage has extended could end before the failure.
-  const outcome = budget.outcomeOf(schedule.filter(isSetting), (soFar) => sameViolationIn(soFar) !== undefined);
+  const outcome = budget.outcomeOf(
+    schedule.filter(isSetting),
+    (soFar) => sameViolationIn(soFar) !== undefined,
+  );
   if (outcome === undefined) return undefined;
   // The recovery phase may inject faults of its own.
   const { firstFaultNs = Infinity, verdict } = outcome;

@@ -28,10 +28,10 @@ export function crashActions(run: RunActions, violation: Violation): Action[] {
 }
 
 /**
- * Returns the last few distinct warnings before a crash, each at its first occurrence. Those of the previous
- * process count too, because it may have left damaged files behind.
+ * Returns the last few distinct warnings before a crash or another action, each at its first occurrence.
+ * Those of the previous process count too, because it may have left damaged files behind.
  */
-function lastWarnings({ all, capture: { trace } }: RunActions, crash: Crash): Action[] {
+export function lastWarnings({ all, capture: { trace } }: RunActions, crash: Omit<Crash, 'atNs'>): Action[] {
   const before = all.filter(({ lane, order }) => lane === crash.lane && order < crash.order);
   const starts = before.filter((action) => isProcessChange(action, 'start', 'restart'));
   const previousStartOrder = starts.at(-2)?.order ?? 0;
@@ -51,7 +51,9 @@ function endedConnection(run: RunActions, crash: Crash): Action[] {
       : msg('crash/peer', '{address} closes the connection', { address });
     const code = state.failure;
     const label =
-      code === null ? closed : msg('crash/connection', 'its connection with {address} fails: {code}', { address, code });
+      code === null
+        ? closed
+        : msg('crash/connection', 'its connection with {address} fails: {code}', { address, code });
     const moment = momentAfter(run.capture.trace, atNs);
     // The crash may be in the same instant.
     const order = Math.min(moment.order, crash.order - 0.5);

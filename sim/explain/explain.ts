@@ -24,13 +24,7 @@ import { eventsOf } from '../search/budget.ts';
 import { Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { CapturedDetail, EventDetail } from '../trace/detail.ts';
-import type {
-  ExplainedFault,
-  Explanation,
-  PassingRun,
-  SourceExcerpt,
-  Step,
-} from '../trace/explanation.ts';
+import type { ExplainedFault, Explanation, PassingRun, SourceExcerpt, Step } from '../trace/explanation.ts';
 import type { SourceFile, SourceLine, Violation } from '../trace/violation.ts';
 import {
   type Action,

@@ -28,6 +28,7 @@ const continuationLine = /^[\s}\]]/;
 const debugLine = /^\W*(?:debug|info|trace)\b/i;
 /** Pino and Bunyan number their levels: 40 is a warning, 50 an error, and 60 fatal. */
 const warningLine = /^\W*warn|"level":(?:"(?:warn|error)|[456]0\b)/i;
+const warningLevel = /^\W*(?:WARN|ERROR|FATAL)/;
 const timestampPrefix = /^\d{4}[-/]\d\d[-/]\d\d[T ][\d:.]+\S*\s+/;
 
 /** Whether an action is the first line of a warning or an error in a program's log. */
@@ -35,11 +36,11 @@ export function isWarning(trace: Trace, action: Action): boolean {
   const event = action.events[0] as number;
   // A line can also come from another kind of event, which has no level.
   if (action.kind !== 'log' || trace.kinds[event] !== Kind.log) return false;
-  const text = contentOf(action);
+  const text = contentOf(action).replace(timestampPrefix, '');
   // The level alone would mislead, because programs also write their debug output to stderr.
   if (continuationLine.test(text) || debugLine.test(text)) return false;
   const level = logLevelNames[trace.arg(event, argument('log', 'level'))];
-  return level === 'warning' || level === 'error' || warningLine.test(text);
+  return level === 'warning' || level === 'error' || warningLine.test(text) || warningLevel.test(text);
 }
 
 /** Returns a logged error, or the line that a process logged as it exited, without the logger's timestamp. */

@@ -10,6 +10,7 @@
  * A lane is the number of a machine or a client.
  */
 import { groupBy } from '../base/group_by.ts';
+import { noFailure } from '../run/machines/process.ts';
 import { noLivelock } from '../run/normal/traffic.ts';
 import type { FaultGroup } from '../trace/fault_groups.ts';
 import { argument, statusNames } from '../trace/kinds.ts';
@@ -43,7 +44,9 @@ type Series = readonly [Action, ...Action[]];
 export function lacksProgress({ run, violation, isExplainedByService }: Failure): boolean {
   if (isExplainedByService) return false;
   if (violation.kind === 'liveness' || violation.subject?.kind === 'process:crashLoop') return true;
-  return run.capture.recorder.snapshots.get(violation.id)?.atNs === violation.atNs;
+  return (
+    violation.id === noFailure.id && run.capture.recorder.snapshots.get(violation.id)?.atNs === violation.atNs
+  );
 }
 
 /** Selects the actions and faults to show for a failure that `lacksProgress`. */
@@ -61,14 +64,20 @@ export function selectLiveness(failure: Failure): Selection {
   const isInvolved = (action: Action): boolean => lanesOf(action).some((lane) => lanes.has(lane));
 
   const isSince = (action: Action): boolean => action !== progress && endOf(action) >= sinceNs;
-  const failures = seriesOf(run, failuresAmong(run, actions, endNs).filter(isSince));
+  const errors = new Set(failuresAmong(run, actions, endNs).filter(isSince));
+  const failures = seriesOf(run, [...errors]);
   const isLasting = (series: Series): boolean => (series.at(-1) as Action).atNs >= lateNs;
   const first = progress && failures.find(([action]) => isInvolved(action));
+  // Many programs report their errors on stdout, where a line has no level.
+  const lines = actions.filter(
+    (action) => action.kind === 'log' && !errors.has(action) && isInvolved(action),
+  );
+  const newLine = seriesOf(run, lines).find((each) => isSince(each[0]) && isLasting(each));
   const series = [
     ...loopOf(failure, actions),
     ...sortByPreference(
       // Without a known start of the trouble, the latest failures say most.
-      progress === undefined ? failures.toReversed() : failures,
+      [...(progress === undefined ? failures.toReversed() : failures), ...(newLine ? [newLine] : [])],
       (each) => each === first,
       isLasting,
       ([action]) => isInvolved(action),
@@ -184,10 +193,13 @@ function seriesOf({ capture }: RunActions, actions: readonly Action[]): Series[]
   return [...groupBy(actions, keyOf).values()];
 }
 
-/** Returns an action's content without a request's body, or a log line's timestamp. */
+/** Returns an action's content without a request's query and body, or a log line's timestamp. */
 function headOf(action: Action): string {
   if (action.kind === 'log') return action.summary;
-  return (action.kind === 'message' && action.request.payload?.title) || contentOf(action);
+  return ((action.kind === 'message' && action.request.payload?.title) || contentOf(action)).replace(
+    /\?\S*/,
+    '',
+  );
 }
 
 /** Counts a series, and tells whether its rows would all read the same. */
@@ -209,8 +221,7 @@ function faultsAround(
   const anchorNs = progressNs ?? symptomNs;
   const faults = faultGroups.filter(({ atNs }) => atNs <= violation.atNs);
   const lastNs = Math.max(symptomNs, faults.find(({ atNs }) => atNs >= anchorNs)?.atNs ?? 0);
-  const distanceOf = ({ atNs, endNs = atNs }: FaultGroup): number =>
-    Math.max(0, atNs - anchorNs, anchorNs - endNs);
+  const distanceOf = ({ atNs }: FaultGroup): number => Math.abs(atNs - anchorNs);
   const nearestFirst = faults
     .filter(({ atNs }) => atNs <= lastNs)
     .sort((a, b) => distanceOf(a) - distanceOf(b) || b.event - a.event);

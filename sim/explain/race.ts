@@ -33,7 +33,11 @@ export function raceActions({ all, capture }: RunActions, endNs: number): Action
       .slice(0, overtakingsMax)
       .map((other) => {
         const place = placeOf(other.source);
-        return noteAt(other, 'service', msg('explain/overtakes', 'another goroutine reaches {place}', { place }));
+        return noteAt(
+          other,
+          'service',
+          msg('explain/overtakes', 'another goroutine reaches {place}', { place }),
+        );
       });
     if (rows.length > 0) return [stall, ...rows];
   }

@@ -50,7 +50,10 @@ export class ReplayBudget {
   }
 
   /** Returns the outcome of the run with other faults, unless the budget is used up. */
-  outcomeOf(faultSchedule: readonly ScheduledFault[], isDecided: (soFar: Outcome) => boolean): Outcome | undefined {
+  outcomeOf(
+    faultSchedule: readonly ScheduledFault[],
+    isDecided: (soFar: Outcome) => boolean,
+  ): Outcome | undefined {
     return this.runOptional(faultSchedule, { isDecided })?.outcome;
   }
 
@@ -58,10 +61,7 @@ export class ReplayBudget {
    * Spends one replay, if any is left, on the failing run's inputs with another schedule. A known outcome is
    * reused, unless it is a pass and `options.capture` asks for a recording of its messages.
    */
-  private runOptional(
-    faultSchedule: readonly ScheduledFault[],
-    options: ReplayOptions,
-  ): Replay | undefined {
+  private runOptional(faultSchedule: readonly ScheduledFault[], options: ReplayOptions): Replay | undefined {
     if (this.left <= 0) return undefined;
     const edited = { ...caseOf(this.failing.info), faultSchedule };
     const known = this.replayer.known(edited);

@@ -253,7 +253,9 @@ function processActions(capture: Capture): LocalAction[] {
   return [...changes].map(([event, change]): LocalAction => {
     const action = { kind: 'process' as const, ...actionAt(capture, event), change };
     // Node exits when its event loop is empty, even if an `await` is still pending.
-    const idle = capture.recorder.idleExits.find(({ lane, atNs }) => lane === action.lane && atNs === action.atNs);
+    const idle = capture.recorder.idleExits.find(
+      ({ lane, atNs }) => lane === action.lane && atNs === action.atNs,
+    );
     if (change.kind !== 'exit' || idle?.awaited === undefined) return action;
     return { ...action, change: { kind: 'exit', isIdle: true }, source: idle.awaited };
   });

@@ -3,11 +3,11 @@
  * actions with a score, and the best ones fill the rows:
  *
  *     evidence      what the violation cites, or else what its property read
- *     runtime       what the runtime knows about a crash or a race (crash.ts, race.ts)
+ *     runtime       what the runtime knows about a crash, a race or a dead connection
  *     errors        each program's first error that lasts (first_error.ts)
  *     causes        the ancestors of the evidence, and what went wrong among its descendants
  *     faults        for each fault, what it interrupted, the first message that it disrupted, and the retry
- *     services      the services' events, above all those that mention an id from a selected action
+ *     services      the services' events that mention an id from a selected action
  *     stalls        the last goroutines that a `preempt` fault stalled
  *     values        the few other actions that mention a value from the violation
  *     transactions  the SQL transactions behind the evidence, and their rivals (transactions.ts)
@@ -46,7 +46,7 @@ import {
   outcomeOf,
   shapeOf,
 } from './action.ts';
-import { crashActions } from './crash.ts';
+import { crashActions, lastWarnings } from './crash.ts';
 import type { Failure } from './failure.ts';
 import { findLastingError } from './first_error.ts';
 import { lastOfEach, sortByPreference } from './lists.ts';
@@ -54,6 +54,7 @@ import { raceActions } from './race.ts';
 import type { RunActions } from './run_actions.ts';
 import { disrupts, interruptsProcess, suspectFaults } from './suspect_faults.ts';
 import { isBegin, Transactions } from './transactions.ts';
+import { deadConnections } from './waits.ts';
 
 /** The actions and faults that an explanation shows. */
 export interface Selection {
@@ -93,30 +94,23 @@ const Score = {
   /** From this score on, an action is shown even if there is no room. */
   firstDifference: 92,
   transaction: 88,
-  rivalTransaction: 87,
   readByProperty: 84,
   onNamedMachine: 84,
   relatedEvent: 83,
   disrupted: 80,
-  eventLeadingToCited: 70,
   retry: 68,
   mentionsValue: 64,
   beforeFault: 62,
   /** Below this score, an action is only background, and is left out if a similar one is shown. */
   effect: 60,
-  lastAction: 58,
   afterFault: 56,
-  background: 50,
   /** An action with a lower score is left out even if there is room. */
   min: 40,
 } as const;
 
 /** The score that an action loses against the one from which a rule has reached it. */
 const Penalty = {
-  /** Only keeps the order of a list. */
-  tieBreak: 1,
   perFault: 3,
-  perRead: 5,
   /** For each step along a chain of causes or a sequence. */
   perStep: 7,
   consequence: 12,
@@ -125,9 +119,6 @@ const Penalty = {
   ordinaryEffect: 32,
   ordinaryInSameTurn: 50,
 } as const;
-
-/** The score that a program's last action gains if something went wrong with it. */
-const disruptionBonus = 14;
 
 /** Selects the actions and faults to show for a failure. */
 export function selectSafety(failure: Failure): Selection {
@@ -156,13 +147,11 @@ class Selector {
 
   /** Applies the rules, and fills the rows. Later rules build on the nominations of earlier ones. */
   select(): Selection {
-    const { accounts, isExplainedByService, violation } = this.failure;
+    const { accounts, isExplainedByService } = this.failure;
     // A service's account already has the cause, so the rules that only guess at one would add noise.
     const needsGuesses = !isExplainedByService;
     const citesNothing = this.cited.length === 0;
-    const ofRuntime = needsGuesses
-      ? [...crashActions(this.run, violation), ...raceActions(this.run, violation.atNs)]
-      : [];
+    const ofRuntime = needsGuesses ? this.runtimeActions() : [];
     this.nominateEach([...accounts.steps, ...ofRuntime], Score.reported);
     for (const action of this.cited) this.addEvidence(action, Score.cited);
     if (needsGuesses) this.addLastingErrors();
@@ -177,14 +166,21 @@ class Selector {
     const faultGroups = suspectFaults(this.failure, [...this.scores.keys()], this.end.atNs);
     if (needsGuesses) {
       faultGroups.forEach((fault, position) => this.addConsequences(fault, position * Penalty.perFault));
-      // With no better lead, show where each program stopped.
-      if (citesNothing && ofRuntime.length === 0) this.addLastActions();
+      if (this.scores.size === 0) this.addLastActions();
       this.addServiceEvents(faultGroups);
     }
     this.addStalls();
     this.nominate(this.failure.passing?.difference?.failing, Score.firstDifference);
     const actions = this.fillRows(rowsMax - faultGroups.length);
     return { actions, evidence: this.evidence, faultGroups, endNs: this.end.atNs };
+  }
+
+  /** Returns what the runtimes know about a crash or a race, or else a dead connection at a final check. */
+  private runtimeActions(): Action[] {
+    const { run, violation } = this.failure;
+    const snapshot = this.cited.length === 0 ? run.capture.recorder.snapshots.get(violation.id) : undefined;
+    const dead = snapshot === undefined ? [] : deadConnections(run, snapshot).slice(0, 1);
+    return [...crashActions(run, violation), ...raceActions(run, violation.atNs), ...dead];
   }
 
   private startsByViolationEnd({ atNs, order }: Action): boolean {
@@ -219,23 +215,25 @@ class Selector {
     return this.actions.filter((action) => action.lane === lane);
   }
 
-  /** Nominates each program's first error that lasts. */
+  /** Nominates each program's first error that lasts, and the last ones before the first cited line. */
   private addLastingErrors(): void {
+    const [line] = this.cited.filter(({ kind }) => kind === 'log').sort(byOrder);
+    if (line !== undefined) this.nominateEach(lastWarnings(this.run, line), Score.disrupted);
     for (const own of groupBy(this.actions, ({ lane }) => lane).values())
       this.nominate(findLastingError(this.run, own, this.run.capture.world.healedNs)[0], Score.disrupted);
   }
 
   // --- Evidence and its causes
 
-  /** Marks an action as evidence, and nominates it. Its causes and effects are scored from `contextScore`. */
-  private addEvidence(action: Action, score: number, contextScore = score): void {
+  /** Marks an action as evidence, and nominates it with its causes and effects. */
+  private addEvidence(action: Action, score: number): void {
     this.evidence.add(action);
     this.nominate(action, score);
     // The cause of a client's operation is just its previous operation, which explains nothing.
-    if (action.operation === undefined) this.addCauses(action, contextScore - Penalty.context);
+    if (action.operation === undefined) this.addCauses(action, score - Penalty.context);
     // The rest of this turn of the event loop. Each action's penalty depends on whether it is disrupted.
-    this.addRestOfTurn(action, contextScore);
-    this.addEffects(action, contextScore - Penalty.consequence, effectDepthMax);
+    this.addRestOfTurn(action, score);
+    this.addEffects(action, score - Penalty.consequence, effectDepthMax);
   }
 
   /** Nominates the later actions of the same turn of the event loop, above all those that went wrong. */
@@ -259,7 +257,7 @@ class Selector {
       const score = firstScore - distance * Penalty.perStep;
       this.nominate(cause, score);
       // The receiver may have been acting on any message that arrived in the same socket read.
-      this.nominateEach(this.readTogetherWith(cause).slice(-examplesMax), score - Penalty.tieBreak);
+      this.nominateEach(this.readTogetherWith(cause).slice(-examplesMax), score);
     }
   }
 
@@ -283,12 +281,8 @@ class Selector {
 
   /** Nominates the log lines and file changes that the property read. They stand in for cited evidence. */
   private addReads(): void {
-    const read = this.actionsRead();
-    for (const [position, action] of likelyEvidence(read, this.failure).entries()) {
-      // All guesses score the same, but the causes and effects of a less likely one score lower.
-      const contextScore = Score.readByProperty - position * Penalty.perRead;
-      this.addEvidence(action, Score.readByProperty, contextScore);
-    }
+    for (const action of likelyEvidence(this.actionsRead(), this.failure))
+      this.addEvidence(action, Score.readByProperty);
   }
 
   /** Returns the lines of the log topics, and the changes to the files, that the violated property read. */
@@ -347,8 +341,8 @@ class Selector {
     const { suspects, rivals } = transactions.select({ evidence: [...this.evidence], queries, mentions });
     // A bare BEGIN says least about its transaction, so it is the first to lose its row.
     const penaltyOf = (action: Action): number => (isBegin(action) ? Penalty.context : 0);
-    for (const action of suspects) this.nominate(action, Score.transaction - penaltyOf(action));
-    for (const action of rivals) this.nominate(action, Score.rivalTransaction - penaltyOf(action));
+    for (const action of [...suspects, ...rivals])
+      this.nominate(action, Score.transaction - penaltyOf(action));
     // If the property queried the database, the transactions explain more than anything nominated so far.
     const restsOnQueries = queries.length > 0 && this.cited.length === 0;
     if (restsOnQueries && suspects.length > 0) this.demoteAllBut([...suspects, ...rivals]);
@@ -357,20 +351,16 @@ class Selector {
   /** Lowers the scores of the other nominated actions, so that they only fill spare rows. */
   private demoteAllBut(kept: readonly Action[]): void {
     for (const [action, score] of this.scores)
-      if (!kept.includes(action)) this.scores.set(action, Math.min(score, Score.background));
+      if (!kept.includes(action)) this.scores.set(action, Math.min(score, Score.min));
   }
 
-  /** Nominates the last action and its causes for each program that is involved, or for all if none is. */
+  /** Nominates each program's last action. It is for a failure about which nothing else is known. */
   private addLastActions(): void {
-    const involved = this.involvedLanes();
-    const programActions = this.actions.filter(
-      ({ lane, kind }) => !this.run.internalLanes.has(lane) && kind !== 'service',
+    const ofPrograms = this.actions.filter(({ lane }) => !this.run.internalLanes.has(lane));
+    this.nominateEach(
+      lastOfEach(ofPrograms, ({ lane }) => lane),
+      Score.effect,
     );
-    for (const last of lastOfEach(programActions, ({ lane }) => lane)) {
-      if (involved.size > 0 && !involved.has(last.lane)) continue;
-      this.nominate(last, Score.lastAction + (isDisrupted(last) ? disruptionBonus : 0));
-      this.addCauses(last, Score.lastAction - Penalty.perStep);
-    }
   }
 
   // --- Faults and services
@@ -451,12 +441,6 @@ class Selector {
     const afterFault = events.filter(({ atNs }) => faults.some((fault) => fault.atNs <= atNs));
     // The best link is an event that shares an id, such as a lease's, with a nominated action.
     this.nominateEach(this.eventsRelatedById(afterFault).slice(0, examplesMax), Score.relatedEvent);
-    // Without evidence, a property is likely to be about the state that the last events describe.
-    if (this.evidence.size === 0) this.nominateEach(events.slice(-examplesMax), Score.lastAction);
-    // The first events after a fault are likely to be its effects. They are only background, unless there
-    // is a cited action that they may have led to.
-    const score = this.cited.length > 0 ? Score.eventLeadingToCited : Score.background;
-    this.nominateEach(afterFault.slice(0, examplesMax), score);
   }
 
   /** Returns the events that share an id, such as a lease's, with an important nominated action. */

@@ -157,7 +157,9 @@ export function layOut(
   const faults = faultGroups.map((faultGroup) => faultStep(layout, faultGroup));
   const names = nameTransactions(actions);
   const steps = actions
-    .flatMap((action) => withRepeats(layout, action, stepsOf(layout, action, separatorsFor(action, actions, faults))))
+    .flatMap((action) =>
+      withRepeats(layout, action, stepsOf(layout, action, separatorsFor(action, actions, faults))),
+    )
     .map((placed) => withTransactionName(placed, names));
   const rows = [...steps, ...faults].sort(byOrder);
   // A routine row is a response that simply arrived. Such rows are the first to go if room is short.
@@ -209,7 +211,9 @@ function extentOf(layout: Layout, fault: FaultGroup): Pick<FaultStep, 'label' | 
   if (endNs > layout.endNs) return { label };
   if (roundToMs(endNs) > roundToMs(atNs)) return { label, endNs };
   const restarts = kind === 'crash' || kind === 'kill' || kind === 'stop';
-  return { label: restarts ? msg('explain/restarts-at-once', '{fault}; restarts at once', { fault: label }) : label };
+  return {
+    label: restarts ? msg('explain/restarts-at-once', '{fault}; restarts at once', { fault: label }) : label,
+  };
 }
 
 /** Returns the time until which a fault is shown, if it ends. A partition ends when its first link heals. */
@@ -367,7 +371,8 @@ function responseStep(layout: Layout, action: MessageAction, response: Leg, arro
     to: from,
     atNs: response.atNs,
   };
-  const hasSucceeded = step.fate.status === 'delivered' && action.failure === undefined && !isErrorResponse(action);
+  const hasSucceeded =
+    step.fate.status === 'delivered' && action.failure === undefined && !isErrorResponse(action);
   // A routine row may be left out. SQL results and evidence never are, because their content matters.
   const isRoutine = hasSucceeded && action.sql === undefined && !layout.evidence.has(action);
   return { order: response.order, action, legs: [response], step, isRoutine };

@@ -5,7 +5,15 @@
  */
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { BlockedTask, Moment, Snapshot } from '../run/world/snapshot.ts';
-import { abridge, type Action, byOrder, isHousekeeping, type MessageAction, momentAfter, noteAt } from './action.ts';
+import {
+  abridge,
+  type Action,
+  byOrder,
+  isHousekeeping,
+  type MessageAction,
+  momentAfter,
+  noteAt,
+} from './action.ts';
 import { placeOf } from './action_text.ts';
 import { type Connection, connectionsOf } from './connections.ts';
 import { lastOfEach, sortByPreference } from './lists.ts';
@@ -30,27 +38,32 @@ export function endlessWaits(run: RunActions, snapshot: Snapshot, filter: WaitFi
   const open = connections.filter(({ isOpen }) => isOpen);
   const tasks = snapshot.processes
     .filter(({ lane }) => !run.internalLanes.has(lane))
-    .flatMap(({ lane, tasks: own }) => own.flatMap((task) => (task.since ? { ...task, ...task.since, lane } : [])))
+    .flatMap(({ lane, tasks: own }) =>
+      own.flatMap((task) => (task.since ? { ...task, ...task.since, lane } : [])),
+    )
     .filter((task) => task.atNs <= untilNs && (task.atNs >= sinceNs || isContended(task)))
     // A library's own promises cannot be told from its background work.
     .filter(({ isInLibrary, reason }) => !isInLibrary || reason !== 'promise')
     .sort(byOrder);
   // The first that waits at a line stands for the others.
-  const distinct = lastOfEach(tasks.toReversed(), ({ lane, source }) => `${lane} ${placeOf(source)}`).sort(byOrder);
+  const distinct = lastOfEach(tasks.toReversed(), ({ lane, source }) => `${lane} ${placeOf(source)}`).sort(
+    byOrder,
+  );
   // Later requests on a connection usually queue behind its oldest.
   const calls = open
+    .filter(({ state }) => !state.isAccepted)
     .flatMap(({ sent }) => sent.find((call) => isPending(call, snapshot) && call.atNs >= sinceNs) ?? [])
     .filter(({ atNs }) => atNs <= untilNs)
     .sort(byOrder);
   const distinctCalls = lastOfEach(calls.toReversed(), ({ lane, source, request }) =>
     [lane, source ? placeOf(source) : request.payload?.title].join(),
   ).sort(byOrder);
-  const deaths = open.flatMap((each) => deathOf(run, each) ?? []).filter(({ atNs }) => atNs >= sinceNs);
+  const deaths = deadConnections(run, snapshot).filter(({ atNs }) => atNs >= sinceNs);
   const uncontended = distinct.filter((task) => !isContended(task));
   const groups = [
     ...distinct.filter(isContended).map(rowsOfTask),
     ...distinctCalls.map((call) => [call, ...whyPending(run, call, connections, snapshot)]),
-    ...lastOfEach(deaths, ({ lane, label }) => `${lane} ${label.message}`).map((death) => [death]),
+    ...deaths.map((death) => [death]),
     ...sortByPreference(uncontended, ({ isInLibrary }) => !isInLibrary).map(rowsOfTask),
   ];
   return sortByPreference(groups, ([first]) => isInvolved(first as Action)).flat();
@@ -61,7 +74,8 @@ const isContended = ({ reason }: BlockedTask): boolean => reason === 'lock' || r
 
 /** Whether a request still needs a response at a moment, or the end of one. */
 function isPending(call: MessageAction, { order }: Moment): boolean {
-  if (call.isUnpaired === true || isHousekeeping(call) || (call.failure?.order ?? Infinity) < order) return false;
+  if (call.isUnpaired === true || isHousekeeping(call) || (call.failure?.order ?? Infinity) < order)
+    return false;
   return call.response?.isUnfinished === true || (call.response?.arrival?.order ?? Infinity) > order;
 }
 
@@ -78,20 +92,38 @@ function whyPending(
   const { lane, sql, request, response } = call;
   const report = run.all.findLast(
     ({ lockWait, order }) =>
-      sql !== undefined && lockWait?.transaction === sql.transaction && order > call.order && order < snapshot.order,
+      sql !== undefined &&
+      lockWait?.transaction === sql.transaction &&
+      order > call.order &&
+      order < snapshot.order,
   );
   if (report?.lockWait === undefined) {
     const label = response?.isUnfinished
       ? msg('wait/response-end', 'never gets the end of that response')
-      : msg('wait/response', 'never gets a response to {call}', { call: abridge(request.summary, callLengthMax) });
+      : msg('wait/response', 'never gets a response to {call}', {
+          call: abridge(request.summary, callLengthMax),
+        });
     const { atNs, order, cause } = response?.isUnfinished ? response : request;
     return [noteAt({ atNs, order, cause, lane }, 'operation', label)];
   }
   const holders = report.lockWait.sessions.flatMap(({ machine, port }) => {
-    const session = connections.findLast(({ state }) => state.local.machine === machine && state.local.port === port);
+    const session = connections.findLast(
+      ({ state }) => state.local.machine === machine && state.local.port === port,
+    );
     return session?.sent.findLast((each) => !isPending(each, snapshot)) ?? [];
   });
   return [report, ...holders];
+}
+
+/** Returns a row for each program and peer with a connection that is open but dead, the clients' first. */
+export function deadConnections(run: RunActions, snapshot: Snapshot): Action[] {
+  const open = connectionsOf(run, snapshot).filter(
+    ({ lane, isOpen }) => isOpen && !run.internalLanes.has(lane),
+  );
+  const deaths = sortByPreference(open, ({ state }) => !state.isAccepted).flatMap(
+    (each) => deathOf(run, each) ?? [],
+  );
+  return lastOfEach(deaths, ({ lane, label }) => `${lane} ${label.message}`);
 }
 
 /** Returns the row of a connection that looks established although nothing can arrive on it, if it is one. */
@@ -101,15 +133,29 @@ function deathOf({ capture: { trace } }: RunActions, { lane, address, opened, st
   const faultNs = isPathBroken ? trace.timesNs[state.faultEvent ?? -1] : undefined;
   const atNs = Math.min(faultNs ?? Infinity, state.peerEndedNs ?? Infinity);
   if (atNs === Infinity) return undefined;
-  const label = msg('wait/dead-connection', 'never notices that its connection with {address} is dead', { address });
-  return { ...noteAt({ ...momentAfter(trace, atNs), lane, source: opened.source }, 'operation', label), label };
+  const label = msg('wait/dead-connection', 'its connection with {address} dies, but stays open', {
+    address,
+  });
+  return {
+    ...noteAt({ ...momentAfter(trace, atNs), lane, source: opened.source }, 'operation', label),
+    label,
+  };
 }
 
 /** Returns the row of a task, and that of the last `Lock` of its mutex if that is known. */
 function rowsOfTask(task: BlockedTask & Moment & { readonly lane: number }): Action[] {
   const { atNs, order, cause, lane, source, inside, lastLock } = task;
-  const what = inside ? msg('wait/inside', '{what} in {place}', { what: awaited[task.reason], place: placeOf(inside) }) : awaited[task.reason];
-  const wait = noteAt({ atNs, order, cause, lane, source }, 'operation', msg('wait/forever', 'never stops waiting for {what}', { what }));
+  const what = inside
+    ? msg('wait/inside', '{what} in {place}', {
+        what: awaited[task.reason],
+        place: placeOf(inside).replace(/.*\//, ''),
+      })
+    : awaited[task.reason];
+  const wait = noteAt(
+    { atNs, order, cause, lane, source },
+    'operation',
+    msg('wait/forever', 'waits until the end for {what}', { what }),
+  );
   if (lastLock === undefined) return [wait];
   const label = lastLock.hasEnded
     ? msg('wait/locker-ended', 'the goroutine that last locked that mutex has ended')

@@ -17,6 +17,7 @@ import { hooksAndMocks, substitutesKey } from '../runtimes/node/bundler_scenario
 import { writeBundle } from './scenario_bundle.ts';
 import { splitParameters } from './parameters.ts';
 import { checkReadable, evaluateBundle, withLoadErrors } from './scenario_file.ts';
+import { StillLoading } from './still_loading.ts';
 import { type LinkedModule, linkModules, type LinkOptions } from './vitest_linker.ts';
 
 /** A `simTest` that a file has declared. */
@@ -74,22 +75,36 @@ export function bundleTestFile(path: string): string {
   return writeBundle(file, resolve(file), 'test');
 }
 
-const testsByBundle = new Map<string, readonly DeclaredTest[]>();
+/** By bundle: a function that returns its tests, or throws. */
+const testsByBundle = new Map<string, () => readonly DeclaredTest[]>();
 
-/** Returns the `simTest`s of a test file. Throws UsageError. */
+/** Returns the `simTest`s of a test file. Throws UsageError. See `whenLoaded` for a top-level await. */
 export function testsIn(path: string, bundle = bundleTestFile(path)): readonly DeclaredTest[] {
-  const tests =
-    testsByBundle.get(bundle) ??
-    withLoadErrors(parseTestPath(path).file, () => collectTests(() => evaluateBundle(bundle)));
-  testsByBundle.set(bundle, tests);
-  return tests;
+  const { file } = parseTestPath(path);
+  if (!testsByBundle.has(bundle)) {
+    const tests = withLoadErrors(file, () => collectTests(() => evaluateBundle(bundle)));
+    if (tests instanceof Promise) {
+      const done = tests.then(
+        (all) => testsByBundle.set(bundle, () => all),
+        (error: unknown) => testsByBundle.set(bundle, () => withLoadErrors(file, throwing(error))),
+      );
+      const message = `${file} has a top-level await, which this caller cannot wait for. ${ownFileHint}`;
+      testsByBundle.set(bundle, throwing(new StillLoading(message, done)));
+    } else testsByBundle.set(bundle, () => tests);
+  }
+  return (testsByBundle.get(bundle) as () => readonly DeclaredTest[])();
 }
 
+const throwing = (error: unknown) => (): never => {
+  throw error;
+};
+
 /**
- * Calls `evaluate`, which evaluates a test file's bundle, and returns the `simTest`s that it declares. Throws
- * UsageError if a suite is async, because it may declare further tests later.
+ * Calls `evaluate`, which evaluates a test file's bundle, and returns the `simTest`s that it declares, or a
+ * promise of them if `evaluate` returns a promise. Throws UsageError if a suite is async, because it may
+ * declare further tests later.
  */
-export function collectTests(evaluate: () => unknown): DeclaredTest[] {
+export function collectTests(evaluate: () => unknown): DeclaredTest[] | Promise<DeclaredTest[]> {
   const found: { suite: Suite; test: Omit<DeclaredTest, 'needs'> }[] = [];
   const root: Suite = { names: [], parent: null };
   const pending: Promise<unknown>[] = [];
@@ -130,19 +145,40 @@ export function collectTests(evaluate: () => unknown): DeclaredTest[] {
     },
   };
   // Jest and vitest can also provide their functions as globals.
-  withGlobals({ ...substitutes, [Symbol.for(substitutesKey)]: runner, [collectorKey]: collect }, () =>
-    evaluateSuite(root, evaluate),
-  );
-  if (pending.length > 0) {
-    // The rest of those bodies must not declare real tests.
-    Reflect.set(globalThis, collectorKey, () => undefined);
-    void Promise.allSettled(pending).then(() => Reflect.deleteProperty(globalThis, collectorKey));
-    throw new UsageError(`an async \`describe\` needs its test runner. ${ownFileHint}`);
+  const restore = setGlobals({
+    ...substitutes,
+    [Symbol.for(substitutesKey)]: runner,
+    [collectorKey]: collect,
+  });
+  const fail = (error: unknown): never => {
+    restore();
+    throw error;
+  };
+  const finish = (): DeclaredTest[] => {
+    try {
+      for (const inner of deferred) inner();
+    } finally {
+      restore();
+    }
+    if (pending.length > 0) {
+      // The rest of those bodies must not declare real tests.
+      Reflect.set(globalThis, collectorKey, () => undefined);
+      void Promise.allSettled(pending).then(() => Reflect.deleteProperty(globalThis, collectorKey));
+      throw new UsageError(`an async \`describe\` needs its test runner. ${ownFileHint}`);
+    }
+    return found.map(({ suite, test }) => ({ ...test, needs: needsOf(suite) }));
+  };
+  let evaluated: unknown;
+  try {
+    evaluated = evaluate();
+  } catch (error) {
+    fail(error);
   }
-  const needsOf = (suite: Suite | null): string | undefined =>
-    suite === null ? undefined : (suite.needs ?? needsOf(suite.parent));
-  return found.map(({ suite, test }) => ({ ...test, needs: needsOf(suite) }));
+  return evaluated instanceof Promise ? evaluated.then(finish, fail) : finish();
 }
+
+const needsOf = (suite: Suite | null): string | undefined =>
+  suite === null ? undefined : (suite.needs ?? needsOf(suite.parent));
 
 const variable = String.raw`([a-z_$][\w$]*)`;
 const fields = String.raw`(?:\.[\w$]+|\[[^\]]*\])*`;
@@ -163,18 +199,17 @@ function changesOuterVariable(body: Call): boolean {
   );
 }
 
-function withGlobals(globals: object, work: () => void): void {
+/** Sets global variables, and returns the function that restores them. */
+function setGlobals(globals: object): () => void {
   const before = Reflect.ownKeys(globals).map(
     (key) => [key, Object.getOwnPropertyDescriptor(globalThis, key)] as const,
   );
   Object.assign(globalThis, globals);
-  try {
-    work();
-  } finally {
+  return () => {
     for (const [key, descriptor] of before)
       if (descriptor === undefined) Reflect.deleteProperty(globalThis, key);
       else Object.defineProperty(globalThis, key, descriptor);
-  }
+  };
 }
 
 /** Returns a function that accepts any chain of modifiers, such as `.skipIf(x).concurrent`. */

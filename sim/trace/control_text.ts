@@ -12,9 +12,13 @@ export function describeControl(explanation: Explanation): StructuredMessage | u
   if (fault === undefined) return undefined;
   if (faults.length === 1) return msg('control/only-fault', 'It passes without that fault.');
   // A fault that arms a failpoint is shown when that fires.
-  const { atNs } = explanation.steps.find((step) => step.kind === 'fault' && faults[step.fault] === fault) ?? fault;
+  const { atNs } =
+    explanation.steps.find((step) => step.kind === 'fault' && faults[step.fault] === fault) ?? fault;
   const time = formatShortTime(atNs);
   if (faults.filter((other) => formatShortTime(other.atNs) === time).length > 1)
-    return msg('control/named-fault', 'It passes without this fault: {fault}.', { fault: fault.label });
+    return msg('control/named-fault', 'It passes without the {kind} fault at {time}.', {
+      kind: fault.kind,
+      time,
+    });
   return msg('control/one-fault', 'It passes without the fault at {time}.', { time });
 }

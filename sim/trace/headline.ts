@@ -19,7 +19,9 @@ export function headlineOf(
   violation: HeadlineSource,
   all: readonly Violation[] = [],
 ): StructuredMessage | undefined {
-  return ofStaleRead(violation, all) ?? ofOperation(violation) ?? ofSubject(violation) ?? ofProperty(violation.id);
+  return (
+    ofStaleRead(violation, all) ?? ofOperation(violation) ?? ofSubject(violation) ?? ofProperty(violation.id)
+  );
 }
 
 /** A history cannot tell a lost write from a lagging replica, but the service's own invariant can. */

@@ -31,6 +31,8 @@ export interface ValueQuestion extends Omit<SourceLine, 'function'>, Period {
   readonly kind: 'value';
   /** Without one, each hit has the frame's variables. */
   readonly expression?: string | undefined;
+  /** Whether to leave out a hit with the same values as its machine's previous one (default false). */
+  readonly onlyChanges?: boolean | undefined;
   /** The most hits to return (default 100). */
   readonly limit?: number | undefined;
 }
@@ -105,7 +107,9 @@ export interface ValueAnswer {
   readonly kind: 'value';
   /** Empty if the line never ran. */
   readonly hits: readonly Hit[];
-  /** Whether the line ran more than `limit` times. */
+  /** How often the line ran, before the first hit beyond `limit`. */
+  readonly count: number;
+  /** Whether there are more hits than `limit`. */
   readonly isTruncated: boolean;
 }
 

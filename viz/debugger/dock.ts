@@ -9,6 +9,7 @@
  */
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import type { Step } from '../../sim/trace/explanation.ts';
+import { callsOf, logsOf } from '../../sim/trace/listings.ts';
 import type { SourceLine } from '../../sim/trace/violation.ts';
 import { button, h, replaceChildren } from '../drawing/dom.ts';
 import { sourceOfEvent, stackOfEvent } from '../model/detail.ts';
@@ -44,6 +45,7 @@ export class DebuggerDock {
   readonly run: DebuggedRun;
   private readonly closing = new AbortController();
   private readonly tabs: readonly Tab[];
+  private readonly firstTab: Tab;
   private readonly sourceTab: Tab;
   private readonly whatIfTab: Tab;
   private readonly tabPanel = h('div', { class: 'debug-panel', role: 'tabpanel' });
@@ -72,13 +74,21 @@ export class DebuggerDock {
     const hasGo = model.machines.some(({ service }) => service === 'go');
     this.run = run;
     this.position = this.positionOf(model.trace.length - 1);
-    this.selected = this.tab(t`Logs`, () => logsPanel(run));
+    const [logs, requests] = [
+      this.tab(t`Logs`, () => logsPanel(run)),
+      this.tab(t`Requests`, () => requestsPanel(run)),
+    ];
+    const files = this.tab(t`Files`, () => filesPanel(run));
+    // It opens on the first tab that has content.
+    if (logsOf(model).length > 0) this.firstTab = logs;
+    else this.firstTab = callsOf(model).length > 0 ? requests : files;
+    this.selected = this.firstTab;
     this.sourceTab = this.tab(t`Source`, () => source);
     this.whatIfTab = this.tab(t`What if`, () => new WhatIfPanel(run));
     this.tabs = [
-      this.selected,
-      this.tab(t`Requests`, () => requestsPanel(run)),
-      this.tab(t`Files`, () => filesPanel(run)),
+      logs,
+      requests,
+      files,
       ...(databasesOf(model).length > 0 ? [this.tab(t`Database`, () => databasePanel(run))] : []),
       ...(hasGo ? [this.tab(t`Goroutines`, () => goroutinesPanel(run, openLine))] : []),
       this.whatIfTab,
@@ -203,7 +213,7 @@ export class DebuggerDock {
 
   private render(): void {
     const { isOpen, isSourceBeside, position } = this;
-    if (isSourceBeside && this.selected === this.sourceTab) this.selected = this.tabs[0] as Tab;
+    if (isSourceBeside && this.selected === this.sourceTab) this.selected = this.firstTab;
     this.element.classList.toggle('is-open', isOpen);
     this.toggle.ariaExpanded = String(isOpen);
     this.moment.textContent = `${formatVirtualTime(this.run.model.trace.timesNs[position.event] ?? 0)} \u00b7 #${position.event}`;

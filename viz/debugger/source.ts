@@ -30,7 +30,7 @@ export class SourcePanel implements Panel {
   private readonly code = new CodeView((line) => this.selectLine({ ...this.line, line }));
   private readonly picker = choice(t`File`, [], () => this.pickFile());
   private readonly frames = h('div', { class: 'debug-stack', role: 'group', 'aria-label': t`Stack` });
-  private readonly unrelated = note(t`The selected event has no line of code. This is another line.`);
+  private readonly unrelated = note(t`The selected event has no line of code.`);
   private readonly loading: ReplayOutlet<RunSources>;
   private readonly values: ValuesView;
   private files: readonly Omit<SourceExcerpt, 'line'>[] = [];

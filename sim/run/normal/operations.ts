@@ -263,7 +263,8 @@ class KindGoal implements LastingGoal {
       }),
     ];
     if (world.recorder !== null) {
-      const isUsual = (each: Attempt): boolean => rankOf(each) >= this.normal.usual && all.kindOf(each) === kind;
+      const isUsual = (each: Attempt): boolean =>
+        rankOf(each) >= this.normal.usual && all.kindOf(each) === kind;
       const success = all.clients.ended.findLast((each) => each.startNs < startNs && isUsual(each));
       if (success !== undefined) world.recorder.lastSuccesses.set(kind, success.id);
     }

@@ -130,7 +130,7 @@ export class Recorder {
   readonly sockets: RecordedSocket[] = [];
   /** For each running process, a function that describes it. */
   readonly processes = new Set<() => ProcessSnapshot>();
-  /** By the id of a property that a hang has violated. */
+  /** By the id of a property that a hang has violated, or of the final check. */
   readonly snapshots = new Map<string, Snapshot>();
   /** The `log` events that are a runtime's report of a crash, such as a stack trace. */
   readonly crashLines = new Set<number>();

@@ -16,8 +16,7 @@ export interface Moment {
 
 /** A pending `await`, or a blocked goroutine. */
 export interface BlockedTask<Time = Moment> {
-  readonly reason:
-    'promise' | 'lock' | 'send' | 'receive' | 'select' | 'group' | 'network' | 'sleep';
+  readonly reason: 'promise' | 'lock' | 'send' | 'receive' | 'select' | 'group' | 'network' | 'sleep';
   /** The innermost line of the user's code or, if `isInLibrary`, of a dependency. */
   readonly source: SourceLine;
   readonly isInLibrary: boolean;

@@ -440,6 +440,7 @@ export class World implements Topology {
    * @internal
    */
   end(servers: readonly number[]): void {
+    if (this.violations.length === 0) this.recorder?.takeSnapshot('scenario/check');
     this.isOver = true;
     this.observers.length = 0;
     for (const { id } of this.lanes)

@@ -44,7 +44,6 @@ const mutexLock = 'sync.(*Mutex).Lock';
 const anyLock = [mutexLock, 'sync.(*RWMutex).Lock', 'sync.(*RWMutex).RLock'];
 const accept = 'internal/poll.(*FD).Accept';
 const listAddresses = new WeakMap<GoBuild, number>();
-const passesMax = 256;
 /** The running processes of each machine. */
 const processesOn = new WeakMap<object, Set<Goroutines>>();
 
@@ -53,11 +52,12 @@ export function goroutinesOn(machine: object): Omit<Goroutine, 'machine'>[] {
   return [...(processesOn.get(machine) ?? [])].flatMap((each) => each.describe());
 }
 
-/** The goroutines of one process. The times at which they passed each line show how long they are blocked. */
+/** The goroutines of one process. */
 export class Goroutines {
   private readonly memory: Memory;
   private readonly symbols: Symbols;
-  private readonly passes = new Map<string, Moment[]>();
+  /** By goroutine id. */
+  private readonly lastPoints = new Map<number, Moment>();
   private readonly mutexes = new Mutexes(
     ({ goroutine, mutex }) => this.receiverOf(goroutine, mutexLock) === mutex,
   );
@@ -96,11 +96,10 @@ export class Goroutines {
     return all.filter(({ stack, createdAt }) => stack.length > 0 || createdAt).sort((a, b) => a.id - b.id);
   }
 
-  /** Records that a goroutine has reached a preemption point, which precedes most ways to block. */
-  onPoint({ name }: Site, now: Moment): void {
-    const passes = this.passes.get(name) ?? [];
-    if (passes.push(now) > 2 * passesMax) passes.splice(0, passesMax);
-    this.passes.set(name, passes);
+  /** Records that the running goroutine has reached a preemption point, which precedes most ways to block. */
+  onPoint(now: Moment): void {
+    const goroutine = this.running();
+    if (goroutine !== undefined) this.lastPoints.set(this.memory.uint64(goroutine + G.id), now);
   }
 
   /** Records the call of `Lock` that the running goroutine starts at this preemption point, if any. */
@@ -118,12 +117,11 @@ export class Goroutines {
   }
 
   /**
-   * If n goroutines are blocked at a line, one has been there at least since the line's nth last pass. A
-   * sleep is no preemption point, but has lasted at least since `lastTurn`.
+   * A goroutine has been blocked since its last preemption point. A sleep is none, but has lasted at least
+   * since `lastTurn`.
    */
   blocked(lastTurn: Moment | undefined): BlockedTask[] {
     const { memory } = this;
-    const counts = new Map<string, number>();
     const all = this.descriptors();
     const writers = all.filter((g) => memory.view.getUint8(g + G.waitReason) === awaitsReaders);
     const heldByReaders = new Set(writers.map((g) => this.receiverOf(g, ...anyLock)));
@@ -135,16 +133,13 @@ export class Goroutines {
       const [top] = sites;
       if (top === undefined) return [];
       const own = sites.find(({ isDependency }) => !isDependency) ?? top;
-      const count = (counts.get(top.name) ?? 0) + 1;
-      counts.set(top.name, count);
-      const passes = this.passes.get(top.name) ?? [];
       const mutex = reason === 'lock' ? this.receiverOf(g, ...anyLock) : undefined;
       return {
         reason,
         source: { file: own.file, line: own.line },
         isInLibrary: own.isDependency,
         inside: own === top ? undefined : { file: top.file, line: top.line },
-        since: reason === 'sleep' ? lastTurn : (passes.at(-count) ?? passes[0]),
+        since: reason === 'sleep' ? lastTurn : this.lastPoints.get(memory.uint64(g + G.id)),
         lastLock: mutex === undefined || heldByReaders.has(mutex) ? undefined : this.lastLockOf(mutex),
       };
     });

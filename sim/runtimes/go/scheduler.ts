@@ -270,7 +270,7 @@ export class GoScheduler {
     if (this.moment?.atNs !== trace.nowNs || this.moment.order < trace.length - 1)
       this.moment = recorder.now(machine);
     const now = this.moment;
-    goroutines.onPoint(site, now);
+    goroutines.onPoint(now);
     if (now.atNs >= stall.endNs || stall.lines.has(site.name)) return;
     stall.lines.add(site.name);
     recorder.overtakings.push({

@@ -44,11 +44,11 @@ async function startEsbuild(): Promise<typeof Esbuild> {
   return esbuild;
 }
 
-function targetOptions({ file, target }: BundleRequest): Esbuild.BuildOptions {
+function targetOptions({ file, target }: BundleRequest, isAsync: boolean): Esbuild.BuildOptions {
   if (target === 'confined') return confinedOptions(file);
   if (target === 'browser')
     return { entryPoints: [file], platform: 'browser', format: 'cjs', external: ['detcd'] };
-  return scenarioOptions(file, target === 'test');
+  return scenarioOptions(file, target === 'test', isAsync);
 }
 
 /** esbuild names files relative to `folder`, but the user reads them in the working directory. */
@@ -67,8 +67,7 @@ function describeError({ text, location }: Esbuild.Message, folder: string): Bun
   return { error: `${file}:${line}:${column + 1}: ${text}\n${lineText.slice(0, 200)}` };
 }
 
-async function build(request: BundleRequest): Promise<BundleResult> {
-  const esbuild = await startEsbuild();
+async function build(request: BundleRequest, isAsync = false): Promise<BundleResult> {
   const startMs = Date.now();
   const folder = path.dirname(fs.realpathSync(request.file));
   try {
@@ -80,7 +79,7 @@ async function build(request: BundleRequest): Promise<BundleResult> {
       jsx: 'automatic',
       sourcemap: 'inline',
       logLevel: 'silent',
-      ...targetOptions(request),
+      ...targetOptions(request, isAsync),
       metafile: true,
       write: false,
     });
@@ -97,10 +96,15 @@ async function build(request: BundleRequest): Promise<BundleResult> {
   } catch (error) {
     const first = (error as Partial<Esbuild.BuildFailure>).errors?.[0];
     if (first === undefined) throw error;
+    // esbuild's error is its only report of a top-level await.
+    if (request.target === 'test' && !isAsync && first.text.startsWith('Top-level await'))
+      return build(request, true);
     return describeError(first, folder);
   }
 }
 
-const result = await build((await json(process.stdin)) as BundleRequest);
+const request = (await json(process.stdin)) as BundleRequest;
+const esbuild = await startEsbuild();
+const result = await build(request);
 // Exit explicitly, because the timers of esbuild's Go runtime would keep the process alive.
 process.stdout.end(JSON.stringify(result), () => process.exit());

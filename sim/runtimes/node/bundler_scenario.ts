@@ -23,8 +23,11 @@ export const hooksAndMocks: readonly string[] = [
   'mock',
 ];
 
-/** Returns esbuild's options for a scenario's or a test's `file`. Pass the output to `hoistImports`. */
-export function scenarioOptions(file: string, isTest: boolean): BuildOptions {
+/**
+ * Returns esbuild's options for a scenario's or a test's `file`. Pass the output to `hoistImports`. If
+ * `isAsync`, the modules may have a top-level await, and the bundle's function returns a promise.
+ */
+export function scenarioOptions(file: string, isTest: boolean, isAsync = false): BuildOptions {
   const path = realpathSync(file);
   const url = pathToFileURL(path);
   return {
@@ -39,11 +42,11 @@ export function scenarioOptions(file: string, isTest: boolean): BuildOptions {
     external: ['detcd'],
     ignoreAnnotations: true,
     // Template literals become one-line strings, so that `hoistImports` cannot match a line inside one.
-    supported: { 'top-level-await': false, 'template-literal': false },
+    supported: { 'top-level-await': isAsync, 'template-literal': false },
     define: { 'import.meta': '__detcdMeta' },
     sourceRoot: new URL('.', url).href,
     banner: {
-      js: `const require = process.getBuiltinModule('module').createRequire(${quoted(url)}); export default function () { let __detcdExports;`,
+      js: `const require = process.getBuiltinModule('module').createRequire(${quoted(url)}); export default ${isAsync ? 'async ' : ''}function () { let __detcdExports;`,
     },
     footer: { js: 'return __detcdExports; }' },
     plugins: [

@@ -240,7 +240,9 @@ export function addElection(account: Account, elected: number, missing?: number)
   const names = { votes: past.namesOf(electors), voters: past.namesOf(voters) };
   const fields = {
     term,
-    votes: isUnanimous ? msg('etcd-step/all', 'all') : msg('etcd-step/votes-of', '{votes} of the voters {voters}', names),
+    votes: isUnanimous
+      ? msg('etcd-step/all', 'all')
+      : msg('etcd-step/votes-of', '{votes} of the voters {voters}', names),
   };
   account.add(
     elected,
