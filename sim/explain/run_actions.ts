@@ -201,7 +201,11 @@ function summarizeLog(line: LogLine) {
   const { message, fields } = parseSingleLine(line);
   const { text } = line;
   const hasJsonMessage = text.startsWith('{') && message !== text;
-  const summary = abridge(hasJsonMessage ? appendFields(message, fields) : message, labelMax);
+  // Of the prefixes, only the level of an error or a warning is worth its room.
+  const [level] =
+    /\b(?:WARN(?:ING)?|ERROR|FATAL)\b/.exec(text.slice(0, Math.max(0, text.indexOf(message)))) ?? [];
+  const plain = level === undefined ? message : `${level} ${message}`;
+  const summary = abridge(hasJsonMessage ? appendFields(message, fields) : plain, labelMax);
   return {
     summary,
     ...(summary !== text && { text: text.slice(0, textMax) }),

@@ -42,8 +42,9 @@ export function endlessWaits(run: RunActions, snapshot: Snapshot, filter: WaitFi
       own.flatMap((task) => (task.since ? { ...task, ...task.since, lane } : [])),
     )
     .filter((task) => task.atNs <= untilNs && (task.atNs >= sinceNs || isContended(task)))
-    // A library's own promises cannot be told from its background work.
-    .filter(({ isInLibrary, reason }) => !isInLibrary || reason !== 'promise')
+    // A library's promises cannot be told from its background work, nor can the goroutine that made the
+    // last progress from an idle one.
+    .filter(({ isInLibrary, reason, atNs }) => !isInLibrary || (reason !== 'promise' && atNs !== sinceNs))
     .sort(byOrder);
   // The first that waits at a line stands for the others.
   const distinct = lastOfEach(tasks.toReversed(), ({ lane, source }) => `${lane} ${placeOf(source)}`).sort(

@@ -67,6 +67,7 @@ it('runs nothing without the token, the Host and the Origin of the viewer', asyn
   expect([preflight.status, preflight.headers['access-control-allow-origin']]).toEqual([403, undefined]);
   const page = await fetch(url);
   expect(page.headers.get('x-frame-options')).toBe('SAMEORIGIN');
+  expect(page.headers.get('cross-origin-resource-policy')).toBe('same-origin');
   expect(await page.text()).not.toContain(tokenOf(url));
   expect(existsSync(at('pid'))).toBe(false);
 

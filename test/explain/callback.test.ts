@@ -3,7 +3,6 @@ import { describe, expect, it } from 'vitest';
 import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import { registerModel } from '../../sim/api/checkers.ts';
 import { decodeConnection } from '../../sim/explain/wire.ts';
-import { findWindow } from '../../sim/explain/window.ts';
 import type { Client } from '../../sim/run/workload/clients.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { Service } from '../../sim/run/scenario/service.ts';
@@ -139,20 +138,6 @@ it("shows a service's own events in one column, without changing the digest", ()
   const { explanation, info } = explain(request(true));
   expect(outline(explanation)).toEqual(['locks: lock 7 expired', 'violation']);
   expect(info.digest).toBe(runScenario(request(false)).info.digest);
-});
-
-it('finds the window of a fault with a bounded number of trials', () => {
-  const tried: number[] = [];
-  const window = findWindow({
-    fault: 0,
-    atNs: 2000e6,
-    limitNs: 9000e6,
-    trialsMax: 6,
-    tryAt: (atNs) => (tried.push(atNs) > 0 && atNs > 1850e6 && atNs < 2600e6 ? 'fails' : 'passes'),
-  });
-  expect(window).toMatchObject({ fromNs: 1900e6, toNs: 2500e6 });
-  expect(tried).toHaveLength(6);
-  expect(window?.trials.map(({ atNs }) => atNs)).toEqual([...tried, 2000e6].sort((a, b) => a - b));
 });
 
 describe('decoding a connection', () => {

@@ -91,6 +91,6 @@ export const causeSteps: Readonly<Record<BugId, CauseStep | null>> = {
   'new-leader-forgets-conf-change': step('n1', 'appends-second-change', { pending: 'entry 44 (add n4)' }),
   'ack-before-conf-change': step('n2', 'acknowledges-unapplied', { entry: 'entry 19 (remove n3)' }),
   'learner-refuses-vote': step('n3', 'rejects', { role: 'learner' }),
-  'removal-commits-nothing': step('n1', 'uncommitted', { copies: 'synced on n1 of the voters n1' }),
+  'removal-commits-nothing': step('n1', 'uncommitted', { copies: 'synced on all' }),
   'message-to-another-member': step('n5', 'misaddressed', { member: 'n2' }),
 };

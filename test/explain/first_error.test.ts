@@ -1,11 +1,12 @@
-/** An explanation starts from the first error that lasts. */
+/** The error lines in an explanation. */
 import assert from 'node:assert/strict';
 import { expect, it } from 'vitest';
 import { formatSummary } from '../../sim/report/summary_text.ts';
+import { none } from '../../sim/run/properties/findings.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
 import type { Client } from '../../sim/run/workload/clients.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
-import { explain, findingsOf, outline } from './support.ts';
+import { explain, outline } from './support.ts';
 
 const quickly = { replays: 0 };
 const short = { durationMs: 2000, recoveryMs: 0 };
@@ -23,25 +24,20 @@ const worker = (later: string) => ({
 });
 const failing = worker("console.error('Error: no row', turn)");
 
-it("starts a hang at the program's own error that recurs", { tags: 'slow' }, () => {
-  const { explanation } = explain({ scenario: scenarioOf(failing, stuck) }, quickly);
-  expect(explanation.diagnosis?.findings[0]?.label.fields).toMatchObject({ text: 'Error: no row 6' });
-});
-
-it('shows that error for a failed check too', { tags: 'slow' }, () => {
+it('shows the error that lasts for a failed check', { tags: 'slow' }, () => {
   const scenario = scenarioOf(failing, { ...short, recoveryMs: 500, check: () => false });
   expect(outline(explain({ scenario }, quickly).explanation)).toContain('app: Error: no row 6');
 });
 
-it('names no error that the program has got over', { tags: 'slow' }, () => {
-  const { explanation } = explain({ scenario: scenarioOf(worker(''), stuck) }, quickly);
-  expect(findingsOf(explanation)).toEqual(['hang/loop app.cjs:3']);
-});
-
-it('names a single error after which the program has done nothing', { tags: 'slow' }, () => {
-  const files = { 'app.cjs': `setInterval(() => {}, 1000); console.error('Error: the consumer stopped');` };
-  const { explanation } = explain({ scenario: scenarioOf(files, stuck) }, quickly);
-  expect(findingsOf(explanation)[0]).toBe('error/logged app.cjs:1');
+it('shows the last error line before the line that a check cites', { tags: 'slow' }, () => {
+  const source = `console.log('2026/01/01 00:00:00 ERROR bad record'); console.log('INFO next file');
+    setTimeout(() => console.log('skipped'), 100); setInterval(() => console.log('consumed'), 300);`;
+  const scenario = scenarioOf(
+    { 'app.cjs': source },
+    { ...short, check: ({ logs }) => none(logs('skipped')) },
+  );
+  const { explanation } = explain({ scenario }, quickly);
+  expect(outline(explanation)).toEqual(['app: ERROR bad record', 'app: skipped', 'violation']);
 });
 
 it('shows the lost write, the power loss and the first of several equal exits', { tags: 'slow' }, () => {
@@ -60,9 +56,7 @@ it('shows the lost write, the power loss and the first of several equal exits', 
     { atNs: 1900e6, kind: 'clockStep', member: 1, byNs: 1e9 },
   ] as const;
   const { explanation } = explain({ scenario, faultSchedule }, quickly);
-  expect(explanation.diagnosis?.findings).toMatchObject([
-    { label: { messageId: 'error/exited', fields: { text: 'index is corrupt' } } },
-  ]);
+  expect(outline(explanation)).toContainEqual(expect.stringMatching(/^app: \d+ times: index is corrupt$/));
   expect(outline(explanation)).toContain('app: writes `data` to /index (not synced before the crash)');
   expect(explanation.steps.filter(({ kind }) => kind === 'fault')).toMatchObject([{ atNs: 300e6 }]);
   expect(explanation.steps.at(-2)?.atNs).toBeLessThan(500e6);
@@ -78,10 +72,9 @@ it('starts a crash loop at its first exit, although a fault has excused that', {
   };
   const faultSchedule = [{ atNs: 500e6, kind: 'kill', member: 1 }] as const;
   const scenario = scenarioOf(files, { durationMs: 4000, recoverWithinMs: 4000 });
-  const { violation, diagnosis } = explain({ scenario, faultSchedule }, quickly).explanation;
+  const { violation, steps } = explain({ scenario, faultSchedule }, quickly).explanation;
   expect(violation.atNs).toBeGreaterThan(4e9);
-  expect(diagnosis?.kind).toBe('crash');
-  expect(diagnosis?.findings[0]?.label.fields['time']).toMatch(/^0\.5/);
+  expect(steps.find(({ kind }) => kind === 'log')?.atNs).toBeCloseTo(550e6, -8);
 });
 
 it('shows a failed assertion with its diff and both responses, and not as a crash', { tags: 'slow' }, () => {
@@ -99,7 +92,6 @@ it('shows a failed assertion with its diff and both responses, and not as a cras
     },
   );
   const { explanation, info } = explain({ scenario }, quickly);
-  expect(explanation.diagnosis).toBeUndefined();
   expect(outline(explanation)).toEqual([
     'c1 > origin delivered: GET / => 200 1',
     'c1 > mirror delivered: GET / => 200 2',

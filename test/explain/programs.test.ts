@@ -10,16 +10,15 @@ import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
 import { jsonLines, JsonLinesReader } from '../../sim/trace/json_lines.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 import { committing, keepsCommits } from '../runtimes/node/sqlite_programs.ts';
-import { explain, findingsOf, lostResponse, outline } from './support.ts';
+import { explain, lostResponse, notesOf, outline } from './support.ts';
 
 const takenOnce: Scenario['check'] = ({ logs }) => unique(logs('taken').map(({ item }) => item));
 const quickly = { replays: 0 };
-const withWindow = { replays: Infinity };
 
 it('shows a lost response, the timeout and the retry, next to the passing run', { tags: 'slow' }, () => {
-  const file = explain(lostResponse(takenOnce), withWindow);
+  const file = explain(lostResponse(takenOnce));
   const { explanation } = file;
-  const { steps, faults, passing, window } = explanation;
+  const { steps, faults, passing } = explanation;
   expect(outline(explanation).slice(-8)).toEqual([
     'fault',
     'buyer > counter delivered: POST /take {"item":2}',
@@ -57,11 +56,6 @@ it('shows a lost response, the timeout and the retry, next to the passing run', 
   );
   expect(steps[row?.failing ?? -1]).toMatchObject({ kind: 'message' });
   expect(passing?.rows.flatMap(({ failing }) => failing ?? [])).toEqual(steps.map((_, at) => at));
-  expect(window?.trials.length).toBeLessThanOrEqual(7);
-  expect(window?.trials).toContainEqual({ atNs: 200e6, fails: false });
-  expect(
-    window?.trials.filter(({ atNs, fails }) => !fails && atNs >= window.fromNs && atNs <= window.toNs),
-  ).toEqual([]);
 
   expect(decodeRunFile(encodeRunFile(file)).info.explanation).toEqual(explanation);
   const lines = [...jsonLines(file)].join('').split('\n');
@@ -188,14 +182,8 @@ it('shows the half-open connection of a silent program when a liveness property 
     { scenario, faultSchedule: [{ atNs: 1400e6, kind: 'crash', member: 1, mode: 'keep' }] },
     { replays: 1 },
   );
-  expect(outline(explanation).join('\n')).toMatch(
-    /feed > reader delivered: price\nreader: received\nfault\n/,
-  );
-  expect(findingsOf(explanation)).toEqual([
-    'hang/silent-connection reader.cjs:1',
-    'hang/peer-lost-power',
-    'hang/sentence',
-  ]);
+  expect(outline(explanation).slice(0, 2)).toEqual(['reader: received', 'fault']);
+  expect(notesOf(explanation)).toEqual(['wait/dead-connection reader.cjs:1']);
 });
 
 it('decodes HTTP/2 and TLS, and shows a kill inside a turn', { tags: 'long' }, () => {
@@ -218,13 +206,10 @@ it('decodes HTTP/2 and TLS, and shows a kill inside a turn', { tags: 'long' }, (
     check: ({ logs }) => none(logs('torn')),
   });
   const trigger = { machine: 2, kind: 'write', target: '/data/begun' };
-  const { explanation } = explain(
-    {
-      scenario,
-      faultSchedule: [{ atNs: 0, kind: 'kill', member: 2, trigger }],
-    },
-    withWindow,
-  );
+  const { explanation } = explain({
+    scenario,
+    faultSchedule: [{ atNs: 0, kind: 'kill', member: 2, trigger }],
+  });
   expect(outline(explanation)).toEqual([
     'user > api delivered: PUT /x body => 201 made',
     ...outline(explanation).slice(1, -5),
@@ -235,7 +220,6 @@ it('decodes HTTP/2 and TLS, and shows a kill inside a turn', { tags: 'long' }, (
     'violation',
   ]);
   expect(explanation.passing?.firstDifference?.label.messageId).toBe('explain/interrupted');
-  expect(explanation.window?.fromNs).toBe(explanation.window?.toNs ?? expect.unreachable());
 });
 
 it('shows the SQLite statement behind a log line, and leaves out the WAL index', { tags: 'long' }, () => {

@@ -1,7 +1,7 @@
 /** The selection of actions, on a handwritten run. */
 import { expect, it } from 'vitest';
 import type { Failure } from '../../sim/explain/failure.ts';
-import { select } from '../../sim/explain/select.ts';
+import { selectSafety } from '../../sim/explain/select.ts';
 
 it('does not take two messages that never arrived for parts of one read', () => {
   const at = (order: number) => ({ atNs: order, order, cause: -1, events: [order] });
@@ -21,5 +21,5 @@ it('does not take two messages that never arrived for parts of one read', () => 
     // This leaves only the rules about evidence and its causes.
     isExplainedByService: true,
   };
-  expect(select(failure as unknown as Failure).actions).toEqual([torn, cited]);
+  expect(selectSafety(failure as unknown as Failure).actions).toEqual([torn, cited]);
 });

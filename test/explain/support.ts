@@ -84,9 +84,9 @@ export function lostResponse(
   };
 }
 
-/** The message id of each finding of the diagnosis, with the line that it is about. */
-export function findingsOf({ diagnosis }: Explanation): string[] {
-  return (diagnosis?.findings ?? []).map(
-    ({ label, source }) => label.messageId + (source ? ` ${source.file}:${source.line}` : ''),
-  );
+/** The steps that are no actions of a program, such as waits: each one's message id, and its line. */
+export function notesOf({ steps }: Explanation): string[] {
+  return steps
+    .filter(({ label }) => /^(?:wait|crash)\//.test(label.messageId))
+    .map(({ label, source }) => label.messageId + (source ? ` ${source.file}:${source.line}` : ''));
 }

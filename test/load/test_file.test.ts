@@ -10,7 +10,7 @@ type Chain = ((...args: unknown[]) => Chain) & {
 const globalOf = (name: string): Chain => Reflect.get(globalThis, name) as Chain;
 const declare = (name: string): void => activeCollector()?.(name, { seeds: 1 }, {});
 
-const tests = collectTests(() => {
+const tests = await collectTests(() => {
   const describe = globalOf('describe');
   describe.concurrent('locks', () => declare('hold'));
   describe.each([
@@ -59,7 +59,7 @@ it.each([
 it.each([
   [false, 'before'],
   [true, 'after'],
-])('evaluates a suite when its runner would (vitest: %s)', (isVitest, expected) => {
+])('evaluates a suite when its runner would (vitest: %s)', async (isVitest, expected) => {
   const [test] = collectTests(() => {
     if (isVitest) Reflect.get(globalThis, Symbol.for(substitutesKey)).useVitest();
     let name = 'before';

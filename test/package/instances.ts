@@ -81,7 +81,6 @@ const realBugCommands = ['etcd-watch', 'qos2', 'split-utf8', 'lost-ack', 'atomic
 export const notRunHere: Readonly<Record<string, string>> = {
   'npm run translations': 'the long suite runs the same file',
   ...Object.fromEntries(realBugCommands),
-  'detcd replay --control RUN': 'test/cli/replay_control.test.ts runs it',
   'node tools/bugs/empty_retry.mjs': 'test/oracle/real_bugs.oracle.test.ts runs it',
   'npm run engines -- valkey': 'takes minutes, like `npm run engines`',
   'detcd swarm --etcd ../etcd --stop-on-failure': 'needs a checkout of etcd',

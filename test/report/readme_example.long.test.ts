@@ -72,12 +72,7 @@ it('the documents and the start page show a replay of the stored run', () => {
   const report = /report +(\S+)/.exec(example.output)?.[1] ?? expect.unreachable(example.output);
   const { explanation } = readRunFile(traceAt(dirname(join(example.directory, report)))).info;
   // The page has no room for the passing run, and its text speaks of one crash.
-  const {
-    passing: _passing,
-    control: _control,
-    window: _window,
-    ...shown
-  } = explanation ?? expect.unreachable();
+  const { passing: _passing, ...shown } = explanation ?? expect.unreachable();
   expect(shown.faults.map(({ kind }) => kind)).toEqual(['crash']);
   const recording = { test: test.slice(test.indexOf('simTest(')).trimEnd(), explanation: shown };
   expectRecorded('viz/page/home_example.json', `${JSON.stringify(recording)}\n`);

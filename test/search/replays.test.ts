@@ -52,7 +52,7 @@ describe('sharing', () => {
     const run = vi.spyOn(replays, 'run');
     const shrunk = shrink(request, { attempts: Infinity, replays, isExplained: true });
     expect(explainedShrunk(request, shrunk).info.explanation?.passing).toBeDefined();
-    // A failed `check` may be a lack of progress, so the cases differ only in their faults and timings.
+    // A failed `check` may be a lack of progress, so the cases differ only in their faults.
     const schedules = run.mock.calls
       // A recording that is requested again is the same object.
       .filter((_, i) => run.mock.results.findIndex(({ value }) => value === run.mock.results[i]?.value) === i)
@@ -67,29 +67,18 @@ describe('sharing', () => {
     const request = requestOf(neverRestarts);
     const shrunk = shrink(request, { attempts: Infinity, isExplained: true });
     const { explanation } = explainedShrunk(request, shrunk).info;
-    expect(explanation?.window).toBeDefined();
+    expect(explanation?.passing).toBeDefined();
     expect(explanation).toMatchObject(
       explained(request, shrunk.file).info.explanation ?? expect.unreachable(),
     );
   });
 });
 
-describe('a replay of the fault window', () => {
-  it('ends at the violation of an invariant', () => {
-    let finished = 0;
-    const request = requestOf({ ...neverRestarts, check: () => ++finished > 0 });
-    const file = runScenario(request);
-    finished = 0;
-    const { window, control } = explained(request, file).info.explanation ?? expect.unreachable();
-    expect(window?.trials.filter(({ fails }) => fails).length).toBeGreaterThan(4);
-    // Only the two recordings and the control runs reach their end.
-    expect(finished).toBe(2 + (control?.passed ?? 0));
-  });
-
+describe("an explanation's replay", () => {
   it('calls `check` only at the end', () => {
     const { request, ends } = counted();
     explained(request, runScenario(request));
-    expect(ends.length).toBeGreaterThan(4);
+    expect(ends.length).toBeGreaterThan(2);
     expect(new Set(ends.map(({ nowMs }) => nowMs)).size).toBe(1);
   });
 });

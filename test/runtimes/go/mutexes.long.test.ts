@@ -1,7 +1,7 @@
-/** The diagnosis of a hang names the call that has acquired a mutex. */
+/** The steps of a hang name the call that has acquired a mutex. */
 import { expect, it } from 'vitest';
 import { go } from '../../../sim/runtimes/go/go.ts';
-import { explain, findingsOf } from '../../explain/support.ts';
+import { explain, notesOf } from '../../explain/support.ts';
 import { folderWith, hasGo, scenarioOf } from './support.ts';
 
 const source = `package main
@@ -17,9 +17,11 @@ func main() {
 	case "writer":
 		at(40, func() { mutex.Lock() }) // writer
 		at(50, func() { mutex.RLock() }) // blocked reader
-	case "restarted":
-		if os.Mkdir("/mark", 0o755) != nil { at(40, func() { mutex.Lock(); mutex.Lock() }) }
-		go func() { for range time.Tick(10 * time.Millisecond) { mutex.Lock(); println("ok"); mutex.Unlock() } }()
+	case "shared":
+		receive := func(from <-chan time.Time) { for range from {} } // shared line
+		go receive(time.Tick(10 * time.Millisecond))
+		go receive(make(chan time.Time))
+		go receive(time.Tick(10 * time.Millisecond))
 	case "reader":
 		at(40, func() { mutex.RLock() })
 		at(50, func() { mutex.Lock() }) // blocked writer
@@ -34,29 +36,18 @@ const placeOf = (comment: string): string =>
 
 it.runIf(hasGo)('names the Lock that returned last, but neither a reader nor an idle listener', () => {
   const folder = folderWith({ 'go.mod': 'module example.com/locks\ngo 1.26\n', 'main.go': source });
-  const findings = ['queued', 'writer', 'reader'].map((name) => {
+  const notes = ['queued', 'writer', 'reader', 'shared'].map((name) => {
     const scenario = scenarioOf({
       machines: { app: go(folder, { args: [name] }) },
       eventually: { never: { withinMs: 2000, holds: () => false } },
     });
-    return findingsOf(explain({ scenario }, { replays: 0 }).explanation);
+    return notesOf(explain({ scenario }, { replays: 0 }).explanation);
   });
-  expect(findings).toEqual([
-    [`hang/waits ${placeOf('behind it')}`, `hang/last-lock ${placeOf('queued')}`],
-    [`hang/waits ${placeOf('blocked reader')}`, `hang/last-lock ${placeOf('writer')}`],
-    [`hang/waits ${placeOf('blocked writer')}`],
+  expect(notes).toEqual([
+    [`wait/forever ${placeOf('behind it')}`, `wait/last-lock ${placeOf('queued')}`],
+    [`wait/forever ${placeOf('blocked reader')}`, `wait/last-lock ${placeOf('writer')}`],
+    [`wait/forever ${placeOf('blocked writer')}`],
+    // Other goroutines keep passing that line.
+    [`wait/forever ${placeOf('shared line')}`],
   ]);
-});
-
-it.runIf(hasGo)('tries many timings before it blames a fault for a deadlock', () => {
-  const folder = folderWith({ 'go.mod': 'module example.com/locks\ngo 1.26\n', 'main.go': source });
-  const scenario = scenarioOf({
-    machines: { app: go(folder, { args: ['restarted'] }) },
-    durationMs: 8000,
-    eventually: {
-      works: { withinMs: 2000, holds: ({ logs }) => logs('ok').some(({ atMs }) => atMs > 8500) },
-    },
-  });
-  const { explanation } = explain({ scenario, faultSchedule: [{ atNs: 7e9, kind: 'kill', member: 1 }] });
-  expect(explanation.control?.passed).toBeGreaterThan(8);
 });

@@ -5,7 +5,7 @@ import { recordedRequest } from '../../../sim/load/recorded_run.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
 import { stallsAt } from '../../../sim/world/preemption.ts';
-import { explain, findingsOf } from '../../explain/support.ts';
+import { explain, notesOf } from '../../explain/support.ts';
 import { hasGo, lineOf, probe, scenarioOf, simulated } from './support.ts';
 
 const { file, line } = lineOf('the withdrawal');
@@ -109,9 +109,7 @@ describe.runIf(hasGo)('preemption', () => {
     expect(shrunk.after.faultSchedule).toMatchObject([{ kind: 'preempt', lines: [withdrawal] }]);
     // The explanation exists only if naming the lines has left the run as it was.
     const { explanation } = explained({ ...request, ...recordedRequest(shrunk.file.info) }, shrunk.file).info;
-    expect(explanation?.diagnosis?.findings.map(({ label }) => label.messageId)).toEqual(
-      expect.arrayContaining(['race/stalled', 'race/overtakes']),
-    );
+    expect(explanation?.steps.map(({ label }) => label.messageId)).toContain('explain/overtakes');
     expect(explanation?.steps.filter(({ kind }) => kind === 'log')).toEqual([]);
     expect(explanation?.steps).toContainEqual(
       expect.objectContaining({
@@ -138,27 +136,24 @@ it.runIf(hasGo)('explains a hang by the lines at which goroutines are blocked', 
     machines: { app: probe('locks') },
     eventually: { never: { withinMs: 2000, holds: () => false } },
   });
-  // The stalls have nothing to do with the deadlock, so they must not be among its findings.
+  // The stalls have nothing to do with the deadlock, so they must not be among its waits.
   const stalled = ['the second lock', 'the first lock'].map((each) => `${file}:${lineOf(each).line}`);
   const faultSchedule = [
     { atNs: 1e8, kind: 'preempt', member: 1, seed: 1, oneIn: 1, lines: stalled, stallNs: 5e7, forNs: 2e9 },
   ] as const;
   const { explanation } = explain({ scenario, faultSchedule }, { replays: 0 });
-  const [wait, lock] = explanation.diagnosis?.findings ?? [];
+  const wait = explanation.steps.find(({ label }) => label.messageId === 'wait/forever');
   // Each goroutine has locked the other's mutex two lines before it waits.
   const lines = ['the second lock', 'the first lock'].map((each) => lineOf(each).line);
   const [own = 0, other = 0] = lines[0] === wait?.source?.line ? lines : lines.toReversed();
-  expect(findingsOf(explanation)).toEqual([
-    `hang/waits ${file}:${own}`,
-    `hang/last-lock ${file}:${other - 2}`,
-    `hang/waits ${file}:${other}`,
-    `hang/last-lock ${file}:${own - 2}`,
+  expect(notesOf(explanation)).toEqual([
+    `wait/forever ${file}:${own}`,
+    `wait/last-lock ${file}:${other - 2}`,
+    `wait/forever ${file}:${other}`,
+    `wait/last-lock ${file}:${own - 2}`,
   ]);
-  expect(lock?.label.fields['now']).toMatchObject({ fields: { place: `${file}:${other}` } });
-  expect(explanation.diagnosis?.findings[0]?.label.fields).toMatchObject({
-    what: { messageId: 'hang/for-lock' },
-    time: expect.stringMatching(/^1\./),
-  });
+  expect(wait?.label.fields).toMatchObject({ what: { messageId: 'wait/lock' } });
+  expect(Math.floor((wait?.atNs ?? 0) / 1e9)).toBe(1);
 });
 
 it.runIf(hasGo).for([
@@ -170,7 +165,7 @@ it.runIf(hasGo).for([
     eventually: { never: { withinMs: 2000, holds: () => false } },
   });
   const { explanation } = explain({ scenario }, { replays: 0 });
-  expect(findingsOf(explanation)).toContain(`hang/waits ${file}:${lineOf(comment).line}`);
+  expect(notesOf(explanation)).toContain(`wait/forever ${file}:${lineOf(comment).line}`);
 });
 
 it.runIf(hasGo)('survives a memory profile of a timer', () => {

@@ -42,8 +42,8 @@ describe.each([false, true])('if the failure needs the kill: %s', (needsKill) =>
     expect(faultSchedule.some(({ kind }) => kind === 'kill')).toBe(needsKill);
   });
 
-  it('the control runs are as long as the failing run', () => {
-    const { control } = explain(requestOf(needsKill)).explanation;
-    expect(control?.failing).toEqual(needsKill ? undefined : { seed: '1', isAfterFault: false });
+  it('the control run is as long as the failing run', () => {
+    const { withoutFaults } = explain(requestOf(needsKill)).explanation;
+    expect(withoutFaults).toBe(needsKill ? undefined : 'fails');
   });
 });

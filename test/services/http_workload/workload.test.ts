@@ -150,8 +150,8 @@ describe('a violation', () => {
       { id: 'http/no-hang', messageId: 'http/hang', cause: { service: 'api' } },
     ]);
     expect(runScenario({ ...request, faultSchedule }).info.digest).toBe(digest);
-    const findings = explained(request, file).info.explanation?.diagnosis?.findings ?? [];
-    expect(findings.map(({ label }) => label.messageId)).toContain('hang/peer-lost-power');
+    const steps = explained(request, file).info.explanation?.steps ?? [];
+    expect(steps.map(({ label }) => label.messageId)).toContain('wait/dead-connection');
     const { info } = shrink(request, { attempts: 100 }).file;
     expect(info.faultSchedule).toMatchObject([{ kind: 'crash' }]);
     expect(info.options.clients).toBe(1);

@@ -1,0 +1,53 @@
+/** A test whose file has a top-level await can be run, replayed and questioned. */
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { readRunFile } from '../../sim/files/run_files.ts';
+import { project } from '../runtimes/node/project.ts';
+import { installIn } from '../search/swarm/my_scenario.ts';
+import { serve } from './debugged_run.ts';
+import { bin } from './run_here.ts';
+
+const files = {
+  'app.cjs': `let count = 0;
+    setInterval(() => {
+      require('fs').writeFileSync('/data/count', String(++count));
+    }, 100);`,
+  'scenario.mjs': `import { node } from 'detcd';
+    export default { machines: { app: node('./app.cjs') }, durationMs: 1000, *nemesis() {}, check: () => false };`,
+  'app.test.mjs': `import { setTimeout as sleep } from 'node:timers/promises';
+    import { simTest } from 'detcd';
+    await sleep(10);
+    const { default: scenario } = await import('./scenario.mjs');
+    simTest('counts', { seeds: 1 }, scenario);`,
+};
+
+it('serves every command', async () => {
+  const folder = project(files);
+  installIn(folder);
+  mkdirSync(join(folder, 'temp'));
+  const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' });
+  expect(node('app.test.mjs').status).toBe(1);
+  const run = 'runs/app.test.mjs/counts-1';
+  expect(node(bin, 'show', run, 'file', 'app:/data/count', '--at', '0.55s').stdout).toBe('5\n');
+  const { stdout, stderr } = node(bin, 'show', 'value', 'app.cjs:3', 'count > 4', '--json');
+  expect(JSON.parse(stdout).hits, 'only changes').toMatchObject([{ value: 'false' }, { value: 'true' }]);
+  expect(stderr.match(/last failure/g)).toHaveLength(1);
+  expect(node(bin, 'replay', run).status).toBe(1);
+  expect(node(bin, 'swarm', './app.test.mjs', '--seeds=2', '--jobs=2', '--out=swarm').status).toBe(1);
+
+  const { url } = await serve(folder, run);
+  const response = await fetch(new URL('/trace/trace.detcd', url), {
+    method: 'POST',
+    headers: { origin: url.origin, authorization: `Bearer ${new URLSearchParams(url.hash).get('token')}` },
+    body: JSON.stringify({ kind: 'sources', digest: readRunFile(join(folder, run)).info.digest }),
+  });
+  expect(await response.text()).toContain('app.cjs');
+
+  writeFileSync(join(folder, 'app.test.mjs'), "await Promise.reject(new Error('no settings'));");
+  expect(node(bin, 'replay', run)).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining('no settings'),
+  });
+});
