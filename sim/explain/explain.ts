@@ -216,6 +216,7 @@ function sharedSettingsOf(
     columns: columnsOf(failure, selection, passingActions),
     endNs: selection.endNs,
     evidence: selection.evidence,
+    progress: selection.progress,
     repeats: selection.repeats,
     ...code,
     firings: failure.accounts.firings, // The failpoints that fired.

@@ -29,10 +29,12 @@ import type { Failure } from './failure.ts';
 import { isWarning } from './first_error.ts';
 import { lastOfEach, sortByPreference } from './lists.ts';
 import type { RunActions } from './run_actions.ts';
-import { mainLosses, rowsMax, rowsOf, type Selection } from './select.ts';
+import { mainLosses, type Selection } from './select.ts';
 import { disrupts } from './suspect_faults.ts';
 import { endlessWaits } from './waits.ts';
 
+/** The most rows before the violation's. Most calls take one, although they count as two. */
+const rowsMax = 15;
 const faultsMax = 3;
 /** The rows that the waits get if there are many failures too. */
 const waitRowsMin = 5;
@@ -94,11 +96,15 @@ export function selectLiveness(failure: Failure): Selection {
   const unsynced = actions.filter(
     (action) => action.kind === 'file' && faultGroups.some((fault) => disrupts(fault, action)),
   );
+  const errorText = failed
+    .filter((action) => !isProcessChange(action, 'dataLoss'))
+    .map(contentOf)
+    .join(' ');
   const byImportance = [
     ...(progress === undefined ? [] : [progress]),
     ...failed.slice(0, 1),
     ...waits.slice(0, waitRowsMin),
-    ...mainLosses(unsynced, failed.map(contentOf).join(' ')).slice(0, 1),
+    ...mainLosses(unsynced, errorText).slice(0, 1),
     ...failed,
     ...waits,
   ];
@@ -106,6 +112,7 @@ export function selectLiveness(failure: Failure): Selection {
   return {
     actions: shown,
     evidence: new Set(shown.filter((action) => action === failed[0] || action === waits[0])),
+    progress,
     repeats: new Map(series.filter(({ length }) => length > 1).map((each) => [each[0], repeatsOf(each)])),
     faultGroups,
     endNs,
@@ -230,6 +237,10 @@ function faultsAround(
 
 /** Returns the first actions that fit the rows, in time order. */
 function fitRows(actions: readonly Action[], rows: number): Action[] {
+  const rowsOf = (action: Action): number => {
+    if (action.kind !== 'message' || action.to === action.lane) return 1;
+    return 1 + [action.attempts?.[0], action.response, action.failure].filter(Boolean).length;
+  };
   let rowsLeft = rows;
   return actions.filter((action) => (rowsLeft -= rowsOf(action)) >= 0).sort(byOrder);
 }

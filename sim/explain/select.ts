@@ -61,6 +61,8 @@ export interface Selection {
   readonly actions: readonly Action[];
   /** Those of `actions` that the violation cites or that its property read. */
   readonly evidence: ReadonlySet<Action>;
+  /** The last progress before a liveness failure. */
+  readonly progress?: Action | undefined;
   /** By the first action of a series, which stands for all of it: their number, and whether they are equal. */
   readonly repeats?: ReadonlyMap<Action, Readonly<{ count: number; areEqual: boolean }>> | undefined;
   /** The faults to show, the likeliest cause first. */
@@ -441,6 +443,8 @@ class Selector {
     const afterFault = events.filter(({ atNs }) => faults.some((fault) => fault.atNs <= atNs));
     // The best link is an event that shares an id, such as a lease's, with a nominated action.
     this.nominateEach(this.eventsRelatedById(afterFault).slice(0, examplesMax), Score.relatedEvent);
+    // Without evidence, a property is likely to be about the state that the last events describe.
+    if (this.evidence.size === 0) this.nominateEach(events.slice(-examplesMax), Score.afterFault);
   }
 
   /** Returns the events that share an id, such as a lease's, with an important nominated action. */
@@ -489,7 +493,7 @@ export function mainLosses(disrupted: readonly Action[], evidence: string): Acti
 }
 
 /** Returns the rows that an action needs. A call that fails has one for its arrow and one for its error. */
-export function rowsOf(action: Action): number {
+function rowsOf(action: Action): number {
   const hasArrow = action.kind === 'message' && action.to !== action.lane;
   return hasArrow && action.failure !== undefined ? 2 : 1;
 }

@@ -86,13 +86,12 @@ export class Columns {
 }
 
 /** The inputs of `layOut`, besides the actions. */
-export interface Layout {
+export interface Layout extends Pick<Selection, 'progress' | 'repeats'> {
   readonly capture: Capture;
   readonly columns: Columns;
   /** The time by which a message must have arrived, or else it counts as lost. */
   readonly endNs: number;
   readonly evidence: ReadonlySet<Action>;
-  readonly repeats: Selection['repeats'];
   readonly excerptOf: (line: SourceLine) => SourceExcerpt;
   /** Returns the line that labels a call site, and its stack. */
   readonly codeOf: (site: CallSite) => Pick<Step, 'source' | 'stack'>;
@@ -373,8 +372,10 @@ function responseStep(layout: Layout, action: MessageAction, response: Leg, arro
   };
   const hasSucceeded =
     step.fate.status === 'delivered' && action.failure === undefined && !isErrorResponse(action);
-  // A routine row may be left out. SQL results and evidence never are, because their content matters.
-  const isRoutine = hasSucceeded && action.sql === undefined && !layout.evidence.has(action);
+  // A routine row may be left out. SQL results, evidence and the last progress never are,
+  // because their content matters.
+  const matters = action.sql !== undefined || layout.evidence.has(action) || action === layout.progress;
+  const isRoutine = hasSucceeded && !matters;
   return { order: response.order, action, legs: [response], step, isRoutine };
 }
 

@@ -67,7 +67,7 @@ it('says nothing without a fault, or without a replay', () => {
 
 it('shows the end of a fault only if it is after its start and before the violation', () => {
   const faultSchedule = [
-    { atNs: 100e6, kind: 'slowDisk', member: 1, syncMinNs: 1e6, syncMeanNs: 2e6 },
+    { atNs: 100e6, kind: 'disk', member: 1, lyingSync: false, syncMinNs: 1e6, syncMeanNs: 2e6 },
     { atNs: 200e6, kind: 'kill', member: 1 },
     { atNs: 200e6 + 1, kind: 'restart', member: 1 },
   ] as const;

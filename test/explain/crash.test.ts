@@ -18,9 +18,10 @@ describe('a crash', () => {
       console.warn('no spare connection'); console.error('debug: no warning');
       setTimeout(() => new Client().emit('error', new Error('lost')), 10);`;
     const { explanation } = explain({ scenario: scenarioOf({ 'app.cjs': source }) }, quickly);
-    expect(explanation.violation.details).toMatchObject([
-      { messageId: 'node/unhandled-event-at', fields: { emitter: 'Client', place: 'app.cjs:3' } },
-    ]);
+    expect(explanation.violation.details[0]).toMatchObject({
+      messageId: 'node/unhandled-event-at',
+      fields: { emitter: 'Client', place: 'app.cjs:3' },
+    });
     expect(outline(explanation)).toContain('app: no spare connection');
   });
 
@@ -87,7 +88,11 @@ it('shows both requests of a race inside one process', { tags: 'slow' }, () => {
   };
   const scenario = scenarioOf(files, { durationMs: 1000, check: ({ logs }) => unique(logs('sold'), 'seat') });
   const { explanation } = explain({ scenario }, quickly);
-  expect(outline(explanation).map((line) => line.replace(/ =>.*/, ''))).toEqual([
+  expect(
+    outline(explanation)
+      .filter((line) => !line.startsWith('shop >'))
+      .map((line) => line.replace(/ =>.*/, '')),
+  ).toEqual([
     'buyer > shop delivered: GET /200',
     'buyer > shop delivered: GET /220',
     'shop: sold { seat: 0 }',

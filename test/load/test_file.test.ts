@@ -60,7 +60,7 @@ it.each([
   [false, 'before'],
   [true, 'after'],
 ])('evaluates a suite when its runner would (vitest: %s)', async (isVitest, expected) => {
-  const [test] = collectTests(() => {
+  const [test] = await collectTests(() => {
     if (isVitest) Reflect.get(globalThis, Symbol.for(substitutesKey)).useVitest();
     let name = 'before';
     globalOf('describe')('suite', () => declare(name));
@@ -69,9 +69,9 @@ it.each([
   expect(test?.name).toBe(expected);
 });
 
-it('collects a file whose ordinary test has many escapes after an unmatched quote', () => {
+it('collects a file whose ordinary test has many escapes after an unmatched quote', async () => {
   const body = compileFunction(`return /can't${String.raw`\d`.repeat(60)}/`);
-  const [test] = collectTests(() => (globalOf('it')('matches', body), declare('a')));
+  const [test] = await collectTests(() => (globalOf('it')('matches', body), declare('a')));
   expect(test).toMatchObject({ name: 'a', follows: undefined });
 });
 

@@ -409,9 +409,9 @@ it('an invalid step is rejected with its place in the file', async () => {
   );
 });
 
-it('a test runs 20 seeds unless it has another limit', () => {
+it('a test runs 20 seeds unless it has another limit', async () => {
   const simTest = simTestOf(loader, 'vitest', () => undefined);
-  const declared = collectTests(() => {
+  const declared = await collectTests(() => {
     for (const limit of [{}, { timeMs: 1 }, { seeds: 0 }]) simTest('a', { ...billing(), ...limit });
   });
   expect(declared.map(({ options }) => Reflect.get(options, 'seeds'))).toEqual([20, undefined, 0]);

@@ -56,7 +56,7 @@ export function reportRows({ steps, passing }: Explanation): ReportRow[] {
 /** Returns the step whose details say most about the failure: the user's code that went wrong, if known. */
 export function firstSelection({ steps }: Explanation): Step | undefined {
   const last = steps.at(-1);
-  if (last?.kind === 'violation' && last.column !== undefined) return last;
+  if (last?.kind === 'violation' && last.column !== undefined && last.source !== undefined) return last;
   return (
     steps.findLast((step) => step !== last && step.isEvidence === true && step.source !== undefined) ?? last
   );
