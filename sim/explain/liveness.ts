@@ -42,7 +42,7 @@ const waitRowsMin = 5;
 /** Actions that differ only in numbers and ids, in order. */
 type Series = readonly [Action, ...Action[]];
 
-/** Whether a failure is a lack of progress: a missed deadline, a crash loop, or a deadlock that Go reports. */
+/** Whether a failure is a missed deadline, a crash loop, or a deadlock that Go reports. */
 export function lacksProgress({ run, violation, isExplainedByService }: Failure): boolean {
   if (isExplainedByService) return false;
   if (violation.kind === 'liveness' || violation.subject?.kind === 'process:crashLoop') return true;
@@ -78,7 +78,7 @@ export function selectLiveness(failure: Failure): Selection {
   const series = [
     ...loopOf(failure, actions),
     ...sortByPreference(
-      // Without a known start of the trouble, the latest failures say most.
+      // Without a last progress, the latest failures say most.
       [...(progress === undefined ? failures.toReversed() : failures), ...(newLine ? [newLine] : [])],
       (each) => each === first,
       isLasting,
@@ -218,7 +218,7 @@ function repeatsOf(series: Series) {
 
 /**
  * Returns the few faults that are nearest to the last progress, or else to the first symptom, the nearest
- * first. A fault that follows both that symptom and another fault came too late to start the trouble.
+ * first. Of those after that symptom, only the first since the progress may have caused the failure.
  */
 function faultsAround(
   { faultGroups, passing, violation }: Failure,
@@ -227,7 +227,7 @@ function faultsAround(
 ): FaultGroup[] {
   const anchorNs = progressNs ?? symptomNs;
   const faults = faultGroups.filter(({ atNs }) => atNs <= violation.atNs);
-  const lastNs = Math.max(symptomNs, faults.find(({ atNs }) => atNs >= anchorNs)?.atNs ?? 0);
+  const lastNs = Math.max(symptomNs, faults.find(({ atNs }) => atNs >= (progressNs ?? 0))?.atNs ?? 0);
   const distanceOf = ({ atNs }: FaultGroup): number => Math.abs(atNs - anchorNs);
   const nearestFirst = faults
     .filter(({ atNs }) => atNs <= lastNs)

@@ -63,7 +63,7 @@ export interface Selection {
   readonly evidence: ReadonlySet<Action>;
   /** The last progress before a liveness failure. */
   readonly progress?: Action | undefined;
-  /** By the first action of a series, which stands for all of it: their number, and whether they are equal. */
+  /** By the action that stands for a series: its length, and whether its actions are equal. */
   readonly repeats?: ReadonlyMap<Action, Readonly<{ count: number; areEqual: boolean }>> | undefined;
   /** The faults to show, the likeliest cause first. */
   readonly faultGroups: readonly FaultGroup[];

@@ -1,6 +1,7 @@
 /** An explanation states one control run, or none. */
 import { expect, it } from 'vitest';
 import { completeScenario } from '../../sim/load/complete_scenario.ts';
+import { none } from '../../sim/run/properties/findings.ts';
 import type { RunRequest } from '../../sim/run/run.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
 import type { Service } from '../../sim/run/scenario/service.ts';
@@ -25,7 +26,7 @@ function requestOf(isBad: (restarts: number) => boolean, bounces = [100e6]): Run
       return {};
     },
   };
-  const check: Scenario['check'] = ({ logs }) => logs('bad').length === 0;
+  const check: Scenario['check'] = ({ logs }) => none(logs('bad'));
   const scenario = completeScenario({ machines: { app }, durationMs: 1000, recoveryMs: 0, check }, 'app.ts');
   return { scenario, seed: '1', faultSchedule: bounces.flatMap(bounceAt) };
 }
