@@ -3,7 +3,7 @@
  * does nothing has too. These cover the rest.
  */
 import { msg, type StructuredMessage } from '../../sim/base/message.ts';
-import type { Property, ViolationDetail } from '../../sim/trace/violation.ts';
+import { hintDetail, type Property, type ViolationDetail } from '../../sim/trace/violation.ts';
 import { guideOf, type StageName } from './stages.ts';
 
 /** The most committed entries that a member may keep in its log, once it takes snapshots. */
@@ -117,8 +117,5 @@ export const linearizabilityRule = msg(
 /** Returns the last lines of a violation. */
 export function helpFor(rule: StructuredMessage, stage: StageName): ViolationDetail[] {
   const guide = msg('lab/read-on', 'Read on in {guide}.', { guide: guideOf(stage) });
-  return [
-    { ...rule, role: 'rule' },
-    { ...guide, role: 'hint' },
-  ];
+  return [{ ...rule, role: 'rule' }, hintDetail(guide)];
 }

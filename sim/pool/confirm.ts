@@ -12,7 +12,7 @@ import { retireWorker } from '../runtimes/node/session.ts';
 import type { Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { differentCode, FingerprintUnion } from '../trace/fingerprint.ts';
-import { createViolation, type Violation, violationKey } from '../trace/violation.ts';
+import { hintDetail, createViolation, type Violation, violationKey } from '../trace/violation.ts';
 import { redactedDifference } from '../report/redaction.ts';
 
 /** The violation that replaces the verdict of a seed whose runs differ. */
@@ -77,10 +77,7 @@ export function explainModuleState(request: RunRequest, file: RunFile): RunFile 
     'run/module-state',
     "This run depends on state outside the program's function. A module's variables are a process's memory: each machine has its own, and a restart resets them.",
   );
-  const violations = [
-    { ...first, details: [{ ...hint, role: 'hint' as const }, ...first.details] },
-    ...others,
-  ];
+  const violations = [{ ...first, details: [hintDetail(hint), ...first.details] }, ...others];
   return { ...file, info: { ...info, verdict: { ...info.verdict, violations } } };
 }
 

@@ -126,6 +126,8 @@ function failureLines(failure: FailureSummary, info: RunInfo, verbose: boolean):
   const { explanation, input, lanes, verdict } = info;
   const details = verbose ? (verdict.violations[0]?.details ?? []) : failure.details;
   const remarks = [describeFaults(info), control?.message].filter((each) => each !== undefined);
+  const detailLines = (areHints: boolean): string[] =>
+    indented(details.filter(({ role }) => (role === 'hint') === areHints).map((each) => each.message));
   const zones = formatZones(lanes);
   return [
     // An assertion's message has several lines. The bar keeps them from passing for lines of detcd's own.
@@ -137,9 +139,10 @@ function failureLines(failure: FailureSummary, info: RunInfo, verbose: boolean):
     // Otherwise the message is the last step.
     ...(message !== undefined && steps.length === 0 ? indented([message.message]) : []),
     // A detail keeps its own indentation, without which a diff is misaligned.
-    ...indented(details.map((each) => each.message)),
+    ...detailLines(false),
     ...(explanation === undefined ? [] : ['', ...stepLines(explanation, message), '']),
     ...(remarks.length === 0 ? [] : hanging('  ', remarks.join(' '), 2)),
+    ...detailLines(true),
     ...(input === undefined ? [] : wrappedRow('input', input)),
     ...(zones === '' ? [] : wrappedRow('zones', zones)),
     ...(bugs.length === 0 ? [] : wrappedRow('injected', bugs.join(', '))),

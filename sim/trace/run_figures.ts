@@ -67,7 +67,7 @@ export function measureRun(
     ...(longest.workedNs === -Infinity && { isFromStart: true as const }),
     faults: faultsIn(longest).map(({ label }) => label),
   };
-  const service = { ...countServed(operations), ...(longestOutage && { longestOutage }) };
+  const service = { ...countServed(workload.attempts), ...(longestOutage && { longestOutage }) };
   const calls = countServed(events.attempts.filter(({ isOfWorkload }) => !isOfWorkload));
   // A leader counts for the last fault before its election.
   const electedAfter = groupBy(leaderChanges ?? [], (change) =>

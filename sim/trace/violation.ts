@@ -148,6 +148,9 @@ export function createViolation(
   return { details: [], operations: [], evidence: [], ...message, ...context, ...property, atNs };
 }
 
+/** Marks a message as advice, which a summary prints after the steps. */
+export const hintDetail = (message: StructuredMessage): ViolationDetail => ({ ...message, role: 'hint' });
+
 /** Quotes a line of a machine's log as a detail. */
 export function logLineDetail(atNs: number, machine: string, text: string): ViolationDetail {
   const quote = msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text });

@@ -19,12 +19,6 @@ export const timeoutMsMin = 1000;
 /** A longer timer is usually housekeeping, and an outage of that length would cost too much. */
 export const timeoutMsMax = 300_000;
 
-/** The origin of a timeout. */
-interface TimeoutSource {
-  readonly machine: number;
-  readonly kind: 'timer' | 'keepAlive';
-}
-
 /** The evidence for one socket. */
 interface SocketRecord {
   /** The instants at which it was written to, and those of them at which a timer was set too. */
@@ -47,8 +41,6 @@ interface Instant {
 export class Timeouts {
   /** The longest timeout so far, or 0. */
   longestMs = 0;
-  /** The first timeout of that length. */
-  longestSource: TimeoutSource | undefined;
   private readonly clock: { readonly nowNs: number };
   private readonly durationsMs = new Set<number>();
   private readonly instants: (Instant | undefined)[] = [];
@@ -64,20 +56,19 @@ export class Timeouts {
   }
 
   /** Records a timeout. Returns false, and ignores it, if it is too short or too long. */
-  add(delayNs: number, machine: number, kind: TimeoutSource['kind']): boolean {
+  add(delayNs: number): boolean {
     // A deadline is often computed from the time that is left, which differs a little each time.
     const unitMs = delayNs < 10_000 * nsPerMs ? 100 : 1000;
     const ms = Math.round(delayNs / nsPerMs / unitMs) * unitMs;
     if (ms < timeoutMsMin || ms > timeoutMsMax) return false;
     this.durationsMs.add(ms);
-    if (ms > this.longestMs) this.longestSource = { machine, kind };
     this.longestMs = Math.max(this.longestMs, ms);
     return true;
   }
 
   /** Records that a program has set or restarted a timer. */
   onTimer(machine: number, delayNs: number, isPeriodic: boolean): void {
-    if (!this.add(delayNs, machine, 'timer')) return;
+    if (!this.add(delayNs)) return;
     const instant = this.instantOf(machine);
     if (instant.timer !== 'periodic') instant.timer = isPeriodic ? 'periodic' : 'once';
   }

@@ -251,17 +251,14 @@ describe('a liveness deadline', () => {
     expect(slowly(fields)).toEqual([]);
   });
 
-  it('states how long the client has waited, and for which timeout it allowed', () => {
+  it('states how long the client has waited, which allows for the longest timeout', () => {
     expect(slowly(workload, true)[0]).toMatchObject({
       fields: { seconds: expect.closeTo(411, -0.6) as number },
       details: [
-        { messageId: 'workload/attempts' },
         { fields: { text: 'no' } },
-        {
-          messageId: 'liveness/longest-timeout',
-          fields: { seconds: 100, source: { messageId: 'liveness/timer', fields: { machine: 'server' } } },
-        },
+        { messageId: 'liveness/default' },
         { messageId: 'workload/intended' },
+        { role: 'hint' },
       ],
     });
   });

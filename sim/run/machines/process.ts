@@ -473,11 +473,7 @@ export class ProcessHost {
 
   /** @internal */
   onKeepAlive({ idleSeconds, intervalSeconds, probes }: KeepAlive): void {
-    this.world.timeouts.add(
-      (idleSeconds + probes * intervalSeconds) * nsPerSecond,
-      this.machine.number,
-      'keepAlive',
-    );
+    this.world.timeouts.add((idleSeconds + probes * intervalSeconds) * nsPerSecond);
   }
 
   /** Calls back in an event of its own, after a delay in true time. */

@@ -17,9 +17,9 @@
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { groupBy } from '../../base/group_by.ts';
-import { msg } from '../../base/message.ts';
+import { msg, verbatim } from '../../base/message.ts';
 import { about } from '../../trace/subject.ts';
-import { logLineDetail, type Property } from '../../trace/violation.ts';
+import { hintDetail, logLineDetail, type Property } from '../../trace/violation.ts';
 import {
   createKindClassifier,
   exemptionOf,
@@ -251,16 +251,13 @@ class KindGoal implements LastingGoal {
     // A line that starts with a space or `}` only continues a stack trace or an object.
     const line = world.logs.lines.findLast((each) => each.machine === machine && /^[^\s}]/.test(each.text));
     const details = [
-      hung === undefined
-        ? msg('workload/attempts', 'It failed {count} times in the recovery phase.', {
-            count: failures.length,
-          })
-        : msg('workload/waited', '{client} has waited since {startNs}.', { client, startNs: hung.startNs }),
+      ...(hung
+        ? [msg('workload/waited', '{client} has waited since {startNs}.', { client, startNs: hung.startNs })]
+        : []),
       ...(line === undefined ? [] : [logLineDetail(line.atNs, machine, line.text.split('\n', 1)[0] ?? '')]),
       ...recovery.describeDeadline(),
-      msg('workload/intended', 'If that is intended, as for a sale that sells out, add {line}', {
-        line: exemptionOf(kind),
-      }),
+      hintDetail(msg('workload/intended', 'If the failure is intended, as for a sale that sells out, add:')),
+      hintDetail(verbatim(`  ${exemptionOf(kind)}`)),
     ];
     if (world.recorder !== null) {
       const isUsual = (each: Attempt): boolean =>

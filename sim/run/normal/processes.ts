@@ -9,7 +9,7 @@
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { msg } from '../../base/message.ts';
 import { about } from '../../trace/subject.ts';
-import { logLineDetail, type Property } from '../../trace/violation.ts';
+import { hintDetail, logLineDetail, type Property } from '../../trace/violation.ts';
 import { noFailure } from '../machines/process.ts';
 import type { ProcessMachine, SupervisedProcess } from '../machines/process_machine.ts';
 import type { ReadyCheck } from './ready_check.ts';
@@ -117,10 +117,12 @@ function reportEnd({ world, baseline }: ProcessContext, name: string, { lastExit
       ...host.causeOfFailure({}),
       details: [
         ...lines.map(({ atNs, text }) => logLineDetail(atNs, host.name, text)),
-        msg(
-          'process/ended-hint',
-          "Without faults, it still runs after {seconds} s. If its supervisor restarts it after any exit, pass `restart: 'always'`. If it is a job that takes longer, raise `durationMs`.",
-          { seconds },
+        hintDetail(
+          msg(
+            'process/ended-hint',
+            "Without faults, it still runs after {seconds} s. If its supervisor restarts it after any exit, pass `restart: 'always'`. If it is a job that takes longer, raise `durationMs`.",
+            { seconds },
+          ),
         ),
       ],
       evidence: lines.map(({ event }) => event),

@@ -9,7 +9,7 @@
  */
 import { nsPerSecond } from '../../../core/limits.ts';
 import { msg } from '../../base/message.ts';
-import { logLineDetail, type Property } from '../../trace/violation.ts';
+import { hintDetail, logLineDetail, type Property } from '../../trace/violation.ts';
 import type { World } from '../world/world.ts';
 import type { LastingGoal, RecoveryGoals } from '../recovery/goals.ts';
 
@@ -134,7 +134,12 @@ export class TrafficGoal implements LastingGoal {
       {
         details: [
           ...lines.map(({ atNs, machine, text }) => logLineDetail(atNs, machine, text)),
-          msg('livelock/hint', 'If this is a catch-up that ends later, set `recoverWithinMs` to its length.'),
+          hintDetail(
+            msg(
+              'livelock/hint',
+              'If this is a catch-up that ends later, set `recoverWithinMs` to its length.',
+            ),
+          ),
         ],
         evidence: lines.map(({ event }) => event),
       },

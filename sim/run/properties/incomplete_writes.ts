@@ -12,7 +12,7 @@
 import { groupBy } from '../../base/group_by.ts';
 import { literal } from '../../base/literal.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import type { Property } from '../../trace/violation.ts';
+import { hintDetail, type Property } from '../../trace/violation.ts';
 import { dataAccessOf, type ServedRequest } from '../machines/data_access.ts';
 import type { Scenario, WritePolicy } from '../scenario/scenario.ts';
 import type { World } from '../world/world.ts';
@@ -270,7 +270,7 @@ function report(world: World, route: string, finding: Finding, policy: WritePoli
   const intended = msg('writes/intended', 'If that is intended, add {line}', {
     line: `incompleteWrites: { ${literal(route)}: 'accept' }`,
   });
-  const details = [...world.describeWorkload(request.origin), intended];
+  const details = [...world.describeWorkload(request.origin), hintDetail(intended)];
   if (policy === 'fail') world.report(property, message, { cause: { route }, details, evidence });
   else if (policy === 'accept') world.warn(message, { kind: 'excused', topic, evidence });
   else world.warn(message, { kind: 'incompleteWrite', topic, evidence });

@@ -17,7 +17,8 @@
  * property gives up such goals without a report, because it cannot pass and the wait is expensive.
  */
 import { nsPerMs } from '../../../core/limits.ts';
-import { msg, type StructuredMessage } from '../../base/message.ts';
+import { msg } from '../../base/message.ts';
+import { hintDetail, type ViolationDetail } from '../../trace/violation.ts';
 import type { World } from '../world/world.ts';
 import { livenessDeadlineMs } from './deadline.ts';
 
@@ -101,25 +102,12 @@ export class RecoveryGoals {
     return this.limits.recoverWithinMs ?? this.defaultMs;
   }
 
-  /** Returns the details of a violation that say where `deadlineMs` comes from. */
-  describeDeadline(): StructuredMessage[] {
-    const { longestMs, longestSource } = this.world.timeouts;
-    if (this.hasUserLimit)
-      return [msg('liveness/limit', "The deadline is the scenario's `recoverWithinMs`.")];
-    if (longestSource === undefined)
-      return [msg('liveness/default', 'Set `recoverWithinMs` if the recovery may take longer.')];
-    const machine = this.world.nameOf(longestSource.machine);
-    const source =
-      longestSource.kind === 'timer'
-        ? msg('liveness/timer', 'a timer on {machine}', { machine })
-        : msg('liveness/keep-alive', 'TCP keep-alive on {machine}, with its probes', { machine });
-    return [
-      msg(
-        'liveness/longest-timeout',
-        'The deadline allowed for the longest timeout of the programs, {seconds} s ({source}). `recoverWithinMs` sets another.',
-        { seconds: longestMs / 1000, source },
-      ),
-    ];
+  /** Returns the hint of a violation that says how `deadlineMs` is set. */
+  describeDeadline(): ViolationDetail[] {
+    const message = this.hasUserLimit
+      ? msg('liveness/limit', "The deadline is the scenario's `recoverWithinMs`.")
+      : msg('liveness/default', 'Set `recoverWithinMs` if the recovery may take longer.');
+    return [hintDetail(message)];
   }
 
   /** Starts a goal's deadline now, without running the world. */

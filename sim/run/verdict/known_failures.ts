@@ -25,7 +25,13 @@ import { type MessageField, msg, renderField, verbatimText } from '../../base/me
 import { entriesBesides, type FailurePattern, type KnownFailure } from '../../trace/known_failure.ts';
 import { redactText } from '../../trace/redact.ts';
 import type { Verdict } from '../../trace/run_info.ts';
-import { type CheckResult, sourceLinesOf, type SourceLine, type Violation } from '../../trace/violation.ts';
+import {
+  hintDetail,
+  type CheckResult,
+  sourceLinesOf,
+  type SourceLine,
+  type Violation,
+} from '../../trace/violation.ts';
 import { fullySimulated, noFailure as noCrashProperty } from '../machines/process.ts';
 import { readSourceLines } from '../world/location.ts';
 
@@ -214,7 +220,7 @@ function withConsequenceHint(violation: Violation, matches: readonly Match[]): V
     'This run had a known failure at {atNs}: {reason}. If that is the cause, add "{id}" to its `consequences`.',
     { atNs: earlier.known.atNs, reason: earlier.entry.reason, id: violation.id },
   );
-  return { ...violation, details: [{ ...hint, role: 'hint' }, ...violation.details] };
+  return { ...violation, details: [hintDetail(hint), ...violation.details] };
 }
 
 /**

@@ -20,7 +20,7 @@ import type { CheckReport } from '../../../run/scenario/service.ts';
 import type { World } from '../../../run/world/world.ts';
 import { operationsOf } from '../checkers/api/exchanges.ts';
 import type { KnownFailure } from '../../../trace/known_failure.ts';
-import type { Violation } from '../../../trace/violation.ts';
+import { hintDetail, type Violation } from '../../../trace/violation.ts';
 import type { CallHistory } from '../clients/call_history.ts';
 import type { Matcher, RunRecord } from './causes.ts';
 import { Evidence } from './evidence.ts';
@@ -232,7 +232,7 @@ function attribute(violation: Violation, { id: issue, title }: KnownIssue): Viol
     issue,
     title,
   });
-  return { ...violation, cause: { issue }, details: [{ ...line, role: 'hint' }, ...violation.details] };
+  return { ...violation, cause: { issue }, details: [hintDetail(line), ...violation.details] };
 }
 
 const readErrors: ReadonlySet<unknown> = new Set([
