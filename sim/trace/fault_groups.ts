@@ -188,10 +188,14 @@ function isTwoWayPartition([first, second, ...others]: readonly Injection[]): bo
   return isWhole(first) && isWhole(second) && first.sides.join('|') === second.sides.toReversed().join('|');
 }
 
+function withoutTrigger({ action }: Injection): FaultAction {
+  const { trigger: _, ...rest } = action as ScheduledFault;
+  return rest;
+}
+
 function groupLabel(info: RunInfo, registry: FaultRegistry, group: readonly Injection[]): StructuredMessage {
   const [first, second] = group as [Injection, ...Injection[]];
-  const { trigger: _, ...action } = first.action as ScheduledFault;
-  if (second === undefined) return registry.describe(action, info);
+  if (second === undefined) return registry.describe(withoutTrigger(first), info);
   // One label for several machines states the first fault's settings, so it would be false for the others.
   const variants = [...groupBy(group, ({ settings }) => settings).values()];
   if (variants.length > 1)
@@ -199,11 +203,7 @@ function groupLabel(info: RunInfo, registry: FaultRegistry, group: readonly Inje
       .map((each) => groupLabel(info, registry, each))
       .filter((label, at, all) => all.findIndex(({ message }) => message === label.message) === at)
       .reduce((earlier, later) => msg('explain/faults', '{earlier}; {later}', { earlier, later }));
-  if (!isTwoWayPartition(group))
-    return registry.flag(
-      group.map((each) => each.action),
-      info,
-    ).long;
+  if (!isTwoWayPartition(group)) return registry.flag(group.map(withoutTrigger), info).long;
   const [few = [], many = []] = first.sides
     .toSorted((a, b) => a.length - b.length)
     .map((side) => side.map((lane) => info.lanes[lane]?.name ?? ''));

@@ -161,12 +161,7 @@ export class Redactor {
       value === undefined ? [] : [[name, this.value(value, { name, isOwn: true, depth: 0 })]],
     );
     const faultSchedule = info.faultSchedule.map((fault) => this.fault(fault));
-    // A fault's label may quote its trigger.
-    const { faults, service } = info.summary;
-    const labelled = { ...(faults && { faults }), ...(service && { service }) };
-    const redacted = this.value(labelled, { name: 'summary', isOwn: true, depth: 0 }) as object;
-    const summary = { ...info.summary, ...redacted };
-    return { ...info, ...(Object.fromEntries(shown) as object), faultSchedule, summary };
+    return { ...info, ...(Object.fromEntries(shown) as object), faultSchedule };
   }
 
   /** A trigger may quote a log line, of which a replay needs only the first word. */

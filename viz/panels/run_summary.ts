@@ -92,7 +92,7 @@ export function describeResponse(
       ({ atMs, lostWrites }) =>
         t`The restore at ${formatSpan(atMs * 1e6)} lost ${lostWrites.length} acknowledged writes.`,
     ),
-    // A recorded history does not show whether its clients kept trying.
+    // The summary of a recorded history claims nothing about outages.
     ...describeService(service).slice(0, isRecordedHistory(info.lanes) ? 1 : undefined),
     metrics.subject === 'messages' &&
       info.summary.messages.sent > 0 &&
