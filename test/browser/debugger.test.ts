@@ -5,6 +5,8 @@ import { pathToFileURL } from 'node:url';
 import type { Page } from 'playwright-core';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { hostile, saveFailure, serve, setTrap } from '../cli/debugged_run.ts';
+import { detcdIn } from '../cli/run_here.ts';
+import { project } from '../runtimes/node/project.ts';
 import { bin } from '../cli/run_here.ts';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
@@ -41,6 +43,19 @@ describePage('the debugger', (stage) => {
 
   const viewTimeline = async (): Promise<Page> =>
     open(new URL(`${(await serve(stage.files.folder, 'run')).url.href}&from=0`));
+
+  it('opens on the first tab that has content', async () => {
+    const folder = project({
+      'api.cjs': "require('http').createServer((_, response) => response.end()).listen(80);",
+      'quiet.mjs': `import { node } from 'detcd';
+        export default { machines: { api: node('./api.cjs') }, durationMs: 500, *nemesis() {}, check: () => false,
+          *workload(client) { yield* client.fetch('http://api/'); } };`,
+      'temp/.keep': '',
+    });
+    detcdIn(folder, 'run', './quiet.mjs', '--out', 'run');
+    const page = await open((await serve(folder, 'run')).url);
+    expect(await page.locator('[role=tab][aria-selected=true]').textContent()).toBe('Requests');
+  });
 
   it("shows a step's source, values and file as text, and steps through the line's hits", async () => {
     const page = await view();

@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { readRunFile } from '../../sim/files/run_files.ts';
 import { project } from '../runtimes/node/project.ts';
-import { installIn } from '../search/swarm/my_scenario.ts';
 import { serve } from './debugged_run.ts';
 import { bin } from './run_here.ts';
 
@@ -25,12 +24,17 @@ const files = {
 
 it('serves every command', async () => {
   const folder = project(files);
-  installIn(folder);
   mkdirSync(join(folder, 'temp'));
-  const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' });
-  expect(node('app.test.mjs').status).toBe(1);
+  // `simTest` would take the child for a worker of vitest.
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('VITEST')));
+  const node = (...args: string[]) =>
+    spawnSync(process.execPath, args, { cwd: folder, env, encoding: 'utf8' });
+  expect(node('app.test.mjs').stdout).toContain('scenario/check');
   const run = 'runs/app.test.mjs/counts-1';
-  expect(node(bin, 'show', run, 'file', 'app:/data/count', '--at', '0.55s').stdout).toBe('5\n');
+  expect(node(bin, 'show', run, 'file', 'app:/data/count', '--at', '0.55s')).toMatchObject({
+    stdout: '5',
+    stderr: expect.stringContaining('1 byte'),
+  });
   const { stdout, stderr } = node(bin, 'show', 'value', 'app.cjs:3', 'count > 4', '--json');
   expect(JSON.parse(stdout).hits, 'only changes').toMatchObject([{ value: 'false' }, { value: 'true' }]);
   expect(stderr.match(/last failure/g)).toHaveLength(1);

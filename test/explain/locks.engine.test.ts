@@ -36,7 +36,7 @@ describe.runIf(canUseEngine('postgres'))('a hang in a database client', () => {
       await two.query('select pg_advisory_xact_lock(1)');`;
     const { steps } = explained({ app });
     expect(steps.filter(({ kind }) => kind === 'message').map(({ source }) => source?.line)).toEqual([5, 6]);
-    expect(steps.map(({ label }) => label.messageId)).toContain('explain/transaction-waits');
+    expect(steps.map(({ label }) => label.messageId)).toContain('sql/lock-wait-holders');
   });
 
   it('shows the last statement of a holder that has lost power', () => {

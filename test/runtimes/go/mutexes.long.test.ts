@@ -44,8 +44,8 @@ it.runIf(hasGo)('names the Lock that returned last, but neither a reader nor an 
     return notesOf(explain({ scenario }, { replays: 0 }).explanation);
   });
   expect(notes).toEqual([
-    [`wait/forever ${placeOf('behind it')}`, `wait/last-lock ${placeOf('queued')}`],
-    [`wait/forever ${placeOf('blocked reader')}`, `wait/last-lock ${placeOf('writer')}`],
+    [`wait/forever ${placeOf('behind it')}`, `wait/locker-ended ${placeOf('queued')}`],
+    [`wait/forever ${placeOf('blocked reader')}`, `wait/locker-ended ${placeOf('writer')}`],
     [`wait/forever ${placeOf('blocked writer')}`],
     // Other goroutines keep passing that line.
     [`wait/forever ${placeOf('shared line')}`],
