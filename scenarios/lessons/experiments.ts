@@ -94,17 +94,17 @@ export function powerCutDuringPut(cutMs: number, mode: 'drop' | 'keep'): EtcdSce
 
 /** The writes of revisions 2 to 12. Null deletes the key. */
 const writes = [
-  ['x', '1'],
-  ['y', '1'],
-  ['z', '1'],
-  ['x', '2'],
-  ['y', '2'],
-  ['x', '3'],
+  ['x', 'cat'],
+  ['y', 'ant'],
+  ['z', 'owl'],
+  ['x', 'dog'],
+  ['y', 'bee'],
+  ['x', 'cow'],
   ['y', null],
-  ['x', '4'],
-  ['z', '2'],
-  ['y', '3'],
-  ['x', '5'],
+  ['x', 'fox'],
+  ['z', 'jay'],
+  ['y', 'fly'],
+  ['x', 'pig'],
 ] as const;
 
 /** A client writes three keys. After the start it compacts at `revision`, and reads every revision. */

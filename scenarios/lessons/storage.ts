@@ -24,7 +24,7 @@ interface Caller {
   readonly nemesis: EtcdNemesis;
   readonly member: number;
   send(request: ClientCall, waitMs?: number): Script;
-  put(key: string, value: number, waitMs?: number): Script;
+  put(key: string, value: number | string, waitMs?: number): Script;
 }
 
 function callerOf(nemesis: EtcdNemesis, member: number): Caller {
@@ -32,7 +32,7 @@ function callerOf(nemesis: EtcdNemesis, member: number): Caller {
     nemesis.call(1, { ...request, via: member } as ClientCall);
     yield* nemesis.sleep(waitMs);
   }
-  const put = (key: string, value: number, waitMs?: number): Script =>
+  const put = (key: string, value: number | string, waitMs?: number): Script =>
     send({ kind: 'put', key, value: String(value).padEnd(valueBytes) }, waitMs);
   return { nemesis, member, send, put };
 }
@@ -43,7 +43,7 @@ function callerOf(nemesis: EtcdNemesis, member: number): Caller {
 function storageScenario(
   name: string,
   description: string,
-  [members, initial]: readonly [number, readonly string[]],
+  [members, initial]: readonly [number, readonly (readonly [key: string, value: number | string])[]],
   script: (caller: Caller) => Script,
 ): EtcdScenario {
   return {
@@ -57,15 +57,17 @@ function storageScenario(
     *nemesis(nemesis) {
       const caller = callerOf(nemesis, yield* nemesis.untilLeader());
       yield* nemesis.sleep(requestMs);
-      for (const [at, key] of initial.entries())
-        yield* caller.put(key, initial.slice(0, at + 1).filter((each) => each === key).length, 150);
+      for (const [key, value] of initial) yield* caller.put(key, value, 150);
       yield* untilMs(nemesis, storageStartMs + 1);
       yield* script(caller);
     },
   };
 }
 
-const initialKeys = ['a', 'b', 'x', 'a', 'b', 'a', 'b', 'c', 'c'];
+/** Each value counts the puts of its key. */
+const initialKeys = ['a', 'b', 'x', 'a', 'b', 'a', 'b', 'c', 'c'].map(
+  (key, at, keys) => [key, keys.slice(0, at + 1).filter((each) => each === key).length] as const,
+);
 
 const tour = storageScenario(
   'lesson-inside',
@@ -101,15 +103,24 @@ const wal = storageScenario(
   },
 );
 
+/** The values are words, because numbers would look like revisions. */
+const laterValues = ['bee', 'cow', 'eel', 'elk', 'fly', 'fox', 'hen', 'jay', 'owl', 'pig', 'rat', 'yak'];
+
 const mvcc = storageScenario(
   'lesson-mvcc',
   'One key is overwritten and another is deleted. Then the history is compacted and the database defragmented.',
-  [3, ['x', 'y']],
+  [
+    3,
+    [
+      ['x', 'cat'],
+      ['y', 'ant'],
+    ],
+  ],
   function* (caller) {
-    yield* caller.put('x', 2);
+    yield* caller.put('x', 'dog');
     yield* caller.send({ kind: 'get', key: 'x', revision: 2 });
     yield* caller.send({ kind: 'delete', key: 'y' });
-    for (let value = 3; value <= 14; value++) yield* caller.put('x', value, 10);
+    for (const value of laterValues) yield* caller.put('x', value, 10);
     yield* caller.nemesis.sleep(requestMs);
     yield* caller.send({ kind: 'compact', revision: 17 });
     yield* caller.send({ kind: 'get', key: 'x', revision: 2 });

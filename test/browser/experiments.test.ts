@@ -99,13 +99,13 @@ describePage('the lesson player', (stage) => {
     await page.close();
   });
 
-  it('shows the revisions before and after a compaction, and dims the parts that the step is not about', async () => {
+  it('shows the revisions before and after a compaction, and leaves out the parts that the step is not about', async () => {
     const { page } = await stage.browser.open(`${stage.home}#lesson=mvcc&step=4&shown`, reduced);
     await page.waitForSelector('.revision-grid del');
     const recordsOf = (grid: number) =>
       page.locator('.revision-grid').nth(grid).locator('.is-record').allTextContents();
-    expect([(await recordsOf(0)).length, await recordsOf(1)]).toEqual([16, ['14']]);
-    expect(await page.locator('.member-part:not([inert])').getAttribute('data-part')).toBe('db');
+    expect([(await recordsOf(0)).length, await recordsOf(1)]).toEqual([16, ['yak']]);
+    expect(await page.locator('.member-part').getAttribute('data-part')).toBe('db');
     expect(await axeViolations(page)).toEqual([]);
     await page.close();
   });

@@ -147,7 +147,11 @@ function indexesInSight(logs: readonly LogView[], slots: number, hidesInternal: 
   ];
   const newest = last - slots + 1;
   const first = commit < newest && last - commit <= waitingMax ? commit - (slots > 5 ? 1 : 0) : newest;
-  return countFrom(Math.max(1, first), slots);
+  // The entries that set the cluster up, before the first write, only distract.
+  const firstWrites = logs.flatMap(({ entries }) =>
+    entries[0]?.index === 1 ? (entries.find(({ isInternal }) => isInternal !== true)?.index ?? []) : 1,
+  );
+  return countFrom(Math.max(first, firstWrites.length === 0 ? 1 : Math.min(...firstWrites)), slots);
 }
 
 /** The colour of a term's entries. Term 2 is a cluster's first, so it gets the usual colour of data. */

@@ -36,9 +36,9 @@ export function prefersReducedMotion(): boolean {
 
 /** The part of the picture that a lesson's step is about. */
 export interface Emphasis {
-  /** All other parts are dimmed, unless they are active. */
+  /** All other parts are left out, and so is a tier without any. */
   readonly parts: readonly PartName[];
-  /** Drawings to put above the tiers. To make room for them, the other parts show only their names. */
+  /** Drawings to put above the tiers. */
   readonly figures: readonly HTMLElement[];
 }
 
@@ -79,7 +79,7 @@ export class MemberPicture {
     const { scrollTop } = element;
     const oldPlaces = isMoving ? this.places() : null;
     replaceChildren(element, ...new StepDrawing(step, before, active).tiers());
-    if (emphasis !== undefined) this.emphasize(emphasis, active);
+    if (emphasis !== undefined) this.emphasize(emphasis);
     element.scrollTop = scrollTop;
     if (oldPlaces !== null) this.animate(oldPlaces);
     this.reveal(active[0], isMoving);
@@ -95,15 +95,10 @@ export class MemberPicture {
     element.scrollTo({ top, behavior: isMoving ? 'smooth' : 'instant' });
   }
 
-  private emphasize({ parts, figures }: Emphasis, active: readonly PartName[]): void {
-    for (const part of this.element.querySelectorAll<HTMLElement>('[data-part]')) {
-      const name = part.dataset['part'] as PartName;
-      // Screen readers skip an inert part, as the eye skips a dimmed one.
-      part.inert = !parts.includes(name) && !active.includes(name);
-      if (figures.length === 0 || parts.includes(name)) continue;
-      part.classList.add('is-folded');
-      replaceChildren(part, part.querySelector('.part-name'));
-    }
+  private emphasize({ parts, figures }: Emphasis): void {
+    for (const part of this.element.querySelectorAll<HTMLElement>('[data-part]'))
+      if (!parts.includes(part.dataset['part'] as PartName)) part.remove();
+    for (const tier of this.element.querySelectorAll('.tier:not(:has([data-part]))')) tier.remove();
     if (figures.length > 0) this.element.prepend(h('div', { class: 'member-figures' }, ...figures));
   }
 
@@ -345,7 +340,7 @@ class StepDrawing {
 
   // --- The WAL
 
-  private walRecord({ offset, bytes, entry, hardState, type, isDurable }: WalRecordView): HTMLElement {
+  private walRecord({ offset, entry, hardState, type, isDurable }: WalRecordView): HTMLElement {
     const { change } = this.step;
     const isFocus = 'records' in change && change.records.some((each) => each.offset === offset);
     const text = hardState === undefined ? type : t`term ${hardState.term}, commit ${hardState.commit}`;
@@ -354,28 +349,20 @@ class StepDrawing {
       { key: `wal-${offset}`, from: entry && `entry-${entry.index}`, isFocus },
       entry === undefined ? null : number(entry.index),
       entry === undefined ? h('span', {}, text) : code(entry.label),
-      tag(formatBytes(bytes)),
     );
   }
 
   private cachedWal({ wal }: MemberInternals): Child[] {
     const records = wal.records.filter(({ isDurable }) => !isDurable).slice(-shown.cachedRecords);
-    const last = records.at(-1);
     return [
       wal.unsyncedCount > records.length ? tag(t`${wal.unsyncedCount - records.length} more`) : null,
       ...records.map((record) => this.walRecord(record)),
-      last === undefined
-        ? null
-        : h('p', { class: 'part-note hex', title: t`The first bytes of the last record` }, code(last.hex)),
     ];
   }
 
   private durableWal(): Child[] {
-    const { records, durableBytes } = this.step.state.wal;
-    const durable = records.filter(({ isDurable }) => isDurable).slice(-shown.durableRecords);
-    const paddedBytes = records.findLast((record) => record.paddedBytes !== undefined)?.paddedBytes;
-    const padding = paddedBytes === undefined ? [] : [t`values are padded to ${formatBytes(paddedBytes)}`];
-    return [...durable.map((record) => this.walRecord(record)), note(formatBytes(durableBytes), ...padding)];
+    const durable = this.step.state.wal.records.filter(({ isDurable }) => isDurable);
+    return durable.slice(-shown.durableRecords).map((record) => this.walRecord(record));
   }
 
   // --- The database

@@ -102,8 +102,7 @@ export const election: Lesson = {
         'A member that *crashes* dies: it loses its memory, but keeps its disk.',
         'These members run *etcd*, a program that stores values under names, or *keys*.',
       ],
-      text: ({ run, at }) =>
-        t`${laneNameAt(run, at)} has crashed. Its heartbeats (small and grey) stop. Older entries, called *setup*, describe the cluster itself.`,
+      text: ({ run, at }) => t`${laneNameAt(run, at)} has crashed. Its heartbeats (small and grey) stop.`,
       question: {
         prompt: 'When do the others act?',
         choices: [

@@ -15,7 +15,7 @@ import { historyAt, revisionGrids } from '../inside/revision_grid.ts';
  * The steps at which the view rests for a lesson step's question, and for its answer. Each is the member's
  * first step of that kind from the time of the lesson step's event on. Null stands for its last step before
  * that time. `subject` lists the parts that the lesson step is about, the most important first. If it is
- * given, the other parts are dimmed, except while they change.
+ * given, the other parts are left out.
  */
 export type Stops = readonly [
   question: ChangeKind | null,

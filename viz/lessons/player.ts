@@ -433,7 +433,8 @@ class LessonPanel {
     element.classList.remove('is-crowded');
     element.classList.toggle('is-crowded', element.scrollHeight > element.clientHeight);
     element.style.scrollPaddingTop = `${head.offsetHeight}px`;
-    element.querySelector('.lesson-answer')?.scrollIntoView({ block: 'nearest' });
+    const wanted = element.querySelector('.lesson-answer') ?? element.querySelector('.lesson-question');
+    wanted?.scrollIntoView({ block: 'nearest' });
   }
 
   /** Returns the lesson's title and the buttons that lead to its parts. They stay in view when it scrolls. */

@@ -98,7 +98,7 @@ export const writeAheadLog: Lesson = {
       },
       reveal: event('write'),
       answer:
-        'It appends entry 14 to the WAL. The record only reaches the *page cache*, where the operating system keeps a file’s changes in memory. All values here are padded with spaces to 700 bytes, so that the files grow quickly.',
+        'It appends entry 14 to the WAL. The record only reaches the *page cache*, where the operating system keeps a file’s changes in memory.',
       assert: {
         claim: 'The first write after the request went to the WAL.',
         holds: ({ run, shown }) => isOfWal(run, shown),
@@ -234,7 +234,7 @@ const compactRequest = event(
 export const mvcc: Lesson = {
   id: 'mvcc',
   experiment: compaction,
-  title: 'Revisions, compaction and defragmentation',
+  title: 'MVCC: revisions and compaction',
   summary: 'Why a database that only overwrites and deletes keeps growing, and what makes it shrink.',
   runs: [{ name: 'three members', scenario: 'lesson-mvcc', seed: '1' }],
   view: insideView({
@@ -256,7 +256,7 @@ export const mvcc: Lesson = {
       when: request,
       camera,
       text: ({ run, at }) =>
-        t`You are looking inside the leader, ${laneNameAt(run, at)}, which stores x = 1 and y = 1. Each request that changes keys gets the next number of one counter, its *revision*. The *key index* lists the revisions of each key. Now c1 sends put x = 2.`,
+        t`You are looking inside the leader, ${laneNameAt(run, at)}, which stores x = cat and y = ant. Each request that changes keys gets the next number of one counter, its *revision*. The *key index* lists the revisions of each key. Now c1 sends put x = dog.`,
       question: {
         prompt: 'What happens to the old value of x?',
         choices: [
@@ -268,7 +268,7 @@ export const mvcc: Lesson = {
       },
       reveal: batchCommitted,
       answer:
-        'The backend now has x = 1 at revision 2, and x = 2 at revision 4. Keeping old versions like this is called multi-version concurrency control, or *MVCC*.',
+        'The backend now has x = cat at revision 2, and x = dog at revision 4. Keeping old versions like this is called multi-version concurrency control, or *MVCC*.',
       assert: {
         claim: 'The put created revision 4.',
         holds: ({ run, at }) => arg(run, onItsLane(event('apply'))(run, at), 'apply', 'revision') === 4,
@@ -291,7 +291,7 @@ export const mvcc: Lesson = {
       },
       reveal: response,
       answer:
-        'First it confirms with ReadIndex that it still leads. The key index then leads from x to revision 2, and the B+tree holds that record: x = 1.',
+        'First it confirms with ReadIndex that it still leads. The key index then leads from x to revision 2, and the B+tree holds that record: x = cat.',
       assert: {
         claim: 'The read was served without writing to any file.',
         holds: (scene) => during(scene, event('write')) === 0,
@@ -314,7 +314,7 @@ export const mvcc: Lesson = {
       },
       reveal: batchCommitted,
       answer:
-        'A delete adds a *tombstone*, drawn as †, which says that y ends at revision 5. The record y = 1 is still there, so a delete frees no space.',
+        'A delete adds a *tombstone*, drawn as †, which says that y ends at revision 5. The record y = ant is still there, so a delete frees no space.',
       assert: {
         claim: 'The delete created revision 5.',
         holds: ({ run, at }) => arg(run, onItsLane(event('apply'))(run, at), 'apply', 'revision') === 5,
@@ -356,8 +356,8 @@ export const mvcc: Lesson = {
       question: {
         prompt: 'What does it get?',
         choices: [
-          'The value 1, which is recovered from the WAL',
-          'The oldest value that is left, which is 14',
+          'The value cat, which is recovered from the WAL',
+          'The oldest value that is left, which is yak',
           'An error, because that revision is gone',
         ],
         right: 2,

@@ -181,13 +181,11 @@ export interface WalView {
 export interface WalRecordView {
   readonly offset: number;
   readonly bytes: number;
-  /** The record's first bytes. */
+  /** The record's first bytes, which tell it from another one that had its offset before a crash. */
   readonly hex: string;
   readonly isDurable: boolean;
   /** Set for an entry. */
   readonly entry?: EntryView;
-  /** The size of a put's value, if the value ends in spaces, which the entry's label omits. */
-  readonly paddedBytes?: number;
   /** Set for Raft's hard state. */
   readonly hardState?: { readonly term: number; readonly commit: number };
   /** etcd's name of the record's type. */

@@ -115,21 +115,9 @@ export function readWal(disk: VirtualDisk, isSyncing: boolean): WalView {
   };
 }
 
-function putValueOf({ type, data }: Entry): ByteString | undefined {
-  const read = type === EntryType.normal && data.length > 0 ? readRaftEntry(data) : null;
-  return read?.kind === 'v3' && read.request.kind === 'put' ? read.request.put.value : undefined;
-}
-
-function payloadOf(
-  type: RecordType,
-  data: Uint8Array,
-): Pick<WalRecordView, 'entry' | 'paddedBytes' | 'hardState'> {
+function payloadOf(type: RecordType, data: Uint8Array): Pick<WalRecordView, 'entry' | 'hardState'> {
   try {
-    if (type === RecordType.entry) {
-      const entry = decodeEntry(data);
-      const value = putValueOf(entry);
-      return { entry: entryView(entry), ...(value?.endsWith(' ') === true && { paddedBytes: value.length }) };
-    }
+    if (type === RecordType.entry) return { entry: entryView(decodeEntry(data)) };
     if (type !== RecordType.state) return {};
     const { term, commit } = decodeHardState(data);
     return { hardState: { term, commit } };

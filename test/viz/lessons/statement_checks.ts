@@ -323,10 +323,6 @@ const election: StatementChecks[] = [
       w.before('send MsgHeartbeat'),
       !w.during('send MsgHeartbeat'),
     ],
-    'Older entries, called *setup*, describe the cluster itself.': (w) => {
-      const { entries = [] } = w.view(w.leader(w.at - 2), w.at - 2).log ?? {};
-      return entries.some(({ command }) => command === 'setup');
-    },
     '{} later, {} reaches its election timeout without a heartbeat and becomes a candidate.': (
       w,
       time,

@@ -59,12 +59,6 @@ const lastRecord = ({ state }: MemberStep): string => {
 const fileKb = ({ state: { database } }: MemberStep): number =>
   (database.pageCount * database.pageBytes) / 1024;
 
-const padding = 'All values here are padded with spaces to 700 bytes, so that the files grow quickly.';
-const isPadded = (w: RunQuery): boolean[] =>
-  step(w, 'walWrite')
-    .state.wal.records.filter(({ entry }) => entry?.label.startsWith('put') === true)
-    .map(({ paddedBytes }) => paddedBytes === 700);
-
 export const wal: StatementChecks[] = [
   {
     'You are looking inside n1, the only member of its cluster.': (w) => w.members.join() === 'n1',
@@ -76,7 +70,6 @@ export const wal: StatementChecks[] = [
     'It appends entry 14 to the WAL.': (w) => lastRecord(step(w, 'walWrite')).startsWith('14: put x = 2'),
     'The record only reaches the *page cache*, where the operating system keeps a file’s changes in memory.':
       (w) => lastRecord(step(w, 'walWrite')).endsWith('cached'),
-    [padding]: isPadded,
   },
   {
     'The system call *fsync* copies a file’s changes from the page cache to the disk.': (w) =>
@@ -184,18 +177,18 @@ export const wal: StatementChecks[] = [
 
 export const mvcc: StatementChecks[] = [
   {
-    'You are looking inside the leader, {}, which stores x = 1 and y = 1.': (w, name) => [
+    'You are looking inside the leader, {}, which stores x = cat and y = ant.': (w, name) => [
       w.leader() === name,
-      stored(step(w, 'request')).join() === '2: x = 1,3: y = 1',
+      stored(step(w, 'request')).join() === '2: x = cat,3: y = ant',
     ],
     'Each request that changes keys gets the next number of one counter, its *revision*.': general,
     'The *key index* lists the revisions of each key.': (w) =>
       step(w, 'store')
         .state.memory?.keys.map(({ key, revisions }) => `${key}${revisions.length}`)
         .join() === 'x2,y1',
-    'Now c1 sends put x = 2.': (w) => requested(w, 'put x = 2'),
-    'The backend now has x = 1 at revision 2, and x = 2 at revision 4.': (w) =>
-      stored(step(w, 'metaSynced')).join() === '2: x = 1,3: y = 1,4: x = 2',
+    'Now c1 sends put x = dog.': (w) => requested(w, 'put x = dog'),
+    'The backend now has x = cat at revision 2, and x = dog at revision 4.': (w) =>
+      stored(step(w, 'metaSynced')).join() === '2: x = cat,3: y = ant,4: x = dog',
     'Keeping old versions like this is called multi-version concurrency control, or *MVCC*.': general,
   },
   {
@@ -205,11 +198,11 @@ export const mvcc: StatementChecks[] = [
       w.during(`${w.leader()} deliver MsgHeartbeatResp`),
       step(w, 'readIndex').atNs < step(w, 'readConfirmed').atNs,
     ],
-    'The key index then leads from x to revision 2, and the B+tree holds that record: x = 1.': (w) => {
+    'The key index then leads from x to revision 2, and the B+tree holds that record: x = cat.': (w) => {
       const { change, state } = step(w, 'lookup');
       return [
         change.kind === 'lookup' && change.revision === 2 && change.page === state.database.leaves[0]?.id,
-        state.memory?.requests.at(-1)?.result?.text === '1',
+        state.memory?.requests.at(-1)?.result?.text === 'cat',
       ];
     },
   },
@@ -218,14 +211,17 @@ export const mvcc: StatementChecks[] = [
     'Now c1 deletes y.': (w) => requested(w, 'delete y'),
     'A delete adds a *tombstone*, drawn as †, which says that y ends at revision 5.': (w) =>
       stored(step(w, 'metaSynced'))[3] === '5: y = null',
-    'The record y = 1 is still there, so a delete frees no space.': (w) => [
-      stored(step(w, 'metaSynced')).includes('3: y = 1'),
+    'The record y = ant is still there, so a delete frees no space.': (w) => [
+      stored(step(w, 'metaSynced')).includes('3: y = ant'),
       fileKb(step(w, 'metaSynced')) >= fileKb(step(w, 'request')),
     ],
   },
   {
     'After 12 more puts of x, each padded to 700 bytes, the file has grown to {} KB.': (w, kb) => [
-      ...isPadded(w),
+      // A record also has the entry's header and the key.
+      ...step(w, 'walWrite')
+        .state.wal.records.filter(({ entry }) => entry?.label.startsWith('put') === true)
+        .map(({ bytes }) => bytes > 700 && bytes < 800),
       w.all('invoke', /^put x/, w.last('invoke', /^delete/), w.at).length === 12,
       fileKb(step(w, 'request')) === Number(kb),
     ],
@@ -235,7 +231,7 @@ export const mvcc: StatementChecks[] = [
       step(w, 'request').state.memory?.revision === 17,
     ],
     'Only the newest record of x is left, and y is gone with its tombstone.': (w) =>
-      stored(step(w, 'metaSynced', w.shown)).join() === '17: x = 14',
+      stored(step(w, 'metaSynced', w.shown)).join() === '17: x = yak',
     'The file still has {} KB.': (w, kb) => fileKb(step(w, 'metaSynced', w.shown)) === Number(kb),
     'But 8 of its 11 pages are now free, and later writes can reuse them.': (w) => {
       const { freeCount, pageCount } = step(w, 'metaSynced', w.shown).state.database;
@@ -255,7 +251,7 @@ export const mvcc: StatementChecks[] = [
       w.laneName(w.at) === w.leader(),
     ],
     'The new file has the same record and no free page, so it takes only {} KB.': (w, kb) => [
-      stored(step(w, 'defragRename')).join() === '17: x = 14',
+      stored(step(w, 'defragRename')).join() === '17: x = yak',
       step(w, 'defragRename').state.database.freeCount === 0,
       fileKb(step(w, 'defragRename')) === Number(kb),
     ],

@@ -10,7 +10,7 @@ export const compaction = defineExperiment('compaction', {
   title: 'Drag the compaction point',
   text: 'c1 has written three keys, and each write has added one record. A column shows what a read at that revision sees. Now c1 compacts, and then tries to read at every revision.',
   tasks: [
-    translatable('Why does z = 1 outlive the newer record x = 2?'),
+    translatable('Why does z = owl outlive the newer record x = dog?'),
     translatable('When does the tombstone of y disappear?'),
     translatable('Can a compaction remove the newest value of a key?'),
   ],
