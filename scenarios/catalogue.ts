@@ -2,7 +2,7 @@ import type { Nemesis } from '../sim/faults/nemesis.ts';
 import type { CompleteScenario } from '../sim/run/scenario/scenario.ts';
 import { injectedBugs } from './bugs/registry.ts';
 import { challengeScenarios } from './lessons/challenges.ts';
-import { emptyCluster, lessonScenarios } from './lessons/lessons.ts';
+import { busyCluster, emptyCluster, lessonScenarios } from './lessons/lessons.ts';
 import { storageScenarios } from './lessons/storage.ts';
 import { recordedScenarios } from './lessons/recorded.ts';
 import { catalogue as etcdScenarios } from './etcd/index.ts';
@@ -50,7 +50,7 @@ export const allScenarios: readonly CompleteScenario[] = [
 
 /**
  * Scenarios that can be run by name but that no swarm of the catalogue runs: that of `npm start`, lessons,
- * recorded fault schedules, an empty cluster, and the scenarios that reproduce injected bugs.
+ * recorded fault schedules, the live clusters, and the scenarios that reproduce injected bugs.
  */
 export const unlisted: readonly CompleteScenario[] = builtIn([
   drawn(leaderFailover),
@@ -60,6 +60,7 @@ export const unlisted: readonly CompleteScenario[] = builtIn([
   ...comparingLessons,
   ...recordedScenarios(allScenarios).map(drawn),
   emptyCluster,
+  busyCluster,
   ...injectedBugs.flatMap(({ script }) => (script === null ? [] : [script.scenario])),
 ]);
 

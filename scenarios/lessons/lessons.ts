@@ -51,6 +51,14 @@ export const emptyCluster: EtcdScenario = {
   *nemesis() {},
 };
 
+/** The same cluster with traffic. It has no nemesis either. */
+export const busyCluster: EtcdScenario = {
+  ...emptyCluster,
+  name: 'busy-cluster',
+  description: 'A cluster whose clients keep writing, for injecting faults by hand.',
+  workload: calmWriters(300),
+};
+
 // --- introductory lessons
 
 /**

@@ -39,6 +39,8 @@ export interface BarsFigure {
   readonly kind: 'bars';
   /** The caption. */
   readonly title: StructuredMessage;
+  /** Whether their lengths matter, as those of timers do. By default, the bars show only their order. */
+  readonly isToScale?: boolean;
   /** The bars. One without `endNs` never ends, and a marked one is the wrong one. */
   readonly bars: readonly {
     readonly label: StructuredMessage;

@@ -189,6 +189,7 @@ const figure = z.discriminatedUnion('kind', [
   }),
   z.object({
     kind: z.literal('bars'),
+    isToScale: flag.optional(),
     title: message,
     bars: arrayOf(
       z.object({ label: message, startNs: count, endNs: count.optional(), isMarked: flag.optional() }),

@@ -25,6 +25,9 @@ describePage('the timeline’s colours', (stage) => {
       const { page, errors } = await stage.browser.open(link);
       await page.waitForSelector('.legend .leader-band');
       expect(await pixelsOf(page, '--cause', 10)).toBeGreaterThan(0);
+      const fillOf = (name: string) =>
+        page.evaluate(`getComputedStyle(document.querySelector('.legend .${name}')).fill`);
+      expect(await fillOf('partitioned')).not.toBe(await fillOf('active-fault'));
       expect(await axeViolations(page, ['color-contrast'])).toEqual([]);
       const leaderPixels = async (window: string): Promise<number> => {
         if (window !== '') await page.goto(link + window);

@@ -96,6 +96,42 @@ describePage('legibility', (stage) => {
     await page.close();
   });
 
+  it.for(['election', 'replication', 'wal', 'mvcc'])(
+    'a phone shows every choice of the lesson %s',
+    async (id) => {
+      const { page, errors } = await stage.browser.open('about:blank', { reducedMotion: 'reduce' });
+      await page.setViewportSize({ width: 390, height: 760 });
+      await page.goto(`${stage.home}#lesson=${id}`);
+      await page.waitForSelector('.lesson .choice:enabled');
+      if (id === 'wal') expect(await whole(page, '[data-part=cachedWal]')).toBe(true);
+      for (let left = await page.locator('.lesson-steps li').count(); left > 0; left--) {
+        await page.waitForSelector('.lesson .choice:enabled');
+        await drawn(page);
+        const covered = await page.evaluate(`[...document.querySelectorAll('.choice')].filter((choice) => {
+        const { x, top, bottom } = choice.getBoundingClientRect();
+        return [top + 2, bottom - 2].some((y) => !choice.contains(document.elementFromPoint(x + 30, y)));
+      }).map((choice) => choice.textContent)`);
+        expect(covered).toEqual([]);
+        expect(await page.locator('main').textContent()).not.toMatch(/setup.*setup.*setup.*setup/);
+        await page.locator('.lesson-show').click();
+        await page.locator('.lesson-next').click();
+      }
+      expect(errors).toEqual([]);
+      await page.close();
+    },
+  );
+
+  it('a live cluster with traffic opens on the stage, running, and a phone shows all members', async () => {
+    const { page, errors } = await stage.browser.open('about:blank');
+    await page.setViewportSize({ width: 390, height: 760 });
+    await page.goto(`${stage.home}#live=on&members=5&traffic=on`);
+    await page.locator('.on-stage .ring-go', { hasText: 'Pause' }).waitFor();
+    for (const lane of [1, 2, 3, 4, 5])
+      expect(await whole(page, `.ring-machines [data-lane="${lane}"]`)).toBe(true);
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
   it('the event table shows descriptions on a small screen', async () => {
     stage.files.trace('small.detcd', { events: 20_000, seed: 7 });
     const { page, errors } = await stage.browser.open(`${stage.home}#trace=traces/small.detcd&sel=700`);

@@ -31,7 +31,7 @@ describePage('an empty cluster', (stage) => {
     await page.waitForSelector('.on-stage');
     await page.keyboard.press('s');
     await leaderLabel(page).waitFor();
-    expect(await page.locator('.call-results').textContent()).toMatch(/No requests yet/);
+    expect(await page.locator('.call-results').textContent()).toMatch(/Send your own request/);
     return { page, errors };
   }
 

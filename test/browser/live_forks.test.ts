@@ -136,7 +136,7 @@ describePage('live runs and forks', (stage) => {
 
   it('work with the keyboard alone, and removing a fault creates a fork', async () => {
     const { page, errors } = await stage.browser.open(
-      `${stage.home}#live=on&scenario=leader-isolated&seed=2&members=3`,
+      `${stage.home}#live=on&scenario=leader-isolated&seed=2&members=3&lanes=clients`,
     );
     await page.waitForSelector('.live-bar');
     const now = page.locator('.live-now');

@@ -136,9 +136,12 @@ describePage('a run of several services', (stage) => {
   });
 
   it("runs live, and offers etcd's faults only for etcd's members", async () => {
-    const { page, errors } = await stage.browser.open(`${await view('without-node.mjs')}&at=4000000000`, {
-      reducedMotion: 'reduce',
-    });
+    const { page, errors } = await stage.browser.open(
+      `${await view('without-node.mjs')}&at=4000000000&lanes=clients`,
+      {
+        reducedMotion: 'reduce',
+      },
+    );
     const etcdEntry = /lead/;
     expect(await menuOf(page, 'n1')).toMatch(etcdEntry);
     for (const menu of [await menuOf(page, 'store-2'), await menuOf(page, 'cache')]) {

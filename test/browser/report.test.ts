@@ -177,7 +177,12 @@ describePage('the report of a failing run', (stage) => {
     expect(await page.locator('.report-others li').first().isVisible()).toBe(false);
     expect(await text(page, '.sequence-columns')).toMatch(/n\d/);
     expect(await text(page, '.sequence')).toMatch(/responds from entry \d+, without the committed entry/);
-    expect(await text(page, '.figure-bars .marked')).toMatch(/^c\d: get\(x\)/);
+    expect(await text(page, '.figure-bars .marked')).toMatch(/^\u2717 c\d: get\(x\)/);
+    // By order, even a put of a few milliseconds is a bar and not a dot.
+    const widths = await page.evaluate<number[]>(
+      `[...document.querySelectorAll('.figure-bars i')].map((bar) => bar.offsetWidth)`,
+    );
+    expect(Math.min(...widths)).toBeGreaterThan(30);
   });
 
   it('draws a lease’s timers to scale', async () => {

@@ -56,7 +56,7 @@ describePage('the stage on a phone', (stage) => {
     }
     // Also check a lesson that draws five Raft logs, a step about the second of a lesson's two runs, and the
     // animation outside a lesson.
-    for (const link of ['lesson=figure-8&step=2', 'lesson=prevote&step=3', 'live=on&members=5&stage']) {
+    for (const link of ['lesson=figure-8&step=2', 'lesson=prevote&step=3', 'live=on&members=5']) {
       await page.goto(`${stage.home}?lang=${lang}#${link}`);
       await page.reload();
       expect(await hardToRead(page), link).toEqual([]);
@@ -69,7 +69,7 @@ describePage('the stage on a phone', (stage) => {
 describePage('the stage', (stage) => {
   it('a click crashes the leader of a live run, and the election is slow enough to be seen', async () => {
     const { page, errors } = await stage.browser.open(
-      `${stage.home}#live=on&scenario=empty-cluster&seed=1&members=3&stage`,
+      `${stage.home}#live=on&scenario=empty-cluster&seed=1&members=3`,
     );
     await page.locator(leader).click();
     const entries = await page
@@ -97,7 +97,7 @@ describePage('the stage', (stage) => {
   });
 
   it("has a legend, and a machine's menu does not cover the machine", async () => {
-    const { page } = await stage.browser.open(`${stage.home}#live=on&members=5&stage`, {
+    const { page } = await stage.browser.open(`${stage.home}#live=on&members=5`, {
       reducedMotion: 'reduce',
     });
     await page.waitForSelector('.ring-machines circle');
@@ -126,7 +126,7 @@ describePage('the stage', (stage) => {
   });
 
   it('has a two-line headline on a phone, and prints without controls', async () => {
-    const { page } = await stage.browser.open(`${stage.home}#live=on&members=5&stage`, {
+    const { page } = await stage.browser.open(`${stage.home}#live=on&members=5`, {
       reducedMotion: 'reduce',
     });
     await page.setViewportSize({ width: 390, height: 844 });
@@ -144,7 +144,7 @@ describePage('the stage', (stage) => {
   });
 
   it('fits the window with all its controls, and closes when the table opens', async () => {
-    const { page } = await stage.browser.open(`${stage.home}#live=on&members=5&stage`, {
+    const { page } = await stage.browser.open(`${stage.home}#live=on&members=5`, {
       reducedMotion: 'reduce',
     });
     await page.waitForSelector('.ring-view .ring-machines circle');
@@ -168,7 +168,7 @@ describePage('the stage', (stage) => {
   });
 
   it('dragging a link delays it, and clicking one opens its menu', async () => {
-    const { page, errors } = await stage.browser.open(`${stage.home}#live=on&stage`, {
+    const { page, errors } = await stage.browser.open(`${stage.home}#live=on`, {
       reducedMotion: 'reduce',
     });
     await page.waitForSelector(leader);

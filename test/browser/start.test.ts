@@ -32,6 +32,14 @@ describePage('the start page', (stage) => {
     },
   );
 
+  it('draws a fault of the visitor on the timeline of its cluster', async () => {
+    const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
+    await page.locator(machine(1)).click({ force: true });
+    await page.locator('.home-timeline [data-lane="1"]', { hasText: 'down' }).waitFor();
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
   it('explains a failing test, down to the source of a step', async () => {
     const { page } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
     await page.locator('.home-report .step', { hasText: 'get charged' }).first().click();

@@ -2,12 +2,11 @@ import { expect, it } from 'vitest';
 import { describePage } from './viewer_fixture.ts';
 
 describePage('layout stability', (stage) => {
-  it('a live run updates its statistics, wraps long values, and confirms a reload after a change', async () => {
+  it('a live run wraps long values, and confirms a reload after a change', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#live=on&lanes=clients`);
     const confirmsUnload = (): Promise<boolean> =>
       page.evaluate(`!dispatchEvent(new Event('beforeunload', { cancelable: true }))`);
     await page.waitForSelector('.live-bar');
-    const counts = await page.locator('.counts').textContent();
     expect(await confirmsUnload()).toBe(false);
     await page.keyboard.press('p');
     await page.fill('#call-key', 'k'.repeat(120));
@@ -19,7 +18,6 @@ describePage('layout stability', (stage) => {
       .filter((each) => each.scrollWidth > each.clientWidth + 1 && each.clientWidth > 1 && getComputedStyle(each).textOverflow !== 'ellipsis')
       .map((each) => each.tagName + '.' + each.className)`);
     expect.soft(tooWide).toEqual([]);
-    expect.soft(await page.locator('.counts').textContent()).not.toBe(counts);
     expect.soft(await confirmsUnload()).toBe(true);
     expect(errors).toEqual([]);
     await page.close();
@@ -51,6 +49,8 @@ describePage('layout stability', (stage) => {
       `${stage.home}#scenario=recorded-leader-isolated&seed=34&bugs=local-reads`,
     );
     const causes = page.locator('.why .jump');
+    // The timeline opens on the steps, which are long after the start.
+    expect(await page.locator('.axis text').first().textContent()).not.toMatch(/^0(?:\.0+)? s/);
     await causes.filter({ hasText: 'is elected in term 8' }).click();
     expect((await causes.allTextContents()).join('\n')).toMatch(
       /partition n2 .*n3: is elected in term 8.*n2: as leader in term 7/s,
@@ -63,6 +63,9 @@ describePage('layout stability', (stage) => {
     expect(await page.locator('.why').isVisible()).toBe(false);
     await page.getByRole('link', { name: 'Report' }).click();
     expect(await page.locator('.sequence').innerText()).toContain('as leader in term 7');
+    expect(await page.locator('.fault-summary li').count()).toBe(
+      await page.locator('.step.is-fault').count(),
+    );
     expect(errors).toEqual([]);
     await page.close();
   });

@@ -124,7 +124,7 @@ describePage('teaching features', (stage) => {
   });
 
   it('the clip of a live run defaults to the preceding seconds', async () => {
-    const { page } = await stage.browser.open(`${stage.home}#live=on&members=3&stage`);
+    const { page } = await stage.browser.open(`${stage.home}#live=on&members=3`);
     await page.waitForFunction(`document.querySelector('.ring-bar input')?.valueAsNumber > 1000`);
     await page.getByRole('button', { name: /^Share/ }).click();
     const second = async (name: string): Promise<number> => Number(await page.getByLabel(name).inputValue());
@@ -196,7 +196,7 @@ describePage('teaching features', (stage) => {
     const { href } = pathToFileURL(path);
     await page.goto(`${href}#lesson=agree&shown`);
     expect(await page.locator('.lesson-check').textContent()).toContain('Checked in this run');
-    await page.goto(`${href}#live=on&stage`);
+    await page.goto(`${href}#live=on`);
     await page.waitForSelector('.ring-machines [aria-label*="leader"]');
     expect(requests.filter((address) => !address.startsWith(href) && !/^(blob|data):/.test(address))).toEqual(
       [],

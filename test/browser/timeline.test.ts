@@ -75,9 +75,12 @@ describePage('the timeline page', (stage) => {
     await page.keyboard.press('Escape');
     await page.keyboard.press('x');
     await page.waitForSelector('dialog.export[open]');
-    const long = stage.files.write('long.detcd', encodeRunFile(syntheticRun({ events: 60_000 })));
+    const run = syntheticRun({ events: 60_000 });
+    const long = stage.files.write('long.detcd', encodeRunFile(run));
     await page.setInputFiles('input[aria-label="Trace file"]', long);
-    await page.waitForFunction(`document.querySelector('.facts')?.textContent.includes('60,0')`);
+    await page.waitForFunction(
+      `document.querySelector('.facts')?.textContent.includes('${run.info.digest}')`,
+    );
     expect(requests.slice(1).filter((url) => !/^(data|blob):/.test(url))).toEqual([]);
     expect(errors).toEqual([]);
     await page.close();

@@ -15,7 +15,7 @@ describe('the URL of a live run', () => {
     });
     const choice = { scenario: '', traffic: true, seed: '4', members: '', clients: '2' };
     expect(at(liveAddress(choice))?.spec).toMatchObject({
-      scenario: 'calm-days',
+      scenario: 'busy-cluster',
       seed: '4',
       faultSchedule: [],
     });

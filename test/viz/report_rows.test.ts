@@ -2,7 +2,8 @@ import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { verbatim } from '../../sim/base/message.ts';
 import type { AlignedRow, Explanation, Step } from '../../sim/trace/explanation.ts';
-import { reportRows } from '../../viz/report/rows.ts';
+import type { RunModel } from '../../viz/model/run_model.ts';
+import { reportRows, windowOfSteps } from '../../viz/report/rows.ts';
 
 /** Builds an explanation from one letter per aligned row: in the `f`ailing run, the `p`assing run or `b`oth. */
 function comparison(letters: readonly string[], differenceRow: number): Explanation {
@@ -48,4 +49,19 @@ it('keeps the order of both runs, their matched steps together, and one first di
       expect(rows.filter(({ isFirstDifference }) => isFirstDifference)).toHaveLength(1);
     }),
   );
+});
+
+it.for([
+  { name: 'the wait of a liveness property', kind: 'liveness', faultS: 4, windowS: [3, 9] },
+  { name: 'no step of a safety property', kind: 'safety', faultS: 4, windowS: [0, 444] },
+  { name: 'a fault that holds from the start', kind: 'liveness', faultS: 0, windowS: [5.5, 8.5] },
+])('leaves $name out of the window of the steps', ({ kind, faultS, windowS }) => {
+  const steps = [
+    { kind: 'fault', atNs: faultS * 1e9 },
+    { kind: 'log', atNs: 6e9 },
+    { kind: 'violation', atNs: 300e9, column: 0 },
+  ];
+  const model = { durationNs: 4000e9, metrics: { faultsEndNs: 8e9 } } as RunModel;
+  const { startNs, endNs } = windowOfSteps({ steps, violation: { kind } } as unknown as Explanation, model);
+  expect([startNs / 1e9, endNs / 1e9]).toEqual(windowS);
 });

@@ -158,7 +158,7 @@ export const challengeStartNs = 3_200_000_000;
 export function challengeAddress({ id, scenario, bugs }: Challenge): string {
   const params = new URLSearchParams({ challenge: id, live: 'on', scenario, seed: '1' });
   if (bugs.length > 0) params.set('bugs', bugs.join(','));
-  return `#${params.toString()}&at=${challengeStartNs}&stage`;
+  return `#${params.toString()}&at=${challengeStartNs}`;
 }
 
 /** Faults that change the rules or do the workload's job, instead of breaking the environment. */

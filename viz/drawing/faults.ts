@@ -1,43 +1,51 @@
 /**
- * Draws the fault lane at the top of the timeline. A fault is a bar from its start to its repair, on one of
- * three lines. A bar that finds no space on them leaves only its tick at the bottom:
+ * Draws the fault lane at the top of the timeline. Every fault is a bar from its start to its repair. The
+ * lane grows with the number of faults that overlap. If it is still too low, bars merge into a hatched one:
  *
  *     |partition n2 | n1 n3=========|     |crash n1
- *           |stall n1======|
- *     '     '  '                          '
+ *           |3 faults/////////|
+ *     '     ' ' '                         '
  *
- * The data comes from model/flags.ts.
+ * Any other flag has a label only where there is space, and otherwise only its tick at the bottom. The data
+ * comes from model/flags.ts.
  */
 import type { Flag } from '../model/flags.ts';
-import { translated, translatedMessage } from '../model/text.ts';
+import { t, translated, translatedMessage } from '../model/text.ts';
 import { eventAlpha, font, type Frame, stretch, xOf } from './frame.ts';
-import { firstFitting, textWidth } from './pen.ts';
+import { firstFitting, hatch, textWidth } from './pen.ts';
+import { faultLineHeight, type Row } from './rows.ts';
 import { alpha } from './theme.ts';
 
-const size = { height: 16, top: 3, nextLine: 18, lines: 3, gap: 4, padding: 5, tick: 4 };
-/** The most flags that compete for the lines. */
-const flagsMax = 200;
+const size = { height: 16, top: 3, gap: 4, padding: 5, tick: 4, edge: 2 };
+/** The most goals, notes and repairs that compete for the space between the bars. */
+const labelsMax = 200;
 
-interface PlacedFlag {
-  readonly flag: Flag;
+/** A bar or a label on one line of the fault lane. */
+interface PlacedFlags {
+  /** One flag, or the faults that share a merged bar, in time order. */
+  readonly flags: [Flag, ...Flag[]];
   readonly line: number;
   /** The left edge of its bar and its label. */
   readonly x: number;
-  readonly barWidth: number;
+  barWidth: number;
   text: string;
   /** The width of its bar or its label, whichever is wider. */
   width: number;
 }
 
 const marks = { fault: '', violation: '! ', repair: '', goal: '\u2713 ', note: '' } as const;
-/** Flags with a lower rank are placed first. */
+/** Flags with a lower rank are labelled first. */
 const rank = { fault: 1, violation: 2, goal: 3, note: 4, repair: 5 } as const;
 
 const endOf = ({ atNs, fault }: Flag): number => fault?.endNs ?? atNs;
 
-/** Returns the flags in view, most important first. An overview has only faults and violations. */
-function visibleFlags({ model, window, detail }: Frame): Flag[] {
-  const visible = model.flags.filter(
+/** Returns the flags in view. An overview has only faults and violations. */
+function visibleFlags(frame: Frame): Flag[] {
+  const { model, window, detail } = frame;
+  // A check of the history records its violation at the end of the run, long after it occurred.
+  const { atNs = 0 } = model.info.verdict.violations[frame.violation] ?? {};
+  const flags = model.flags.map((flag) => (isShownViolation(frame, flag) ? { ...flag, atNs } : flag));
+  return flags.filter(
     (flag) =>
       endOf(flag) >= window.startNs &&
       flag.atNs <= window.endNs &&
@@ -46,87 +54,106 @@ function visibleFlags({ model, window, detail }: Frame): Flag[] {
         flag.kind === 'violation' ||
         (detail === 'operations' && flag.kind !== 'repair')),
   );
-  // One bug sets off many violations, whose labels must not crowd out the faults that caused it.
-  const labelled =
-    visible.find(({ isFailure }) => isFailure) ?? visible.find(({ kind }) => kind === 'violation');
-  const lastFault = visible.findLast(
-    ({ kind, event }) => kind === 'fault' && event < (labelled?.event ?? -1),
-  );
-  const rankOf = (flag: Flag): number =>
-    flag === lastFault
-      ? -1
-      : flag === labelled
-        ? 0
-        : rank[flag.kind] - (flag.fault?.isSevere === true ? 0.5 : 0);
-  return visible.sort(
-    (a, b) => rankOf(a) - rankOf(b) || endOf(b) - b.atNs - (endOf(a) - a.atNs) || a.event - b.event,
-  );
+}
+
+/** Whether a flag marks the violation that the banner shows. One bug sets off many others. */
+function isShownViolation({ model, violation }: Frame, { kind, description }: Flag): boolean {
+  return kind === 'violation' && description === model.info.verdict.violations[violation];
 }
 
 function flagFont(flag: Flag): string {
   return font(10.5, flag.kind === 'violation' ? 700 : flag.kind === 'fault' ? 600 : 500);
 }
 
-function labelsOf(flag: Flag): { readonly long: string; readonly short: string } {
+function labelsOf(flags: PlacedFlags['flags']): { readonly long: string; readonly short: string } {
+  if (flags.length > 1) return { long: t`${flags.length} faults`, short: `\u00d7${flags.length}` };
+  const [flag] = flags;
   const long = marks[flag.kind] + (translatedMessage(flag.description) || translated(flag.label));
   const short = translatedMessage(flag.shortDescription) || translated(flag.short);
   return { long, short: short === '' ? long : marks[flag.kind] + short };
 }
 
-/**
- * Places the flags with their short labels, or else with none. Then it lengthens the labels that have space.
- */
-function layOutFlags(frame: Frame, flags: readonly Flag[]): PlacedFlag[] {
-  const { context } = frame;
-  const placed: PlacedFlag[] = [];
-  const labelled = flags.find(({ kind }) => kind === 'violation');
-  const freeLine = (x: number, width: number): number =>
-    Array.from({ length: size.lines }).findIndex((_, line) =>
-      placed.every(
-        (other) =>
-          other.line !== line || x + width + size.gap <= other.x || x >= other.x + other.width + size.gap,
-      ),
-    );
-  // Only one violation gets a label: the run's failure if it is in view, or else the earliest.
-  for (const flag of flags
-    .filter((each) => each.kind !== 'violation' || each === labelled)
-    .slice(0, flagsMax)) {
-    const x = Math.max(0, xOf(frame, flag.atNs));
-    const barWidth = Math.max(0, Math.min(frame.width, xOf(frame, endOf(flag))) - x);
-    const text = labelsOf(flag).short;
-    const width = Math.max(barWidth, textWidth(context, flagFont(flag), text) + 2 * size.padding);
-    // A violation is usually at the very end of the run, so its label may go to its left.
-    const left = flag.kind === 'violation' ? Math.max(0, Math.min(x, frame.width - width)) : x;
-    const [line, bareLine] = [left + width > frame.width ? -1 : freeLine(left, width), freeLine(x, barWidth)];
-    if (line >= 0) placed.push({ flag, line, x: left, barWidth, text, width });
-    else if (bareLine >= 0 && barWidth >= size.gap)
-      placed.push({ flag, line: bareLine, x, barWidth, text: '', width: barWidth });
-  }
-  for (const one of placed) {
-    const nextX = Math.min(
-      frame.width,
-      ...placed.map(({ line, x }) => (line === one.line && x > one.x ? x - size.gap : Infinity)),
-    );
-    // Outside its bar, a long label would look like a longer fault.
-    const room = frame.detail === 'messages' || one.flag.kind !== 'fault' ? nextX - one.x : one.width;
-    one.text =
-      firstFitting(context, flagFont(one.flag), room - 2 * size.padding, [labelsOf(one.flag).long]) ||
-      one.text;
-    if (one.text !== '')
-      one.width = Math.max(one.barWidth, textWidth(context, flagFont(one.flag), one.text) + 2 * size.padding);
+function labelWidth({ context }: Frame, flag: Flag, text: string): number {
+  return textWidth(context, flagFont(flag), text) + 2 * size.padding;
+}
+
+/** Gives each fault a bar. If no line is free, it joins the bar that ends first. */
+function layOutBars(frame: Frame, faults: readonly Flag[], lines: readonly number[]): PlacedFlags[] {
+  const placed: PlacedFlags[] = [];
+  const lastBars: PlacedFlags[] = [];
+  const barEnd = (bar?: PlacedFlags): number => (bar === undefined ? -Infinity : bar.x + bar.barWidth);
+  const labelEnd = (bar?: PlacedFlags): number =>
+    bar === undefined ? -Infinity : bar.x + labelWidth(frame, bar.flags[0], labelsOf(bar.flags).short);
+  for (const flag of faults) {
+    const x = Math.max(0, Math.min(xOf(frame, flag.atNs), frame.width - size.edge));
+    const barWidth = Math.max(size.edge, Math.min(frame.width, xOf(frame, endOf(flag))) - x);
+    const free = lines.filter((each) => barEnd(lastBars[each]) <= x);
+    const line = free.find((each) => labelEnd(lastBars[each]) + size.gap <= x) ?? free[0];
+    if (line === undefined) {
+      const bar = lastBars.reduce((a, b) => (barEnd(b) < barEnd(a) ? b : a));
+      bar.flags.push(flag);
+      bar.width = bar.barWidth = Math.max(bar.barWidth, x + barWidth - bar.x);
+    } else {
+      lastBars[line] = { flags: [flag], line, x, barWidth, text: '', width: barWidth };
+      placed.push(lastBars[line]);
+    }
   }
   return placed;
 }
 
-/** Returns the flag whose bar, label or tick is at a position. `y` counts from the top of the fault lane. */
-export function flagAt(frame: Frame, x: number, y: number): Flag | undefined {
+/** Places the bars of all faults in view, and then as many labels as fit, the most important first. */
+export function layOutFlags(frame: Frame, lane: Row): PlacedFlags[] {
   const flags = visibleFlags(frame);
-  const line = Math.floor((y - size.top) / size.nextLine);
+  const lines = [...Array(Math.floor(lane.height / faultLineHeight)).keys()];
+  const faults = flags.filter(({ kind }) => kind === 'fault');
+  const placed = layOutBars(frame, faults, lines);
+  const addLabel = (flag: Flag): void => {
+    const text = labelsOf([flag]).short;
+    const width = labelWidth(frame, flag, text);
+    // A violation is usually at the very end of the run, so its label may go to its left.
+    const xMax = flag.kind === 'violation' ? frame.width - width : Infinity;
+    const x = Math.max(0, Math.min(xOf(frame, flag.atNs), xMax));
+    const isApart = (other: PlacedFlags): boolean =>
+      x + width + size.gap <= other.x || x >= other.x + other.width + size.gap;
+    const free = lines.filter((each) => placed.every((other) => other.line !== each || isApart(other)));
+    // The faults and their labels fill the lines from the top.
+    const line = flag.kind === 'violation' ? free.at(-1) : free[0];
+    if (line !== undefined && x + width <= frame.width)
+      placed.push({ flags: [flag], line, x, barWidth: 0, text, width });
+  };
+  const fitLabel = (one: PlacedFlags, length: 'short' | 'long'): void => {
+    const [flag] = one.flags;
+    const next = placed.find(({ line, x }) => line === one.line && x > one.x);
+    const space = Math.max(one.width, (next === undefined ? frame.width : next.x - size.gap) - one.x);
+    // Outside its bar, a long label would look like a longer fault.
+    const room =
+      length === 'long' && flag.kind === 'fault' && frame.detail !== 'messages' ? one.width : space;
+    const text = firstFitting(frame.context, flagFont(flag), room - 2 * size.padding, [
+      labelsOf(one.flags)[length],
+    ]);
+    if (text !== '')
+      Object.assign(one, { text, width: Math.max(one.barWidth, labelWidth(frame, flag, text)) });
+  };
+  const fitLabels = (length: 'short' | 'long'): void => {
+    for (const one of placed.sort((a, b) => a.x - b.x)) fitLabel(one, length);
+  };
+  for (const flag of flags) if (isShownViolation(frame, flag)) addLabel(flag);
+  fitLabels('short');
+  const others = flags.filter(({ kind }) => kind !== 'fault' && kind !== 'violation');
+  for (const flag of others.sort((a, b) => rank[a.kind] - rank[b.kind]).slice(0, labelsMax)) addLabel(flag);
+  fitLabels('long');
+  return placed;
+}
+
+/** Returns the flag whose bar, label or tick is at a position of the fault lane. */
+export function flagAt(frame: Frame, lane: Row, x: number, y: number): Flag | undefined {
+  const line = Math.floor((y - lane.y - size.top) / faultLineHeight);
   const distance = ({ atNs }: Flag): number => Math.abs(xOf(frame, atNs) - x);
-  return (
-    layOutFlags(frame, flags).find((one) => one.line === line && x >= one.x - 2 && x <= one.x + one.width)
-      ?.flag ?? flags.filter((flag) => distance(flag) <= 8).sort((a, b) => distance(a) - distance(b))[0]
+  const hit = layOutFlags(frame, lane).find(
+    (one) => one.line === line && x >= one.x - 2 && x <= one.x + one.width,
   );
+  const candidates = hit?.flags ?? visibleFlags(frame).filter((flag) => distance(flag) <= 8);
+  return candidates.toSorted((a, b) => distance(a) - distance(b))[0];
 }
 
 /** Draws the flags for faults, goals, notes and violations. */
@@ -134,23 +161,22 @@ export function drawFlags(frame: Frame): void {
   const world = frame.rows.list.find((row) => row.lane.kind === 'world');
   if (world === undefined) return;
   const { context } = frame;
-  const flags = visibleFlags(frame);
   const ticks = new Set<number>();
-  for (const flag of flags) {
+  for (const flag of visibleFlags(frame)) {
     const x = Math.round(xOf(frame, flag.atNs));
-    if (frame.cone === null && ticks.has(x * 8 + rank[flag.kind])) continue;
+    const hasLine = isShownViolation(frame, flag);
+    if (!hasLine && frame.cone === null && ticks.has(x * 8 + rank[flag.kind])) continue;
     ticks.add(x * 8 + rank[flag.kind]);
     context.globalAlpha = eventAlpha(frame, flag.event);
-    context.fillStyle = alpha(colorOf(frame, flag), flag.kind === 'violation' ? 0.5 : 0.8);
+    context.fillStyle = alpha(colorOf(frame, flag), hasLine ? 0.5 : 0.8);
     // A violation concerns every lane. Its line is translucent so that it does not hide their events.
-    if (flag.kind === 'violation')
-      context.fillRect(x - 1, world.y + size.top, 2, frame.rows.height - size.top);
+    if (hasLine) context.fillRect(x - 1, world.y + size.top, 2, frame.rows.height - size.top);
     else context.fillRect(x, world.y + world.height - 1 - size.tick, 1, size.tick);
   }
   context.textBaseline = 'middle';
   context.textAlign = 'left';
-  for (const one of layOutFlags(frame, flags)) {
-    context.globalAlpha = eventAlpha(frame, one.flag.event);
+  for (const one of layOutFlags(frame, world)) {
+    context.globalAlpha = eventAlpha(frame, one.flags[0].event);
     drawFlag(frame, one, world.y);
   }
   context.globalAlpha = 1;
@@ -162,17 +188,20 @@ function colorOf({ palette }: Frame, flag: Flag): string {
   return flag.kind === 'goal' ? palette.good : palette.muted;
 }
 
-function drawFlag(frame: Frame, { flag, x, line, text, width, barWidth }: PlacedFlag, y: number): void {
+function drawFlag(frame: Frame, { flags, x, line, text, width, barWidth }: PlacedFlags, y: number): void {
   const { context, palette } = frame;
-  const top = y + size.top + line * size.nextLine;
+  const [flag] = flags;
+  const top = y + size.top + line * faultLineHeight;
   const color = colorOf(frame, flag);
   const isViolation = flag.kind === 'violation';
   context.fillStyle = palette.background;
   context.fillRect(x, top, width, size.height);
-  context.fillStyle = isViolation ? color : alpha(color, 0.26);
+  const fill =
+    flags.length > 1 ? hatch(context, alpha(color, 0.4), 5, 2, frame.pixelRatio) : alpha(color, 0.26);
+  context.fillStyle = isViolation ? color : fill;
   context.fillRect(x, top, isViolation ? width : barWidth, size.height);
   context.fillStyle = color;
-  if (flag.atNs >= frame.window.startNs) context.fillRect(x, top, 2, size.height);
+  if (flag.atNs >= frame.window.startNs) context.fillRect(x, top, size.edge, size.height);
   context.font = flagFont(flag);
   context.fillStyle = isViolation ? '#ffffff' : flag.kind === 'fault' ? palette.causeText : palette.muted;
   if (text !== '') context.fillText(text, x + size.padding, top + size.height / 2 + 0.5);
@@ -189,7 +218,7 @@ export function drawCuts(frame: Frame): void {
       const row = lane && rows.byLane.get(lane.id);
       if (row === undefined) continue;
       frame.drawn.add('partitioned');
-      context.fillStyle = alpha(palette.cause, 0.16);
+      context.fillStyle = alpha(palette.partition, 0.16);
       context.fillRect(seen.x, row.y, Math.max(1, seen.width), row.height - 1);
     }
   }

@@ -33,6 +33,8 @@ export interface Frame {
   readonly nsPerPixel: number;
   /** Selected event, -1 for none. */
   readonly selected: number;
+  /** The index, in the verdict's list, of the violation to mark. */
+  readonly violation: number;
   /**
    * The id of the hovered or selected client operation, or -1. Operations on the same key as this one are
    * labelled with their position in the linearization order.

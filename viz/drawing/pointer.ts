@@ -173,7 +173,7 @@ export function pick(frame: Frame, x: number, y: number): HitTarget | null {
   const atNs = frame.window.startNs + x * frame.nsPerPixel;
   if (row?.chart !== undefined) return { kind: 'chart', event: -1, atNs, text: describeCharts(frame, atNs) };
   if (row?.lane.kind === 'world') {
-    const flag = flagAt(frame, x, laneY - row.y);
+    const flag = flagAt(frame, row, x, laneY);
     return flag === undefined ? null : { kind: 'flag', event: flag.event, flag };
   }
   const operation = row?.lane.kind === 'client' ? pickOperation(frame, row, x, laneY) : null;

@@ -35,7 +35,11 @@ export interface Rows {
   readonly height: number;
 }
 
-const worldHeight = 62;
+/** The height of one line of bars in the fault lane. */
+export const faultLineHeight = 18;
+const faultLines = { min: 3, max: 6 };
+/** The space for the ticks below the bars. */
+const ticksHeight = 8;
 const chartHeight = { min: 32, max: 60 };
 /** In a lower viewport, as in a comparison, the charts would leave no space for the machines. */
 const chartsFromHeight = 340;
@@ -57,7 +61,7 @@ const sectionGap = 10;
  *
  * `lower` holds the lanes below the machines (default: one per client). `calls` maps a machine's lane id to
  * the rows that show its outgoing calls, which go directly below that machine. `charts` go below the fault
- * lane, if there is space.
+ * lane, if there is space. The fault lane then also grows, to keep `faults` overlapping faults apart.
  */
 export function layOutRows(
   lanes: readonly Lane[],
@@ -65,7 +69,10 @@ export function layOutRows(
   lower: readonly LowerLane[] = clientLanes(lanes),
   calls: ReadonlyMap<number, readonly LowerLane[]> = new Map(),
   charts: readonly LowerLane[] = [],
+  faults = 0,
 ): Rows {
+  const lines = clamp(availableHeight < chartsFromHeight ? 0 : faults, faultLines);
+  const worldHeight = lines * faultLineHeight + ticksHeight;
   const members = machinesInOrder(lanes);
   const clients = lower;
   const worlds = lanes.filter((lane) => lane.kind === 'world');

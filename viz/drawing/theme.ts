@@ -17,6 +17,8 @@ export interface Palette {
   /** Amber, for an injected fault, as in the report. `causeText` has enough contrast for text. */
   readonly cause: string;
   readonly causeText: string;
+  /** Light blue, for a machine that is partitioned. */
+  readonly partition: string;
   /** Red, for harm such as a lost message or a violation. `faultText` has enough contrast for text. */
   readonly fault: string;
   readonly faultText: string;
@@ -39,6 +41,7 @@ export const palettes: Readonly<Record<ThemeName, Palette>> = {
     groups: ['#403cc1', '#d38200', '#9e80fd', '#47877a', '#471d33', '#8d97a8'],
     cause: '#c27400',
     causeText: '#7a4700',
+    partition: '#0b8fc9',
     fault: '#971400',
     faultText: '#971400',
     good: '#0b6b3a',
@@ -56,6 +59,7 @@ export const palettes: Readonly<Record<ThemeName, Palette>> = {
     groups: ['#487bfc', '#efc900', '#e0cdfe', '#c0f3d0', '#865871', '#66748a'],
     cause: '#d9a300',
     causeText: '#f5cf5b',
+    partition: '#4cc3f0',
     fault: '#c42003',
     faultText: '#ff7d63',
     good: '#5fd08f',

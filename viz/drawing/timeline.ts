@@ -3,6 +3,7 @@ import { axisTop, type ScaleLinear, scaleLinear, select, type Selection } from '
 import { Kind } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { describeGap, describeRole } from '../model/describe_event.ts';
+import { overlappingFaults } from '../model/flags.ts';
 import { spanAt } from '../model/members.ts';
 import { messagesTouching } from '../model/messages.ts';
 import { logLane } from '../model/logs.ts';
@@ -135,6 +136,7 @@ export class Timeline {
       lowerLanes(model, shown),
       callLanes(model),
       chartLanes(model),
+      overlappingFaults(model.flags),
     );
     this.scrollBy(0);
   }
@@ -198,6 +200,7 @@ export class Timeline {
       grid,
       nsPerPixel: (window.endNs - window.startNs) / this.width,
       selected: session.selected,
+      violation: Math.max(0, session.violation),
       operation: session.hoveredOperation >= 0 ? session.hoveredOperation : session.selectedOperation,
       path: session.path,
       cone: session.cone,

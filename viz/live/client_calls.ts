@@ -187,9 +187,7 @@ function lastManualCall({ trace }: RunModel): number {
 /** The number of recent requests to list. */
 const shownMax = 6;
 
-const hint = translatable(
-  'No requests yet. Send one with \u201cPut, get \u2026\u201d (P), and its response appears here.',
-);
+const hint = translatable('Send your own request with \u201cPut, get \u2026\u201d (P).');
 
 /** Renders the list of manual requests and their results. Clicking one selects its event. */
 export function callResultList(live: LiveRun, go: (event: number) => void): HTMLElement {

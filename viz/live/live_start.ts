@@ -8,11 +8,8 @@ import type { RunSpec } from '../model/worker_protocol.ts';
 /** A scenario with no workload and no faults. */
 const emptyCluster = 'empty-cluster';
 
-/**
- * A scenario whose clients put and get keys. The viewer runs it with an empty fault schedule, to get a busy
- * cluster without faults.
- */
-export const busyCluster = 'calm-days';
+/** A scenario whose clients keep writing, with no faults. */
+export const busyCluster = 'busy-cluster';
 
 /** A live run ends after this much virtual time, unless the user finishes it earlier. */
 export const liveDurationMs = 600_000;

@@ -118,6 +118,17 @@ export function withFaultEnds(flags: readonly Flag[], faults: readonly RunFault[
   });
 }
 
+/** Returns the largest number of faults that are active at the same time. */
+export function overlappingFaults(flags: readonly Flag[]): number {
+  let [endsNs, most]: [number[], number] = [[], 0];
+  for (const { atNs, fault } of flags) {
+    if (fault === undefined) continue;
+    endsNs = [...endsNs.filter((endNs) => endNs > atNs), fault.endNs];
+    most = Math.max(most, endsNs.length);
+  }
+  return most;
+}
+
 function annotationFlag(trace: TraceView, event: number, kind: number): Flag {
   const label = trace.text(event, 0);
   const shown = kind === Kind.violation ? 'violation' : kind === Kind.sometimes ? 'goal' : 'note';

@@ -1,9 +1,7 @@
 /** The header above the timeline. */
 import { type VerdictName, verdictNameOf } from '../../sim/trace/run_info.ts';
-import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { button, h, svg } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
-import { hasElections } from '../model/run_model.ts';
 import { t, translated } from '../model/text.ts';
 import { hasOnlyKnownFailures } from '../../sim/trace/known_failure.ts';
 
@@ -18,7 +16,7 @@ interface HeaderActions {
   readonly copyLink: () => void;
 }
 
-/** Renders the scenario's name and description, the run's statistics and verdict, and the toolbar. */
+/** Renders the scenario's name and description, the run's seed and verdict, and the toolbar. */
 export function header(session: Session, actions: HeaderActions, search: HTMLElement): HTMLElement {
   const { info } = session.model;
   return h(
@@ -31,7 +29,7 @@ export function header(session: Session, actions: HeaderActions, search: HTMLEle
       h('h1', {}, info.explanation?.test ?? info.scenario),
       h('p', {}, translated(info.description)),
     ),
-    counts(session),
+    h('span', { class: 'run-seed' }, t`seed ${info.seed}`),
     verdict(session),
     search,
     h(
@@ -90,31 +88,6 @@ function toolMenu(actions: HeaderActions): HTMLElement[] {
     else if (tools.some(([, key]) => key === event.key.toUpperCase())) menu.hidePopover();
   });
   return [opener, menu];
-}
-
-/** Renders the run's statistics, and updates them as a live run advances. */
-function counts(session: Session): HTMLElement {
-  const list = h('ul', { class: 'counts', 'aria-label': t`The run in numbers` });
-  const render = (): void => {
-    const { info, durationNs, machines } = session.model;
-    const isOneCluster =
-      hasElections(session.model) &&
-      machines.every((lane) => lane.kind === 'member' && lane.group === machines[0]?.group);
-    list.replaceChildren(
-      stat(t`seed`, info.seed),
-      isOneCluster
-        ? stat(t`members`, String(info.options.members))
-        : stat(t`machines`, String(machines.length)),
-      stat(t`virtual time`, formatShortDuration(durationNs)),
-    );
-  };
-  session.onChange((change) => change === 'model' && render());
-  render();
-  return list;
-}
-
-function stat(name: string, value: string): HTMLElement {
-  return h('li', {}, h('b', {}, value), h('span', {}, name));
 }
 
 function verdict(session: Session): HTMLElement {

@@ -5,7 +5,9 @@
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { h, svg } from '../drawing/dom.ts';
 import { Ring } from '../drawing/ring.ts';
+import { Session } from '../drawing/session.ts';
 import { palettes, type Theme } from '../drawing/theme.ts';
+import { Timeline } from '../drawing/timeline.ts';
 import { LiveRun } from '../live/live_run.ts';
 import { t } from '../model/text.ts';
 import { advancePlayback } from '../panels/stage.ts';
@@ -26,6 +28,8 @@ const startNs = 2_200_000_000;
 const aheadNs = 50_000_000;
 /** While the animation is stopped, a fault shows its outcome after this much virtual time. */
 const settleNs = 4_000_000_000;
+/** The timeline shows this much of the past. */
+const timelineNs = 20_000_000_000;
 /** Limits the animation to about 30 frames per second. */
 const frameMsMin = 30;
 
@@ -43,10 +47,20 @@ function faultsOf(tool: Tool, member: number, peers: readonly number[], isRepair
   ];
 }
 
-/** Runs the cluster inside `place` until `stop` is aborted. Rejects if the simulator cannot start. */
-export async function runHomeCluster(place: HTMLElement, theme: Theme, stop: AbortSignal): Promise<void> {
+/**
+ * Runs the cluster inside `place`, with its timeline in `lanes`, until `stop` is aborted. Rejects if the
+ * simulator cannot start.
+ */
+export async function runHomeCluster(
+  place: HTMLElement,
+  lanes: HTMLElement,
+  theme: Theme,
+  stop: AbortSignal,
+): Promise<void> {
   const openRun = (): Promise<LiveRun> => LiveRun.open(spec, null, startNs + aheadNs, stop);
-  new HomeCluster(place, theme, await openRun(), openRun).start();
+  const cluster = new HomeCluster(place, theme, await openRun(), openRun);
+  lanes.append(new Timeline(cluster.session, theme).element);
+  cluster.start();
 }
 
 /** Explains the marks that have no label in the picture. */
@@ -65,6 +79,7 @@ function key(): HTMLElement {
 }
 
 class HomeCluster {
+  readonly session: Session;
   private readonly place: HTMLElement;
   private readonly theme: Theme;
   private readonly openRun: () => Promise<LiveRun>;
@@ -93,6 +108,8 @@ class HomeCluster {
     this.place = place;
     this.theme = theme;
     this.live = live;
+    this.session = new Session(live.model);
+    this.session.live = true;
     this.openRun = openRun;
   }
 
@@ -198,6 +215,10 @@ class HomeCluster {
   private draw(): void {
     const { model } = this.live;
     new Ring(this.picture, model, this.atNs, { palette: palettes[this.theme.name], plain: 'glance' }).draw();
+    if (model !== this.session.model) {
+      this.session.grow(model);
+      this.session.show({ startNs: Math.max(0, model.durationNs - timelineNs), endNs: model.durationNs });
+    }
     const [all, working] = [model.machines.length, model.machines.length - this.broken.size];
     const isStuck = 2 * working <= all;
     const health =

@@ -4,6 +4,7 @@ import { lowerLaneNames } from '../drawing/rows.ts';
 import type { Session } from '../drawing/session.ts';
 import type { ThemeName } from '../drawing/theme.ts';
 import { linkParams } from '../model/run_source.ts';
+import { windowOfSteps } from '../report/rows.ts';
 
 /** The URL parameters that hold view state. */
 const viewNames = ['sel', 'from', 'to', 'filter', 'lanes'] as const;
@@ -51,7 +52,10 @@ export function timelineLink(address: URL, window: TimeWindow, event?: number): 
   return `#${params.toString()}`;
 }
 
-/** Applies a URL's view state. Times are in nanoseconds. Missing or invalid values are ignored. */
+/**
+ * Applies a URL's view state. Times are in nanoseconds. Missing or invalid values are ignored. A failing
+ * run's timeline opens on the failure's steps, unless the URL asks for something else.
+ */
 export function applyLink(address: URL, session: Session): void {
   const params = linkParams(address);
   const number = (name: string): number => {
@@ -61,7 +65,10 @@ export function applyLink(address: URL, session: Session): void {
   const lanes = lowerLaneNames.find((name) => name === params.get('lanes'));
   if (lanes !== undefined) session.showLanes(lanes);
   const [from, to, event] = [number('from'), number('to'), number('sel')];
+  const { explanation } = session.model.info;
   if (to > from) session.show({ startNs: from, endNs: to });
+  else if (explanation !== undefined && !timelineNames.some((name) => params.has(name)))
+    session.show(windowOfSteps(explanation, session.model));
   if (Number.isInteger(event) && event >= 0 && event < session.model.trace.length) {
     if (!(to > from)) session.reveal(event);
     session.select(event);

@@ -7,7 +7,7 @@ import '../style/live.css';
 
 /**
  * Builds the URL that starts a live run. `scenario` is '' for an empty cluster. With `traffic`, its clients
- * put and get continuously.
+ * write continuously.
  */
 export function liveAddress(choice: {
   readonly scenario: string;

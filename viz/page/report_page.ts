@@ -23,13 +23,12 @@ import { timelineLink } from './link.ts';
 import { faultSummary } from '../report/fault_summary.ts';
 import { figureOf } from '../report/figures.ts';
 import { reportHeadline } from '../report/report_headline.ts';
-import { extentOf, firstSelection } from '../report/rows.ts';
+import { firstSelection, windowOfSteps } from '../report/rows.ts';
 import { SequenceDiagram } from '../report/sequence_diagram.ts';
 import { stepDetails } from '../report/step_details.ts';
 
 /** Below this width the page is one column, as in style/report.css. */
 const narrow = '(width < 1000px)';
-const windowNsMin = 2_000_000;
 
 /** Builds the report of a run. */
 export function reportPage(
@@ -40,17 +39,13 @@ export function reportPage(
 ): HTMLElement {
   const headline = headlineOf(explained.violation, model.info.verdict.violations);
   const explanation = headline === undefined ? withoutMessageRow(explained) : explained;
-  const { startNs, endNs } = extentOf(explanation);
-  const fitted = windowAround(startNs, endNs, model.durationNs, windowNsMin);
+  const fitted = windowOfSteps(explanation, model);
   const linkTo = ({ events: [event], atNs }: Step): HTMLElement | null => {
     if (event === undefined) return null;
     const eventNs = model.trace.timesNs[event] ?? atNs;
-    const window = windowAround(
-      Math.min(startNs, eventNs),
-      Math.max(endNs, eventNs),
-      model.durationNs,
-      windowNsMin,
-    );
+    const { startNs, endNs } = fitted;
+    const isInside = eventNs >= startNs && eventNs <= endNs;
+    const window = isInside ? fitted : windowAround(eventNs, eventNs, model.durationNs, endNs - startNs);
     return h('a', { href: timelineLink(new URL(location.href), window, event) }, t`In the timeline`);
   };
   const details = h('section', { class: 'step-details', 'aria-label': t`Selected step`, tabindex: 0 });

@@ -194,11 +194,8 @@ function lazyStage(
     stage ??= import('../panels/stage.ts').then((module) => new module.Stage(session, theme, host));
     stage.then(use, () => (stage = null));
   };
-  // A live run of a user's consensus protocol opens on the stage, unless the URL is about the lanes. So does
-  // an idle cluster, whose lanes are nearly empty.
-  const isProtocol = session.model.machines.some(({ hasTerms }) => hasTerms);
-  const isIdle = requested.has('live') && !requested.has('scenario') && !requested.has('traffic');
-  const prefersStage = session.live && !requested.has('lanes') && (isProtocol || isIdle);
+  // A link to a live run opens on the stage, unless it is about the lanes.
+  const prefersStage = session.live && requested.has('live') && !requested.has('lanes');
   if (prefersStage || requested.has('stage') || requested.has('embed')) withStage((made) => made.toggle());
   return withStage;
 }

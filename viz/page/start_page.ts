@@ -34,9 +34,11 @@ export function startPage(
   stop: AbortSignal,
 ): HTMLElement {
   const cluster = h('section', { class: 'home-cluster', 'aria-label': t`Live machines` });
+  // The picture has the same facts for screen readers.
+  const timeline = h('div', { class: 'home-timeline', inert: true });
   const hasSimulator = workerClass() !== undefined;
   if (hasSimulator)
-    runHomeCluster(cluster, theme, stop).catch((error: unknown) =>
+    runHomeCluster(cluster, timeline, theme, stop).catch((error: unknown) =>
       cluster.append(errorBox({ name: t`Live machines`, reason: reasonOf(error) })),
     );
   const card = h(
@@ -47,12 +49,13 @@ export function startPage(
       { class: 'first-screen' },
       topBar(theme),
       failure === null ? null : errorBox(failure),
-      h('div', { class: 'hero' }, introduction(), cluster, installCommands()),
+      h('div', { class: 'hero' }, introduction(), cluster, timeline),
     ),
     exampleSection([
       ...docsLink('tutorials/test-your-service', t`Test your service`),
       ...docsLink('tutorials/test-a-postgres-service', t`Test with PostgreSQL`),
     ]),
+    installCommands(),
     h('h2', {}, t`Teach and explore`),
     h('div', { class: 'entry-cards' }, ...entryCards(pick)),
     hasSimulator ? moreLinks() : null,
@@ -69,7 +72,6 @@ function moreLinks(): HTMLElement {
       { href: '#scenario=recorded-leader-isolated&seed=34&bugs=local-reads' },
       t`A stale read: find out why in three minutes`,
     ),
-    h('a', { href: '#live=on&stage' }, t`An idle cluster with all faults, live`),
     h('a', { href: '#inside' }, t`Inside one member: WAL, page cache and B+tree`),
   );
 }
@@ -80,6 +82,7 @@ function topBar(theme: Theme): HTMLElement {
     { class: 'home-bar', 'aria-label': t`Main` },
     logo(),
     h('a', { href: '#lessons' }, t`Lessons`),
+    h('a', { href: '#live=on', class: 'if-wide' }, t`Live cluster`),
     h('a', { href: '#challenges', class: 'if-wide' }, t`Challenges`),
     h('a', { href: '#scenarios', class: 'if-wide' }, t`Scenarios`),
     ...docsLink('index', t`Docs`),
@@ -88,7 +91,6 @@ function topBar(theme: Theme): HTMLElement {
   );
 }
 
-/** The first screen avoids technical terms. The content below it uses them. */
 function introduction(): HTMLElement {
   return h(
     'div',
@@ -97,7 +99,7 @@ function introduction(): HTMLElement {
     h(
       'p',
       { class: 'lead' },
-      t`Several computers can keep the same data, even if one fails. One program for that is called etcd. detcd simulates it, or your own program, breaks it, and replays every failure exactly.`,
+      t`Several computers can keep the same data, even if one fails. etcd does that with the Raft algorithm. detcd simulates etcd or your own program, breaks it, and replays every failure exactly.`,
     ),
     h(
       'p',
@@ -161,6 +163,13 @@ function entryCards(pick: () => void): HTMLElement[] {
       t`See the lessons`,
     ),
     entryCard(
+      '#live=on',
+      'M18 3 L8 16 H15 L13 25 L24 11 H17 Z',
+      t`I want a live cluster`,
+      t`Send requests, crash members and partition the network by hand.`,
+      t`Start a cluster`,
+    ),
+    entryCard(
       '#challenges',
       'M7 27 V3 M7 4 H26 L21 10 L26 16 H7',
       t`I want a challenge`,
@@ -184,16 +193,9 @@ function entryCards(pick: () => void): HTMLElement[] {
     entryCard(
       null,
       'M4 8 H28 M4 16 H14 M20 12 L28 20 M28 12 L20 20 M4 24 H28',
-      t`I have a failure`,
-      t`Drop its trace (.detcd) anywhere on this page. It opens at the first violation.`,
-      t`Choose a trace`,
-    ),
-    entryCard(
-      null,
-      'M4 26 V16 H9 V26 M13 26 V8 H18 V26 M22 26 V12 H27 V26',
-      t`I have a swarm\u2019s report`,
-      t`Drop its results (.jsonl), all shards at once: failures grouped by cause, with links to their runs.`,
-      t`Choose results`,
+      t`I have a file`,
+      t`Drop a run\u2019s trace (.detcd) or a swarm\u2019s results (.jsonl) anywhere on this page.`,
+      t`Choose a file`,
     ),
   ];
 }

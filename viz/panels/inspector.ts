@@ -4,13 +4,12 @@
  * a member's state (inside_panel.ts).
  */
 import { groupBy } from '../../sim/base/group_by.ts';
-import { formatKnobs, formatVirtualTime } from '../../sim/base/format_values.ts';
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import type { DamagedMember, RunInfo } from '../../sim/trace/run_info.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { manyEvents } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
 import {
-  formatCount,
   translatable,
   plainName,
   t,
@@ -197,7 +196,6 @@ function checkList({ model, live }: Session): Child[] {
 /** Renders the run's statistics, disk damage and goals. */
 function runPanel(session: Session): HTMLElement[] {
   const { info } = session.model;
-  const { summary } = info;
   const goals = info.sometimes.map(({ goal, reached }) =>
     h(
       'li',
@@ -206,8 +204,7 @@ function runPanel(session: Session): HTMLElement[] {
       h('span', {}, translated(goal), h('span', { class: 'quiet' }, reached ? '' : t` (not in this run)`)),
     ),
   );
-  const hasEtcd = session.model.members.length > 0;
-  const [bugs, knobs] = [info.options.bugs.join(', '), formatKnobs(info.options.knobs)];
+  const bugs = info.options.bugs.join(', ');
   // The checks and the operations have their own sections.
   const { checks: _checks, service: _service, ...rest } = factsOf(info);
   const notes = noteList(notesOf(rest));
@@ -216,17 +213,9 @@ function runPanel(session: Session): HTMLElement[] {
     section(
       t`Run`,
       facts([
-        [
-          t`messages`,
-          t`${formatCount(summary.messages.sent)} sent, ${formatCount(summary.messages.dropped)} lost`,
-        ],
-        ...(hasEtcd ? [[t`revision`, formatCount(summary.revision)] as const] : []),
-        [t`events`, formatCount(session.model.trace.length)],
-        ...(hasEtcd || bugs !== '' ? [[t`injected bugs`, bugs || t`none`] as const] : []),
-        ...(hasEtcd || knobs !== '' ? [[t`knobs`, knobs || t`none`] as const] : []),
+        ...(bugs === '' ? [] : [[t`injected bugs`, bugs] as const]),
         ...exercisedFacts(session.model),
         [t`digest`, h('code', {}, info.digest)],
-        [t`build`, h('code', {}, info.build)],
       ]),
     ),
     ...damageSections(info),

@@ -137,7 +137,7 @@ export class Overview {
   private drawCuts(pen: CanvasRenderingContext2D, palette: Palette): void {
     const { model } = this.session;
     const scale = this.width / model.durationNs;
-    pen.fillStyle = alpha(palette.cause, 0.16);
+    pen.fillStyle = alpha(palette.partition, 0.16);
     for (const cut of model.cuts)
       pen.fillRect(cut.startNs * scale, 0, (cut.endNs - cut.startNs) * scale, overviewHeight);
   }

@@ -2,7 +2,6 @@
  * Playback of a finished run. `TransportBar` measures wall time and passes it to `Playhead`, which moves the
  * view and the selection.
  */
-import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { h, svg } from '../drawing/dom.ts';
@@ -48,7 +47,6 @@ export class TransportBar {
   private readonly shape = svg('path', { d: shapes.play });
   private readonly go: HTMLButtonElement;
   private readonly now = h('b', { class: 'transport-now' });
-  private readonly rate = h('span', { class: 'quiet transport-rate' });
   private playing = false;
   /**
    * True while playback itself is changing the selection. Such a change must not stop playback, as a
@@ -71,7 +69,6 @@ export class TransportBar {
       button(svg('path', { d: shapes.forth }), t`Next event (.)`, () => this.step(1)),
       this.now,
       this.speedChoice(),
-      this.rate,
     );
     let resting: ReturnType<typeof setTimeout> | undefined;
     session.onChange((change) => {
@@ -175,7 +172,6 @@ export class TransportBar {
     // During playback, show only as many digits as the zoom level can distinguish. More digits would flicker.
     this.now.textContent =
       playheadNs < 0 ? formatVirtualTime(Math.round(nowNs)) : tickText(nowNs, Math.min(1e8, windowNs / 100));
-    this.rate.textContent = t`${formatShortDuration(rateNs(this.playhead.speed, windowNs))} a second`;
   }
 }
 

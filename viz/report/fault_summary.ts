@@ -5,19 +5,14 @@ import { h } from '../drawing/dom.ts';
 import { t, translatedMessage } from '../model/text.ts';
 import { describeFaultDuration, formatStepTime, shortLabel } from './describe_step.ts';
 
-/**
- * Unless the run is minimal, the list has little more than those of the diagram. The timeline has all.
- */
-const listedMax = 6;
-
 /** Renders the faults, the first difference from the passing run, and the control run. */
 export function faultSummary(explanation: Explanation, openWhatIf?: () => void): HTMLElement {
   const { faults, shrunk, passing, steps } = explanation;
   const drawn = new Set(steps.flatMap((step) => (step.kind === 'fault' ? [step.fault] : [])));
-  const listed = [...faults.entries()]
-    .toSorted(([a], [b]) => Number(drawn.has(b)) - Number(drawn.has(a)))
-    .slice(0, shrunk?.isMinimal === true ? listedMax : Math.min(listedMax, Math.max(3, drawn.size)))
-    .toSorted(([a], [b]) => a - b);
+  // A minimal run needs each of its faults. The timeline has those that are left out here.
+  const listed = [...faults.entries()].filter(
+    ([index]) => shrunk?.isMinimal === true || drawn.has(index) || index === passing?.withoutFault,
+  );
   const items = listed.map(([index, fault]) =>
     h(
       'li',
@@ -52,8 +47,8 @@ export function faultSummary(explanation: Explanation, openWhatIf?: () => void):
         ? h('button', { type: 'button', class: 'to-what-if', onclick: openWhatIf }, t`What if`, ' \u2026')
         : null,
     ),
-    items.length === 0 ? h('p', {}, t`None: the run fails without any fault.`) : h('ul', {}, ...items),
-    more > 0 ? h('p', { class: 'quiet' }, t`and ${more} more`) : null,
+    faults.length === 0 ? h('p', {}, t`None: the run fails without any fault.`) : h('ul', {}, ...items),
+    more > 0 ? h('p', { class: 'quiet' }, t`Faults that no step uses: ${more}`) : null,
     passing?.firstDifference === undefined
       ? null
       : h(

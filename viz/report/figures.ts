@@ -52,9 +52,7 @@ function table({ groups, rows }: TableFigure): HTMLElement {
             h(
               'td',
               {
-                class: `${columns[at]?.kinds ?? ''} ${shade === undefined ? '' : 'shaded'}`,
-                // The golden angle keeps the hues of nearby terms apart.
-                style: `--hue: ${((shade ?? 0) * 137.5 - 60) % 360}`,
+                class: `${columns[at]?.kinds ?? ''} ${shade === undefined ? '' : `shade-${shade % 3}`}`,
               },
               shortLabel(text),
             ),
@@ -69,18 +67,22 @@ function table({ groups, rows }: TableFigure): HTMLElement {
 const barResolution = 60;
 
 function bars(figure: BarsFigure): HTMLElement {
-  const { steps, extents } = layOutBars(figure, barResolution);
+  const { steps, extents } = layOutBars(figure, figure.isToScale === true ? barResolution : 1);
   const items = figure.bars.map(({ label, startNs, endNs, isMarked }, at) => {
     const [start = 0, end = 0] = extents[at] ?? [];
     const times = [...new Set([startNs, endNs ?? startNs].map(formatStepTime))].join(' \u2013 ');
     return h(
       'li',
       { class: marked(isMarked) },
-      h('span', {}, shortLabel(label)),
+      h('span', {}, isMarked === true ? '\u2717 ' : null, shortLabel(label)),
       h('span', { class: 'quiet' }, endNs === undefined ? t`from ${times}` : times),
       h('i', { style: `margin-left: ${(99 * start) / steps}%; width: ${(99 * (end - start)) / steps}%` }),
     );
   });
-  const note = h('p', { class: 'quiet' }, t`The bars are to scale, but very short intervals are widened.`);
+  const scale =
+    figure.isToScale === true
+      ? t`The bars are to scale, but very short intervals are widened.`
+      : t`In order, not to scale.`;
+  const note = h('p', { class: 'quiet' }, scale);
   return h('div', {}, h('ul', { class: 'figure-bars' }, ...items), note);
 }

@@ -12,6 +12,8 @@
  *     lock            lock
  */
 import type { Explanation, Step } from '../../sim/trace/explanation.ts';
+import { type TimeWindow, windowAround } from '../drawing/frame.ts';
+import type { RunModel } from '../model/run_model.ts';
 
 /** One row of the diagram. It has a step of at least one run. */
 export interface ReportRow {
@@ -62,9 +64,20 @@ export function firstSelection({ steps }: Explanation): Step | undefined {
   );
 }
 
-/** Returns the time range of the steps. A final check is left out, because it runs long after them. */
-export function extentOf({ steps }: Explanation): { readonly startNs: number; readonly endNs: number } {
-  const causes = steps.filter((step) => step.kind !== 'violation' || step.column !== undefined);
+/** The shortest window around the steps. */
+const windowNsMin = 2_000_000;
+
+/**
+ * Returns the time window of the steps, on which the timeline opens. It leaves out what would dwarf them: a
+ * fault that holds from the start, a final check, and the recovery phase that a liveness property waits out.
+ */
+export function windowOfSteps({ steps, violation }: Explanation, model: RunModel): TimeWindow {
+  const causes = steps.filter((step) =>
+    step.kind === 'fault' ? step.atNs > 0 : step.kind !== 'violation' || step.column !== undefined,
+  );
   const timesNs = (causes.length > 0 ? causes : steps).map(({ atNs }) => atNs);
-  return { startNs: Math.min(...timesNs), endNs: Math.max(...timesNs) };
+  const [startNs, endNs] = [Math.min(...timesNs), Math.max(...timesNs)];
+  const { faultsEndNs } = model.metrics;
+  const limitNs = violation.kind === 'liveness' && startNs < faultsEndNs ? faultsEndNs : endNs;
+  return windowAround(startNs, Math.min(endNs, limitNs), model.durationNs, windowNsMin);
 }

@@ -247,6 +247,7 @@ function leaseBars(
       : msg('etcd-figure/revoked', 'revoked');
   return {
     kind: 'bars',
+    isToScale: true,
     title: msg('etcd-figure/lease', 'The lease, from each start of its timer to its due time'),
     bars: [...bars, { label, startNs: atNs, endNs: atNs, isMarked: true }],
   };
