@@ -8,7 +8,7 @@
  * Its links to the timeline are ordinary links, so the browser's Back button returns to the report.
  */
 import { verbatim } from '../../sim/base/message.ts';
-import { headlineOf } from '../../sim/trace/headline.ts';
+import { summaryOf } from '../../sim/trace/summary.ts';
 import type { Explanation, Step } from '../../sim/trace/explanation.ts';
 import type { DebuggerDock } from '../debugger/dock.ts';
 import { button, h, replaceChildren } from '../drawing/dom.ts';
@@ -37,8 +37,8 @@ export function reportPage(
   theme: Theme,
   dock: DebuggerDock | null,
 ): HTMLElement {
-  const headline = headlineOf(explained.violation, model.info.verdict.violations);
-  const explanation = headline === undefined ? withoutMessageRow(explained) : explained;
+  const { failure } = summaryOf(model.info);
+  const explanation = failure?.message === undefined ? withoutMessageRow(explained) : explained;
   const fitted = windowOfSteps(explanation, model);
   const linkTo = ({ events: [event], atNs }: Step): HTMLElement | null => {
     if (event === undefined) return null;
@@ -101,7 +101,7 @@ export function reportPage(
         button('\u25d0', t`Light or dark`, () => theme.toggle()),
       ),
     ),
-    h('main', {}, reportHeadline(model.info, explanation, headline), diagram.element, side),
+    h('main', {}, failure ? reportHeadline(model.info, failure) : null, diagram.element, side),
     dock?.element,
   );
 }
