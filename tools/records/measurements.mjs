@@ -28,7 +28,7 @@ import { huntedPath, huntedSource } from './hunted.mjs';
 function study(name) {
   return {
     command: `npx detcd compare ${name} --seeds 12`,
-    lines: [/^ +runs +median .*(?:\n.+)+/gm],
+    lines: [/^ +(?:runs +)?median .*(?:\n(?! {2}report ).+)+/gm],
   };
 }
 
