@@ -32,7 +32,7 @@ it('serves every command', async () => {
   expect(node('app.test.mjs').stdout).toContain('scenario/check');
   const run = 'runs/app.test.mjs/counts-1';
   expect(node(bin, 'show', run, 'file', 'app:/data/count', '--at', '0.55s')).toMatchObject({
-    stdout: '5',
+    stdout: '5\n',
     stderr: expect.stringContaining('1 byte'),
   });
   const { stdout, stderr } = node(bin, 'show', 'value', 'app.cjs:3', 'count > 4', '--json');
