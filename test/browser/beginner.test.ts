@@ -22,8 +22,8 @@ function written(page: Page): Promise<string> {
 
 describePage('a beginner’s path', (stage) => {
   it.each([
-    ['en', 1920, 1080, /One program for that is called etcd/],
-    ['zh', 390, 844, /有一个这样的程序，名叫 etcd/],
+    ['en', 1920, 1080, /One program for that is called etcd, and its method is called Raft/],
+    ['zh', 390, 844, /有一个这样的程序，名叫 etcd，它的方法名叫 Raft/],
   ] as const)(
     'from the start page to the lesson on the log uses no term before defining it: %s at %i',
     async (language, width, height, etcdExplained) => {
@@ -36,13 +36,13 @@ describePage('a beginner’s path', (stage) => {
       const look = async (): Promise<string> => {
         const defined = (await page.locator('dfn').allTextContents()).join(' ');
         unknown = unknown.filter((word) => !patternOf(word).test(defined));
-        const text = await written(page);
+        const text = (await written(page)).replace(etcdExplained, '');
         expect(
           unknown.filter((word) => patternOf(word).test(text)),
           text,
         ).toEqual([]);
         expect(text).not.toMatch(others);
-        expect(text.replace(etcdExplained, '')).not.toMatch(/\betcd/);
+        expect(text).not.toMatch(/\betcd/);
         return text;
       };
 

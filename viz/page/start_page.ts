@@ -82,7 +82,6 @@ function topBar(theme: Theme): HTMLElement {
     { class: 'home-bar', 'aria-label': t`Main` },
     logo(),
     h('a', { href: '#lessons' }, t`Lessons`),
-    h('a', { href: '#live=on', class: 'if-wide' }, t`Live cluster`),
     h('a', { href: '#challenges', class: 'if-wide' }, t`Challenges`),
     h('a', { href: '#scenarios', class: 'if-wide' }, t`Scenarios`),
     ...docsLink('index', t`Docs`),
@@ -99,7 +98,7 @@ function introduction(): HTMLElement {
     h(
       'p',
       { class: 'lead' },
-      t`Several computers can keep the same data, even if one fails. etcd does that with the Raft algorithm. detcd simulates etcd or your own program, breaks it, and replays every failure exactly.`,
+      t`Several computers can keep the same data, even if one fails. One program for that is called etcd, and its method is called Raft. detcd simulates it, or your own program, breaks it, and replays every failure exactly.`,
     ),
     h(
       'p',
