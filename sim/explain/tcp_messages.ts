@@ -145,7 +145,9 @@ function exchangesOn(
   const unmatched = groupBy(calls.toReversed(), ({ facts }) => facts.stream);
   const statements = calls.map(({ facts }) => facts.sql).filter((sql) => sql !== undefined);
   // A SQL response that the client never read has no range. It is taken to end at the server's last byte.
-  const serverBytes = server.writes.at(-1)?.end ?? 0;
+  // If the client has read that byte, it belongs to an earlier step, such as a statement's preparation.
+  const writtenBytes = server.writes.at(-1)?.end ?? 0;
+  const serverBytes = (server.reads.at(-1)?.end ?? 0) < writtenBytes ? writtenBytes : 0;
   const exchanges =
     statements.length > 0
       ? sqlExchanges(statements, serverBytes)

@@ -120,7 +120,7 @@ function pairInOrder(
 
 /**
  * Returns the exchanges of a connection's SQL statements, which already have the byte ranges of their
- * requests and responses. `serverBytes` is the total that the server has written.
+ * requests and responses. `serverBytes` is the total that the server has written, or 0 if all was read.
  */
 export function sqlExchanges(statements: readonly SqlFacts[], serverBytes: number): Exchange[] {
   const exchanges: Exchange[] = [];

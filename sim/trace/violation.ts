@@ -63,11 +63,11 @@ export interface SourceLocation extends SourceLine {
 export interface ViolationDetail extends StructuredMessage {
   /**
    * Set if reports treat the line specially. `rule` is the protocol's rule that prevents the violation,
-   * `crashKind` says how an error escaped from a program, and `logLine` quotes the log at `fields.atNs`.
+   * and `logLine` quotes the log at `fields.atNs`.
    * `beyondLimits` says that the run had something that the system is known not to survive. A `hint` is
    * advice for the reader, which a summary never omits.
    */
-  readonly role?: 'rule' | 'crashKind' | 'logLine' | 'beyondLimits' | 'hint';
+  readonly role?: 'rule' | 'logLine' | 'beyondLimits' | 'hint';
 }
 
 /** A property that did not hold, with that property's `kind` and `scope`. It is plain JSON. */

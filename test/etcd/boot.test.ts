@@ -35,7 +35,7 @@ it.for([1, 3, 5])('the clients and the nemesis wait for a cluster of %i', (membe
     const { early, summary, faultSchedule } = boot({ members, seed: String(seed) });
     expect(early).toEqual({ request: false, fault: false });
     expect(faultSchedule[0]).toMatchObject({ kind: 'disk' });
-    expect(summary.service).toMatchObject({ served: summary.service?.attempts, outages: 0 });
+    expect(summary).toMatchObject({ service: { served: summary.service?.attempts }, outages: [] });
   }
 });
 
@@ -72,5 +72,5 @@ it('the clients do not wait forever for a cluster that cannot form', { tags: 'sl
     links: { delayMinNs: 100e6 },
   };
   const { summary } = boot({ scenario, durationMs: 2000 });
-  expect(summary.service).toMatchObject({ served: 0, outages: 1 });
+  expect(summary).toMatchObject({ service: { served: 0 }, outages: [{}] });
 });

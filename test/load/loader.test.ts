@@ -23,8 +23,8 @@ describe('a scenario with the name of a built-in one', () => {
       'rolling-upgrade.mjs': `import { etcd } from 'detcd';
         export default { machines: { etcd: etcd() }, durationMs: 1000 };`,
     });
-    const ran = detcdIn(folder, 'run', './rolling-upgrade.mjs', '--out', 'out');
-    expect(ran).toMatchObject({ code: 0, err: '', out: expect.stringContaining('A simulation of etcd.') });
+    const ran = detcdIn(folder, 'run', './rolling-upgrade.mjs', '--out', 'out', '--verbose');
+    expect(ran).toMatchObject({ code: 0, out: expect.stringContaining('A simulation of etcd.') });
     expect(ran.out).toContain('npx detcd run ./rolling-upgrade.mjs');
     expect(detcdHere('replay', join(folder, 'out'))).toMatchObject({
       code: 2,

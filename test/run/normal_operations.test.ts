@@ -98,7 +98,7 @@ describe('a kind of operation', () => {
 
   it('names the line that exempts it', () => {
     const [violation] = infoOf(failsUntil(Infinity)).verdict.violations;
-    expect(violation?.details.at(-1)?.fields['line']).toBe(
+    expect(violation?.details.at(-1)?.message.trim()).toBe(
       "operationKind: (_, kind) => (kind === 'write' ? null : kind)",
     );
     const operationKind = (_: unknown, kind: string) => (kind === 'write' ? null : kind);
@@ -160,7 +160,7 @@ describe('a kind of operation', () => {
     }
     const api = serviceOf((_machine, atMs) => ({ onRequest: (_, respond) => atMs() === 0 && respond('ok') }));
     expect(infoOf(() => 'ok', { machines: { api }, workload }).verdict.violations).toMatchObject([
-      { id: 'workload/serves-again', details: [{ messageId: 'workload/waited' }, {}, {}] },
+      { id: 'workload/serves-again', details: [{ messageId: 'workload/waited' }, {}, {}, {}] },
     ]);
   });
 

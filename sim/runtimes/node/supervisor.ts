@@ -11,7 +11,6 @@ import { Task } from './tasks.ts';
 import { type ChainStep, startChain } from './launch/chain.ts';
 import type { RemoteProcess } from './remote_process.ts';
 import { createSystemCalls, type ThrownError, type Supervisor } from './system_calls.ts';
-import type { ViolationDetail } from '../../trace/violation.ts';
 import { about } from '../../trace/subject.ts';
 
 const linesShown = 5;
@@ -109,14 +108,13 @@ export function describeError(host: ProcessHost, thrown: ThrownError): ProgramFa
   const { name, isBug, escape, emitted } = thrown;
   const text = thrown.message.split('\n')[0] ?? '';
   const stack = formatUserFrames(thrown.stack).slice(0, linesShown);
-  const crashKinds = describeEscape(thrown);
+  const details = describeEscape(thrown);
   if (host.root !== host)
-    crashKinds.unshift(
+    details.unshift(
       msg('node/in-child', 'It was thrown in {process}, which the program had started.', {
         process: host.processName ?? '',
       }),
     );
-  const details = crashKinds.map((each): ViolationDetail => ({ ...each, role: 'crashKind' }));
   details.push(...stack.map(verbatim));
   // An operation catches only the errors of the promise that it awaits.
   if (escape === 'workload' && emitted === undefined && !isBug)
