@@ -32,7 +32,7 @@ export function formatRunReport(info: RunInfo, options: ReportOptions, style: St
   const { verbose = false, word = outcome, footer } = options;
   const { sentence, body } = formatSummary(info, verbose);
   return [
-    formatVerdict(word, `${info.scenario}, seed ${info.seed}: ${sentence}`, style),
+    formatVerdict(word, `${info.explanation?.test ?? info.scenario}, seed ${info.seed}: ${sentence}`, style),
     ...body,
     ...(failure === undefined || verbose ? [formatRow('digest', info.digest)] : []),
     ...footer,

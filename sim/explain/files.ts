@@ -140,7 +140,8 @@ class DiskActions {
     const lostEntryCount = outcome.droppedNames;
     const files = outcome.files
       .map(({ path, droppedSectors }) => ({ path, sectors: droppedSectors }))
-      .filter(({ path, sectors }) => sectors > 0 && !isWalIndex(path));
+      // A file without a path has been deleted or replaced.
+      .filter(({ path, sectors }) => sectors > 0 && path !== '' && !isWalIndex(path));
     for (const { action, syncPath } of this.unsynced) {
       // The crash reports only how much it dropped, so any unsynced change of that sort may be among it.
       const mayBeLost = changesDirectory(action.change)

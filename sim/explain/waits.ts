@@ -149,7 +149,7 @@ function rowsOfTask(task: BlockedTask & Moment & { readonly lane: number }): Act
   const what = inside
     ? msg('wait/inside', '{what} in {place}', {
         what: awaited[task.reason],
-        place: placeOf(inside).replace(/.*\//, ''),
+        place: placeOf(inside).split('/').slice(-2).join('/'),
       })
     : awaited[task.reason];
   const wait = noteAt(

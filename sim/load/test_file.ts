@@ -9,6 +9,7 @@
  *
  * A test is addressed as `FILE#NAME`, where NAME may start with the names of its suites.
  */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { resolve } from 'node:path';
 import { format, inspect } from 'node:util';
 import { shellQuote } from '../../core/host/printing.ts';
@@ -101,38 +102,39 @@ const throwing = (error: unknown) => (): never => {
 
 /**
  * Calls `evaluate`, which evaluates a test file's bundle, and returns the `simTest`s that it declares, or a
- * promise of them if `evaluate` returns a promise. Throws UsageError if a suite is async, because it may
- * declare further tests later.
+ * promise of them if `evaluate` or the body of a suite returns a promise.
  */
 export function collectTests(evaluate: () => unknown): DeclaredTest[] | Promise<DeclaredTest[]> {
   const found: { suite: Suite; test: Omit<DeclaredTest, 'needs'> }[] = [];
   const root: Suite = { names: [], parent: null };
   const pending: Promise<unknown>[] = [];
-  let current = root;
+  // The body of an async suite goes on after its caller has returned.
+  const suites = new AsyncLocalStorage<Suite>();
+  const current = (): Suite => suites.getStore() ?? root;
   let deferred: (() => void)[] = [];
   let isVitest = false;
   let follows: string | undefined;
   const evaluateSuite = (suite: Suite, body: () => unknown): void => {
-    const outer = [current, deferred] as const;
-    [current, deferred] = [suite, []];
-    const result = body();
+    const outer = deferred;
+    deferred = [];
+    const result = suites.run(suite, body);
     if (result instanceof Promise) pending.push(result);
     for (const inner of deferred) inner();
-    [current, deferred] = outer;
+    deferred = outer;
   };
   const addSuite = (name: string, body: () => unknown): void => {
-    const suite = { names: [...current.names, name], parent: current };
+    const suite = { names: [...current().names, name], parent: current() };
     // The order decides which value a body sees in a variable that is assigned again.
     if (isVitest) deferred.push(() => evaluateSuite(suite, body));
     else evaluateSuite(suite, body);
   };
   const collect: TestCollector = (name, options, scenario) => {
-    const fullName = [...current.names, name].join(' > ');
-    found.push({ suite: current, test: { name, fullName, options: { ...options }, scenario, follows } });
+    const fullName = [...current().names, name].join(' > ');
+    found.push({ suite: current(), test: { name, fullName, options: { ...options }, scenario, follows } });
   };
   const substitutes = createSubstitutes(
     addSuite,
-    (name) => void (current.needs ??= name),
+    (name) => void (current().needs ??= name),
     (name, body) => void (follows ??= changesOuterVariable(body) ? name : undefined),
     () => isVitest,
   );
@@ -145,27 +147,32 @@ export function collectTests(evaluate: () => unknown): DeclaredTest[] | Promise<
     },
   };
   // Jest and vitest can also provide their functions as globals.
-  const restore = setGlobals({
+  const restoreGlobals = setGlobals({
     ...substitutes,
     [Symbol.for(substitutesKey)]: runner,
     [collectorKey]: collect,
   });
+  const restore = (): void => {
+    restoreGlobals();
+    suites.disable();
+  };
   const fail = (error: unknown): never => {
     restore();
     throw error;
   };
-  const finish = (): DeclaredTest[] => {
+  const finish = (): DeclaredTest[] | Promise<DeclaredTest[]> => {
     try {
-      for (const inner of deferred) inner();
-    } finally {
-      restore();
+      for (const inner of deferred.splice(0)) inner();
+    } catch (error) {
+      fail(error);
     }
-    if (pending.length > 0) {
-      // The rest of those bodies must not declare real tests.
-      Reflect.set(globalThis, collectorKey, () => undefined);
-      void Promise.allSettled(pending).then(() => Reflect.deleteProperty(globalThis, collectorKey));
-      throw new UsageError(`an async \`describe\` needs its test runner. ${ownFileHint}`);
-    }
+    // No body may go on after the substitutes are gone, or else it would declare real tests.
+    const bodies = pending.splice(0);
+    if (bodies.length > 0)
+      return Promise.allSettled(bodies)
+        .then(() => Promise.all(bodies))
+        .then(finish, fail);
+    restore();
     return found.map(({ suite, test }) => ({ ...test, needs: needsOf(suite) }));
   };
   let evaluated: unknown;

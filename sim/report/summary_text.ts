@@ -12,6 +12,7 @@
 import { isAbsolute, relative } from 'node:path';
 import { printable } from '../../core/base/bytes.ts';
 import { grouped } from '../base/format_values.ts';
+import { verbatimText } from '../base/message.ts';
 import { formatZones } from '../base/lane.ts';
 import type { WrittenFiles } from '../files/run_files.ts';
 import { formatShortTime } from '../faults/schedule.ts';
@@ -19,7 +20,7 @@ import { hasOnlyKnownFailures } from '../trace/known_failure.ts';
 import type { ClusterRestore, RunInfo } from '../trace/run_info.ts';
 import { countFaults, faultRows, formatMetric, metricLabel } from '../trace/service_text.ts';
 import { type FailureSummary, summaryOf } from '../trace/summary.ts';
-import type { CheckResult } from '../trace/violation.ts';
+import type { CheckResult, ViolationDetail } from '../trace/violation.ts';
 import { stepLines } from './explanation_text.ts';
 import { alignColumns, formatRow, formatStatement, hanging, plural, wrappedRow } from './format.ts';
 import { abridge, runNoteLines, serviceLines } from './verdict.ts';
@@ -127,7 +128,7 @@ function failureLines(failure: FailureSummary, info: RunInfo, verbose: boolean):
   const details = verbose ? (verdict.violations[0]?.details ?? []) : failure.details;
   const remarks = [describeFaults(info), control?.message].filter((each) => each !== undefined);
   const detailLines = (areHints: boolean): string[] =>
-    indented(details.filter(({ role }) => (role === 'hint') === areHints).map((each) => each.message));
+    indented(details.filter(({ role }) => (role === 'hint') === areHints).map(formatDetail));
   const zones = formatZones(lanes);
   return [
     // An assertion's message has several lines. The bar keeps them from passing for lines of detcd's own.
@@ -152,11 +153,15 @@ function failureLines(failure: FailureSummary, info: RunInfo, verbose: boolean):
           'also broke',
           abridge(
             others.map(({ id }) => id),
-            verbose ? Infinity : 3,
+            verbose ? Infinity : 2,
           ),
         )),
   ];
 }
+
+/** The bar keeps a program's own text, such as a diff, from passing for lines of detcd's. */
+const formatDetail = (detail: ViolationDetail): string =>
+  detail.role === undefined && verbatimText(detail) !== undefined ? `| ${detail.message}` : detail.message;
 
 /** States how the faults among the steps relate to all faults of the run, unless they are the same. */
 function describeFaults({ explanation }: RunInfo): string | undefined {
@@ -167,7 +172,7 @@ function describeFaults({ explanation }: RunInfo): string | undefined {
   const isShrunk = shrunk !== undefined && shrunk.faultsBefore > faults.length;
   const sentences = [
     ...(isShrunk ? [`Shrunk to ${faults.length} of ${plural(shrunk.faultsBefore, 'fault')}.`] : []),
-    ...(shown < faults.length
+    ...(shown < faults.length && explanation.withoutFaults !== 'fails'
       ? [`The steps show ${shown} of the run's ${plural(faults.length, 'fault')}.`]
       : []),
   ];

@@ -950,7 +950,10 @@ export class Run {
       digest: world.trace.digestText,
     };
     const [file, { faults }] = [{ trace: world.trace, info }, this.injector];
-    const figures = measureRun(file, faultGroupsOf(file, faults), faults, world);
+    const figures = measureRun(file, faultGroupsOf(file, faults), faults, {
+      faultsEndNs: world.faultsEndNs,
+      selectWorkload: (events) => this.objectives.workloadEvents(events),
+    });
     return { ...info, summary: { ...info.summary, ...figures } };
   }
 

@@ -9,7 +9,7 @@
  *     outage                 |-----------------------|
  *
  * A gap between served operations is an outage from `outageNsMin` on. Only an objective sees shorter ones,
- * because it must not hold on account of a threshold.
+ * because it must not hold on account of a threshold. No figure depends on when the faults were injected.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -51,10 +51,7 @@ export interface OperationFilter {
   readonly kind?: string;
   /** The number of one client, from 1 (default: all together, so that any client can end an outage). */
   readonly client?: number;
-  /**
-   * The start in virtual time (default: the end of the system's startup, or the first fault if it is
-   * earlier).
-   */
+  /** The start in virtual time (default: the workload's first operation). */
   readonly fromMs?: number;
   /** The end in virtual time (default: the end of the workload). */
   readonly toMs?: number;
@@ -88,6 +85,8 @@ export interface Attempt {
   /** When it returned, or else the last time at which it was known to be pending. */
   endNs: number;
   result: 'served' | 'error' | 'none';
+  /** The median latency of the served operations of its kind, or else of all. `workloadEventsOf` sets it. */
+  readonly usualNs?: number;
 }
 
 const returnStatus = argument('return', 'status');
@@ -109,8 +108,6 @@ export function isServedReturn(trace: TraceEvents, event: number): boolean {
 export interface ServiceEvents {
   /** In the order of their invocations. */
   readonly attempts: readonly Attempt[];
-  /** Infinity if the run has no fault. */
-  readonly firstFaultNs: number;
   /** Undefined if no machine was ever a leader. */
   readonly leaderChanges: readonly { readonly atNs: number; readonly lane: number }[] | undefined;
 }
@@ -127,7 +124,6 @@ export function readServiceEvents(
   const { length, kinds, timesNs } = trace;
   const attempts: Attempt[] = [];
   const pending = new Map<number, Attempt>();
-  let firstFaultNs = Infinity;
   const roleEvents: number[] = [];
   for (let event = 0; event < length; event++) {
     const kind = kinds[event];
@@ -148,8 +144,7 @@ export function readServiceEvents(
       pending.delete(trace.arg(event, 0));
       attempt.endNs = timesNs[event] as number;
       attempt.result = isServedReturn(trace, event) ? 'served' : 'error';
-    } else if (kind === Kind.fault) firstFaultNs = Math.min(firstFaultNs, timesNs[event] as number);
-    else if (kind === Kind.role) roleEvents.push(event);
+    } else if (kind === Kind.role) roleEvents.push(event);
     else if (kind === Kind.stopped || kind === Kind.crash || kind === Kind.failed)
       for (const attempt of pending.values())
         if (attempt.lane === trace.lanes[event])
@@ -158,7 +153,7 @@ export function readServiceEvents(
   const leaderChanges = findLeaderChanges(trace, lanes, roleEvents)?.filter(
     ({ atNs }) => atNs <= faultsEndNs,
   );
-  return { attempts, firstFaultNs, leaderChanges };
+  return { attempts, leaderChanges };
 }
 
 function findLeaderChanges(trace: TraceEvents, lanes: readonly Lane[], roleEvents: readonly number[]) {
@@ -182,34 +177,28 @@ function findLeaderChanges(trace: TraceEvents, lanes: readonly Lane[], roleEvent
 
 /**
  * Keeps the workload's operations in a range of time, which leaves out the setup and the final reads. An
- * operation that ended later counts as pending.
+ * operation that ended later counts as pending. `kindOf` names the kind of an attempt.
  */
 export function workloadEventsOf(
   events: ServiceEvents,
   { fromNs, toNs }: { readonly fromNs: number; readonly toNs: number },
+  kindOf: (attempt: Attempt) => string,
 ): ServiceEvents {
   const attempts = events.attempts
     .filter(({ isOfWorkload, startNs }) => isOfWorkload && startNs >= fromNs && startNs < toNs)
     .map((each): Attempt => (each.endNs > toNs ? { ...each, endNs: toNs, result: 'none' } : each));
-  return { ...events, attempts };
+  const medianOf = (some: readonly Attempt[]): number =>
+    median(latenciesOf(some.filter(({ result }) => result === 'served')));
+  const withUsual = [...groupBy(attempts, kindOf).values()].flatMap((own) => {
+    const usualNs = medianOf(own) || medianOf(attempts);
+    return own.map((each) => ({ ...each, usualNs }));
+  });
+  return { ...events, attempts: withUsual.sort((a, b) => a.event - b.event) };
 }
 
 /** Returns the attempts with this result, in the order of their returns. */
 const having = (wanted: Attempt['result'], attempts: readonly Attempt[]): Attempt[] =>
   attempts.filter(({ result }) => result === wanted).sort((a, b) => a.endNs - b.endNs);
-
-/**
- * Until it first serves, or a fault comes, the system is starting. One that serves at once has no startup, so
- * the time of its first fault changes no figure.
- */
-function startupEndOf(attempts: readonly Attempt[], firstFaultNs: number): number {
-  const servedNs = having('served', attempts)[0]?.endNs ?? 0;
-  const hadStartup = attempts.some(
-    ({ startNs, endNs, result }) =>
-      startNs + outageNsMin <= servedNs || (result === 'error' && endNs <= servedNs),
-  );
-  return hadStartup ? Math.min(servedNs, firstFaultNs) : (attempts[0]?.startNs ?? 0);
-}
 
 const latenciesOf = (attempts: readonly Attempt[]): Float64Array =>
   new Float64Array(attempts.map(({ startNs, endNs }) => endNs - startNs));
@@ -239,12 +228,8 @@ interface Gap extends Interruption {
 }
 
 /** Returns the gaps from `upNs` on that may last `nsMin`. `attempts` are in the order of invocation. */
-function gapsOf(attempts: readonly Attempt[], upNs: number, firstFaultNs: number, nsMin = 0): Gap[] {
+function gapsOf(attempts: readonly Attempt[], upNs: number, nsMin: number): Gap[] {
   const served = having('served', attempts);
-  // Any latency that the running system had without a fault is usual. The median covers an early fault.
-  const usualNs = latenciesOf(
-    served.filter(({ startNs, endNs }) => startNs >= upNs && endNs <= firstFaultNs),
-  ).reduce((a, b) => Math.max(a, b), median(latenciesOf(served)));
   const gaps: Gap[] = [];
   let oldest = 0;
   for (let at = 0; at <= served.length; at++) {
@@ -255,24 +240,25 @@ function gapsOf(attempts: readonly Attempt[], upNs: number, firstFaultNs: number
     if (toNs - fromNs < nsMin) continue;
     let end = oldest;
     while ((attempts[end]?.startNs ?? Infinity) < toNs) end++;
-    const gap = gapBetween(fromNs, toNs, attempts.slice(oldest, end), stallFactor * usualNs);
+    const gap = gapBetween(fromNs, toNs, attempts.slice(oldest, end));
     if (gap !== undefined) gaps.push({ ...gap, workedNs: before?.startNs ?? -Infinity });
   }
   return gaps;
 }
 
-/** Nothing was served between `fromNs` and `toNs`. An attempt that waited for over `stallNs` has stalled. */
+/** Nothing was served between `fromNs` and `toNs`. */
 function gapBetween(
   fromNs: number,
   toNs: number,
   attempts: readonly Attempt[],
-  stallNs: number,
 ): Omit<Gap, 'workedNs'> | undefined {
   const waitOf = ({ startNs, endNs }: Attempt): number => Math.min(endNs, toNs) - Math.max(startNs, fromNs);
   const hasFailed = (attempt: Attempt): boolean =>
     attempt.result === 'error' &&
     ((attempt.startNs >= fromNs && attempt.endNs <= toNs) || waitOf(attempt) >= outageNsMin);
-  const abnormal = attempts.filter((each) => hasFailed(each) || waitOf(each) > stallNs);
+  const abnormal = attempts.filter(
+    (each) => hasFailed(each) || waitOf(each) > stallFactor * (each.usualNs ?? 0),
+  );
   const longestWait = longestOf(attempts, waitOf);
   if (longestWait === undefined || (abnormal.length === 0 && waitOf(longestWait) <= 0)) return undefined;
   const spanOf = (some: readonly Attempt[]) => ({
@@ -336,9 +322,9 @@ export interface MeasuredOperations {
 }
 
 /** Returns the outages and the leader changes that `measureOperations` counts without a filter. */
-export function findIncidents({ attempts, firstFaultNs, leaderChanges }: ServiceEvents) {
-  const upNs = startupEndOf(attempts, firstFaultNs);
-  const gaps = gapsOf(attempts, upNs, firstFaultNs, outageNsMin);
+export function findIncidents({ attempts, leaderChanges }: ServiceEvents) {
+  const upNs = attempts[0]?.startNs ?? 0;
+  const gaps = gapsOf(attempts, upNs, outageNsMin);
   const outages: Interruption[] = gaps.filter(({ isOutage }) => isOutage);
   return { outages, leaderChanges: leaderChanges?.filter(({ atNs }) => atNs >= upNs) };
 }
@@ -348,19 +334,19 @@ export function findIncidents({ attempts, firstFaultNs, leaderChanges }: Service
  * objective, any failure or stall and any long wait counts as an outage.
  */
 export function measureOperations(
-  { attempts, firstFaultNs, leaderChanges }: ServiceEvents,
+  { attempts, leaderChanges }: ServiceEvents,
   selected: readonly Attempt[],
   { fromMs, toMs = Infinity }: OperationFilter,
   isObjective: boolean,
 ): MeasuredOperations {
-  const upNs = startupEndOf(attempts, firstFaultNs);
+  const upNs = attempts[0]?.startNs ?? 0;
   const [fromNs, toNs] = [fromMs === undefined ? upNs : fromMs * nsPerMs, toMs * nsPerMs];
   const isInRange = (atNs: number): boolean => atNs >= fromNs && atNs < toNs;
   const ended = selected.filter(({ startNs, result }) => isInRange(startNs) && result !== 'none');
   const served = having('served', ended).sort((a, b) => lengthOf(a) - lengthOf(b));
   const percentile = (percent: number) => served[Math.ceil((percent * served.length) / 100) - 1];
   const gapsInRange = (some: readonly Attempt[], nsMin: number): Gap[] =>
-    gapsOf(some, Math.min(upNs, fromNs), firstFaultNs, nsMin)
+    gapsOf(some, Math.min(upNs, fromNs), nsMin)
       .filter(({ startNs, endNs }) => endNs >= fromNs && startNs < toNs)
       .map((gap) => ({ ...gap, startNs: Math.max(gap.startNs, fromNs), endNs: Math.min(gap.endNs, toNs) }));
   const outagesOf = (some: readonly Attempt[]): Gap[] =>
@@ -378,10 +364,9 @@ export function measureOperations(
     span === undefined ? absent : lengthOf(span) / nsPerMs;
   // Without any operation, the lack of an outage means nothing.
   const hasData = ended.length + outages.length > 0;
-  const afterStartup = selected.filter(({ startNs }) => startNs >= Math.min(upNs, fromNs));
   const figures = {
     // One client can stall while the others are served, so each has its own outages here.
-    availability: hasData ? availabilityOf(afterStartup, outagesOf, { startNs: fromNs, endNs: toNs }) : NaN,
+    availability: hasData ? availabilityOf(selected, outagesOf, { startNs: fromNs, endNs: toNs }) : NaN,
     longestOutageMs: inMs(longestOutage, hasData ? 0 : NaN),
     p50Ms: inMs(percentile(50)),
     p99Ms: inMs(percentile(99)),

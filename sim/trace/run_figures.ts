@@ -16,7 +16,7 @@ import {
   longestOf,
   readServiceEvents,
   type TraceEvents,
-  workloadEventsOf,
+  type ServiceEvents,
 } from './availability.ts';
 import type { FaultGroup } from './fault_groups.ts';
 import { argument, Kind, roleNames } from './kinds.ts';
@@ -26,12 +26,12 @@ import type { Outage, OutageSummary, RunFault, RunInfo, RunSummary } from './run
 export type RunFigures = Required<Pick<RunSummary, 'faults' | 'outages'>> &
   Pick<RunSummary, 'service' | 'calls' | 'leaderChanges'>;
 
-/** The phases of a run. */
+/** The inputs of `measureRun` that only the runner has. */
 export interface RunPhases {
   /** When the recovery phase starts. */
   readonly faultsEndNs: number;
-  /** The time in which the workload's operations are measured. */
-  readonly measured: { readonly fromNs: number; readonly toNs: number };
+  /** Selects the operations that are measured: see `workloadEventsOf`. */
+  readonly selectWorkload: (events: ServiceEvents) => ServiceEvents;
 }
 
 /** Measures a run. `groups` are its fault groups. */
@@ -39,11 +39,11 @@ export function measureRun(
   { trace, info }: { readonly trace: TraceEvents; readonly info: RunInfo },
   groups: readonly FaultGroup[],
   registry: FaultRegistry,
-  { faultsEndNs, measured }: RunPhases,
+  { faultsEndNs, selectWorkload }: RunPhases,
 ): RunFigures {
   const events = readServiceEvents(trace, info.lanes, faultsEndNs);
   const operations = events.attempts.filter(({ isOfWorkload }) => isOfWorkload);
-  const workload = workloadEventsOf(events, measured);
+  const workload = selectWorkload(events);
   const { outages: gaps, leaderChanges } = findIncidents(workload);
   const faults = listFaults(trace, info, groups, registry);
   const endOf = ({ isFinal, endNs }: Interruption): Outage['end'] => {
@@ -54,11 +54,19 @@ export function measureRun(
     return wasTriedAgain && !wasServedLater ? 'never' : 'stopped';
   };
   const summaryOf = (gap: Interruption): OutageSummary => ({ durationNs: lengthOf(gap), end: endOf(gap) });
-  const faultsIn = (gap: Interruption): RunFault[] =>
-    faults
+  // First come the faults since the last success, and among equals those that cover most of the outage.
+  const faultsIn = (gap: Interruption): RunFault[] => {
+    const isNew = ({ atNs }: RunFault): number => Number(atNs >= gap.workedNs && atNs <= gap.startNs);
+    const coverOf = ({ atNs, endNs }: RunFault): number =>
+      Math.min(endNs, gap.endNs) - Math.max(atNs, gap.startNs);
+    return faults
       .filter((fault) => overlaps(fault, gap))
-      .sort((a, b) => Math.abs(a.atNs - gap.startNs) - Math.abs(b.atNs - gap.startNs));
-  const gapsByFault = groupBy(gaps, (gap) => faultsIn(gap)[0] ?? null);
+      .sort((a, b) => isNew(b) - isNew(a) || coverOf(b) - coverOf(a));
+  };
+  const gapsByFault = groupBy(
+    gaps,
+    (gap) => faultsIn(gap).find(({ atNs }) => gap.workedNs > -Infinity || atNs <= gap.startNs) ?? null,
+  );
   // An outage that never ended is longer than any other.
   const longest = gaps.find((gap) => endOf(gap) === 'never') ?? longestOf(gaps, lengthOf);
   const longestOutage = longest && {
@@ -69,10 +77,14 @@ export function measureRun(
   };
   const service = { ...countServed(workload.attempts), ...(longestOutage && { longestOutage }) };
   const calls = countServed(events.attempts.filter(({ isOfWorkload }) => !isOfWorkload));
-  // A leader counts for the last fault before its election.
-  const electedAfter = groupBy(leaderChanges ?? [], (change) =>
-    faults.findLastIndex(({ atNs }) => atNs <= change.atNs),
-  );
+  // A leader counts for the last fault on its predecessor, or else for the last fault before its election.
+  const changes = leaderChanges ?? [];
+  const electedAfter = groupBy(changes, (change) => {
+    const previousNs = changes[changes.indexOf(change) - 1]?.atNs ?? 0;
+    const before = faults.filter(({ atNs }) => atNs <= change.atNs);
+    const onLeader = before.findLastIndex(({ atNs, isOnLeader }) => isOnLeader && atNs >= previousNs);
+    return onLeader >= 0 ? onLeader : before.length - 1;
+  });
   return {
     faults: faults.map((fault, at) => {
       const outage = longestOf(gapsByFault.get(fault) ?? [], lengthOf);
@@ -129,7 +141,10 @@ function listFaults(
       const endNs = Math.min(upAgainNs.get(group) ?? group.endNs ?? atNs, latest.get(key) ?? Infinity);
       latest.set(key, atNs);
       const isOnLeader = onLeader.has(group);
-      const label = labelOf(group, isOnLeader, info, registry);
+      const fault = labelOf(group, isOnLeader, info, registry);
+      const label = group.inRecovery
+        ? msg('fault/in-recovery', '{fault}, by the recovery phase', { fault })
+        : fault;
       return { atNs, endNs, event, family: familyOfGroup(group), label, targets, isOnLeader };
     })
     .toReversed();
@@ -184,7 +199,10 @@ function labelOf(
   const target = targets.length === 1 ? machines.find(({ id }) => id === targets[0]) : undefined;
   const machine = target?.name ?? '';
   const isolates =
-    isTwoWayPartition && target !== undefined && machines.every(({ id }) => lanes.includes(id));
+    isTwoWayPartition &&
+    target !== undefined &&
+    machines.length > 2 &&
+    machines.every(({ id }) => lanes.includes(id));
   if (!isolates && !['crash', 'kill', 'stop', 'pause'].includes(kind))
     return isOnLeader
       ? msg('fault/names-leader', '{fault} ({machine} is the leader)', { fault: effect, machine })

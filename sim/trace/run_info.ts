@@ -311,7 +311,7 @@ export interface OutageSummary extends Pick<Outage, 'end'> {
 
 /** The longest outage of a run. */
 export interface LongestOutage extends OutageSummary, Pick<Outage, 'startNs'> {
-  /** The labels of the faults that were active in it. The one nearest to its start comes first. */
+  /** The labels of the faults that were active in it. Those that began just before it come first. */
   readonly faults: readonly StructuredMessage[];
   /** Set if nothing was served before it, so that it may include the system's startup. */
   readonly isFromStart?: true;
@@ -333,7 +333,7 @@ export interface RunFault {
   readonly targets: readonly number[];
   /** Whether its only target was a leader. */
   readonly isOnLeader: boolean;
-  /** The longest outage during it. An outage counts only for the fault that is nearest to its start. */
+  /** The longest outage during it. An outage counts only for its first fault: see `LongestOutage.faults`. */
   readonly outage?: OutageSummary;
   /** The first machine that took over as a leader before the next fault. Absent if none did. */
   readonly elected?: string;

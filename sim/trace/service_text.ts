@@ -33,10 +33,9 @@ export function describeOutage({ durationNs, end }: OutageSummary): StructuredMe
 export function describeLongestOutage(longest: LongestOutage | undefined): StructuredMessage {
   if (longest === undefined) return msg('outage/none', 'none');
   const length = describeOutage(longest);
-  const outage =
-    longest.isFromStart && longest.end !== 'never'
-      ? msg('outage/from-start', '{outage} from the start', { outage: length })
-      : length;
+  const outage = longest.isFromStart
+    ? msg('outage/from-start', '{outage}, from the start', { outage: length })
+    : length;
   const [fault, ...others] = longest.faults;
   if (fault === undefined) return outage;
   const faults =
@@ -44,7 +43,7 @@ export function describeLongestOutage(longest: LongestOutage | undefined): Struc
       ? fault
       : msg('outage/more-faults', '{fault} and {count} more', { fault, count: others.length });
   // An outage that never ended has outlasted its faults.
-  return longest.end === 'never'
+  return longest.end === 'never' && !longest.isFromStart
     ? msg('outage/after', '{outage}, after {faults}', { outage, faults })
     : msg('outage/during', '{outage}, during {faults}', { outage, faults });
 }

@@ -98,5 +98,5 @@ it('shows a failed assertion with its diff and both responses, and not as a cras
     'violation',
   ]);
   const lines = formatSummary(info).body;
-  expect(lines).toEqual(expect.arrayContaining(['      item: 7,', '  -   price: 2']));
+  expect(lines).toEqual(expect.arrayContaining(['  |     item: 7,', '  | -   price: 2']));
 });

@@ -75,8 +75,14 @@ it('collects a file whose ordinary test has many escapes after an unmatched quot
   expect(test).toMatchObject({ name: 'a', follows: undefined });
 });
 
-it('refuses a file with an async suite, whose later tests it would miss', () => {
-  expect(() => collectTests(() => globalOf('describe')('suite', () => Promise.resolve()))).toThrow(
-    'async `describe`',
-  );
+it('waits for async suites, and keeps their tests apart', async () => {
+  const tests = await collectTests(() => {
+    for (const name of ['x', 'y'])
+      globalOf('describe')(name, async () => {
+        await new Promise(setImmediate);
+        declare('late');
+      });
+    declare('outside');
+  });
+  expect(tests.map(({ fullName }) => fullName)).toEqual(['outside', 'x > late', 'y > late']);
 });

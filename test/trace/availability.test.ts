@@ -86,7 +86,7 @@ it('etcd serves nothing without a leader', { tags: 'slow' }, () => {
     }),
   );
   expect(summary.operations.fail).toBeGreaterThan(10);
-  expect([summary.service?.served, summary.outages?.length]).toEqual([summary.operations.ok, 1]);
+  expect([summary.service?.served, summary.outages?.length]).toEqual([0, 1]);
   expect(summary.service?.longestOutage?.durationNs).toBeGreaterThan(2.8e9);
 });
 

@@ -5,7 +5,9 @@ import type { AlignedRow, Explanation, Step } from '../../sim/trace/explanation.
 import type { RunModel } from '../../viz/model/run_model.ts';
 import { reportRows, windowOfSteps } from '../../viz/report/rows.ts';
 
-/** Builds an explanation from one letter per aligned row: in the `f`ailing run, the `p`assing run or `b`oth. */
+/**
+ * Builds an explanation from one letter per aligned row: in the `f`ailing run, the `p`assing run or `b`oth.
+ */
 function comparison(letters: readonly string[], differenceRow: number): Explanation {
   const [steps, passing]: [Step[], Step[]] = [[], []];
   const add = (to: Step[], atNs: number): number =>

@@ -33,13 +33,21 @@ const outageOf = ({ summary }: RunInfo): string => formatLongestOutage(summary.s
  * Two stores respond after 20 ms, and each has its own client. A client sends a request every 100 ms, and
  * gives up after 90 ms. `idle` gets no request.
  */
-function stores(nemesis: FaultScript, { failsAfterRestart = false, requests = 40 } = {}): RunInfo {
+function stores(
+  nemesis: FaultScript,
+  { failsAfterRestart = false, requests = 40, readyMs = 0, slowFromMs = Infinity } = {},
+): RunInfo {
   let nowMs = (): number => 0;
   const store = callback(
     (machine) => {
       const isBroken = failsAfterRestart && machine.nowMs() > 1000;
       return {
-        onRequest: (_, respond) => void machine.after(20, () => respond(isBroken ? { error: 'x' } : 'ok')),
+        onRequest: (_, respond) => {
+          if (machine.nowMs() < readyMs) return;
+          machine.after(machine.nowMs() < slowFromMs ? 20 : 600, () =>
+            respond(isBroken ? { error: 'x' } : 'ok'),
+          );
+        },
       };
     },
     { count: 2 },
@@ -57,7 +65,7 @@ function stores(nemesis: FaultScript, { failsAfterRestart = false, requests = 40
     *workload(client: Client) {
       for (let count = 0; count < requests; count++) {
         yield* client.sleep(Math.max(0, 100 * count + 5 - nowMs()));
-        yield* client.request(client.number, 'get', { timeoutMs: 90 });
+        yield* client.request(client.number, 'get', { timeoutMs: slowFromMs < Infinity ? 1000 : 90 });
       }
     },
   });
@@ -89,6 +97,30 @@ describe('the figures of two stores', () => {
     expect(faultRows(info)).toEqual([[`${(atMs / 1000).toFixed(1)} s`, 'pause idle', '', '']]);
   });
 
+  it.each([{ readyMs: 800 }, { slowFromMs: 3500 }])('are the same with such a fault if %o', (options) => {
+    const figuresOf = ({ summary }: RunInfo) => [
+      summary.outages?.length,
+      summary.service?.served,
+      summary.metrics,
+    ];
+    const calm = stores(function* () {}, options);
+    expect(calm.summary.outages?.length).toBeGreaterThan(0);
+    expect(figuresOf(stores(pausing(100, 3), options))).toEqual(figuresOf(calm));
+  });
+
+  it('name the fault that covers an outage, and not one that is nearer to its start', () => {
+    const info = stores(function* (nemesis) {
+      yield* nemesis.sleep(950);
+      for (const machine of [1, 2]) nemesis.pause(machine);
+      yield* nemesis.sleep(50);
+      yield* nemesis.bounce(3, 10);
+      yield* nemesis.sleep(900);
+      for (const machine of [1, 2]) nemesis.resume(machine);
+    });
+    expect(faultRows(info).map(([, , outage]) => outage !== '')).toEqual([true, false]);
+    expect(outageOf(info)).toMatch(/during pause store-1 store-2 and 1 more$/);
+  });
+
   it('in a total outage of a second', () => {
     const info = stores(pausing(1000, 1, 2));
     expect(info.summary.service).toMatchObject({ attempts: 80, served: 60 });
@@ -99,7 +131,7 @@ describe('the figures of two stores', () => {
 
   it('in an outage before anything was served', () => {
     expect(outageOf(stores(pausing(0, 1, 2)))).toMatch(
-      /^9\d0 ms from the start, during pause store-1 store-2$/,
+      /^9\d0 ms, from the start, during pause store-1 store-2$/,
     );
   });
 

@@ -1,4 +1,5 @@
 /** The viewer's model of a run: the trace and everything derived from it. */
+import { type ServiceEvents, workloadEventsOf } from '../../sim/trace/availability.ts';
 import type { TraceColumns } from '../../sim/trace/codec.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Lane } from '../../sim/base/lane.ts';
@@ -74,7 +75,9 @@ export function hasElections({ members, lives }: RunModel): boolean {
 function figuresOf(trace: ColumnTrace, info: RunInfo, faultsEndNs: number): RunFigures {
   const { faults, outages } = info.summary;
   if (faults !== undefined && outages !== undefined) return { ...info.summary, faults, outages };
-  const phases = { faultsEndNs, measured: { fromNs: 0, toNs: Infinity } };
+  const selectWorkload = (events: ServiceEvents) =>
+    workloadEventsOf(events, { fromNs: 0, toNs: Infinity }, () => '');
+  const phases = { faultsEndNs, selectWorkload };
   const figures = measureRun({ trace, info }, faultGroupsIn(trace, info), builtInFaults, phases);
   return isRecordedHistory(info.lanes) ? { ...figures, outages: [] } : figures;
 }

@@ -27,7 +27,7 @@ import type { SocketAddress } from '../../world/ports.ts';
 import { TcpSockets } from '../../world/tcp.ts';
 import type { ConnectionTap, KeepAlive, TcpOwner } from '../../world/tcp_segment.ts';
 import { copyData, ProgramError, sendMessage, typeNameOf } from './datagrams.ts';
-import { formatUserFrames, locate } from '../world/location.ts';
+import { framesAfterMessage, formatUserFrames, locate } from '../world/location.ts';
 import type { CallFacts, Recorder } from '../world/recorder.ts';
 import type { ProcessSnapshot, RuntimeWaits } from '../world/snapshot.ts';
 import { VirtualMachine } from './machine.ts';
@@ -631,7 +631,8 @@ export class ProcessHost {
 
   /** Reports an uncaught error as a violation, with the user's line. */
   reportUncaught(error: Pick<Error, 'name' | 'message' | 'stack'>): void {
-    const { name, message, stack } = error;
+    const { name, message } = error;
+    const stack = framesAfterMessage(error);
     const assertion = this.machine.isClient && assertionOf(error);
     if (assertion) return reportAssertion(this.world, this.machine.number, assertion, stack);
     const { cause } = this.machine;

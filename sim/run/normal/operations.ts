@@ -240,7 +240,7 @@ class KindGoal implements LastingGoal {
     const message = world.hasHadFault
       ? about('workload:notServed').msg(
           'workload/not-served',
-          '`{kind}` still failed on {machine} {seconds} s after all faults had ended: {outcome}',
+          '`{kind}` still failed on {machine} {seconds} s into the recovery phase: {outcome}',
           fields,
         )
       : about('workload:notServed').msg(

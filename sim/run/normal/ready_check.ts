@@ -111,7 +111,7 @@ export class ReadyCheck {
         gated,
         about('ready:notAgain').msg(
           'ready/not-again',
-          '{process} was not ready again {seconds} s after all faults had ended: it did not {condition}',
+          '{process} was not ready again {seconds} s into the recovery phase: it did not {condition}',
           { ...this.fieldsOf(gated), seconds: secondsSince(world, world.healedNs) },
         ),
         goals.describeDeadline(),

@@ -128,7 +128,7 @@ export class TrafficGoal implements LastingGoal {
       noLivelock,
       msg(
         'livelock/found',
-        '{machines} exchanged {messages} messages in {seconds} s after all faults had ended, against at most {normal} per second between any two machines without faults',
+        '{machines} exchanged {messages} messages in {seconds} s of the recovery phase, against at most {normal} per second between any two machines without faults',
         { machines, messages, seconds, normal: Math.round(this.normalRate) },
       ),
       {

@@ -11,7 +11,8 @@ import { UsageError } from '../../base/input.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
 import { isMessage, messageOf, msg, type StructuredMessage, verbatim } from '../../base/message.ts';
 import { logLineDetail, type PropertyReport, type ViolationContext } from '../../trace/violation.ts';
-import { locate } from '../world/location.ts';
+import { assertionOf } from '../machines/thrown.ts';
+import { framesAfterMessage, locate } from '../world/location.ts';
 import type { LogRecord, Logs } from '../world/logs.ts';
 import { discardPromise } from '../machines/process.ts';
 import { type Finding } from '../scenario/service.ts';
@@ -169,9 +170,16 @@ export function evaluate(
     // A misuse of detcd is an error in the test, and no violation.
     if (error instanceof UsageError) throw error;
     // Only `unique` and `none` attach a finding. Not `instanceof Error`: the error may be of another realm.
-    const { finding, message, stack } = Object(error) as Partial<Error> & { readonly finding?: Finding };
+    const thrown = Object(error) as Error & { readonly finding?: Finding };
+    const { finding, message } = thrown as Partial<typeof thrown>;
     results = [finding ?? message ?? dataText(error)];
-    context = locate(stack);
+    // The message of Chai's assertions, and so of vitest's, has no diff.
+    const diff =
+      typeof message === 'string' && !message.includes('\n') ? (assertionOf(thrown)?.slice(1) ?? []) : [];
+    context = {
+      ...locate(framesAfterMessage(thrown)),
+      ...(diff.length > 0 && { details: diff.map(verbatim) }),
+    };
   }
   const failures: Failure[] = [];
   for (const result of results) {
@@ -200,7 +208,7 @@ export function isPlainObject(value: unknown): value is object {
 function failureOf(result: unknown, logs: Logs): Failure | null {
   if (result === undefined || result === null || result === true) return null;
   if (typeof result === 'string') return verbatim(result);
-  if (result instanceof Error) return { ...verbatim(result.message), ...locate(result.stack) };
+  if (result instanceof Error) return { ...verbatim(result.message), ...locate(framesAfterMessage(result)) };
   // Nothing awaits a Promise, so its rejection must be silenced, or it would end the whole command.
   const wasPromise = discardPromise(result);
   if (wasPromise) return msg('scenario/returned-promise', 'it returned a Promise: it must be synchronous');

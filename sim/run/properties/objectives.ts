@@ -112,10 +112,18 @@ export class Objectives {
     return { ...report, violations, ...(open && { undecided: describeOpenOutage(open) }) };
   }
 
+  /** Reads the workload's operations so far. */
+  workloadEvents(
+    all = readServiceEvents(this.world.trace, this.world.lanes, this.world.faultsEndNs),
+  ): ServiceEvents {
+    const [{ trace, measured }, kinds] = [this.world, this.kinds()];
+    return workloadEventsOf(all, measured, ({ event }) => kinds.get(trace.arg(event, 0))?.join() ?? '');
+  }
+
   private select(filter: OperationFilter): MeasuredOperations {
     const { kind, client } = filter;
-    const { trace, sizes, lanes, faultsEndNs, measured } = this.world;
-    const events = (this.events ??= workloadEventsOf(readServiceEvents(trace, lanes, faultsEndNs), measured));
+    const { trace, sizes } = this.world;
+    const events = (this.events ??= this.workloadEvents());
     const kinds = kind === undefined ? undefined : this.kinds();
     const selected = events.attempts
       .filter(({ lane }) => client === undefined || lane === sizes.machines + client)

@@ -19,6 +19,11 @@ function isUserFrame(line: string): boolean {
   return /^\s+at .*:\d+/.test(line) && !internalFrame.test(line) && !isOwn;
 }
 
+/** Returns an error's stack without its message, whose lines a peer may have chosen to look like frames. */
+export function framesAfterMessage({ stack = '', message }: Pick<Error, 'stack' | 'message'>): string {
+  return typeof message === 'string' && message.includes('\n') ? stack.replace(message, '') : stack;
+}
+
 /** Returns the frames of the user's code and of its packages, innermost first. */
 export function userFrames(stack = ''): string[] {
   return stack

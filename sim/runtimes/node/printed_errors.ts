@@ -5,7 +5,7 @@
  */
 import { inspect, types } from 'node:util';
 import { assertionOf, isBug } from '../../run/machines/thrown.ts';
-import { framesOf } from '../../run/world/location.ts';
+import { framesAfterMessage, framesOf } from '../../run/world/location.ts';
 import { requireInternal } from './internals.ts';
 import type { Escape, SystemCalls, ThrownError } from './system_calls.ts';
 
@@ -63,7 +63,7 @@ export class PrintedErrors {
   describe(error: NodeJS.ErrnoException, escape: Escape): ThrownError {
     const chain = chainOf(error);
     const stackOf = ({ stack, message }: Error): string =>
-      this.realStackOf({ stack: textOf(stack ?? message) });
+      this.realStackOf({ stack: framesAfterMessage({ stack: textOf(stack ?? ''), message }) });
     // A wrapper must not hide a bug in the user's code.
     const bug = chain.find(
       (each) => isBug(each) && (each === error || framesOf(stackOf(each))[0]?.isDependency === false),

@@ -147,12 +147,12 @@ export class HttpVerdict {
       connection.hasHead
         ? msg(
             'http/unfinished',
-            '{machine} had not finished its response to {request}, which {clients} sent at {sentNs}, {seconds} s after all faults had ended',
+            '{machine} had not finished its response to {request}, which {clients} sent at {sentNs}, {seconds} s into the recovery phase',
             fields,
           )
         : about('http:hang').msg(
             'http/hang',
-            '{machine} had not responded to {request}, which {clients} sent at {sentNs}, {seconds} s after all faults had ended',
+            '{machine} had not responded to {request}, which {clients} sent at {sentNs}, {seconds} s into the recovery phase',
             fields,
           ),
       {

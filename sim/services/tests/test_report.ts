@@ -103,7 +103,7 @@ export class TestReport {
     const seconds = Math.floor((world.scheduler.nowNs - world.healedNs) / nsPerSecond);
     const message = msg(
       'tests/not-recovered',
-      '{test} still failed {seconds} s after all faults had ended: {text}',
+      '{test} still failed {seconds} s into the recovery phase: {text}',
       {
         ...fieldsOf(file, result),
         seconds,

@@ -1,6 +1,5 @@
 /** A shrunk run shows the bug of the original: it passes without its faults, and with the bug fixed. */
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import {
@@ -182,7 +181,7 @@ it("simTest's message describes the run that it links to", { tags: 'slow' }, asy
     join(project({}), 'linked.test.ts'),
   );
   const message = await test.then(String, (error: Error) => error.message);
-  const timeline = fileURLToPath(/report: (.*)/.exec(message)?.[1] ?? '');
+  const timeline = /report +(.*)/.exec(message)?.[1] ?? '';
   const [violation] = readRunFile(join(timeline, '..')).info.verdict.violations;
   expect(violation?.fields).toEqual({ text: 'only 10 jobs' });
   expect(message.split('\n')[0]).toContain('only 10 jobs');

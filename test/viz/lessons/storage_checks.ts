@@ -1,6 +1,6 @@
 /**
- * The statements of the lessons on storage (see statement_checks.ts). Most are checked against the recording of
- * the member, which is also what the learner sees.
+ * The statements of the lessons on storage (see statement_checks.ts). Most are checked against the recording
+ * of the member, which is also what the learner sees.
  */
 import { lessonRecording } from '../../../viz/lessons/inside_view.ts';
 import type { ChangeKind, MemberStep } from '../../../viz/model/member_recording.ts';
