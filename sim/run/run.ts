@@ -344,10 +344,13 @@ export class Run {
       },
     );
     const { clients } = this;
-    this.objectives = new Objectives(world, () =>
-      clients instanceof ScriptClients
-        ? nameAttempts([...clients.ended, ...clients.pending], scenario, world)
-        : (clients.kinds?.() ?? new Map()),
+    this.objectives = new Objectives(
+      world,
+      () =>
+        clients instanceof ScriptClients
+          ? nameAttempts([...clients.ended, ...clients.pending], scenario, world)
+          : (clients.kinds?.() ?? new Map()),
+      () => this.baseline?.latencyNs,
     );
     this.state = this.createState();
     for (const goal of Object.keys(scenario.sometimes ?? {})) world.declareGoal(goal);
@@ -691,6 +694,7 @@ export class Run {
       const { operationKind } = this.request.scenario;
       const kinds = groupBy(attempts, (each) => kindOf(each, classify, operationKind));
       return {
+        latencyNs: this.objectives.workloadEvents().usualNs ?? 0,
         ...checkBaseline(world, this.infoSoFar().verdict.violations),
         lengthNs: this.nowNs,
         exits: findNormalExits(world),

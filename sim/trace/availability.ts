@@ -85,8 +85,6 @@ export interface Attempt {
   /** When it returned, or else the last time at which it was known to be pending. */
   endNs: number;
   result: 'served' | 'error' | 'none';
-  /** The median latency of the served operations of its kind, or else of all. `workloadEventsOf` sets it. */
-  readonly usualNs?: number;
 }
 
 const returnStatus = argument('return', 'status');
@@ -108,6 +106,8 @@ export function isServedReturn(trace: TraceEvents, event: number): boolean {
 export interface ServiceEvents {
   /** In the order of their invocations. */
   readonly attempts: readonly Attempt[];
+  /** The longest latency that the workload has without faults (default: unknown, so the median stands in). */
+  readonly usualNs?: number | undefined;
   /** Undefined if no machine was ever a leader. */
   readonly leaderChanges: readonly { readonly atNs: number; readonly lane: number }[] | undefined;
 }
@@ -177,23 +177,16 @@ function findLeaderChanges(trace: TraceEvents, lanes: readonly Lane[], roleEvent
 
 /**
  * Keeps the workload's operations in a range of time, which leaves out the setup and the final reads. An
- * operation that ended later counts as pending. `kindOf` names the kind of an attempt.
+ * operation that ended later counts as pending.
  */
 export function workloadEventsOf(
   events: ServiceEvents,
   { fromNs, toNs }: { readonly fromNs: number; readonly toNs: number },
-  kindOf: (attempt: Attempt) => string,
 ): ServiceEvents {
   const attempts = events.attempts
     .filter(({ isOfWorkload, startNs }) => isOfWorkload && startNs >= fromNs && startNs < toNs)
     .map((each): Attempt => (each.endNs > toNs ? { ...each, endNs: toNs, result: 'none' } : each));
-  const medianOf = (some: readonly Attempt[]): number =>
-    median(latenciesOf(some.filter(({ result }) => result === 'served')));
-  const withUsual = [...groupBy(attempts, kindOf).values()].flatMap((own) => {
-    const usualNs = medianOf(own) || medianOf(attempts);
-    return own.map((each) => ({ ...each, usualNs }));
-  });
-  return { ...events, attempts: withUsual.sort((a, b) => a.event - b.event) };
+  return { ...events, attempts };
 }
 
 /** Returns the attempts with this result, in the order of their returns. */
@@ -204,6 +197,13 @@ const latenciesOf = (attempts: readonly Attempt[]): Float64Array =>
   new Float64Array(attempts.map(({ startNs, endNs }) => endNs - startNs));
 
 const median = (values: Float64Array): number => values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
+
+/** Returns the longest latency of the served attempts, without those that waited for the system to start. */
+export function longestLatencyNs(attempts: readonly Attempt[]): number {
+  const served = having('served', attempts);
+  const started = served.filter(({ startNs }) => startNs >= (served[0]?.endNs ?? 0));
+  return latenciesOf(started).reduce((a, b) => Math.max(a, b), 0);
+}
 
 /** Returns the series of these attempts. */
 export function seriesOf(attempts: readonly Attempt[]): OperationSeries {
@@ -228,8 +228,9 @@ interface Gap extends Interruption {
 }
 
 /** Returns the gaps from `upNs` on that may last `nsMin`. `attempts` are in the order of invocation. */
-function gapsOf(attempts: readonly Attempt[], upNs: number, nsMin: number): Gap[] {
+function gapsOf(attempts: readonly Attempt[], upNs: number, nsMin: number, usualNs = 0): Gap[] {
   const served = having('served', attempts);
+  const stallNs = stallFactor * Math.max(usualNs, median(latenciesOf(served)));
   const gaps: Gap[] = [];
   let oldest = 0;
   for (let at = 0; at <= served.length; at++) {
@@ -240,25 +241,24 @@ function gapsOf(attempts: readonly Attempt[], upNs: number, nsMin: number): Gap[
     if (toNs - fromNs < nsMin) continue;
     let end = oldest;
     while ((attempts[end]?.startNs ?? Infinity) < toNs) end++;
-    const gap = gapBetween(fromNs, toNs, attempts.slice(oldest, end));
+    const gap = gapBetween(fromNs, toNs, attempts.slice(oldest, end), stallNs);
     if (gap !== undefined) gaps.push({ ...gap, workedNs: before?.startNs ?? -Infinity });
   }
   return gaps;
 }
 
-/** Nothing was served between `fromNs` and `toNs`. */
+/** Nothing was served between `fromNs` and `toNs`. An attempt that waited for over `stallNs` has stalled. */
 function gapBetween(
   fromNs: number,
   toNs: number,
   attempts: readonly Attempt[],
+  stallNs: number,
 ): Omit<Gap, 'workedNs'> | undefined {
   const waitOf = ({ startNs, endNs }: Attempt): number => Math.min(endNs, toNs) - Math.max(startNs, fromNs);
   const hasFailed = (attempt: Attempt): boolean =>
     attempt.result === 'error' &&
     ((attempt.startNs >= fromNs && attempt.endNs <= toNs) || waitOf(attempt) >= outageNsMin);
-  const abnormal = attempts.filter(
-    (each) => hasFailed(each) || waitOf(each) > stallFactor * (each.usualNs ?? 0),
-  );
+  const abnormal = attempts.filter((each) => hasFailed(each) || waitOf(each) > stallNs);
   const longestWait = longestOf(attempts, waitOf);
   if (longestWait === undefined || (abnormal.length === 0 && waitOf(longestWait) <= 0)) return undefined;
   const spanOf = (some: readonly Attempt[]) => ({
@@ -322,9 +322,9 @@ export interface MeasuredOperations {
 }
 
 /** Returns the outages and the leader changes that `measureOperations` counts without a filter. */
-export function findIncidents({ attempts, leaderChanges }: ServiceEvents) {
+export function findIncidents({ attempts, usualNs, leaderChanges }: ServiceEvents) {
   const upNs = attempts[0]?.startNs ?? 0;
-  const gaps = gapsOf(attempts, upNs, outageNsMin);
+  const gaps = gapsOf(attempts, upNs, outageNsMin, usualNs);
   const outages: Interruption[] = gaps.filter(({ isOutage }) => isOutage);
   return { outages, leaderChanges: leaderChanges?.filter(({ atNs }) => atNs >= upNs) };
 }
@@ -334,7 +334,7 @@ export function findIncidents({ attempts, leaderChanges }: ServiceEvents) {
  * objective, any failure or stall and any long wait counts as an outage.
  */
 export function measureOperations(
-  { attempts, leaderChanges }: ServiceEvents,
+  { attempts, usualNs, leaderChanges }: ServiceEvents,
   selected: readonly Attempt[],
   { fromMs, toMs = Infinity }: OperationFilter,
   isObjective: boolean,
@@ -346,7 +346,7 @@ export function measureOperations(
   const served = having('served', ended).sort((a, b) => lengthOf(a) - lengthOf(b));
   const percentile = (percent: number) => served[Math.ceil((percent * served.length) / 100) - 1];
   const gapsInRange = (some: readonly Attempt[], nsMin: number): Gap[] =>
-    gapsOf(some, Math.min(upNs, fromNs), nsMin)
+    gapsOf(some, Math.min(upNs, fromNs), nsMin, usualNs)
       .filter(({ startNs, endNs }) => endNs >= fromNs && startNs < toNs)
       .map((gap) => ({ ...gap, startNs: Math.max(gap.startNs, fromNs), endNs: Math.min(gap.endNs, toNs) }));
   const outagesOf = (some: readonly Attempt[]): Gap[] =>

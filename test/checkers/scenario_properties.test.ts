@@ -214,7 +214,11 @@ describe('checks of workloads', () => {
         world,
         scenario,
         { ...state, healedNs: nsPerSecond, woundDown: true, ...observed },
-        new Objectives(world, () => new Map()),
+        new Objectives(
+          world,
+          () => new Map(),
+          () => undefined,
+        ),
       );
     // Skip `scenario/check`. In the protocol models it checks that the nodes agree, and a separate test below
     // covers that.

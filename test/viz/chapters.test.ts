@@ -188,10 +188,9 @@ describe('an outage', () => {
     expect(twice(Status.fail, { isError: false })).toEqual([]);
   });
 
-  it('is a slow operation, unless one was as slow before the faults', () => {
+  it('is a slow operation', () => {
     const slow = [...isolate(2500), ...call(3000, 4000)];
     expect(inPause(...slow)).toEqual([[3000, 4000]]);
-    expect(inPause(...call(1000, 2000), ...slow)).toEqual([]);
   });
 
   it('is not a blocking read that later operations have overtaken', () => {
@@ -205,10 +204,10 @@ describe('an outage', () => {
     expect(runOf(steps).figures.outages).toMatchObject([{ end: 'stopped' }]);
   });
 
-  it('is not the startup, unless a fault prolongs it or it never ends', () => {
+  it('may be the startup, whenever the first fault comes', () => {
     const late = call(0, 4000, Status.unknown);
-    expect(outages(...late, ...steady(4000, 5000))).toEqual([]);
-    expect(outages(...late, ...steady(4000, 5000), ...isolate(100))).toEqual([[100, 4000]]);
+    expect(outages(...late, ...steady(4000, 5000))).toEqual([[0, 4000]]);
+    expect(outages(...late, ...steady(4000, 5000), ...isolate(100))).toEqual([[0, 4000]]);
     expect(outages(...late)).toEqual([[0, 4000]]);
   });
 });

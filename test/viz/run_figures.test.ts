@@ -97,15 +97,12 @@ describe('the figures of two stores', () => {
     expect(faultRows(info)).toEqual([[`${(atMs / 1000).toFixed(1)} s`, 'pause idle', '', '']]);
   });
 
-  it.each([{ readyMs: 800 }, { slowFromMs: 3500 }])('are the same with such a fault if %o', (options) => {
-    const figuresOf = ({ summary }: RunInfo) => [
-      summary.outages?.length,
-      summary.service?.served,
-      summary.metrics,
-    ];
-    const calm = stores(function* () {}, options);
-    expect(calm.summary.outages?.length).toBeGreaterThan(0);
-    expect(figuresOf(stores(pausing(100, 3), options))).toEqual(figuresOf(calm));
+  it.each([
+    [{ readyMs: 800 }, /^7\d0 ms, from the start/],
+    [{ slowFromMs: 1000, requests: 14 }, /^none$/],
+  ])('have the same outage with such a fault if %o', (options, outage) => {
+    for (const nemesis of [function* () {}, pausing(100, 3)])
+      expect(outageOf(stores(nemesis, options))).toMatch(outage);
   });
 
   it('name the fault that covers an outage, and not one that is nearer to its start', () => {

@@ -75,8 +75,7 @@ export function hasElections({ members, lives }: RunModel): boolean {
 function figuresOf(trace: ColumnTrace, info: RunInfo, faultsEndNs: number): RunFigures {
   const { faults, outages } = info.summary;
   if (faults !== undefined && outages !== undefined) return { ...info.summary, faults, outages };
-  const selectWorkload = (events: ServiceEvents) =>
-    workloadEventsOf(events, { fromNs: 0, toNs: Infinity }, () => '');
+  const selectWorkload = (events: ServiceEvents) => workloadEventsOf(events, { fromNs: 0, toNs: Infinity });
   const phases = { faultsEndNs, selectWorkload };
   const figures = measureRun({ trace, info }, faultGroupsIn(trace, info), builtInFaults, phases);
   return isRecordedHistory(info.lanes) ? { ...figures, outages: [] } : figures;

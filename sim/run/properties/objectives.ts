@@ -12,6 +12,7 @@ import { literal } from '../../base/literal.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { hintFor, nearName } from '../../base/near_name.ts';
 import {
+  longestLatencyNs,
   type MeasuredOperations,
   type Measurement,
   measureOperations,
@@ -46,12 +47,14 @@ const metricsSchema = z.record(
 export class Objectives {
   private readonly world: World;
   private readonly kinds: () => OperationKinds;
+  private readonly baselineLatencyNs: () => number | undefined;
   private readonly reads: FigureRead[] = [];
   private events: ServiceEvents | undefined;
   /** False while the scenario's `metrics` runs, whose figures are reported and not checked. */
   private isObjective = true;
 
-  constructor(world: World, kinds: () => OperationKinds) {
+  constructor(world: World, kinds: () => OperationKinds, baselineLatencyNs: () => number | undefined) {
+    this.baselineLatencyNs = baselineLatencyNs;
     this.world = world;
     this.kinds = kinds;
   }
@@ -112,12 +115,13 @@ export class Objectives {
     return { ...report, violations, ...(open && { undecided: describeOpenOutage(open) }) };
   }
 
-  /** Reads the workload's operations so far. */
+  /** Reads the workload's operations so far. A run without faults shows its usual latency itself. */
   workloadEvents(
     all = readServiceEvents(this.world.trace, this.world.lanes, this.world.faultsEndNs),
   ): ServiceEvents {
-    const [{ trace, measured }, kinds] = [this.world, this.kinds()];
-    return workloadEventsOf(all, measured, ({ event }) => kinds.get(trace.arg(event, 0))?.join() ?? '');
+    const events = workloadEventsOf(all, this.world.measured);
+    const usualNs = this.world.hasHadFault ? this.baselineLatencyNs() : longestLatencyNs(events.attempts);
+    return { ...events, usualNs };
   }
 
   private select(filter: OperationFilter): MeasuredOperations {

@@ -30,6 +30,8 @@ export interface Baseline {
   /** The violation that has made it fail. */
   readonly failure: FailureSelector | undefined;
   readonly lengthNs: number;
+  /** The longest latency of its workload. */
+  readonly latencyNs: number;
   readonly exits: NormalExits;
   readonly traffic: NormalTraffic;
   /** Names the kinds of operation, so that all runs agree on them. */

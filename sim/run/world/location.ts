@@ -21,7 +21,10 @@ function isUserFrame(line: string): boolean {
 
 /** Returns an error's stack without its message, whose lines a peer may have chosen to look like frames. */
 export function framesAfterMessage({ stack = '', message }: Pick<Error, 'stack' | 'message'>): string {
-  return typeof message === 'string' && message.includes('\n') ? stack.replace(message, '') : stack;
+  const [first = '', ...more] = typeof message === 'string' ? message.split('\n') : [];
+  const [head = '', ...rest] = stack.split('\n');
+  // Paths in the stack have been mapped, so only the first line can be compared.
+  return head.endsWith(first) ? [head, ...rest.slice(more.length)].join('\n') : stack;
 }
 
 /** Returns the frames of the user's code and of its packages, innermost first. */

@@ -5,12 +5,7 @@ import { rpcs } from '../../../core/api/rpcs.ts';
 import { bytes } from '../../../core/client/keys.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import { methodOf } from '../../../core/serve/endpoints/grpc_server.ts';
-import {
-  type Attempt,
-  measureOperations,
-  type OperationFilter,
-  workloadEventsOf,
-} from '../../../sim/trace/availability.ts';
+import { type Attempt, measureOperations, type OperationFilter } from '../../../sim/trace/availability.ts';
 import { type Cluster, type ClusterMember, withCluster } from '../../serve/server/cluster.ts';
 import { type Experiment, members, pausesMs, planTrial, type Step, writes } from './experiments.ts';
 
@@ -88,11 +83,7 @@ export function measureNative(experiment: Experiment, trials: number): Promise<n
     const clients = cluster.members.map((member, at) => runClient(at + 1, member, attempts, done.signal));
     const filters = await runTrials(cluster, experiment, trials).finally(() => done.abort());
     await Promise.all(clients);
-    const events = workloadEventsOf(
-      { attempts, leaderChanges: undefined },
-      { fromNs: 0, toNs: Infinity },
-      () => '',
-    );
+    const events = { attempts, leaderChanges: undefined };
     return filters.map((filter) => {
       const selected = attempts.filter(({ lane }) => filter.client === undefined || lane === filter.client);
       return measureOperations(events, selected, filter, true).figures.longestOutageMs;
