@@ -5,6 +5,8 @@ import { activitiesOf, type SwarmResult } from '../search/swarm.ts';
 import { formatRow } from './format.ts';
 import { abridge } from './verdict.ts';
 
+const familiesShown = 3;
+
 /** Returns a row such as `faults     31: crash 20, pause 11`. */
 export function faultsLine(results: readonly SwarmResult[]): string {
   const families = new Map<string, number>();
@@ -14,7 +16,12 @@ export function faultsLine(results: readonly SwarmResult[]): string {
   const byFamily = [...families]
     .sort(([a, x], [b, y]) => y - x || (a < b ? -1 : 1))
     .map(([family, count]) => `${family} ${grouped(count)}`);
-  return formatRow('faults', total === 0 ? 'none' : `${grouped(total)}: ${abridge(byFamily)}`).trimStart();
+  const more =
+    byFamily.length <= familiesShown ? '' : byFamily.length === familiesShown + 1 ? ' kind' : ' kinds';
+  return formatRow(
+    'faults',
+    total === 0 ? 'none' : `${grouped(total)}: ${abridge(byFamily, familiesShown)}${more}`,
+  ).trimStart();
 }
 
 /** Names what the properties read in vain, because a misspelt name passes in the same way. */

@@ -72,6 +72,8 @@ export const outcomes = new WeakMap<Error, TestOutcome>();
 /** The line of the user's code at which each error's violation occurred. */
 export const failedLines = new WeakMap<Error, SourceLine>();
 
+const errorPrefix = 'SimTestError: ';
+
 function problemText([sentence = '', ...more]: readonly string[]): SummaryText {
   return { sentence, body: more.map((line) => `  ${line}`) };
 }
@@ -433,7 +435,10 @@ class RunningTest {
     ) =>
       errorWith(
         { status, summary: `Seed ${seed}: ${sentence}` },
-        [...hanging('', `seed ${seed}: ${sentence}`, 2), ...body, ...rows, ...footer].join('\n'),
+        // The runner prints the error's name first.
+        [...hanging(errorPrefix, `seed ${seed}: ${sentence}`, 2), ...body, ...rows, ...footer]
+          .join('\n')
+          .slice(errorPrefix.length),
       );
     if (problem !== null) return errorOf('failed', problemText(problem), [formatRow('reproduce', reproduce)]);
     const directory = directoryFor(this.testPath, name, seed);
