@@ -101,7 +101,7 @@ export const docPictures: Readonly<Record<string, DocPicture>> = {
       commands: ['detcd swarm everything-at-once --seeds 8 --jobs 1'],
       report: 'runs/swarm/results.html',
     },
-    shows: [/requests served/, /Faults and machines/],
+    shows: [/operations were served/, /Faults and machines/],
     endsWith: 'section:has(.fault-grid)',
   },
   'lost-entry': {
@@ -162,9 +162,9 @@ export const docPictures: Readonly<Record<string, DocPicture>> = {
   'zone-loss': experiment('zone-loss', outagePlot),
   'slow-disk': experiment('slow-disk', outagePlot),
   rollout: experiment('rollout', outagePlot),
-  defragmentation: experiment('defragmentation', '.plots'),
-  'full-quota': experiment('full-quota', '.plots'),
-  'lost-quorum': experiment('lost-quorum', '.plots'),
+  defragmentation: experiment('defragmentation', 'section > .plots'),
+  'full-quota': experiment('full-quota', 'section > .plots'),
+  'lost-quorum': experiment('lost-quorum', 'section > .plots'),
   'known-bugs': { source: { link: 'gallery' }, shows: [/random search/] },
   'redis-failover': { source: { lesson: 'redis' }, shows: [/x = 1/, /primary/, /stale/, /no response/] },
   'zookeeper-stale-read': {

@@ -66,7 +66,7 @@ function imported(...args: string[]): ImportedInfo {
 
 describe('detcd etcd import', () => {
   it('runs a single exported member with its data, and the trace replays', () => {
-    const out = ran('etcd', 'import', at('n2'), '--seed', '7', ...short, '--out', at('alone'));
+    const out = ran('etcd', 'import', at('n2'), '--seed', '7', ...short, '--out', at('alone'), '--verbose');
     const { revision, hashKv } = held[1] as StoreState;
     expect(out).toContain('n1 is member 2 of cluster 1');
     expect(out).toMatch(new RegExp(`opened at .* revision ${revision}\\b`));

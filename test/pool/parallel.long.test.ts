@@ -93,7 +93,7 @@ describe('workers', () => {
     const [one, three] = ['1', '3'].map((jobs) => {
       const folder = project({ check: "return seed < 40 || crashes < 2 || 'two crashes'" });
       const ran = runIn(folder, { DETCD_JOBS: jobs });
-      const seed = Number(/seed (\d+): scenario\/check/.exec(ran.output)?.[1]);
+      const seed = Number(/seed (\d+) fails \(scenario\/check/.exec(ran.output)?.[1]);
       return {
         ...ran,
         seed,
@@ -264,12 +264,14 @@ it.skipIf(process.platform === 'win32')(
     const group = -(child.pid as number);
     let output = '';
     child.stderr.on('data', (text) => (output += String(text)));
-    await expect.poll(() => output).toMatch(/ \d+ seeds, 2 jobs/);
+    await expect.poll(() => output).toMatch(/\d seeds, 2 jobs/);
     const exited = once(child, 'exit');
     process.kill(group, 'SIGINT');
     await exited;
     await vi.waitFor(() => expect(() => process.kill(group, 0)).toThrow('ESRCH'), waitMsMax);
-    expect(resultsOf(folder).length).toBeGreaterThanOrEqual(Number(/(\d+) seeds, 2 jobs/.exec(output)?.[1]));
+    expect(resultsOf(folder).length).toBeGreaterThanOrEqual(
+      Number(/([\d,]+) seeds, 2 jobs/.exec(output)?.[1]?.replaceAll(',', '')),
+    );
     expect(readFileSync(join(folder, 'runs/index.html'), 'utf8')).toContain('results.jsonl');
     const { length } = resultsOf(folder);
     const resumed = runIn(folder, { DETCD_RESUME: '1', TIME_MS: '1' }, vitest);
