@@ -70,7 +70,7 @@ function failureSummaryOf({ verdict, options, explanation }: SummarizedRun): Fai
     ...(control && { control }),
     bugs: injectedBugsOf(options.bugs),
     others: violations.filter(
-      (each, at) => at > 0 && violations.findIndex(({ id }) => id === each.id) === at,
+      (each, at) => at > 0 && violations.findIndex((other) => other.id === each.id) === at,
     ),
   };
 }

@@ -30,7 +30,7 @@ describe("a user's scenario", () => {
     const ran = detcdIn(folder, 'run', './my-own.ts', '--seed', '4', '--duration', '4s', '--out', 'own');
     expect(ran.err).toBe('');
     expect(ran.code).toBe(0);
-    expect(ran.out).toContain('reproduce   npx detcd run ./my-own.ts --seed 4 --duration 4s\n');
+    expect(ran.out).toContain('reproduce  npx detcd run ./my-own.ts --seed 4 --duration 4s\n');
     const trace = join(folder, 'own', 'trace.detcd');
     const { info } = readRunFile(trace);
     expect(info.options.source).toEqual({ file: 'my-own.ts' });

@@ -76,7 +76,7 @@ it('collects a file whose ordinary test has many escapes after an unmatched quot
 });
 
 it('waits for async suites, and keeps their tests apart', async () => {
-  const tests = await collectTests(() => {
+  const all = await collectTests(() => {
     for (const name of ['x', 'y'])
       globalOf('describe')(name, async () => {
         await new Promise(setImmediate);
@@ -84,5 +84,5 @@ it('waits for async suites, and keeps their tests apart', async () => {
       });
     declare('outside');
   });
-  expect(tests.map(({ fullName }) => fullName)).toEqual(['outside', 'x > late', 'y > late']);
+  expect(all.map(({ fullName }) => fullName)).toEqual(['outside', 'x > late', 'y > late']);
 });

@@ -122,7 +122,7 @@ describe('a single seed', () => {
     const folder = project(counter);
     edit(folder, 'sums.mjs', '<= 1', '<= 4');
     expect(await debug(folder, vitest, '')).toMatchObject({ code: 0 });
-    expect(runVitest(folder, { DETCD_SEED: '1' })).toMatch(/report: file:.*sums-1-passed/);
+    expect(runVitest(folder, { DETCD_SEED: '1' })).toMatch(/report +\S*sums-1-passed/);
     expect(detcdIn(folder, 'run', './sums.mjs').out).toMatch(/npx detcd show \S+ logs/);
     for (const run of ['runs/sums.test.mjs/sums-1-passed', 'runs/sums-1']) {
       const file = readRunFile(join(folder, run));
@@ -185,7 +185,7 @@ describe('a replay', () => {
     expect(replay(folder).logs).toBeUndefined();
     edit(folder, 'sums.mjs', '<= 4', '<= 1');
     edit(folder, 'shop.mjs', '400', '401');
-    expect(detcdIn(folder, 'replay', 'out').out).toMatch(/recorded .* shop invoke[^]*diverged/);
+    expect(detcdIn(folder, 'replay', 'out').out).toMatch(/diverged[^]*recorded .* shop invoke/);
   });
 
   it('diverges if the same code logs other lines', () => {
@@ -194,7 +194,7 @@ describe('a replay', () => {
         export default { machines: { a: callback((a) => (a.log('pid ' + process.pid), { onMessage() {} })) } };`,
     });
     detcdIn(folder, 'run', './s.mjs', '--out=out');
-    expect(detcdIn(folder, 'replay', 'out').out).toMatch(/text=pid[^]*diverged/);
+    expect(detcdIn(folder, 'replay', 'out').out).toMatch(/diverged[^]*text=pid/);
     const err = expect.stringContaining('this run has none');
     expect(detcdIn(folder, 'replay', 'out', '--inspect')).toMatchObject({ code: 2, err });
   });

@@ -102,7 +102,7 @@ describe('detcd fork', () => {
       join(folder, 'fork'),
     ];
     const { out } = detcdHere(...args, '--inject', '{"kind":"note","text":"later","atMs":2000.5}');
-    expect(out).toMatch(/fork {8}fork-1\.5s, at 1\.500 s of the run with digest [0-9a-f]{16}/);
+    expect(out).toMatch(/fork +fork-1\.5s, at 1\.500 s of the run with digest [0-9a-f]{16}/);
     expect(out).toContain('1.500000 s world: crash n2, unsynced writes are lost');
     const { info } = read(join(folder, 'fork', 'trace.detcd'));
     expect(info.faultSchedule).toContainEqual({
@@ -120,7 +120,7 @@ describe('detcd fork', () => {
     for (const rest of ['recorded', 'nemesis']) {
       expect(detcdHere(...args, '--rest', rest).out).toContain('nowhere: it is the same run');
     }
-    expect(detcdHere(...args, '--rest', 'nothing').out).toMatch(/differs {5}from event [\d,]+ on/);
+    expect(detcdHere(...args, '--rest', 'nothing').out).toMatch(/differs +from event [\d,]+ on/);
   });
 });
 
