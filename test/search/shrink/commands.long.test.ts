@@ -198,7 +198,7 @@ describe('detcd etcd explore', () => {
     const { code, out } = detcdHere('etcd', 'explore', '--depth', '4');
     expect(code).toBe(0);
     expect(out).toContain('PASSED  no violation on any path of 4 actions');
-    expect(out).toMatch(/states {6}\d+ distinct/);
+    expect(out).toMatch(/states +\d+ distinct/);
   });
 
   it('prints a shortest path to a violation', () => {
