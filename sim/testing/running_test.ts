@@ -6,6 +6,7 @@
  *     report    print, shrink and explain it, or summarize the pass     sim/report
  */
 import { basename, join, relative } from 'node:path';
+import { printable } from '../../core/base/bytes.ts';
 import { posixQuote, printOut } from '../../core/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
 import type { SimTestOptions } from './options.ts';
@@ -18,7 +19,7 @@ import { resultOf, settingsOf, type SwarmResult } from '../search/swarm.ts';
 import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
 import { reproduceCommand } from '../report/command_lines.ts';
 import { describeFailures, missingCrashPoints, summarizeSearch } from '../report/crash_point_report.ts';
-import { formatElapsed, formatRow, hanging, plural, slugOf, wrappedRow } from '../report/format.ts';
+import { formatElapsed, formatRow, plural, slugOf, wrappedRow } from '../report/format.ts';
 import { redactedInfo, redactorOf } from '../report/redaction.ts';
 import { emptyReadLines, faultsLine } from '../report/pass_summary.ts';
 import { FailureStore } from './stored_failures.ts';
@@ -71,8 +72,6 @@ export const outcomes = new WeakMap<Error, TestOutcome>();
 
 /** The line of the user's code at which each error's violation occurred. */
 export const failedLines = new WeakMap<Error, SourceLine>();
-
-const errorPrefix = 'SimTestError: ';
 
 function problemText([sentence = '', ...more]: readonly string[]): SummaryText {
   return { sentence, body: more.map((line) => `  ${line}`) };
@@ -435,10 +434,8 @@ class RunningTest {
     ) =>
       errorWith(
         { status, summary: `Seed ${seed}: ${sentence}` },
-        // The runner prints the error's name first.
-        [...hanging(errorPrefix, `seed ${seed}: ${sentence}`, 2), ...body, ...rows, ...footer]
-          .join('\n')
-          .slice(errorPrefix.length),
+        // The first line is not wrapped, because reporters and `toThrow` take it as the message.
+        [printable(`seed ${seed}: ${sentence}`), ...body, ...rows, ...footer].join('\n'),
       );
     if (problem !== null) return errorOf('failed', problemText(problem), [formatRow('reproduce', reproduce)]);
     const directory = directoryFor(this.testPath, name, seed);
