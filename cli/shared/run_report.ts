@@ -48,6 +48,10 @@ export function runJson({ detail: _detail, ...info }: RunInfo): object {
   const hasMembers = lanes.some(({ kind }) => kind === 'member');
   return {
     ...json,
+    failure: json.failure && {
+      ...json.failure,
+      bugs: options.bugs.length > 0 ? json.failure.bugs : undefined,
+    },
     options: {
       ...options,
       members: hasMembers ? options.members : undefined,

@@ -56,9 +56,9 @@ describe('detcd lab test', () => {
     const { code, out } = detcdIn(folder, 'lab', 'test');
     expect([code, out]).toEqual([1, expect.stringMatching(/FAILED {2}stage 1[^]*guides\/1-elections\.md/)]);
     expect(out).not.toContain('stage 2');
-    expect(existsSync(new URL(/report: (.*)/.exec(out)?.[1] ?? ''))).toBe(true);
+    expect(existsSync(join(folder, /report +(.*)/.exec(out)?.[1] ?? 'none'))).toBe(true);
     expect(detcdIn(folder, 'replay').out).toContain('identical to');
-    const again = detcdIn(folder, ...(/reproduce: npx detcd (.*)/.exec(out)?.[1] ?? '').split(' '));
+    const again = detcdIn(folder, ...(/reproduce +npx detcd (.*)/.exec(out)?.[1] ?? '').split(' '));
     expect([again.code, again.out]).toEqual([1, expect.stringContaining('lab/election')]);
   });
 
@@ -78,7 +78,8 @@ describe('detcd lab test', () => {
     ['a storm', storm, 'process/no-storm', 'machine.send(to, message)'],
   ] as const)('ends %s with its line', ([, edit, id, text]) => {
     const { code, out } = detcdIn(createLab(id.replace('/', '-'), edited([edit])), 'lab', 'test');
-    expect([code, out]).toEqual([1, expect.stringContaining(`${id} (raft.ts:${lineOf(text)})`)]);
+    const unwrapped = out.replaceAll(/\s+/g, ' ');
+    expect([code, unwrapped]).toEqual([1, expect.stringContaining(`(${id}, raft.ts:${lineOf(text)})`)]);
   });
 
   it('rejects an unknown stage, and a folder that is no lab', () => {

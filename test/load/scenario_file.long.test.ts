@@ -27,7 +27,18 @@ describe("a user's scenario", () => {
 
   it('in TypeScript is run, traced with its file, and replayed with a note if that has changed', () => {
     const file = writeTypeScript(folder);
-    const ran = detcdIn(folder, 'run', './my-own.ts', '--seed', '4', '--duration', '4s', '--out', 'own', '--verbose');
+    const ran = detcdIn(
+      folder,
+      'run',
+      './my-own.ts',
+      '--seed',
+      '4',
+      '--duration',
+      '4s',
+      '--out',
+      'own',
+      '--verbose',
+    );
     expect(ran.err).toBe('');
     expect(ran.code).toBe(0);
     expect(ran.out).toContain('reproduce  npx detcd run ./my-own.ts --seed 4 --duration 4s\n');

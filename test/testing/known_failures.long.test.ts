@@ -136,6 +136,6 @@ it("vitest's JSON and JUnit reports have the seed, the violation and the report"
     );
   expect(existsSync(join(folder, 'runs/app.test.mjs/starts-1/report.html'))).toBe(true);
   expect(out.match(/report\.html/g)).toHaveLength(1);
-  // The program's frames are part of the message, and must not be repeated as the test's own.
-  expect(out.match(/❯ .*:\d+:\d+/g)).toEqual([expect.stringContaining('app.test.mjs:3')]);
+  // The program's frames are part of the message. Only the line that threw gets a code frame.
+  expect(out.match(/❯ .*:\d+:\d+/g)).toEqual([expect.stringContaining('app.cjs:4')]);
 });

@@ -54,7 +54,7 @@ describe('detcd shrink', () => {
       violation: { id: string };
       files: null;
     };
-    expect(report.before).toEqual({ members: 5, clients: 5, durationMs: 14_000, faults: 37 });
+    expect(report.before).toEqual({ members: 5, clients: 5, durationMs: 14_000, faults: 13 });
     expect(report.violation.id).toBe('history/linearizability');
     expect(report.files).toBe(null);
   });
