@@ -246,7 +246,7 @@ it('the introductory example compiles, finds the double charge and shrinks it', 
   expect(await sh(tsc, folder)).toEqual({ code: 0, output: '' });
   const { code, output } = await sh('npx vitest run', folder);
   expect(output).toMatch(
-    /scenario\/check \(invoice\.test\.ts:12\): invoice \d+ occurred twice[^]*shrunk to \d+ of \d+ faults?[^]*report\.html/,
+    /invoice \d+ occurred twice \(scenario\/check, invoice\.test\.ts:12\)[^]*Shrunk to \d+ of \d+ faults?[^]*report\.html/,
   );
   expect(code).toBe(1);
 });

@@ -240,6 +240,11 @@ export class ProcessHost {
    */
   exitCause: { readonly reason: MessageField; readonly context: ViolationContext } | undefined;
   /**
+   * Whether its end has been reported as a violation.
+   * @internal
+   */
+  hasCrashed = false;
+  /**
    * The machine that it last connected to or exchanged data with, or 0.
    * @internal
    */
@@ -636,6 +641,7 @@ export class ProcessHost {
     const assertion = this.machine.isClient && assertionOf(error);
     if (assertion) return reportAssertion(this.world, this.machine.number, assertion, stack);
     const { cause } = this.machine;
+    this.hasCrashed = true;
     this.world.report(
       noFailure,
       about('uncaughtError').msg('process/uncaught-error', '{machine} threw {name}: {text}{escape}', {

@@ -9,7 +9,7 @@
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { msg } from '../../base/message.ts';
 import { about } from '../../trace/subject.ts';
-import { hintDetail, logLineDetail, type Property } from '../../trace/violation.ts';
+import { hintDetail, logLineDetail, type Property, type Violation } from '../../trace/violation.ts';
 import { noFailure } from '../machines/process.ts';
 import type { ProcessMachine, SupervisedProcess } from '../machines/process_machine.ts';
 import type { ReadyCheck } from './ready_check.ts';
@@ -132,6 +132,9 @@ function reportEnd({ world, baseline }: ProcessContext, name: string, { lastExit
 
 function reportCrashLoop(world: World, name: string, { lastExit }: SupervisedProcess): void {
   const { host, code } = lastExit as NonNullable<typeof lastExit>;
+  // The loop only repeats a crash that the user has listed as known.
+  const isNewCrash = (each: Violation): boolean => each.id === noFailure.id && world.isNew(each);
+  if (host.hasCrashed && !world.violations.some(isNewCrash)) return;
   const { reason, context } = host.exitCause ?? {
     reason: msg('process/exit-code', 'it exited with code {code}', { code }),
     context: host.causeOfFailure({}, { exitCode: code }),

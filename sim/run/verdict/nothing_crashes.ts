@@ -63,6 +63,7 @@ export function checkExit(host: ProcessHost, { code, uncaught, isChild = false }
       code,
     });
     const details = [...(context.details ?? []), ...(error === uncaught ? [] : [caught])];
+    if (!isChild) host.root.hasCrashed = true;
     return world.report(noFailure, message, { ...context, details });
   }
   if (code === 0 || host.isTerminating) return;
