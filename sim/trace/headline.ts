@@ -287,6 +287,7 @@ function ofProperty(id: string): StructuredMessage | undefined {
       return msg('headline/space-alarm', 'The space quota did not raise its alarm correctly.');
     case 'etcd/client-isolation':
       return msg('headline/client-isolation', 'A well-behaved client was not served in time.');
+    case 'api/responsiveness':
     case 'etcd/prompt-responses':
       return msg('headline/prompt-responses', 'A healthy cluster did not respond to a request in time.');
     case 'api/membership':

@@ -168,8 +168,13 @@ export class TcpSocket {
       failure,
       finNs,
       isClosedByProxy: this.isClosedByProxy,
-      isRetransmitting: this.unsent.length > 0 || this.retries > 0,
+      isRetransmitting: this.isRetransmitting,
     };
+  }
+
+  /** Whether it has data or a handshake that the network has not carried. */
+  get isRetransmitting(): boolean {
+    return this.unsent.length > 0 || this.retries > 0;
   }
 
   // --- System calls

@@ -9,6 +9,7 @@ import type { FaultInjector } from '../../../run/machines/fault_injector.ts';
 import type { ClusterRestore } from '../../../trace/run_info.ts';
 import type { VirtualDisk } from '../../../world/disk/disk.ts';
 import { type DiskImage, loadImage } from '../../../world/disk/image.ts';
+import type { ApiSettings } from '../checkers/api/model.ts';
 import { CallHistory } from '../clients/call_history.ts';
 import { ClientActor, type ClientTransport } from '../clients/client_actor.ts';
 import type { EtcdFaultContext } from '../faults/context.ts';
@@ -16,6 +17,7 @@ import { invariantGuarantees, type InvariantViolation, latentInvariants } from '
 import { LogCopies } from '../state/log_copies.ts';
 import type { EtcdMachine } from '../state/machine.ts';
 import type { CommittedEntry, World } from '../state/world.ts';
+import { CalmTracker } from './calm.ts';
 import type { Era } from './eras.ts';
 import { StepResults } from './step_results.ts';
 
@@ -37,6 +39,7 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
   readonly clients: readonly ClientActor[];
   readonly history: CallHistory;
   readonly copies: LogCopies;
+  readonly calm: CalmTracker;
   /** Each restore adds one. */
   readonly eras: [Era, ...Era[]];
   readonly restores: ClusterRestore[] = [];
@@ -51,6 +54,8 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
   isBroken = false;
   /** Whether a violation is a known panic. The run goes on after one, so that it hides nothing. */
   isKnownPanic: (violation: TracedViolation) => boolean = () => false;
+  /** See `ApiSettings.tolerates`. */
+  abstract readonly tolerates: ApiSettings['tolerates'];
   private violationsSeen = 0;
 
   constructor(
@@ -81,12 +86,9 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
     this.copies = new LogCopies(world, processes);
     invariants.isDiskEffect = (violation) => this.copies.isDiskEffect(violation);
     invariants.logs.forgives = (member) => this.copies.hasForgotten(member);
-    world.exchanges.isCalm = () =>
-      injector.record.length === 0 &&
-      shared.links.lossPer10k === 0 &&
-      databaseSize?.hasBlocked !== true &&
-      world.facts.elections <= 1 &&
-      world.facts.snapshotsInstalled === 0;
+    world.exchanges.calm = this.calm = new CalmTracker(this);
+    world.readsAtOnce = (endpoint) =>
+      this.clients.some((each) => each.endpoint === endpoint && each.takeEveryMs === 0 && !each.isDeaf);
     world.onInternalRequest = (member, request) =>
       this.history.addInternalRequest(`n${member}`, request, world.scheduler.nowNs);
   }
@@ -193,6 +195,11 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
     const machines = this.processes.length;
     // A client can add a member at an address that has no machine.
     return (members.at(-1) ?? 0) <= machines ? members : members.filter((member) => member <= machines);
+  }
+
+  /** The number of voters, including those that have no machine. */
+  get voterCount(): number {
+    return this.world.roster.voters.length;
   }
 
   get spares(): readonly number[] {

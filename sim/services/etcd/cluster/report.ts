@@ -1,4 +1,5 @@
 /** Reports the cluster's invariants, the checks of its API, and the liveness properties of its recovery. */
+import { requestTimeoutMsOf } from '../../../../core/limits.ts';
 import { memberDefaults } from '../../../../core/server/config.ts';
 import { countText } from '../../../checkers/history/messages.ts';
 import type { CheckReport } from '../../../run/scenario/service.ts';
@@ -110,6 +111,11 @@ function apiSettingsOf(cluster: BaseCluster, { founders, backup }: Era): ApiSett
     fastPpm: injector.clocks.fastestPpm,
     isDamaged,
     hasHiddenWrites: history.gaps.size > 0,
+    hasHadFault: cluster.calm.hasHadFault,
+    requestTimeoutMs: Math.min(world.knob('requestTimeoutMs'), requestTimeoutMsOf(world.timing.electionMs)),
+    rejectsLoad: world.hasChanged('unappliedEntriesMax'),
+    compactsSlowly: world.hasChanged('compactionBatchLimit', 'compactionPauseMs'),
+    tolerates: cluster.tolerates,
   };
 }
 

@@ -56,8 +56,6 @@ export class DatabaseSize {
   readonly inUseBytes: number;
   /** The time for the slowest copy, which is the transfer of a whole database. */
   readonly copyMsMax: number;
-  /** Whether a member has been blocked by a defragmentation. */
-  hasBlocked = false;
   /** By member: the end of its latest defragmentation. */
   readonly blockedUntilNs: number[] = [];
   /** The receiver of each snapshot in transit. */
@@ -119,7 +117,6 @@ export class DatabaseSize {
       const copyNs = durationNs(this.inUseBytes, this.diskRate);
       this.paddings.set(file, this.inUseBytes);
       this.blockedUntilNs[member] = this.world.scheduler.nowNs + copyNs;
-      this.hasBlocked = true;
       return copyNs;
     }
     // Upstream responds to the sender only after this sync, so the sync can stand for the transfer.

@@ -137,6 +137,8 @@ export class World {
    * automatic compaction. The cluster adds it to the history.
    */
   onInternalRequest: (member: number, request: EtcdRequest) => void = () => undefined;
+  /** Whether an endpoint is a client that reads each watch response as it arrives. The cluster sets it. */
+  readsAtOnce: (endpoint: number) => boolean = () => false;
 
   constructor(shared: SharedWorld, options: WorldOptions) {
     const { members, spares = 0 } = options;
@@ -153,13 +155,21 @@ export class World {
     this.wireMode = this.random.fork('wire').chance(...wireModeShare);
     const first = Array.from({ length: members }, (_, i) => i + 1);
     this.roster = new Roster(first);
-    this.exchanges = new ExchangeLog(this.scheduler, this.roster);
     this.databaseSize = options.database && new DatabaseSize(shared, options.database);
     this.timing = timingOf(
       { ...memberSettingsOf(options.knobs ?? {}), ...options.member },
       shared.slowestLinks,
       this.databaseSize?.copyMsMax,
     );
+    const { roundMs } = this.timing;
+    this.exchanges = new ExchangeLog(this.scheduler, this.roster, {
+      roundMs,
+      responseMs: roundMs / 2,
+      watchSyncMs: this.hasChanged('watchersPerSync', 'watchChannelSlots')
+        ? Infinity
+        : 2 * (this.knob('watchSyncIntervalMs') + this.knob('watchVictimIntervalMs')),
+      notificationMs: this.knob('watchProgressIntervalMs'),
+    });
     this.invariants = new Invariants(this.machines, (member) => shared.nameOf(member), this.timing);
   }
 
@@ -167,6 +177,11 @@ export class World {
   knob(name: KnobName): number {
     const settings: Partial<Record<KnobName, number>> | undefined = this.options.member;
     return settings?.[name] ?? knobOf(this.options.knobs ?? {}, name);
+  }
+
+  /** Whether any of these knobs differs from its default. */
+  hasChanged(...names: readonly KnobName[]): boolean {
+    return names.some((name) => this.knob(name) !== knobOf({}, name));
   }
 
   /** Returns the spare that takes over a member's address while the member is down, or 0. */

@@ -51,7 +51,7 @@ export class GrpcTransport implements ClientTransport {
       const response = { call, operation, response: avoidedResponse };
       return this.world.shared.after(nsPerMs, () => this.clientAt(client)?.response(response));
     }
-    const exchange = this.world.exchanges.begin({ member: to, token, operation }, request);
+    const exchange = this.world.exchanges.begin({ member: to, token, operation, deadlineNs }, request);
     this.channelOf(client).request(to, request, { token, deadlineNs, cause, operation }, (response) => {
       this.world.exchanges.complete(exchange, response);
       if (
@@ -83,7 +83,9 @@ export class GrpcTransport implements ClientTransport {
     const stream = ++this.lastStream;
     const receive = (frame: StreamFrame): void => this.clientAt(client)?.frame({ stream, frame });
     const progress = new StreamProgress();
-    const observer = new WatchStream(this.world.exchanges, { member, token });
+    const observer = new WatchStream(this.world.exchanges, { member, token }, () =>
+      this.world.readsAtOnce(client),
+    );
     const { scheduler } = this.world;
     const future = new FutureWatches(
       (sinceNs) =>
@@ -101,6 +103,7 @@ export class GrpcTransport implements ClientTransport {
         receive({ kind: 'response', response });
       },
       onClosed: () => {
+        observer.close();
         this.streams.delete(stream);
         receive({ kind: 'closed', reason: 'connection lost' });
       },
@@ -119,7 +122,11 @@ export class GrpcTransport implements ClientTransport {
       observer.onRequest(request);
       call.send(request);
     };
-    this.streams.set(stream, { ...call, send });
+    const cancel = (): void => {
+      observer.close();
+      call.cancel();
+    };
+    this.streams.set(stream, { ...call, send, cancel });
     return stream;
   }
 

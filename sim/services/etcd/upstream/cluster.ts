@@ -75,6 +75,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
   readonly programCalls = new ProgramCalls(this);
   /** The token of the simulator's own requests, once one of them has needed it. */
   rootToken: ByteString | undefined;
+  readonly tolerates: BaseCluster['tolerates'];
   private readonly membership: Membership;
   private readonly traffic: PeerTraffic;
   private readonly hasPrograms: boolean;
@@ -104,6 +105,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     );
     super(world, injector, machines, transport, withSimulatedPeerUrls(options.imported ?? []));
     this.membership = membership;
+    this.tolerates = (issue) => issues.avoids(issue);
     this.hasPrograms = hasPrograms;
     this.calls = transport.calls;
     this.traffic = new PeerTraffic(shared, world.invariants);
@@ -247,8 +249,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     const { scheduler, exchanges } = this.world;
     const request = this.membership.withIds(given);
     const token = request.kind === 'authenticate' ? undefined : this.rootToken;
-    const exchange = exchanges.begin({ member: via, token, operation: 0 }, request);
     const deadlineNs = scheduler.nowNs + this.world.timing.adminMs * nsPerMs;
+    const exchange = exchanges.begin({ member: via, token, operation: 0, deadlineNs }, request);
     this.process(via).channel.request(via, request, { token, deadlineNs, cause }, (response) => {
       exchanges.complete(exchange, response);
       respond(response);
@@ -271,6 +273,10 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     super.resetMembers(founders);
     this.membership.reset(founders);
     this.traffic.reset();
+  }
+
+  override get voterCount(): number {
+    return super.voterCount + this.membership.remoteVoters;
   }
 
   firstIdOf(machine: number): bigint {

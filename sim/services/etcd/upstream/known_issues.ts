@@ -33,6 +33,10 @@ export const triggers = {
   compactionAtZero: 'compactions to revision 0',
   indexAfterSnapshot: 'the check of the applied index right after a snapshot',
   keysOnlyLease: 'the check of leases in keys-only ranges',
+  missedDuplicate: 'the check for duplicate keys in nested txns and open-ended deletes',
+  nestedQuota: 'the check of the quota for nested txns',
+  earlyToken: 'the check that other members accept a new token at once',
+  unlistedRole: 'the check that roles from the byte 0xff on are listed',
 } as const;
 
 /** A key of `triggers`. */
@@ -191,6 +195,30 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'A keys-only range omits leases',
     releases: { 7: unfixed },
     trigger: 'keysOnlyLease',
+  },
+  {
+    id: 'etcd-16380',
+    title: 'A txn can write a key twice, through a nested txn or an open-ended delete',
+    releases: everywhere,
+    trigger: 'missedDuplicate',
+  },
+  {
+    id: 'etcd-nested-quota',
+    title: 'The puts of a nested txn bypass the quota and the NOSPACE alarm',
+    releases: everywhere,
+    trigger: 'nestedQuota',
+  },
+  {
+    id: 'etcd-early-token',
+    title: 'A member that has not applied a sign-in yet rejects its token',
+    releases: everywhere,
+    trigger: 'earlyToken',
+  },
+  {
+    id: 'etcd-unlisted-role',
+    title: 'A role whose name starts with the byte 0xff is not listed',
+    releases: { 5: unfixed, 6: unfixed },
+    trigger: 'unlistedRole',
   },
   {
     id: 'etcd-stale-applied-index',

@@ -47,6 +47,12 @@ export class Membership {
     return [...this.members].find(([, each]) => each.machine === machine)?.[0] ?? 0n;
   }
 
+  /** The number of voters at addresses that have no machine. */
+  get remoteVoters(): number {
+    return [...this.members.values()].filter(({ machine, stage }) => machine === 0 && stage === 'voter')
+      .length;
+  }
+
   /** Records the machine of a member. Only the first call for an id counts. */
   locate(id: bigint, machine: number): void {
     const member = this.known(id);

@@ -167,7 +167,10 @@ export class ProgramConnection implements ConnectionObserver {
         const request = decodeRequest(kind, encoded);
         const id = recorder.cluster.history.nextId();
         const complete = recorder.begin(request, { id, client, event: member.cause, token });
-        const exchange = this.exchanges.begin({ member: member.number, token, operation: id }, request);
+        const exchange = this.exchanges.begin(
+          { member: member.number, token, operation: id, deadlineNs: 0 },
+          request,
+        );
         pending.push((response) => {
           complete(response);
           this.exchanges.complete(exchange, response);
@@ -184,7 +187,7 @@ export class ProgramConnection implements ConnectionObserver {
   private observeWatches(headers: GrpcHeaders): CallObserver {
     const observers = [
       new WatchRecorder(this.recorder.cluster, this.client),
-      new WatchStream(this.exchanges, { member: this.member.number, token: tokenOf(headers) }),
+      new WatchStream(this.exchanges, { member: this.member.number, token: tokenOf(headers) }, () => false),
     ];
     return {
       onRequest: this.decoding((encoded) => {

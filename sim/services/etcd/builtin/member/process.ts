@@ -409,7 +409,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.onTerminate = null;
     this.startsAfterExit = false;
     this.respondedStreams.clear();
-    this.watchStreams.clear();
+    for (const stream of this.watchStreams.keys()) this.forgetStream(stream);
     this.openRequests.clear();
     this.openV2Calls.clear();
   }
@@ -564,7 +564,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
         frame.request.kind === 'create' ? frame.request.create : undefined,
       );
     if (frame.kind === 'request') this.watchStreams.get(stream)?.onRequest(frame.request);
-    else if (frame.kind === 'closed') this.watchStreams.delete(stream);
+    else if (frame.kind === 'closed') this.forgetStream(stream);
     if (frame.kind === 'open') this.openStream(stream, frame);
     else this.handle(Input.stream, -1, stream, frame);
     if (frame.kind === 'closed') this.world.invariants.ordering.onStreamClosed(stream);
@@ -578,8 +578,14 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     return { member: this.number, incarnation: this.incarnation, token, operation };
   }
 
+  private forgetStream(stream: number): void {
+    this.watchStreams.get(stream)?.close();
+    this.watchStreams.delete(stream);
+  }
+
   private openStream(stream: number, frame: StreamFrame & { readonly kind: 'open' }): void {
-    this.watchStreams.set(stream, new WatchStream(this.world.exchanges, this.routeOf(frame.token)));
+    const isRead = (): boolean => this.world.readsAtOnce(this.transport.watches.clientOf(stream));
+    this.watchStreams.set(stream, new WatchStream(this.world.exchanges, this.routeOf(frame.token), isRead));
     const at = this.serves ? this.responseContext() : null;
     const due = at === null ? null : requiredRejection(at, likeWatch, false);
     this.handle(Input.stream, -1, stream, frame);
@@ -754,6 +760,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   closeWatch(stream: number, reason: string): void {
     this.respondedStreams.delete(stream);
     this.refusedStream = stream;
+    this.forgetStream(stream);
     const at = this.responseContext();
     if (at !== null) this.world.invariants.responses.onStreamRefused(at, reason);
     this.sendFrame(stream, { kind: 'closed', reason });

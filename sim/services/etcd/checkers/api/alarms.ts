@@ -14,6 +14,7 @@ import {
   type Exchange,
   hasSucceeded,
   isLogged,
+  isUndisturbed,
   mayTakeEffect,
 } from './exchanges.ts';
 import {
@@ -68,21 +69,21 @@ function reportedSmallUntil(exchanges: readonly Exchange[], settings: ApiSetting
 /** The alarms of one run. */
 export class AlarmsModel implements ApiModel {
   private readonly raised = new Variables<string, boolean>(() => false);
-  private readonly quotaBytes: number;
+  private readonly settings: ApiSettings;
   /** The first request with which a database may have reached the quota. */
   private readonly filling: Exchange | undefined;
   private readonly disarms: Exchange[] = [];
   private readonly firstDefragment: number;
   /** By member: its last rejection for lack of space, and its last report of its size. */
   private readonly rejections: Exchange[] = [];
-  private readonly sizes: { readonly bytes: number; readonly end: number }[] = [];
+  private readonly sizes: { readonly bytes: number; readonly by: Exchange }[] = [];
 
   /** For the puts that no compaction can have removed: when each was committed, and the bytes up to it. */
   private readonly stored = { committedNs: [0], bytes: [0] };
 
   constructor(exchanges: readonly Exchange[], settings: ApiSettings, members: readonly bigint[]) {
     const { quotaBytes, isDamaged, commitMs } = settings;
-    this.quotaBytes = quotaBytes;
+    this.settings = settings;
     this.firstDefragment = exchanges.find(({ request }) => request.kind === 'defragment')?.start ?? Infinity;
     const smallUntil = this.firstDefragment === Infinity ? reportedSmallUntil(exchanges, settings) : 0;
     const compactedNs =
@@ -95,7 +96,7 @@ export class AlarmsModel implements ApiModel {
       if (bytes >= quotaBytes && exchange.start > smallUntil) this.filling ??= exchange;
       const { stored } = this;
       const committedNs = Math.max(stored.committedNs.at(-1) ?? 0, exchange.returnNs + commitMs * nsPerMs);
-      if (request.kind === 'put' && exchange.isCalm && hasSucceeded(exchange) && committedNs < compactedNs) {
+      if (request.kind === 'put' && !isDamaged && hasSucceeded(exchange) && committedNs < compactedNs) {
         stored.committedNs.push(committedNs);
         stored.bytes.push((stored.bytes.at(-1) ?? 0) + (request.put.value?.length ?? 0));
       }
@@ -132,19 +133,22 @@ export class AlarmsModel implements ApiModel {
       // Only a defragmentation, a snapshot or a power loss makes a database smaller.
       const size = this.sizes[route.member];
       const { committedNs, bytes } = this.stored;
+      // After a disturbance, a member may have to commit its entries again.
+      const hasCommitted = at.disturbedNs + this.settings.commitMs * nsPerMs < at.callNs;
       const leastBytes =
         at.isCalm && at.end < this.firstDefragment
           ? Math.max(
-              size !== undefined && size.end < at.start ? size.bytes : 0,
-              bytes[lowerBound(committedNs, at.callNs, 0, bytes.length) - 1] ?? 0,
+              size !== undefined && size.by.end < at.start && isUndisturbed(size.by, at) ? size.bytes : 0,
+              hasCommitted ? (bytes[lowerBound(committedNs, at.callNs, 0, bytes.length) - 1] ?? 0) : 0,
             )
           : 0;
-      const isFull = leastBytes + growth > this.quotaBytes || this.isRaised('NOSPACE', at);
-      // etcd does not count the puts of nested txns.
+      const isFull = leastBytes + growth > this.settings.quotaBytes || this.isRaised('NOSPACE', at);
       const nests =
         request.kind === 'txn' &&
         [...request.txn.success, ...request.txn.failure].some(({ kind }) => kind === 'txn');
-      return nests ? allowedIf(isFull) : isFull;
+      return isFull === true && nests && hasSucceeded(at) && this.settings.tolerates('nestedQuota')
+        ? null
+        : isFull;
     },
     // Only some releases also reject reads.
     corrupt: (at) => {
@@ -158,7 +162,7 @@ export class AlarmsModel implements ApiModel {
     if (response.kind === 'error' && response.message === errors.noSpace.message)
       this.rejections[route.member] = exchange;
     else if (response.kind === 'status') {
-      this.sizes[route.member] = { bytes: response.status.dbSize, end: exchange.end };
+      this.sizes[route.member] = { bytes: response.status.dbSize, by: exchange };
       const others = response.status.errors.filter((error) => !/^(memberID:|alarm:|$)/.test(error));
       expect('errors', `[${others.join()}]`, [
         response.status.leader === 0n ? `[${errors.noLeader.message}]` : '[]',
@@ -204,9 +208,10 @@ export class AlarmsModel implements ApiModel {
    * Whether the member has rejected a write for lack of space, and its alarm can be neither lost nor
    * disarmed.
    */
-  private mustHaveRaised({ route, start, end, isCalm }: Exchange): boolean {
+  private mustHaveRaised(at: Exchange): boolean {
+    const { route, start, end } = at;
     const rejection = this.rejections[route.member];
-    if (!isCalm || rejection === undefined || rejection.end > start) return false;
+    if (rejection?.isCalm !== true || !isUndisturbed(rejection, at) || rejection.end > start) return false;
     return this.disarms.every(
       (each) =>
         each.start > end ||

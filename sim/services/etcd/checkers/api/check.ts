@@ -3,16 +3,17 @@
  * is the same for detcd's own etcd and for upstream.
  */
 import { type ErrorName, errorNames, errors } from '../../../../../core/api/errors.ts';
-import { msg, type StructuredMessage } from '../../../../base/message.ts';
+import { msg, type StructuredMessage, templateKey } from '../../../../base/message.ts';
 import { createViolation, type Property, type Violation } from '../../../../trace/violation.ts';
 import { AlarmsModel } from './alarms.ts';
+import { isInterrupted, mayWait, refusals } from './availability.ts';
 import type { ApiResponse, Exchange, ExchangeLog } from './exchanges.ts';
 import { HeadersModel } from './headers.ts';
 import { LeasesModel } from './lease_listings.ts';
 import { MembersModel } from './members.ts';
 import type { ApiModel, ApiSettings, Condition, Expect } from './model.ts';
 import { PermissionsModel } from './permissions.ts';
-import { hasOtherCause, optionalErrors, tooManyOps, validation } from './rejections.ts';
+import { duplicateKey, exceedsLibraryLimit, optionalErrors, tooManyOps, validation } from './rejections.ts';
 import { about } from '../../../../trace/subject.ts';
 import { storedNameBytesMax } from '../../../../../core/limits.ts';
 
@@ -43,6 +44,11 @@ export const apiGuarantees = {
     id: 'watch/cancellation',
     guarantee:
       'A stream confirms, rejects and cancels watches as requested, gives each its own id, obeys their options, and sends no events after a cancellation (etcd API: Watch).',
+  },
+  responses: {
+    id: 'api/responsiveness',
+    guarantee:
+      'A member that has a leader and a quorum, and that no fault disturbs, responds to every request and progress request, and serves every watch (liveness).',
   },
   headers: {
     id: 'etcd/accurate-status',
@@ -100,8 +106,14 @@ export function checkApi(
   const own = all.filter(({ response, start }) => response && start > inheritedUntil);
   for (const exchange of own.sort((a, b) => a.end - b.end))
     checker.check(exchange, exchange.response as ApiResponse);
-  for (const { description, atNs } of streamProblems)
-    checker.report('streams', description.fields['field'] as string, description, atNs);
+  for (const exchange of all) if (exchange.start > inheritedUntil) checker.checkDelay(exchange);
+  for (const { subject, description, atNs } of streamProblems)
+    checker.report(
+      subject,
+      templateKey(description) + String(description.fields['field']),
+      description,
+      atNs,
+    );
   return { counts: checker.counts, violations: [...checker.violations.values()] };
 }
 
@@ -119,6 +131,8 @@ class ApiChecker {
   private readonly rules = new Map<string, Rule>();
   /** The rules whose condition can be true. */
   private readonly binding: Rule[] = [];
+  private readonly settings: ApiSettings;
+  private readonly permissions: PermissionsModel;
 
   constructor(all: readonly Exchange[], settings: ApiSettings) {
     const headers = new HeadersModel(settings);
@@ -127,11 +141,15 @@ class ApiChecker {
     const leases = new LeasesModel(all, settings);
     const permissions = new PermissionsModel(all, settings, leases);
     this.models = Object.entries({ members, alarms, leases, permissions, headers }) as [Subject, ApiModel][];
+    this.settings = settings;
+    this.permissions = permissions;
+    const optional = { ...optionalErrors, ...refusals(settings) };
     // The type makes sure that every error has a condition.
     const conditions: Record<ErrorName, Condition> = {
       ...validation,
       tooManyOps: tooManyOps(settings.txnOperationsMax),
-      ...optionalErrors,
+      duplicateKey: duplicateKey(settings),
+      ...optional,
       // The limit applies to the log entry, whose size a client does not see.
       ...((settings.requestBytesMax ?? Infinity) < 2 * storedNameBytesMax && { requestTooLarge: () => null }),
       ...members.conditions,
@@ -143,7 +161,7 @@ class ApiChecker {
       const [subject = 'rejections'] = this.models.find(([, model]) => name in model.conditions) ?? [];
       const rule = { subject, error: errors[name].message, condition: conditions[name] };
       this.rules.set(rule.error, rule);
-      if (!(name in optionalErrors)) this.binding.push(rule);
+      if (!(name in optional)) this.binding.push(rule);
     }
   }
 
@@ -172,8 +190,11 @@ class ApiChecker {
         this.rules.get(response.message) ??
         this.rules.get(`etcdserver: ${response.message.replace(/^auth: /, '')}`) ??
         {};
-      if (condition === undefined ? !hasOtherCause(exchange, response) : condition(exchange) === false)
-        report(subject, response.message, unjustifiedRejection(member, kind, response.message));
+      const hasCause =
+        condition === undefined
+          ? isInterrupted(exchange, response, this.settings) || exceedsLibraryLimit(exchange, response)
+          : condition(exchange) !== false;
+      if (!hasCause) report(subject, response.message, unjustifiedRejection(member, kind, response.message));
     } else
       for (const { subject, error, condition } of this.binding)
         if (condition(exchange) === true) report(subject, error, missingRejection(member, kind, error));
@@ -196,6 +217,18 @@ class ApiChecker {
       };
       model.check(exchange, response, expect);
     }
+  }
+
+  checkDelay({ request, route, isCalm, overdue }: Exchange): void {
+    if (isCalm) this.count('responses');
+    // A member waits until it has applied the entry that a token names, which a forged one can put far ahead.
+    if (overdue === undefined || mayWait(request, this.settings) || this.permissions.isForged(route)) return;
+    const description = msg(
+      'api/response-overdue',
+      '{member} does not respond to a {request} within {ms} ms, although it has a leader and a quorum, and no fault disturbs it',
+      { member: `n${route.member}`, request: request.kind.replaceAll('_', ' '), ms: overdue.withinMs },
+    );
+    this.report('responses', `${request.kind} overdue`, description, overdue.atNs, route.operation);
   }
 
   report(subject: Subject, key: string, description: StructuredMessage, atNs: number, operation = 0): void {

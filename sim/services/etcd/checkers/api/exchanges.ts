@@ -12,6 +12,8 @@ import {
   isRequestOp,
 } from '../../../../../core/api/rpcs.ts';
 import type { WatchCreateRequest, WatchResponse } from '../../../../../core/api/watch.ts';
+import type { ByteString } from '../../../../../core/base/bytes.ts';
+import { nsPerMs } from '../../../../../core/limits.ts';
 import type { StructuredMessage } from '../../../../base/message.ts';
 
 /** A unary request, or the creation of a watch. */
@@ -27,6 +29,44 @@ export interface Route {
   readonly token: string | undefined;
   /** The id of the call in the history. 0 is the simulator itself, and a watch has none. */
   readonly operation?: number | undefined;
+  /** When the member may give up, because the caller has. It is 0 if the simulator would not see that. */
+  readonly deadlineNs?: number;
+}
+
+/** The voters from the point of view of one member. */
+export interface Connectivity {
+  readonly isLeader: boolean;
+  readonly voters: number;
+  /** The voters, including itself, to which it has certainly been connected for etcd's health interval. */
+  readonly connected: number;
+}
+
+/** The disturbances that the simulator has seen (cluster/calm.ts). */
+export interface Calm {
+  /** The time after a disturbance until a member is calm. */
+  readonly settleNs: number;
+  /** Returns the time of a member's last disturbance. */
+  disturbedNs(member: number): number;
+  connectivity(member: number): Connectivity;
+}
+
+/** The deadlines of a calm member. */
+export interface ResponseTiming {
+  readonly roundMs: number;
+  /** For a response. */
+  readonly responseMs: number;
+  /** For the next step of a watcher that is behind. Infinity if watchers may starve each other. */
+  readonly watchSyncMs: number;
+  /** The interval of progress notifications. */
+  readonly notificationMs: number;
+}
+
+/** A response that a member owes. It lapses at the member's next disturbance. */
+export interface Obligation {
+  readonly member: number;
+  readonly sinceNs: number;
+  readonly dueNs: number;
+  readonly onOverdue: (withinMs: number) => void;
 }
 
 /** A request and its response. `start`, `end`, `fresh` and `since` count the log's events. */
@@ -43,33 +83,90 @@ export interface Exchange {
   readonly fresh: number;
   /** The same for the state that the response is from, which may be a later one or the leader's. */
   since: number;
-  /**
-   * Whether the run had no fault, change of the leader or the voters, or installed snapshot up to the
-   * response.
-   */
+  /** The member's last disturbance before the response. */
+  disturbedNs: number;
+  /** Whether the member was calm from the request to the response. */
   isCalm: boolean;
+  /** At the response to a request about members. */
+  connectivity?: Connectivity;
+  /** Set if the member stayed calm for this long, and did not respond. */
+  overdue?: { readonly withinMs: number; readonly atNs: number };
 }
+
+/** A violation that `WatchStream` has found. */
+export interface StreamProblem {
+  readonly subject: 'streams' | 'responses';
+  readonly description: StructuredMessage;
+  readonly atNs: number;
+}
+
+/** The time that each request ahead of another one can take: a few syncs. */
+const queuedRequestMs = 20;
 
 /** The exchanges of one run. */
 export class ExchangeLog {
   /** In the order of the requests. */
   readonly all: Exchange[] = [];
-  /** The violations that `WatchStream` has found. */
-  readonly streamProblems: { readonly description: StructuredMessage; readonly atNs: number }[] = [];
+  readonly streamProblems: StreamProblem[] = [];
   readonly clock: { readonly nowNs: number };
-  /** Returns the part of `Exchange.isCalm` that the requests do not show. The cluster sets it. */
-  isCalm = (): boolean => true;
+  readonly timing: ResponseTiming;
+  /** The cluster sets it. */
+  calm: Calm = {
+    settleNs: 0,
+    disturbedNs: () => Infinity,
+    connectivity: () => ({ isLeader: false, voters: 0, connected: 0 }),
+  };
+  /** The responses that are owed. Delete one when it arrives. */
+  readonly obligations = new Set<Obligation>();
+  /** Called with each acknowledged put. */
+  readonly putListeners = new Set<(key: ByteString, revision: number) => void>();
   private readonly roster: { readonly voters: readonly number[] };
   /** By member: the latest request that it has applied and acknowledged. */
   private readonly applied: Exchange[] = [];
   /** The number of requests and responses so far. */
   events = 0;
-  /** The requests that may have changed the leader or the voters. */
-  private readonly changes = new Set<Exchange>();
+  private readonly owed = new Map<Exchange, Obligation>();
+  /** The leadership transfers that were not rejected. The leader drops proposals during one. */
+  private transfers: Exchange[] = [];
 
-  constructor(clock: ExchangeLog['clock'], roster: ExchangeLog['roster']) {
+  constructor(clock: ExchangeLog['clock'], roster: ExchangeLog['roster'], timing: ResponseTiming) {
     this.clock = clock;
     this.roster = roster;
+    this.timing = timing;
+  }
+
+  /** Returns the last disturbance of a member, apart from the transfer that `own` requests. */
+  disturbedNs(member: number, own?: Exchange): number {
+    const last = this.transfers.findLast((each) => each !== own);
+    const transferEndNs =
+      last === undefined ? 0 : Math.min(last.returnNs, last.callNs + 2 * this.timing.roundMs * nsPerMs);
+    return Math.max(this.calm.disturbedNs(member), transferEndNs);
+  }
+
+  /** Whether a member has been calm since a time. */
+  isCalm(member: number, sinceNs: number): boolean {
+    return this.disturbedNs(member) + this.calm.settleNs <= sinceNs;
+  }
+
+  /** Requires a response within `withinMs`, if the member is calm until then. */
+  require(member: number, withinMs: number, onOverdue: Obligation['onOverdue']): Obligation {
+    const { nowNs } = this.clock;
+    const dueNs = nowNs + (withinMs + this.owed.size * queuedRequestMs) * nsPerMs;
+    const obligation = { member, sinceNs: nowNs, dueNs, onOverdue };
+    this.obligations.add(obligation);
+    return obligation;
+  }
+
+  /** Ends the obligations that are due, and reports those whose member has stayed calm. */
+  reportOverdue(): void {
+    for (const obligation of this.obligations) {
+      const { member, sinceNs, dueNs, onOverdue } = obligation;
+      if (dueNs > this.clock.nowNs) continue;
+      this.obligations.delete(obligation);
+      if (this.isCalm(member, sinceNs)) onOverdue(Math.round((dueNs - sinceNs) / nsPerMs));
+    }
+    for (const [exchange, obligation] of this.owed)
+      if (!this.obligations.has(obligation)) this.owed.delete(exchange);
   }
 
   /** Saves memory, like `CallHistory.shareWith`. */
@@ -94,11 +191,26 @@ export class ExchangeLog {
       since: isForwarded(request)
         ? Math.min(fresh, ...this.roster.voters.map((voter) => this.applied[voter]?.start ?? 0))
         : fresh,
+      disturbedNs: Infinity,
       isCalm: false,
     };
     this.all.push(exchange);
-    if (mayChangeLeader(request)) this.changes.add(exchange);
+    if (request.kind === 'move_leader') this.transfers.push(exchange);
+    // A renewal of an expired lease waits for its revocation.
+    const { responseMs, roundMs } = this.timing;
+    const withinMs = responseMs + (request.kind === 'lease_keep_alive' ? roundMs : 0);
+    const obligation = this.require(route.member, withinMs, (waitedMs) => {
+      if (obligation.dueNs <= (route.deadlineNs ?? Infinity))
+        exchange.overdue = { withinMs: waitedMs, atNs: obligation.dueNs };
+    });
+    this.owed.set(exchange, obligation);
     return exchange;
+  }
+
+  /** Stops requiring the response to a request. */
+  release(exchange: Exchange): void {
+    this.obligations.delete(this.owed.get(exchange) as Obligation);
+    this.owed.delete(exchange);
   }
 
   complete(exchange: Exchange, response: ApiResponse | null): void {
@@ -106,10 +218,16 @@ export class ExchangeLog {
     exchange.response = response;
     exchange.returnNs = this.clock.nowNs;
     exchange.end = ++this.events;
-    if (!mayTakeEffect(exchange)) this.changes.delete(exchange);
-    const own = Number(hasSucceeded(exchange) && mayChangeLeader(request));
-    exchange.isCalm = this.changes.size === own && this.isCalm();
+    this.release(exchange);
+    exchange.disturbedNs = this.disturbedNs(route.member, exchange);
+    exchange.isCalm = exchange.disturbedNs + this.calm.settleNs <= exchange.callNs;
+    if (request.kind === 'move_leader' && !mayTakeEffect(exchange))
+      this.transfers = this.transfers.filter((each) => each !== exchange);
+    if (request.kind === 'move_leader' || request.kind.startsWith('member_'))
+      exchange.connectivity = this.calm.connectivity(route.member);
     if (!hasSucceeded(exchange)) return;
+    if (request.kind === 'put' && response?.kind === 'put')
+      for (const listener of this.putListeners) listener(request.put.key, response.put.header.revision);
     if (isForwarded(request)) {
       if (exchange.isCalm) exchange.since = start;
     } else if (isLogged(request)) {
@@ -120,11 +238,9 @@ export class ExchangeLog {
   }
 }
 
-function mayChangeLeader(request: ApiRequest): boolean {
-  if (request.kind === 'member_add') return request.member_add.isLearner !== true;
-  return (
-    request.kind === 'move_leader' || request.kind === 'member_remove' || request.kind === 'member_promote'
-  );
+/** Whether nothing has disturbed the member of `at` from the request of `first` to the response of `at`. */
+export function isUndisturbed(first: Exchange, at: Exchange): boolean {
+  return at.isCalm && at.disturbedNs < first.callNs;
 }
 
 /** Whether one process received both requests. */

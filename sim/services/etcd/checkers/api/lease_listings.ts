@@ -9,7 +9,14 @@ import { isRequestOp } from '../../../../../core/api/rpcs.ts';
 import type { ByteString } from '../../../../../core/base/bytes.ts';
 import { nsPerMs, nsPerSecond } from '../../../../../core/limits.ts';
 import { inRange, keepsSomething, noLease } from '../history/etcd_history.ts';
-import { type ApiResponse, type Exchange, hasSucceeded, mayTakeEffect, operationsOf } from './exchanges.ts';
+import {
+  type ApiResponse,
+  type Exchange,
+  hasSucceeded,
+  isUndisturbed,
+  mayTakeEffect,
+  operationsOf,
+} from './exchanges.ts';
 import {
   allHold,
   allowedIf,
@@ -88,12 +95,18 @@ export class LeasesModel implements ApiModel {
     return Math.min(...(left ?? [0]));
   }
 
+  /** Whether one undisturbed leader has timed a lease since its first grant. */
+  private hasOneLeader(id: bigint, at: Exchange): boolean {
+    const first = this.grants.get(id)?.[0];
+    return first !== undefined && isUndisturbed(first.by, at);
+  }
+
   /**
    * Whether a lease must have been revoked. Under faults, ../leases.ts checks that for the leases with keys.
    */
   private isOverdue(id: bigint, at: Exchange): boolean {
     const { hasHiddenWrites, settleMs } = this.settings;
-    if (!at.isCalm || hasHiddenWrites || this.mayBeBlocked) return false;
+    if (!this.hasOneLeader(id, at) || hasHiddenWrites || this.mayBeBlocked) return false;
     const lifeMs =
       1000 * Math.max(...(this.ttlsOf(id) ?? [Infinity])) + settleMs + spreadMsOf(this.grants.size);
     const isOver = (hold: Exchange): boolean =>
@@ -174,11 +187,10 @@ export class LeasesModel implements ApiModel {
 
   /** Returns the least and the most seconds that a lease can have left. Either may be rounded. */
   private ttlBounds(id: bigint, granted: number, at: Exchange): readonly [number, number] {
-    const grants = this.grants.get(id)?.map(({ by }) => by);
     // A new leader restarts the lease, and adds an election timeout.
-    if (!at.isCalm || this.settings.hasHiddenWrites || grants === undefined)
+    if (!this.hasOneLeader(id, at) || this.settings.hasHiddenWrites)
       return [
-        grants === undefined ? -Infinity : Math.floor(this.secondsLeft(id, at)) - 1,
+        this.grants.has(id) ? Math.floor(this.secondsLeft(id, at)) - 1 : -Infinity,
         granted + Math.ceil((this.settings.electionMs + spreadMsOf(this.grants.size)) / 1000) + 1,
       ];
     let [earliestNs, latestNs] = [-Infinity, 0];

@@ -80,7 +80,19 @@ export interface ApiSettings {
   readonly isDamaged: boolean;
   /** Whether a member wrote keys and granted or renewed leases itself, as its lock service does. */
   readonly hasHiddenWrites: boolean;
+  readonly hasHadFault: boolean;
+  /** The time after which a member gives up a request. */
+  readonly requestTimeoutMs: number;
+  /** Whether the limit on unapplied entries is so low that ordinary load reaches it. */
+  readonly rejectsLoad: boolean;
+  /** Whether a compaction has smaller batches or longer pauses than by default. */
+  readonly compactsSlowly: boolean;
+  /** Whether the release has a known issue. Call it only for a response that would otherwise be a violation. */
+  readonly tolerates: (issue: ModelIssue) => boolean;
 }
+
+/** The known issues that the models recognize, by their triggers in upstream/known_issues.ts. */
+export type ModelIssue = 'missedDuplicate' | 'nestedQuota' | 'earlyToken' | 'unlistedRole';
 
 /**
  * A variable had the value at some time from `start` to `end`. If `end` is Infinity, it may never have it.

@@ -3,13 +3,22 @@
  * own state. ../auth.ts checks in addition that the requests for keys, users and roles are linearizable.
  */
 import type { Permission } from '../../../../../core/api/auth.ts';
+import { errors } from '../../../../../core/api/errors.ts';
 import { isAuthRequest, isRequestOp, rpcs } from '../../../../../core/api/rpcs.ts';
 import { type ByteString, emptyByteString, fromText } from '../../../../../core/base/bytes.ts';
 import { addTo, getOrInsert } from '../../../../../core/base/maps.ts';
+import { isReadOnly } from '../../../../../core/client/calls.ts';
 import { nsPerMs, nsPerSecond } from '../../../../../core/limits.ts';
 import { addNeeds, isCovered, type Span, spanOf } from '../auth.ts';
 import { firstKeyOf, noLease } from '../history/etcd_history.ts';
-import { type ApiResponse, type Exchange, mayTakeEffect, operationsOf } from './exchanges.ts';
+import {
+  type ApiResponse,
+  type Exchange,
+  isUndisturbed,
+  mayTakeEffect,
+  operationsOf,
+  type Route,
+} from './exchanges.ts';
 import type { LeasesModel } from './lease_listings.ts';
 import {
   allHold,
@@ -41,6 +50,8 @@ export class PermissionsModel implements ApiModel {
   >();
   /** By user: the last request that invalidated the user's tokens. */
   private readonly invalidations = new Variables<ByteString, Exchange | null>(() => null);
+  /** The last request that may have changed the revision of the users and roles. */
+  private readonly revisions = new Variables<'auth', number>(() => 0);
   /** By token: the requests that carry it. */
   private readonly uses = new Map<string | undefined, Exchange[]>();
   private readonly settings: ApiSettings;
@@ -56,7 +67,15 @@ export class PermissionsModel implements ApiModel {
     // A removal also affects what a concurrent request adds, so all names must be known first.
     for (const each of changes) this.applyAddition(each);
     for (const each of changes) this.applyRemoval(each);
+    for (const each of changes)
+      if (isAuthRequest(each.request) && !isReadOnly(each.request))
+        this.revisions.set('auth', each.start, each);
     this.isUsed = this.enabled.names.length > 0;
+  }
+
+  /** Whether a request has a token that no member has issued. */
+  isForged({ token, operation }: Route): boolean {
+    return Boolean(token) && operation !== 0 && !this.signIns.has(token);
   }
 
   private rolesOf(user: ByteString): Variables<ByteString, boolean> {
@@ -106,16 +125,14 @@ export class PermissionsModel implements ApiModel {
     }
   }
 
-  /**
-   * Whether the request needs a user. The simulator's own must not fail a run on a release that needs none.
-   */
+  /** Whether the request needs a user. */
   private needsUser(at: Exchange): Truth {
-    const { request, route } = at;
+    const { request } = at;
     if (!this.isUsed || request.kind === 'authenticate') return false;
     const isEnabled = this.enabled.holds('auth', Boolean, at, 'arrival');
     const isEmptyTxn = request.kind === 'txn' && operationsOf(request).length === 0;
     // The Auth service's requests are checked when they are applied, which ../auth.ts models exactly.
-    return route.operation === 0 || isEmptyTxn || isAuthRequest(request) ? allowedIf(isEnabled) : isEnabled;
+    return isEmptyTxn || isAuthRequest(request) ? allowedIf(isEnabled) : isEnabled;
   }
 
   private mayAccess(user: ByteString, access: 'READ' | 'WRITE', span: Span, at: Exchange): Truth {
@@ -138,7 +155,7 @@ export class PermissionsModel implements ApiModel {
   private hasExpired(signIn: Exchange, at: Exchange): boolean {
     const { tokenTtlSeconds, settleMs, hasHiddenWrites } = this.settings;
     const sinceNs = at.callNs - tokenTtlSeconds * nsPerSecond - settleMs * nsPerMs;
-    if (!at.isCalm || hasHiddenWrites || signIn.returnNs >= sinceNs) return false;
+    if (!isUndisturbed(signIn, at) || hasHiddenWrites || signIn.returnNs >= sinceNs) return false;
     const uses = this.uses.get(at.route.token) ?? [];
     return uses.every((use) => use === at || use.start > at.end || use.returnNs < sinceNs);
   }
@@ -203,17 +220,21 @@ export class PermissionsModel implements ApiModel {
       if (last.every((each) => each !== null && each.start > by.end) || this.hasExpired(by, at))
         return this.needsUser(at) || null;
       // Tokens are only in memory, so a restart or a snapshot loses them.
-      const mayBeLost = !at.isCalm || at.returnNs - by.callNs >= this.settings.tokenTtlSeconds * nsPerSecond;
-      // Upstream's token names the entry before its own, so another member does not wait until it has the
-      // token.
-      const mayBeEarly = at.route.member !== by.route.member && at.fresh < by.end;
-      return allowedIf(
-        mayBeLost ||
-          mayBeEarly ||
-          last.some((each) => each !== null && (each.end > by.start || each.response?.kind === 'error')),
+      const mayBeLost =
+        !isUndisturbed(by, at) || at.returnNs - by.callNs >= this.settings.tokenTtlSeconds * nsPerSecond;
+      const mayBeInvalidated = last.some(
+        (each) => each !== null && (each.end > by.start || each.response?.kind === 'error'),
       );
+      if (mayBeLost || mayBeInvalidated) return null;
+      // The token names the entry before its own, so another member does not wait until it has the token.
+      const mayBeEarly = at.route.member !== by.route.member && at.fresh < by.end;
+      const isRejected =
+        at.response?.kind === 'error' && at.response.message === errors.invalidAuthToken.message;
+      return allowedIf(isRejected && mayBeEarly && this.settings.tolerates('earlyToken'));
     },
-    authOldRevision: () => allowedIf(this.isUsed),
+    // The revision must have changed after the request's arrival.
+    authOldRevision: (at) =>
+      allowedIf(this.isUsed && this.revisions.possible('auth', at, 'arrival').length > 1),
   } satisfies ApiModel['conditions'];
 
   /** ../auth.ts has the listings of clients, but not those that the simulator requests at the end. */
@@ -223,8 +244,9 @@ export class PermissionsModel implements ApiModel {
     if (response.kind === 'user_list')
       expectListed('users', response.user_list.users, this.users, { exchange, expect });
     else if (response.kind === 'role_list') {
-      // etcd lists only the names below the byte 0xff.
-      const among = this.roles.names.filter((name) => name < '\xff');
+      const isHidden = (name: ByteString): boolean =>
+        name >= '\xff' && !response.role_list.roles.includes(name) && this.settings.tolerates('unlistedRole');
+      const among = this.roles.names.filter((name) => !isHidden(name));
       expectListed('roles', response.role_list.roles, this.roles, { exchange, expect, among });
     } else if (request.kind === 'user_get' && response.kind === 'user_get')
       expectListed('roles', response.user_get.roles, this.rolesOf(request.user_get.name), {

@@ -1,6 +1,4 @@
-/**
- * The conditions of the errors that need no model: those of an invalid request, and those of availability.
- */
+/** The conditions of the errors that need no model, because they depend only on the request. */
 import { type ErrorResponse, grpcCodes } from '../../../../../core/api/errors.ts';
 import { type PutRequest, type RequestOp, txnsIn } from '../../../../../core/api/kv.ts';
 import { isAuthRequest, isRequestOp, validPeerUrls } from '../../../../../core/api/rpcs.ts';
@@ -8,8 +6,8 @@ import { encodeRequest } from '../../../../../core/api/wire.ts';
 import { type ByteString, fromText, toText } from '../../../../../core/base/bytes.ts';
 import { storedNameBytesMax, txnOperationsMax } from '../../../../../core/limits.ts';
 import { inRange, toTheEnd } from '../history/etcd_history.ts';
-import { type ApiRequest, type Exchange, operationsOf } from './exchanges.ts';
-import { allowedIf, type ApiModel, type Condition } from './model.ts';
+import { type ApiRequest, type Exchange, hasSucceeded, operationsOf } from './exchanges.ts';
+import { allowedIf, type ApiModel, type ApiSettings, type Condition } from './model.ts';
 
 /**
  * Whether one execution of these txn operations can put a key twice, or both put and delete it. It compares
@@ -55,15 +53,6 @@ export const validation = {
     txnsOf(request).some(({ compare }) => compare.some(({ key }) => key === '')),
   valueProvided: somePut(({ ignore_value, value }) => ignore_value === true && Boolean(value)),
   leaseProvided: somePut(({ ignore_lease, lease }) => ignore_lease === true && Boolean(lease)),
-  duplicateKey: ({ request }) => {
-    if (request.kind !== 'txn' || !writesTwice([request])) return false;
-    // Upstream overlooks some conflicts with nested txns and open-ended deletes (issues 16380 and 22445).
-    const isPlain = (op: RequestOp): boolean =>
-      op.kind === 'put' || (op.kind === 'delete_range' && op.delete_range.range_end !== toTheEnd);
-    return (
-      [request.txn.success, request.txn.failure].some((branch) => writesTwice(branch.filter(isPlain))) || null
-    );
-  },
   leaseTtlTooLarge: ({ request }) => request.kind === 'lease_grant' && request.lease_grant.TTL > ttlMax,
   memberBadUrls: ({ request }) =>
     request.kind === 'member_add'
@@ -72,6 +61,20 @@ export const validation = {
         (!request.member_add.peerURLs.some((url) => url.startsWith('unix')) || null)
       : allowedIf(request.kind === 'member_update' && !validPeerUrls(request.member_update.peerURLs)),
 } satisfies ApiModel['conditions'];
+
+/** Returns the condition of the error for a txn that writes a key twice. */
+export function duplicateKey({ tolerates }: ApiSettings): Condition {
+  const isPlain = (op: RequestOp): boolean =>
+    op.kind === 'put' || (op.kind === 'delete_range' && op.delete_range.range_end !== toTheEnd);
+  return (at) => {
+    const { request } = at;
+    if (request.kind !== 'txn' || !writesTwice([request])) return false;
+    const isObvious = [request.txn.success, request.txn.failure].some((ops) =>
+      writesTwice(ops.filter(isPlain)),
+    );
+    return isObvious || !hasSucceeded(at) || !tolerates('missedDuplicate') || null;
+  };
+}
 
 /** Returns the condition of the error that --max-txn-ops causes. */
 export function tooManyOps(limit = txnOperationsMax): Condition {
@@ -94,10 +97,6 @@ const onlyFor =
     allowedIf(kinds.includes(request.kind));
 const aboutAuth: Condition = ({ request }) =>
   allowedIf(isAuthRequest(request) || request.kind === 'authenticate');
-/** A member that has not applied a request yet may still be starting. */
-const disturbed: Condition = ({ isCalm, fresh }) => allowedIf(!isCalm || fresh === 0);
-/** The error depends on the load, or on the caller's own deadline. */
-const anyTime: Condition = () => null;
 /** The smallest of the limits on a request's size is that for a name. */
 const isLarge = (request: ApiRequest): boolean =>
   request.kind !== 'watch' && encodeRequest(request).length > storedNameBytesMax;
@@ -115,6 +114,7 @@ export const optionalErrors = {
   requestTooLarge: ({ request }) => allowedIf(isLarge(request)),
   responseTooLarge: onlyFor('range', 'txn', 'delete_range'),
   alarmNotGiven: onlyFor('alarm'),
+  watchCanceled: onlyFor('watch'),
 
   // The checkers of the store and of auth know the state that these depend on.
   compacted: onlyFor('range', 'txn', 'compact', 'hash_kv', 'watch'),
@@ -137,31 +137,8 @@ export const optionalErrors = {
   tokenVerifyOnly: onlyFor(),
   // The caller's user may be deleted after its token was checked.
   userNotFound: (at) => (at.route.token ? null : aboutAuth(at)),
-
-  // Availability.
-  memberNotEnoughStarted: onlyFor('member_add', 'member_remove', 'member_promote'),
-  unhealthy: onlyFor('member_add', 'member_remove'),
-  notLeader: onlyFor('move_leader', 'member_promote'),
-  timeoutLeaderTransfer: onlyFor('move_leader'),
-  watchCanceled: onlyFor('watch'),
-  noLeader: disturbed,
-  notCapable: disturbed,
-  proposalDropped: disturbed,
-  leaderChanged: disturbed,
-  stopped: disturbed,
-  tooManyRequests: anyTime,
-  timeout: anyTime,
-  timeoutLeaderFailure: anyTime,
-  timeoutConnectionLost: anyTime,
-  timeoutWaitAppliedIndex: anyTime,
 } satisfies ApiModel['conditions'];
 
-/** The errors with which etcd passes on the end of the caller's context. */
-const contextErrors: ReadonlySet<string> = new Set([
-  'context deadline exceeded',
-  'context canceled',
-  'etcdserver: request cancelled',
-]);
 /** bcrypt's limit. */
 const passwordBytesMax = 72;
 
@@ -170,17 +147,8 @@ function hasInvalidText(value: unknown): boolean {
   return typeof value === 'object' && value !== null && Object.values(value).some(hasInvalidText);
 }
 
-/**
- * Whether an error that etcd's API does not define has a cause: a fault, the caller, or a library's limit.
- */
-export function hasOtherCause({ request, isCalm }: Exchange, { code, message }: ErrorResponse): boolean {
-  if (
-    !isCalm ||
-    contextErrors.has(message) ||
-    code === grpcCodes.CANCELLED ||
-    code === grpcCodes.DEADLINE_EXCEEDED
-  )
-    return true;
+/** Whether a library's limit explains an error that etcd's API does not define. */
+export function exceedsLibraryLimit({ request }: Exchange, { code }: ErrorResponse): boolean {
   if (code === grpcCodes.RESOURCE_EXHAUSTED) return isLarge(request);
   // Since 3.7, the decoder rejects a name, password or URL that is not UTF-8.
   if (code === grpcCodes.INTERNAL)

@@ -1,0 +1,171 @@
+/**
+ * Tracks when a cluster has no reason to leave a request unanswered. It uses only what the simulator sees on
+ * both implementations of etcd.
+ *
+ * A member is disturbed by a fault of the network, by a change of roles or members, and by a problem of its
+ * own, of the leader, or of so many voters that the others are no quorum. It is calm one round after the last
+ * disturbance. A faulty minority disturbs only itself:
+ *
+ *     n1 (leader)   ------------------------------------
+ *     n2            ------------------------------------
+ *     n3            ---- killed ... restarted, behind ...|<- round ->|-------      (- is calm)
+ */
+import { healthIntervalMs, nsPerMs } from '../../../../core/limits.ts';
+import { argument, Kind } from '../../../trace/kinds.ts';
+import { defaultDiskLatency, isFaultless } from '../../../world/disk/faults.ts';
+import type { Calm, Connectivity } from '../checkers/api/exchanges.ts';
+import type { EtcdMachine } from '../state/machine.ts';
+import type { BaseCluster } from './base_cluster.ts';
+
+/** The faults that only send requests, as any client may. */
+const requestFaults: ReadonlySet<string> = new Set(['call', 'hostile', 'admin', 'maintain']);
+/** The trace events after which a member may have dropped requests, or restarted its leases and watches. */
+const changeKinds: ReadonlySet<number> = new Set([Kind.role, Kind.snapshotInstalled]);
+/** How long a member takes to give up a silent connection to a peer (etcd: ConnReadTimeout). */
+const peerTimeoutMs = 5000;
+
+/** The disturbances of one cluster. */
+export class CalmTracker implements Calm {
+  hasHadFault = false;
+  private readonly cluster: BaseCluster;
+  private networkNs = -Infinity;
+  private changeNs = 0;
+  /** By machine: its last problem of its own, which may last into the future. */
+  private readonly ownNs: number[];
+  private readonly faulted = new Set<number>();
+  private rows = 0;
+  private nextPollNs = 0;
+  private previous = { ns: 0, lastIndex: 0, commitIndexes: [] as number[], members: '' };
+
+  constructor(cluster: BaseCluster) {
+    const { shared, scheduler, exchanges } = cluster.world;
+    this.cluster = cluster;
+    this.ownNs = [0, ...cluster.processes.map(() => 0)];
+    shared.observe(() => {
+      if (scheduler.nowNs < this.nextPollNs) return;
+      this.poll();
+      exchanges.reportOverdue();
+    });
+  }
+
+  /** Without a fault, nothing is lost that must be sent again, and the members only have to hear the leader. */
+  get settleNs(): number {
+    const { roundMs, heartbeatMs, lagMs } = this.cluster.world.timing;
+    return (this.hasHadFault ? roundMs : heartbeatMs + lagMs) * nsPerMs;
+  }
+
+  disturbedNs(member: number): number {
+    const { cluster, ownNs } = this;
+    const { scheduler, roster } = cluster.world;
+    this.readTrace();
+    const of = (each: number): number => (each === 0 ? undefined : ownNs[each]) ?? scheduler.nowNs;
+    const quorumNs = roster.voters.map(of).sort((a, b) => a - b)[cluster.voterCount >> 1] ?? scheduler.nowNs;
+    return Math.max(this.networkNs, this.changeNs, of(member), of(cluster.leader()), quorumNs);
+  }
+
+  connectivity(member: number): Connectivity {
+    const { cluster } = this;
+    const { scheduler, roster } = cluster.world;
+    const sinceNs = scheduler.nowNs - healthIntervalMs * nsPerMs - this.settleNs;
+    const timeoutNs = peerTimeoutMs * nsPerMs;
+    const isSteady = (each: number): boolean =>
+      this.networkNs + timeoutNs < sinceNs &&
+      (this.ownNs[each] ?? Infinity) + (this.faulted.has(each) ? timeoutNs : 0) < sinceNs;
+    const connected = roster.voters.filter((each) => each === member || (isSteady(each) && isSteady(member)));
+    return { isLeader: cluster.leader() === member, voters: cluster.voterCount, connected: connected.length };
+  }
+
+  /** Finds the disturbances that may have come and gone since the last poll. */
+  private readTrace(): void {
+    const { trace, scheduler } = this.cluster.world;
+    for (const { kinds, length } = trace; this.rows < length; this.rows++) {
+      const kind = kinds[this.rows] as number;
+      if (kind === Kind.fault) this.onFault(trace.text(this.rows, argument('fault', 'text')));
+      else if (changeKinds.has(kind) && (trace.lanes[this.rows] as number) < this.ownNs.length)
+        this.changeNs = scheduler.nowNs;
+    }
+  }
+
+  private onFault(text: string): void {
+    const { kind, member } = JSON.parse(text) as { kind: string; member?: unknown };
+    if (requestFaults.has(kind)) return;
+    const { nowNs } = this.cluster.world.scheduler;
+    this.hasHadFault = true;
+    // A flood reaches all members through the log.
+    if (typeof member !== 'number' || kind === 'flood') this.networkNs = nowNs;
+    else if (member < this.ownNs.length) {
+      this.faulted.add(member);
+      this.ownNs[member] = Math.max(this.ownNs[member] as number, nowNs);
+    }
+  }
+
+  private poll(): void {
+    const { cluster, ownNs, previous } = this;
+    const { scheduler, timing, roster } = cluster.world;
+    const { nowNs } = scheduler;
+    this.nextPollNs = nowNs + (timing.roundMs * nsPerMs) / 4;
+    this.readTrace();
+    const sound: number[] = [];
+    for (const machine of cluster.processes) {
+      const { number } = machine;
+      const commitIndex = cluster.commitIndex(number);
+      // A member that falls behind without a reason, and then makes no progress, has no excuse.
+      const isCatchingUp =
+        commitIndex < previous.lastIndex &&
+        (commitIndex > (previous.commitIndexes[number] ?? 0) ||
+          Math.max(ownNs[number] as number, this.networkNs, this.changeNs) + this.settleNs >= previous.ns);
+      const untilNs = isCatchingUp ? nowNs : this.impairedUntilNs(machine);
+      ownNs[number] = Math.max(ownNs[number] as number, untilNs);
+      if (untilNs < nowNs) sound.push(number);
+    }
+    if (!this.isNetworkSound(sound)) this.networkNs = nowNs;
+    const members = `${roster.voters.join()} ${cluster.voterCount}`;
+    if (members !== previous.members) this.changeNs = nowNs;
+    const leader = cluster.leader();
+    const commitIndexes = ownNs.map((_, member) => cluster.commitIndex(member));
+    this.previous = { ns: nowNs, lastIndex: leader && cluster.lastIndex(leader), commitIndexes, members };
+  }
+
+  /** Returns the time until which a member's process, disk or clock is known to have a problem. */
+  private impairedUntilNs({ number, disk, clock, preemption, failpoints }: EtcdMachine): number {
+    const { cluster } = this;
+    const { scheduler, databaseSize, timing, roster } = cluster.world;
+    const { nowNs } = scheduler;
+    const { syncMinNs, syncMeanNs } = disk.latency;
+    const isSound =
+      cluster.isHealthy(number) &&
+      roster.members.includes(number) &&
+      !cluster.copies.isDamaged(number) &&
+      !disk.stalled &&
+      isFaultless(disk.faults) &&
+      syncMinNs + syncMeanNs <= defaultDiskLatency.syncMinNs + defaultDiskLatency.syncMeanNs &&
+      disk.busyUntilNs < nowNs + (timing.roundMs * nsPerMs) / 10 &&
+      clock.driftPpm === 0 &&
+      !clock.frozen &&
+      databaseSize?.receivers.includes(number) !== true;
+    return Math.max(
+      isSound ? 0 : nowNs,
+      failpoints.awakeNs,
+      preemption === null ? 0 : Math.min(nowNs, preemption.endNs) + preemption.settings.stallNs,
+      databaseSize?.blockedUntilNs[number] ?? 0,
+    );
+  }
+
+  /** TCP's backoff outlasts a partition, and a forgotten connection outlasts its healing. */
+  private isNetworkSound(members: readonly number[]): boolean {
+    const { world, injector, clients } = this.cluster;
+    const { network, scheduler, shared, timing } = world;
+    const { tcp, resolver } = injector;
+    const ends = [...members, ...clients.map(({ endpoint }) => endpoint)];
+    for (const { local, remote, isRetransmitting } of tcp.live)
+      if (isRetransmitting && ends.includes(local.machine) && ends.includes(remote.machine)) return false;
+    return (
+      shared.links.lossPer10k === 0 &&
+      network.hasParameters(shared.links) &&
+      !network.hasOwnSettings() &&
+      !network.isClogged(scheduler.nowNs) &&
+      !network.hasBacklog(scheduler.nowNs + (timing.roundMs * nsPerMs) / 4) &&
+      network.disturbed().length + tcp.stalls.size + tcp.segmentation.size + resolver.modes.size === 0
+    );
+  }
+}
