@@ -27,7 +27,13 @@ const settings = {
   isDamaged: false,
   mayHaveJoined: false,
   hasHiddenWrites: false,
+  hasHadFault: false,
+  requestTimeoutMs: 7000,
+  rejectsLoad: false,
+  compactsSlowly: false,
+  tolerates: (_: string): boolean => false,
 };
+const timing = { roundMs: 1000, responseMs: 500, watchSyncMs: 220, notificationMs: 5000 };
 const header = { cluster_id: 9n, member_id: 1n, revision: 5, raft_term: 2 };
 
 interface Run {
@@ -35,18 +41,27 @@ interface Run {
   readonly clock: { nowNs: number };
   readonly settings: typeof settings;
   readonly stream: WatchStream;
+  readonly world: {
+    disturbedNs: number;
+    isLeader: boolean;
+    voters: number;
+    connected: number;
+    isRead: boolean;
+  };
 }
 type Step = (run: Run) => unknown;
 
 function violated(steps: readonly Step[]): string[] {
-  const clock = { nowNs: 0 };
-  const log = new ExchangeLog(clock, { voters: [1, 2] });
-  const run = {
-    log,
-    clock,
-    settings: { ...settings },
-    stream: new WatchStream(log, { member: 1, token: undefined }),
+  const clock = { nowNs: 2 * nsPerSecond };
+  const world = { disturbedNs: 0, isLeader: true, voters: 5, connected: 5, isRead: true };
+  const log = new ExchangeLog(clock, { voters: [1, 2] }, timing);
+  log.calm = {
+    settleNs: nsPerSecond,
+    disturbedNs: () => world.disturbedNs,
+    connectivity: () => ({ ...world }),
   };
+  const stream = new WatchStream(log, { member: 1, token: undefined }, () => world.isRead);
+  const run = { log, clock, world, settings: { ...settings }, stream };
   for (const step of steps) step(run);
   return checkApi(log, run.settings).violations.map(({ id }) => id);
 }
@@ -73,17 +88,36 @@ function call(
 }
 
 const nothing: Step = () => undefined;
-const fault: Step = ({ log }) => (log.isCalm = () => false);
+const fault: Step = (run) => {
+  run.world.disturbedNs = run.clock.nowNs;
+  run.settings.hasHadFault = true;
+};
 const wait =
   (seconds: number): Step =>
-  ({ clock }) =>
-    (clock.nowNs += seconds * nsPerSecond);
+  ({ clock, log }) => {
+    clock.nowNs += seconds * nsPerSecond;
+    log.reportOverdue();
+  };
+const observe =
+  (changes: Partial<Run['world']>): Step =>
+  ({ world }) =>
+    Object.assign(world, changes);
+/** A request without a response. */
+const ask =
+  (kind: ApiRequest['kind'], body: object, route: Partial<Route> = {}): Step =>
+  ({ log }) =>
+    log.begin({ member: 1, token: undefined, operation: 1, ...route }, tagged(kind, body) as ApiRequest);
+const askPut = (route?: Partial<Route>): Step => ask('put', { key: 'a' }, route);
+const tolerate = (issue: string): Step => configure({ tolerates: (each) => each === issue });
 const configure =
   (changes: Partial<typeof settings>): Step =>
   (run) =>
     Object.assign(run.settings, changes);
 const put = (result?: ErrorName | object, route?: Partial<Route>): Step =>
   call('put', { key: 'a' }, result, route);
+const putOp = { kind: 'put', put: { key: 'a' } };
+const txn = (...success: object[]) => ({ compare: [], success, failure: [] });
+const nested = (...success: object[]) => ({ kind: 'txn', txn: txn(...success) });
 const internal = { kind: 'error', code: 13, message: 'oops' };
 const n2 = { member: 2 };
 
@@ -138,6 +172,7 @@ const receive =
       ...fields,
     } as unknown as WatchResponse);
 const create = (fields: object = {}): Step => send('create', { key: 'a', watch_id: 4, ...fields });
+const laterPut = put({ header: { ...header, revision: 6 } });
 const created = receive({ created: true });
 const rejected = receive({ created: true, canceled: true, watch_id: -1, cancel_reason: 'no' });
 
@@ -160,10 +195,12 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       [call('member_list', {}, members(), n2), call('member_list', { linearizable: true }, members(), n2)],
     ],
     'only a change of unknown outcome may happen': [
+      fault,
       [call('member_add', learner, 'timeout'), call('member_add', learner, 'unhealthy')],
       call('member_list', {}, members(learner)),
     ],
     'a change that was seen stays': [
+      fault,
       call('member_add', learner, 'timeout'),
       [nothing, call('member_list', {}, members(learner))],
       call('member_list', {}, members()),
@@ -206,6 +243,11 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       [status({ errors: ['alarm:NOSPACE'] }), status({})],
     ],
     'NOSPACE blocks puts': [alarm('ACTIVATE', noSpace), [alarm('DEACTIVATE', noSpace), nothing], put({}, n2)],
+    'NOSPACE blocks nested puts, except in a known issue': [
+      [tolerate('nestedQuota'), nothing],
+      alarm('ACTIVATE', noSpace),
+      call('txn', txn(nested(putOp)), { succeeded: true, responses: [] }),
+    ],
     'NOSPACE allows deletes': [
       alarm('ACTIVATE', noSpace),
       [put('noSpace'), call('delete_range', { key: 'a' }, 'noSpace')],
@@ -290,7 +332,7 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       [call('auth_enable', {}), nothing],
       call('hash', {}, { ...internal, message: 'auth: user name is empty' }),
     ],
-    'a client needs a user': [...enableAuth, [status({}, { operation: 0 }), status({})]],
+    'the simulator needs a user too': [...enableAuth, [status({}, user), status({}, { operation: 0 })]],
     'a watch needs its range': [
       ...enableAuth,
       [call('watch', { key: 'a' }, {}, user), call('watch', { key: 'a', range_end: 'c' }, {}, user)],
@@ -313,7 +355,30 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
     ],
     'a token lasts without a fault': [...enableAuth, [fault, nothing], put('invalidAuthToken', user)],
     'an unused token expires': [...enableAuth, wait(200), [put({}, user), nothing], wait(200), put({}, user)],
+    'a token lasts if the fault was before its sign-in': [
+      fault,
+      wait(2),
+      ...enableAuth,
+      [fault, nothing],
+      put('invalidAuthToken', user),
+    ],
+    'every member accepts a new token, except in a known issue': [
+      [tolerate('earlyToken'), nothing],
+      ...enableAuth,
+      put('invalidAuthToken', { ...user, ...n2 }),
+    ],
+    'an old revision needs a change that the member had not applied': [
+      ...enableAuth,
+      [call('role_add', { name: 'x' }, {}, n2), call('role_add', { name: 'x' })],
+      put('authOldRevision', user),
+    ],
+    'every role is listed, except in a known issue': [
+      [tolerate('unlistedRole'), nothing],
+      call('role_add', { name: '\xff' }),
+      call('role_list', {}, { roles: [] }, { operation: 0 }),
+    ],
     'a member has a token once it has caught up': [
+      tolerate('earlyToken'),
       ...enableAuth,
       [nothing, put({}, { ...user, ...n2 })],
       put('invalidAuthToken', { ...user, ...n2 }),
@@ -344,7 +409,7 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
     'previous values are optional': [
       [create({ prev_kv: true }), create()],
       created,
-      receive({ events: [{ prev_kv: {} }] }),
+      receive({ events: [{ kv: { mod_revision: 6 }, prev_kv: {} }] }),
     ],
     'progress is optional': [[create({ progress_notify: true }), create()], created, receive({})],
   },
@@ -362,6 +427,96 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       [call('role_add', { name: '\xff' }, internal), call('role_add', { name: 'r' }, internal)],
     ],
     'an unknown error needs a fault': [[fault, nothing], put(internal)],
+    'calm returns after a fault': [fault, [wait(0.9), wait(1.1)], put(internal)],
+    'an idle connection may be broken long after a fault': [
+      [fault, nothing],
+      wait(10),
+      put({ ...internal, code: 14 }),
+    ],
+    'a timeout takes its time': [[put('timeout', { deadlineNs: 2 * nsPerSecond }), put('timeout')]],
+    'overload needs a low limit': [[configure({ rejectsLoad: true }), nothing], put('tooManyRequests')],
+    'a leader drops proposals only during a transfer': [
+      ask('move_leader', { targetID: 2n }),
+      [wait(1), wait(4)],
+      put('proposalDropped'),
+    ],
+    'a leader knows that it leads': [
+      [observe({ isLeader: false }), nothing],
+      call('move_leader', { targetID: 2n }, 'notLeader'),
+    ],
+    'four of five voters can add a member': [
+      [observe({ connected: 3 }), observe({ connected: 4 })],
+      call('member_add', learner, 'unhealthy'),
+    ],
+    'four of five voters can remove a member': [
+      [observe({ connected: 3 }), observe({ connected: 4 })],
+      call('member_remove', { ID: 2n }, 'memberNotEnoughStarted'),
+    ],
+    'a nested txn cannot write a key again, except in a known issue': [
+      [tolerate('missedDuplicate'), nothing],
+      call('txn', txn(putOp, nested(putOp)), { succeeded: true, responses: [] }),
+    ],
+  },
+  'api/responsiveness': {
+    'a request gets a response': [askPut(), [wait(0.4), wait(0.6)]],
+    'a fault can lose a request': [askPut(), wait(0.1), [fault, nothing], wait(1)],
+    'calm returns after a fault': [fault, [wait(0.9), wait(1.1)], askPut(), wait(1)],
+    'a caller can give up early': [[askPut({ deadlineNs: 2.3 * nsPerSecond }), askPut()], wait(1)],
+    'requests queue': [
+      [(run) => Array.from({ length: 10 }, () => ask('member_remove', { ID: 9n })(run)), nothing],
+      askPut(),
+      wait(0.6),
+    ],
+    'a forged token can wait': [...enableAuth, [askPut({ token: 'x.99' }), askPut(user)], wait(1)],
+    'a watch is confirmed': [create(), [created, nothing], wait(1)],
+    'a slow reader is owed nothing': [[observe({ isRead: false }), nothing], create(), wait(1)],
+    'a closed stream is owed nothing': [create(), [({ stream }) => stream.close(), nothing], wait(1)],
+    'a fault can break an idle stream': [create(), created, [fault, nothing], wait(2), laterPut, wait(1)],
+    'a cancellation is confirmed': [
+      create(),
+      created,
+      send('cancel', { watch_id: 4 }),
+      [receive({ canceled: true }), nothing],
+      wait(1),
+    ],
+    'a progress request gets a response': [
+      create(),
+      created,
+      wait(1),
+      send('progress', {}),
+      [receive({ watch_id: -1 }), nothing],
+      wait(1),
+    ],
+    'a new watch may be behind': [create(), created, [wait(0.1), wait(0.3)], send('progress', {}), wait(1)],
+    'a watch from the future has no progress': [
+      [create({ start_revision: 6 }), create({ start_revision: 5 })],
+      created,
+      wait(1),
+      send('progress', {}),
+      wait(1),
+    ],
+    'a put reaches its watches': [
+      create(),
+      created,
+      laterPut,
+      [receive({ events: [{ kv: { mod_revision: 6 } }] }), nothing],
+      wait(1),
+    ],
+    'a watch that is behind goes on': [
+      create({ start_revision: 1 }),
+      created,
+      laterPut,
+      [6, 3].map((mod_revision) => receive({ events: [{ kv: { mod_revision } }] })) as [Step, Step],
+      wait(1),
+    ],
+    'a filter drops puts': [[create({ filters: ['NOPUT'] }), create()], created, laterPut, wait(1)],
+    'an idle watch gets notifications': [
+      create({ progress_notify: true }),
+      created,
+      wait(10),
+      [receive({}), nothing],
+      wait(10),
+    ],
   },
 };
 

@@ -46,7 +46,11 @@ function connect(pieceBytes: number, preface = http2Preface) {
   const history = new CallHistory(0, () => ++lastId);
   const scheduler = { nowNs: 0 };
   const recorder = new ProgramRecorder({ history, world: { scheduler } });
-  const exchanges = new ExchangeLog(scheduler, { voters: [1] });
+  const exchanges = new ExchangeLog(
+    scheduler,
+    { voters: [1] },
+    { roundMs: 1000, responseMs: 500, watchSyncMs: 220, notificationMs: 5000 },
+  );
   const tap = new GrpcTap(new ProgramConnection(recorder, exchanges, 'app', { number: 1, cause: 7 }));
   const [client, server] = [new HPACK(), new HPACK()];
   const transfer =

@@ -217,7 +217,7 @@ export const knownIssues: readonly KnownIssue[] = [
   {
     id: 'etcd-unlisted-role',
     title: 'A role whose name starts with the byte 0xff is not listed',
-    releases: { 5: unfixed, 6: unfixed },
+    releases: everywhere,
     trigger: 'unlistedRole',
   },
   {
