@@ -243,9 +243,8 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       [status({ errors: ['alarm:NOSPACE'] }), status({})],
     ],
     'NOSPACE blocks puts': [alarm('ACTIVATE', noSpace), [alarm('DEACTIVATE', noSpace), nothing], put({}, n2)],
-    'NOSPACE blocks nested puts, except in a known issue': [
-      [tolerate('nestedQuota'), nothing],
-      alarm('ACTIVATE', noSpace),
+    'NOSPACE blocks nested puts': [
+      [nothing, alarm('ACTIVATE', noSpace)],
       call('txn', txn(nested(putOp)), { succeeded: true, responses: [] }),
     ],
     'NOSPACE allows deletes': [
@@ -466,6 +465,17 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       [(run) => Array.from({ length: 10 }, () => ask('member_remove', { ID: 9n })(run)), nothing],
       askPut(),
       wait(0.6),
+    ],
+    'only a concurrent membership change is dropped': [
+      addLearner,
+      [wait(0.1), wait(2)],
+      ask('member_promote', learner),
+      wait(1),
+    ],
+    'only a slow compaction takes long': [
+      [configure({ compactsSlowly: true }), nothing],
+      ask('compact', { revision: 2, physical: true }),
+      wait(1),
     ],
     'a forged token can wait': [...enableAuth, [askPut({ token: 'x.99' }), askPut(user)], wait(1)],
     'a watch is confirmed': [create(), [created, nothing], wait(1)],

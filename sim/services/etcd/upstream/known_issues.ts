@@ -34,7 +34,6 @@ export const triggers = {
   indexAfterSnapshot: 'the check of the applied index right after a snapshot',
   keysOnlyLease: 'the check of leases in keys-only ranges',
   missedDuplicate: 'the check for duplicate keys in nested txns and open-ended deletes',
-  nestedQuota: 'the check of the quota for nested txns',
   earlyToken: 'the check that other members accept a new token at once',
   unlistedRole: 'the check that roles from the byte 0xff on are listed',
 } as const;
@@ -201,12 +200,6 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'A txn can write a key twice, through a nested txn or an open-ended delete',
     releases: everywhere,
     trigger: 'missedDuplicate',
-  },
-  {
-    id: 'etcd-nested-quota',
-    title: 'The puts of a nested txn bypass the quota and the NOSPACE alarm',
-    releases: everywhere,
-    trigger: 'nestedQuota',
   },
   {
     id: 'etcd-early-token',

@@ -142,13 +142,7 @@ export class AlarmsModel implements ApiModel {
               hasCommitted ? (bytes[lowerBound(committedNs, at.callNs, 0, bytes.length) - 1] ?? 0) : 0,
             )
           : 0;
-      const isFull = leastBytes + growth > this.settings.quotaBytes || this.isRaised('NOSPACE', at);
-      const nests =
-        request.kind === 'txn' &&
-        [...request.txn.success, ...request.txn.failure].some(({ kind }) => kind === 'txn');
-      return isFull === true && nests && hasSucceeded(at) && this.settings.tolerates('nestedQuota')
-        ? null
-        : isFull;
+      return leastBytes + growth > this.settings.quotaBytes || this.isRaised('NOSPACE', at);
     },
     // Only some releases also reject reads.
     corrupt: (at) => {

@@ -4,7 +4,7 @@
  */
 import { type ErrorResponse, grpcCodes } from '../../../../../core/api/errors.ts';
 import { nsPerMs } from '../../../../../core/limits.ts';
-import type { ApiRequest, Exchange } from './exchanges.ts';
+import type { Exchange } from './exchanges.ts';
 import { allowedIf, type ApiModel, type ApiSettings, type Condition } from './model.ts';
 
 const quorumOf = (voters: number): number => (voters >> 1) + 1;
@@ -20,21 +20,16 @@ function mayCostQuorum({ request: { kind }, isCalm, connectivity }: Exchange): b
     : connected + 1 < quorumOf(voters + 1);
 }
 
+const changesMembers = ({ request: { kind } }: Exchange): boolean =>
+  kind.startsWith('member_') && kind !== 'member_list';
+
 /** Whether a request may wait for other work, or be dropped, although the member is calm. */
-export function mayWait(request: ApiRequest, { compactsSlowly }: ApiSettings): boolean {
-  switch (request.kind) {
-    // Raft drops a change while another one is pending, and the target of a transfer may be down.
-    case 'member_add':
-    case 'member_remove':
-    case 'member_update':
-    case 'member_promote':
-    case 'move_leader':
-      return true;
-    case 'compact':
-      return compactsSlowly && request.compact.physical === true;
-    default:
-      return false;
-  }
+export function mayWait(at: Exchange, all: readonly Exchange[], settings: ApiSettings): boolean {
+  if (at.request.kind === 'compact') return settings.compactsSlowly && at.request.compact.physical === true;
+  // The leader drops a membership change until it has applied the one before.
+  const marginNs = settings.electionMs * nsPerMs;
+  const isNear = (other: Exchange): boolean => other !== at && Math.abs(other.callNs - at.callNs) < marginNs;
+  return changesMembers(at) && all.some((other) => changesMembers(other) && isNear(other));
 }
 
 /** Whether a timeout or a cancellation can have ended a request. `Exchange.overdueNs` covers a late one. */

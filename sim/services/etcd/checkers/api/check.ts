@@ -106,7 +106,7 @@ export function checkApi(
   const own = all.filter(({ response, start }) => response && start > inheritedUntil);
   for (const exchange of own.sort((a, b) => a.end - b.end))
     checker.check(exchange, exchange.response as ApiResponse);
-  for (const exchange of all) if (exchange.start > inheritedUntil) checker.checkDelay(exchange);
+  for (const exchange of all) if (exchange.start > inheritedUntil) checker.checkDelay(exchange, all);
   for (const { subject, description, atNs } of streamProblems)
     checker.report(
       subject,
@@ -219,10 +219,12 @@ class ApiChecker {
     }
   }
 
-  checkDelay({ request, route, isCalm, overdue }: Exchange): void {
+  checkDelay(exchange: Exchange, all: readonly Exchange[]): void {
+    const { request, route, isCalm, overdue } = exchange;
     if (isCalm) this.count('responses');
     // A member waits until it has applied the entry that a token names, which a forged one can put far ahead.
-    if (overdue === undefined || mayWait(request, this.settings) || this.permissions.isForged(route)) return;
+    if (overdue === undefined || mayWait(exchange, all, this.settings) || this.permissions.isForged(route))
+      return;
     const description = msg(
       'api/response-overdue',
       '{member} does not respond to a {request} within {ms} ms, although it has a leader and a quorum, and no fault disturbs it',

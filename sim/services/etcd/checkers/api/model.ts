@@ -92,7 +92,7 @@ export interface ApiSettings {
 }
 
 /** The known issues that the models recognize, by their triggers in upstream/known_issues.ts. */
-export type ModelIssue = 'missedDuplicate' | 'nestedQuota' | 'earlyToken' | 'unlistedRole';
+export type ModelIssue = 'missedDuplicate' | 'earlyToken' | 'unlistedRole';
 
 /**
  * A variable had the value at some time from `start` to `end`. If `end` is Infinity, it may never have it.

@@ -1,0 +1,86 @@
+import { afterEach, expect, it, vi } from 'vitest';
+import { nodeId } from '../../core/base/ids.ts';
+import { nsPerMs } from '../../core/limits.ts';
+import { Member } from '../../core/server/member.ts';
+import { openRun } from '../../sim/run/run.ts';
+import { put } from '../server/requests.ts';
+import { earlyEtcd } from './early_etcd.ts';
+import { DirectedRun } from './regressions/directed_run.ts';
+
+afterEach(() => vi.restoreAllMocks());
+
+/** Starts three members that n1 leads, and waits until they are calm. */
+function start() {
+  const scenario = {
+    name: 'calm',
+    machines: { etcd: earlyEtcd() },
+    clients: 1,
+    durationMs: 0,
+    *workload() {},
+  };
+  const run = openRun({ scenario, seed: '1', faultSchedule: [] });
+  const directed = new DirectedRun(run);
+  directed.electFirst();
+  directed.sleep(2000);
+  const { exchanges } = directed.cluster.world;
+  const calmAfter = (ms: number): number[] => {
+    directed.sleep(ms);
+    return [1, 2, 3].filter((member) => exchanges.isCalm(member, directed.nowMs * nsPerMs));
+  };
+  return { run, directed, nemesis: directed.nemesis, calmAfter };
+}
+
+it('a faulty minority disturbs only itself, and a faulty majority everyone', () => {
+  const { nemesis, calmAfter } = start();
+  expect(calmAfter(0)).toEqual([1, 2, 3]);
+  nemesis.kill(3);
+  expect(calmAfter(0)).toEqual([1, 2]);
+  expect(calmAfter(5000)).toEqual([1, 2]);
+  nemesis.pause(2);
+  expect(calmAfter(0)).toEqual([]);
+  nemesis.resume(2);
+  nemesis.restart(3);
+  expect(calmAfter(900)).toEqual([]);
+  expect(calmAfter(2000)).toEqual([1, 2, 3]);
+});
+
+it('a problem of the leader, or of the network, disturbs everyone until a round after its end', () => {
+  const { nemesis, calmAfter } = start();
+  nemesis.slowDisk(1, { syncMinMs: 50 });
+  expect(calmAfter(3000)).toEqual([]);
+  nemesis.slowDisk(1, { syncMinMs: 0.3, syncMeanMs: 1 });
+  expect(calmAfter(1500)).toEqual([1, 2, 3]);
+  nemesis.partition([2], [3]);
+  expect(calmAfter(3000)).toEqual([]);
+  nemesis.heal();
+  expect(calmAfter(900)).toEqual([]);
+  expect(calmAfter(600)).toEqual([1, 2, 3]);
+});
+
+it('counts a peer as connected only after the health interval, and after its old connections have timed out', () => {
+  const { directed, nemesis } = start();
+  const connectedAfter = (ms: number): number => {
+    directed.sleep(ms);
+    return directed.cluster.calm.connectivity(1).connected;
+  };
+  expect([connectedAfter(0), connectedAfter(10_000)]).toEqual([1, 3]);
+  nemesis.kill(3);
+  expect(connectedAfter(500)).toBe(2);
+  nemesis.restart(3);
+  expect([connectedAfter(10_000), connectedAfter(3000)]).toEqual([2, 3]);
+});
+
+it('fails a run in which a member ignores a request while another one is down', () => {
+  const { run, directed, nemesis } = start();
+  nemesis.kill(3);
+  directed.sleep(500);
+  vi.spyOn(Member.prototype, 'onRequest').mockImplementationOnce(() => undefined);
+  directed.start((client) => client.etcd.call(put('a', 'b'), { endpoint: nodeId(1) }));
+  directed.sleep(1000);
+  expect(run.close().info.verdict.violations).toContainEqual(
+    expect.objectContaining({
+      id: 'api/responsiveness',
+      fields: expect.objectContaining({ request: 'put' }),
+    }),
+  );
+});
