@@ -247,6 +247,11 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       [nothing, alarm('ACTIVATE', noSpace)],
       call('txn', txn(nested(putOp)), { succeeded: true, responses: [] }),
     ],
+    'a member that lags may miss the alarm only in a known issue': [
+      [tolerate('lateAlarm'), nothing],
+      alarm('ACTIVATE', noSpace),
+      call('txn', txn(nested(putOp)), { succeeded: true, responses: [] }, n2),
+    ],
     'NOSPACE allows deletes': [
       alarm('ACTIVATE', noSpace),
       [put('noSpace'), call('delete_range', { key: 'a' }, 'noSpace')],

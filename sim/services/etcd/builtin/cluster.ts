@@ -22,8 +22,7 @@ import { about } from '../../../trace/subject.ts';
 
 export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
   readonly faultContext: ClusterFaultContext;
-  /** detcd's own etcd follows upstream in these. */
-  readonly tolerates: BaseCluster['tolerates'] = (issue) => issue === 'unlistedRole';
+  readonly tolerates: BaseCluster['tolerates'] = (issue) => issue === 'unlistedRole' || issue === 'lateAlarm';
   /** The liveness checker. Its `check` is called after the first event at or after `nextNs`. */
   liveness: { readonly nextNs: number; check(nowNs: number): void } = {
     nextNs: Infinity,

@@ -105,7 +105,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     );
     super(world, injector, machines, transport, withSimulatedPeerUrls(options.imported ?? []));
     this.membership = membership;
-    this.tolerates = (issue) => issues.avoids(issue);
+    this.tolerates = (issue) => issue !== 'lateAlarm' && issues.avoids(issue);
     this.hasPrograms = hasPrograms;
     this.calls = transport.calls;
     this.traffic = new PeerTraffic(shared, world.invariants);

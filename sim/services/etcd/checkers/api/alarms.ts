@@ -24,6 +24,7 @@ import {
   type ApiSettings,
   type Expect,
   expectListed,
+  type Stage,
   type Truth,
   Variables,
 } from './model.ts';
@@ -121,8 +122,8 @@ export class AlarmsModel implements ApiModel {
     return this.raised.names.filter((name) => type === 'NONE' || name.startsWith(`${type}/`));
   }
 
-  private isRaised(type: AlarmType, at: Exchange): Truth {
-    return anyHolds(this.namesOf(type).map((name) => this.raised.holds(name, Boolean, at)));
+  private isRaised(type: AlarmType, at: Exchange, stage?: Stage): Truth {
+    return anyHolds(this.namesOf(type).map((name) => this.raised.holds(name, Boolean, at, stage)));
   }
 
   readonly conditions = {
@@ -142,7 +143,13 @@ export class AlarmsModel implements ApiModel {
               hasCommitted ? (bytes[lowerBound(committedNs, at.callNs, 0, bytes.length) - 1] ?? 0) : 0,
             )
           : 0;
-      return leastBytes + growth > this.settings.quotaBytes || this.isRaised('NOSPACE', at);
+      if (leastBytes + growth > this.settings.quotaBytes) return true;
+      const isRaised = this.isRaised('NOSPACE', at);
+      if (isRaised !== true || request.kind !== 'txn') return isRaised;
+      const isNested = [...request.txn.success, ...request.txn.failure].every(({ kind }) => kind !== 'put');
+      return isNested && this.settings.tolerates('lateAlarm')
+        ? this.isRaised('NOSPACE', at, 'arrival') || null
+        : true;
     },
     // Only some releases also reject reads.
     corrupt: (at) => {

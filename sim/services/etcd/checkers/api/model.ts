@@ -91,8 +91,11 @@ export interface ApiSettings {
   readonly tolerates: (issue: ModelIssue) => boolean;
 }
 
-/** The known issues that the models recognize, by their triggers in upstream/known_issues.ts. */
-export type ModelIssue = 'missedDuplicate' | 'earlyToken' | 'unlistedRole';
+/**
+ * The known issues that the models recognize, by their triggers in upstream/known_issues.ts. Only detcd's own
+ * etcd has `lateAlarm`: it blocks a nested put when it arrives, because etcd 3.4 would apply it.
+ */
+export type ModelIssue = 'missedDuplicate' | 'earlyToken' | 'unlistedRole' | 'lateAlarm';
 
 /**
  * A variable had the value at some time from `start` to `end`. If `end` is Infinity, it may never have it.
