@@ -34,7 +34,7 @@ export const authTrespass: EtcdScenario = {
   description:
     'Users try to reach forbidden keys through open ranges, watches, previous values and nested txns, while permissions change, members install snapshots and leases expire.',
   machines: {
-    etcd: etcd({ members: 3, needs: ['watch'], membersMin: 2, snapshotCount: 40, catchUpEntries: 3 }),
+    etcd: etcd({ members: 3, needs: [], membersMin: 2, snapshotCount: 40, catchUpEntries: 3 }),
   },
   clients: leaseHolder,
   durationMs: 20_000,

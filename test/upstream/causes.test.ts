@@ -1,6 +1,4 @@
 /** Each matcher of a known issue, on its own cause and on other causes of the same violation. */
-import { type ErrorName, errors } from '../../core/api/errors.ts';
-import { missingRejection, unjustifiedRejection } from '../../sim/services/etcd/checkers/api/check.ts';
 import { describe, expect, it } from 'vitest';
 import { encodeRaftRequest, type RaftRequest } from '../../core/api/raft_request.ts';
 import { fromText } from '../../core/base/bytes.ts';
@@ -55,7 +53,7 @@ class Sample {
   entry(written: number, applied: number, request: RaftRequest): this {
     const index = ++this.leader.appliedIndex;
     const data = encodeRaftRequest({ header: { ID: index }, request });
-    this.evidence.onEntry(1, { index, term: 2, type: EntryType.normal, data } as Entry, written * second);
+    this.evidence.onEntry({ index, term: 2, type: EntryType.normal, data } as Entry, written * second);
     this.leader.appliedNs.set(index, applied * second);
     return this;
   }
@@ -131,15 +129,13 @@ const puts = (...revisions: number[]) => ({
   events: revisions.map((each) => ({ type: 'PUT', kv: { key, value: String(each), mod_revision: each } })),
 });
 const cancel = (revision: number) => ({ canceled: true, compact_revision: revision, header: headerAt(0) });
-const compact = (revision: number): RaftRequest => ({ kind: 'compact', compact: { revision } });
 const file = (index: number) => ({ path: `/member/snap/${index}.snap.db` });
 const [saved, deleted] = ['saved database snapshot to disk', 'found orphaned .snap.db file; deleting'];
-const lacking = (action: string) =>
+const unopened = () =>
   new Sample()
     .log(8, 'failed to find [SNAPSHOT-INDEX].snap.db', { 'snapshot-index': 5 })
-    .panic(`failed to ${action}: failed to find database snapshot file`);
-const unopened = () => lacking('open snapshot backend').log(1, saved, file(5));
-const unrecovered = () => lacking('recover v3 backend from snapshot');
+    .panic('failed to open snapshot backend: failed to find database snapshot file')
+    .log(1, saved, file(5));
 const corrupt = () => new Sample().panic('walpb: crc mismatch');
 
 const granted = () => new Sample().call(1, 'lease_grant', { ID: 7n, TTL: 10 }, { ID: 7n, TTL: 10 });
@@ -157,12 +153,6 @@ const checkpoint = (ID: bigint, left: number): RaftRequest => ({
   lease_checkpoint: { checkpoints: [{ ID, remaining_TTL: left }] },
 });
 const revoke: RaftRequest = { kind: 'lease_revoke', lease_revoke: { ID: 7n } };
-function deposed(resumedAt: number, sender = 1): Sample {
-  const sample = cutShort().entry(5, resumedAt, grant(6n)).entry(12, 12, revoke);
-  sample.leader.led[0] = { fromNs: 0, toNs: 4 * second };
-  sample.evidence.onEntry(sender, { ...sample.evidence.entries.get(2), index: 0 } as Entry, 12 * second);
-  return sample;
-}
 const outlived = (failedAt: number, lease = '7', error = 'raft proposal dropped') =>
   new Sample()
     .log(failedAt, 'failed to revoke lease', { 'lease-id': lease.padStart(16, '0'), error })
@@ -174,14 +164,8 @@ function slow(at: number, isSecondVoter = true, line = 'failed to get downgrade 
   return sample.report(at, 'etcd/prompt-responses', { ms: 2000 });
 }
 
-const unchecked = (message: typeof missingRejection, kind: string, error: ErrorName) =>
-  new Sample().report(1, 'api/permissions', message('n1', kind, errors[error].message).fields);
-
 const written = (options = {}) => new Sample().writes(options);
 const idle = (request = {}) => written().watch(1, { key: 'b', ...request }, 1, {}, cancel(4));
-const future = () => written().watch(1, { start_revision: 9 }, 1, cancel(5));
-const skipping = (deleteAt: number, ...received: number[]) =>
-  written({ deleteAt }).watch(90, { start_revision: 3 }, 6, puts(...received));
 
 /** By issue: a run with its cause, and runs that violate the same property for other reasons. */
 const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>]> = {
@@ -194,25 +178,12 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
         unopened().log(2, saved, file(6), 2).log(3, deleted, file(5), 2),
     },
   ],
-  'etcd-22340': [
-    () => unrecovered().log(1, saved, file(5)).powerLoss(2, ['5.snap.db'], []),
-    {
-      'a snapshot that was never received': () => unrecovered().powerLoss(2, [], []),
-      'a file that survived': () => unrecovered().log(1, saved, file(5)).powerLoss(2, [], ['5.snap.db']),
-      'a removed file': () =>
-        unrecovered().log(1, saved, file(5)).log(2, deleted, file(5)).powerLoss(3, [], []),
-    },
-  ],
   'etcd-purge-gap': [
     () => corrupt().powerLoss(1, ['3.wal'], ['1.wal', '3.wal']),
     {
       'a purge of the wrong segment': () => corrupt().powerLoss(1, ['1.wal', '3.wal'], ['1.wal', '3.wal']),
       'the gap of another member': () => corrupt().powerLoss(1, ['3.wal'], ['1.wal', '3.wal'], 2),
     },
-  ],
-  'etcd-14110': [
-    () => new Sample().panic('unexpected error during txn: context canceled'),
-    { 'another error': () => new Sample().panic('unexpected error during txn: lease not found') },
   ],
   'etcd-early-renewal': [
     () => notFound(1).entry(1, 4, grant(6n)).entry(1, 5, grant(7n)),
@@ -222,10 +193,6 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
       'a leader that does not wait for one entry': () => notFound(1).entry(1, 5, grant(7n)),
       'an applied grant': () => notFound(1).entry(1, 2, grant(6n)).entry(1, 2, grant(7n)),
     },
-  ],
-  'etcd-13675': [
-    () => notFound(1e6).entry(1, 5, grant(7n)),
-    { 'an applied grant': () => notFound(1e6).entry(1, 2, grant(7n)).entry(1, 5, grant(6n)) },
   ],
   'etcd-short-renewal': [
     () => cutShort().entry(7.9, 8.5, checkpoint(7n, 3)),
@@ -245,10 +212,6 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
         cutShort().entry(1, 1, grant(7n)).entry(8.1, 8.9, checkpoint(7n, 0)).entry(11, 11, revoke),
     },
   ],
-  'etcd-15247': [
-    () => deposed(12),
-    { 'a former leader that kept up': () => deposed(5), 'a member that never led': () => deposed(12, 2) },
-  ],
   'etcd-slow-revoke': [
     () => outlived(15),
     {
@@ -263,14 +226,6 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
       'a request after the join': () => slow(12),
       'a third voter': () => slow(10, false),
       'a join that is slow for another reason': () => slow(10, true, 'another'),
-    },
-  ],
-  'etcd-lease-permissions': [
-    () => unchecked(missingRejection, 'member_list', 'userEmpty'),
-    {
-      'another RPC': () => unchecked(missingRejection, 'member_add', 'userEmpty'),
-      'an invalid token': () => unchecked(missingRejection, 'lease_grant', 'invalidAuthToken'),
-      'a wrong rejection': () => unchecked(unjustifiedRejection, 'member_list', 'userEmpty'),
     },
   ],
   'etcd-late-confirmation': [
@@ -295,25 +250,6 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
       'a watch from the compacted revision': () => idle({ start_revision: 4 }).restore(99, 6),
     },
   ],
-  'etcd-20221': [
-    () => future().restore(25, 2).restore(99, 6),
-    { 'one snapshot': () => future().restore(25, 2) },
-  ],
-  'etcd-18089': [
-    () => skipping(3, 4).entry(80, 80, compact(3)),
-    {
-      'a missed put': () => skipping(0, 4).entry(80, 80, compact(3)),
-      'a later compaction': () => skipping(3, 4).entry(101, 101, compact(3)),
-      'a compaction of another revision': () => skipping(3, 4).entry(80, 80, compact(2)),
-    },
-  ],
-  'etcd-17529': [
-    () => skipping(0, 5).entry(95, 95, compact(5)),
-    {
-      'an event that the compaction kept': () => skipping(0, 4).entry(95, 95, compact(3)),
-      'a later compaction': () => skipping(0, 5).entry(101, 101, compact(5)),
-    },
-  ],
 };
 
 describe.each(knownIssues.filter(({ matches }) => matches !== undefined))('$id', ({ id, matches }) => {
@@ -335,12 +271,15 @@ const filterOf = (minor: number, patch: number, ...enabled: string[]) =>
   new IssueFilter({ warn: () => undefined }, [{ minor, patch }], enabled);
 
 it.each([
-  ['etcd-late-confirmation', 37, 'watch/reliable', () => written().watch(30, {}, 3, puts(3, 4, 6))],
-  ['etcd-18089', 15, 'watch/unique', () => skipping(3, 4, 5, 5).entry(80, 80, compact(3))],
-  ['etcd-13675', 2, 'lease/no-early-expiry', () => renew(notFound(1), 6, 0).entry(1, 5, grant(7n))],
-])('checks the rest of a watch or a lease after %s', (issue, patch, id, create) => {
+  ['etcd-late-confirmation', 'watch/reliable', () => written().watch(30, {}, 3, puts(3, 4, 6))],
+  [
+    'etcd-early-renewal',
+    'lease/no-early-expiry',
+    () => renew(notFound(1), 6, 0).entry(1, 4, grant(6n)).entry(1, 5, grant(7n)),
+  ],
+])('checks the rest of a watch or a lease after %s', (issue, id, create) => {
   const sample = create();
-  const { violations } = filterOf(5, patch).checkPastKnown(sample.check, sample);
+  const { violations } = filterOf(5, 37).checkPastKnown(sample.check, sample);
   expect(violations.map((each) => each.cause?.['issue'] ?? each.id)).toEqual([id, issue]);
 });
 

@@ -152,23 +152,15 @@ describe.runIf(hasGo)('upstream etcd', () => {
     expect([violatedIn(info), info.sometimes.map(({ reached }) => reached)]).toEqual([[], [true, true]]);
   });
 
-  it.each([
-    ['etcd-14370', 'all-alone', 'v3.5.0', '3.6'],
-    ['etcd-13766', 'multi-key-txns', 'v3.5.0', '3.6'],
-    ['etcd-18667', 'defrag-storm', '3.6', '3.7'],
-  ] as const)(
-    'has %s, which %s avoids on %s unless it is enabled, and which %s lacks',
-    (issue, name, affected, fixed) => {
-      const request = { etcd: affected, durationMs: 8000, bugs: [issue] };
-      const seed = findSeed(name, request, ({ details }) => details[0]?.fields['issue'] === issue);
-      const avoiding = runOf(name, seed, { ...request, bugs: [] });
-      expect([violatedIn(avoiding), violatedIn(runOf(name, seed, { ...request, etcd: fixed }))]).toEqual([
-        [],
-        [],
-      ]);
-      expect(avoiding.warnings?.map(({ fields }) => fields['issue'])).toContain(issue);
-    },
-  );
+  it('has #18667, which a run avoids on 3.6 unless it is enabled, and which 3.7 lacks', () => {
+    const [name, issue] = ['defrag-storm', 'etcd-18667'];
+    const request = { etcd: '3.6', durationMs: 8000, bugs: [issue] };
+    const seed = findSeed(name, request, ({ details }) => details[0]?.fields['issue'] === issue);
+    const avoiding = runOf(name, seed, { ...request, bugs: [] });
+    const fixed = runOf(name, seed, { ...request, etcd: '3.7' });
+    expect([violatedIn(avoiding), violatedIn(fixed)]).toEqual([[], []]);
+    expect(avoiding.warnings?.map(({ fields }) => fields['issue'])).toContain(issue);
+  });
 
   it('counts a known issue without a trigger apart', () => {
     const runs = [1, 2, 3, 4, 5, 6].map((seed) => runOf('snapshot-storm', seed, { etcd: '3.7' }).verdict);

@@ -1,7 +1,6 @@
 /** Provokes known issues in real releases, which shows that the evidence of their causes is recorded. */
 import { describe, expect, it } from 'vitest';
 import { loader } from '../../cli/shared/run_selection.ts';
-import { nodeId } from '../../core/base/ids.ts';
 import { bytes } from '../../core/client/keys.ts';
 import { checkLeaseLifetimes, expireOneLease } from '../../scenarios/workloads/lease_handovers.ts';
 import { runScenario } from '../../sim/run/run.ts';
@@ -175,26 +174,6 @@ describe.runIf(hasGo)('upstream etcd', () => {
     expect(result).toMatchObject(only('etcd-slow-revoke'));
   });
 
-  it('loses the file of a snapshot, and goes on without that member', () => {
-    const result = runWith(
-      { ...snapshots, version: 'v3.6.1' },
-      {
-        durationMs: 40_000,
-        *nemesis(nemesis) {
-          const [member = 0] = nemesis.followers();
-          while (nemesis.isUp(member)) {
-            nemesis.failpoint(member, 'applyBeforeOpenSnapshot');
-            yield* forceSnapshot(nemesis, member);
-            yield* nemesis.untilDown(member, 2000);
-            nemesis.restart(member);
-            yield* nemesis.sleep(1000);
-          }
-        },
-      },
-    );
-    expect(result).toMatchObject(only('etcd-22340'));
-  });
-
   it('cannot start with a gap in its WAL', () => {
     const settings = {
       members: 1,
@@ -240,39 +219,27 @@ describe.runIf(hasGo)('upstream etcd', () => {
   });
 
   it('is inconclusive without a request, a fault or a setting of the scenario', () => {
-    const outcomeOf = (options: EtcdOptions, parts: Partial<EtcdScenario> = {}) =>
-      runWith({ members: 1, version: 'v3.5.5', ...options }, { durationMs: 2000, ...parts }).outcome;
-    const defragmenting: Partial<EtcdScenario> = {
+    const outcomeOf = (options: EtcdOptions, parts: Partial<EtcdScenario> = {}, bugs: string[] = []) =>
+      runWith({ members: 1, ...options }, { durationMs: 2000, ...parts }, bugs).outcome;
+    const compacting: Partial<EtcdScenario> = {
       *workload(client) {
-        const { status } = yield* client.etcd.defragment(nodeId(1));
+        const { status } = yield* client.etcd.compact(0);
         client.log(status);
       },
       check: ({ logs }) => logs('ok').length === 1,
     };
-    const stalling: Partial<EtcdScenario> = {
+    const failing: Partial<EtcdScenario> = {
       *nemesis(nemesis) {
-        nemesis.asDrawn().stallDisk(1);
+        nemesis.asDrawn().inject({ kind: 'failpoint', member: 1, site: 'unknownSite', skip: 0 });
         yield* nemesis.sleep(1);
       },
     };
-    // A fault that the user names is not avoided.
-    expect(
-      outcomeOf(
-        {},
-        {
-          *nemesis(nemesis) {
-            expect(nemesis.stallDisk(1)).toBe(true);
-            yield* nemesis.sleep(1);
-          },
-        },
-      ),
-    ).toBe('passed');
-    expect([outcomeOf({}, defragmenting), outcomeOf({}, stalling), outcomeOf({ pageBytes: 1024 })]).toEqual([
+    expect([outcomeOf({}, compacting), outcomeOf({}, failing), outcomeOf({ pageBytes: 1024 })]).toEqual([
       'inconclusive',
       'inconclusive',
       'inconclusive',
     ]);
-    expect([outcomeOf({ version: '3.6' }, defragmenting), outcomeOf({ needs: [] }, stalling)]).toEqual([
+    expect([outcomeOf({}, compacting, ['etcd-zero-compaction']), outcomeOf({ needs: [] }, failing)]).toEqual([
       'passed',
       'passed',
     ]);

@@ -17,7 +17,7 @@ import { KnownFailures } from '../../sim/run/verdict/known_failures.ts';
 import { CallHistory, type RecordedCall } from '../../sim/services/etcd/clients/call_history.ts';
 import { timingOf } from '../../sim/services/etcd/invariants/timing.ts';
 import { findCluster } from '../../sim/services/etcd/service.ts';
-import { FutureWatches, StreamProgress } from '../../sim/services/etcd/upstream/client_transport.ts';
+import { StreamProgress } from '../../sim/services/etcd/upstream/client_transport.ts';
 import { IssueFilter } from '../../sim/services/etcd/upstream/issue_filter.ts';
 import {
   affects,
@@ -25,6 +25,7 @@ import {
   knownIssues,
   triggers,
 } from '../../sim/services/etcd/upstream/known_issues.ts';
+import { testedReleases } from '../../sim/services/etcd/upstream/releases.ts';
 import { knownFailuresSchema } from '../../sim/trace/known_failure.ts';
 import { createViolation, type Violation } from '../../sim/trace/violation.ts';
 import { rows } from '../../tools/scoreboard/rows.mjs';
@@ -126,12 +127,6 @@ describe('a known issue', () => {
     expect(response.role_get.perm).toEqual([first, second, alone, alone]);
   });
 
-  it('replaces a watch from a negative revision only on a release that would accept it', () => {
-    const request = { kind: 'create', create: { key, start_revision: -1 } } as const;
-    const isSent = (version: string) => filterOf(version).filter.onWatchRequest(request, false) === request;
-    expect(['3.6.5', '3.6.6'].map(isSent)).toEqual([false, true]);
-  });
-
   it('excuses nothing in a run without its trigger', () => {
     const { filter, classify } = filterOf('3.6.12');
     filter.avoidsRequest(txnOf(put, pastRead), false);
@@ -158,7 +153,7 @@ describe('a known issue', () => {
   });
 
   it('causes a warning if it is enabled for a release without it', () => {
-    expect(filterOf('3.7.5', 'etcd-14370').warnings).toMatchObject([{ messageId: 'upstream/not-affected' }]);
+    expect(filterOf('3.7.5', 'etcd-18667').warnings).toMatchObject([{ messageId: 'upstream/not-affected' }]);
   });
 
   it('leaves room for a new panic, however often it has panicked', () => {
@@ -179,6 +174,11 @@ describe('a known issue', () => {
       violations: [{ ...divergence, cause: { issue: 'etcd-18055' } }],
     });
     expect(verdict).toMatchObject({ passed: false, violations: [], checks: [{ status: 'unknown' }] });
+  });
+
+  it('affects a tested release', () => {
+    const tested = [...testedReleases.values()].map(releaseOf);
+    expect(knownIssues.filter((issue) => !tested.some((each) => affects(issue, each)))).toEqual([]);
   });
 
   it('affects a later minor version only if it has no fix', () => {
@@ -202,23 +202,6 @@ it('takes a progress response for early only if its request preceded a newer wat
   expect([receive(5, { created: true }), receive(5, { watch_id: -1 }), receive(5, { watch_id: -1 })]).toEqual(
     [false, true, false],
   );
-});
-
-it('takes from a future watch only early progress, and the events between a snapshot and its start', () => {
-  const snapshots: number[] = [];
-  const stream = new FutureWatches(() => snapshots);
-  const receive = (revision: number, revisions: number[] = [], created = false) => {
-    const events = revisions.map((each) => ({
-      kv: { mod_revision: each },
-    })) as unknown as WatchResponse['events'];
-    const response = { ...zeroMessage(watchResponse), header: revisionHeader(revision), created, events };
-    return stream.withoutPremature(response)?.events.map(({ kv }) => kv.mod_revision);
-  };
-  stream.onRequest({ kind: 'create', create: { key, start_revision: 9 } }, 0);
-  receive(3, [], true);
-  expect([receive(2), receive(5), receive(8), receive(9, [8, 9])]).toEqual([[], undefined, [], [8, 9]]);
-  snapshots.push(6);
-  expect([receive(9, [6, 8, 9]), receive(8, [8])]).toEqual([[6, 9], undefined]);
 });
 
 function describeReleases({ releases }: KnownIssue): string {
@@ -250,7 +233,8 @@ describe('the documents (DETCD_UPDATE=1 regenerates them)', () => {
 
   it('have a scoreboard whose releases agree with the known issues', () => {
     for (const { name, affected, fixed } of rows.filter(({ revert }) => revert === undefined)) {
-      const issue = knownIssues.find(({ id }) => id === `etcd-${Number.parseInt(name, 10)}`) as KnownIssue;
+      const issue = knownIssues.find(({ id }) => id === `etcd-${Number.parseInt(name, 10)}`);
+      if (issue === undefined) continue;
       const has = (version: string | null): boolean => version !== null && affects(issue, releaseOf(version));
       expect([name, has(affected), has(fixed)]).toEqual([name, true, false]);
     }

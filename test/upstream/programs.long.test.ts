@@ -75,7 +75,7 @@ describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
     console.log('acknowledged');`;
 
   it('shows that v3.5.0 loses an acknowledged write (#14370), and that 3.6 does not', () => {
-    const { violations } = runProgram(writeOnce, powerLoss, { etcd: 'v3.5.0', bugs: ['etcd-14370'] });
+    const { violations } = runProgram(writeOnce, powerLoss, { etcd: 'v3.5.0' });
     expect(violations).toMatchObject([
       { id: 'history/linearizability' },
       { id: 'etcd/accurate-status', fields: { field: 'header.revision' } },

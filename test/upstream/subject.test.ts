@@ -30,20 +30,14 @@ it.each([
 });
 
 it.each([
-  { id: 'etcd/progress', name: 'defragment', isFull: true, needs: [], isSetAside: true },
-  { id: 'etcd/progress', name: 'defragment' },
-  { id: 'etcd/progress', name: 'txn', isFull: true },
-  { id: 'etcd/hash-kv', name: 'defragment', isFull: true },
-  { id: 'scenario/check', name: 'txn', isSetAside: true },
-  { id: 'scenario/check', name: 'txn', needs: [] },
-  { id: 'scenario/check', name: 'txn', atNs: 1 },
-])('sets a violation aside only if the omission may be its cause: %j', (row) => {
-  const { id, name, needs, atNs = 9, isFull = false, isSetAside = false } = row;
+  { atNs: 9, isSetAside: true },
+  { atNs: 9, needs: [], isSetAside: false },
+  { atNs: 1, isSetAside: false },
+])('sets a violation aside only if the omission may be its cause: %j', ({ needs, atNs, isSetAside }) => {
   const outcome = outcomeOf(needs, (subject) => {
-    for (const isAvoided of [true, false]) subject.onRequest(name, isAvoided, 5);
-    const violation = createViolation({ id }, verbatim('sample'), atNs);
-    const { cause } = subject.setAside(violation, { isOfEtcd: id !== 'scenario/check', isFull });
-    expect(cause).toEqual(isSetAside ? { leftOut: name } : undefined);
+    for (const isAvoided of [true, false]) subject.onRequest('txn', isAvoided, 5);
+    const { cause } = subject.setAside(createViolation({ id: 'scenario/check' }, verbatim('sample'), atNs));
+    expect(cause).toEqual(isSetAside ? { leftOut: 'txn' } : undefined);
   });
   expect(outcome).toBe(isSetAside ? 'inconclusive' : 'passed');
 });

@@ -85,8 +85,8 @@ export interface EtcdOptions extends MemberSettings {
    */
   readonly builtInOnly?: string;
   /**
-   * The settings, and the kinds of faults and requests, that the scenario is about, such as `catchUpEntries`,
-   * `diskStall` or `defragment`. A run on upstream etcd that leaves one out is inconclusive. The default is
+   * The settings, and the kinds of faults and requests, that the scenario is about, such as `pageBytes`,
+   * `failpoint` or `txn`. A run on upstream etcd that leaves one out is inconclusive. The default is
    * every setting, every fault of the nemesis script, and every kind of request that is left out entirely.
    */
   readonly needs?: readonly string[];

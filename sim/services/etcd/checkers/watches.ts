@@ -152,11 +152,6 @@ export interface WatchViolation extends ViolationMessage {
   /** The revision of the wrong or missing event. */
   readonly revision: number;
   readonly key: string | null;
-  /**
-   * Set if the watch never received the change that was due at `revision`: the lowest revision whose
-   * compaction can remove that change. It is its own for a delete, and otherwise that of the key's next one.
-   */
-  readonly obsoleteAt?: number;
 }
 
 const notLookedUp = -2;
@@ -298,17 +293,11 @@ class WatchReader {
       watch.client === undefined
         ? msg('watch/id', 'watch {id}', { id: watch.id })
         : msg('watch/id-and-client', 'watch {id} of {client}', { id: watch.id, client: watch.client });
-    const due = this.due();
-    const isMissed =
-      key !== null &&
-      this.changes?.revision[due] === revision &&
-      this.comesLater(revision, this.formatter.keyOf(due)) === null;
     const finding: ViolationMessage = what({
       watch: msg('watch/description', '{watch} on {range}{since}', { watch: watchName, range, since }),
       time: time(this.atNs),
     });
     this.violation ??= {
-      ...(isMissed && { obsoleteAt: obsoleteAt(due, this.changes) }),
       guarantee,
       watch: watch.id,
       ...finding,
@@ -684,11 +673,6 @@ class WatchReader {
       ),
     );
   }
-}
-
-function obsoleteAt(change: number, { create, key, ofKey, revision }: Changes): number {
-  const end = create[change] === 0 ? change : ofKey[key[change] as number]?.find((each) => each > change);
-  return revision[end ?? -1] ?? Number.MAX_SAFE_INTEGER;
 }
 
 const linesMax = 12;

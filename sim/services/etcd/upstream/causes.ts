@@ -2,7 +2,6 @@
  * Recognizes the known issues that a run cannot avoid. Each matcher ties the lease, watch or member of one
  * violation to a recorded fact of the issue's cause. docs/reference/upstream-findings.md explains the causes.
  */
-import { errors } from '../../../../core/api/errors.ts';
 import { hasWritten } from '../checkers/store/writes.ts';
 import { basename } from 'node:path/posix';
 import { type RaftRequest, readRaftEntry } from '../../../../core/api/raft_request.ts';
@@ -19,7 +18,7 @@ import {
 import type { WatchViolation } from '../checkers/watches.ts';
 import type { CallHistory, RecordedCall, RecordedWatch } from '../clients/call_history.ts';
 import type { Timing } from '../invariants/timing.ts';
-import type { Evidence, ProcessEvidence, TimedEntry } from './evidence.ts';
+import type { Evidence, ProcessEvidence } from './evidence.ts';
 
 /** The record of a run. */
 export interface RunRecord {
@@ -47,55 +46,26 @@ function panicked({ id, fields: { member, text }, atNs }: Violation, error: RegE
 /** The names of snapshot files and WAL segments begin with a hexadecimal number. */
 const numberOf = (path: unknown): number => Number.parseInt(basename(String(path)), 16);
 
-const lackedIndex = (member: ProcessEvidence | undefined): unknown =>
-  member?.logged('lacksFile').at(-1)?.['snapshot-index'];
-
-const isFileOf = (index: unknown, path: unknown): boolean =>
-  String(path).endsWith('.snap.db') && numberOf(path) === index;
-
 /** The member removed the missing file itself, after it had received a later snapshot. */
 export const supersededSnapshot: Matcher = (violation, { evidence }) => {
   const member = panicked(violation, /^failed to open snapshot backend: failed to find/, evidence);
-  const index = lackedIndex(member);
+  const index = member?.logged('lacksFile').at(-1)?.['snapshot-index'];
   const later = member?.logged('savedFile').find(({ path }) => numberOf(path) > Number(index));
-  const removal = member?.logged('removedFile').find(({ path }) => isFileOf(index, path));
+  const removal = member
+    ?.logged('removedFile')
+    .find(({ path }) => String(path).endsWith('.snap.db') && numberOf(path) === index);
   return later !== undefined && removal !== undefined && later.ns <= removal.ns;
-};
-
-/** The member had saved the missing file and never removed it, but it was gone after the next power loss. */
-export const unsyncedSnapshot: Matcher = (violation, { evidence }) => {
-  const member = panicked(violation, /^failed to recover v3 backend from snapshot: failed to find/, evidence);
-  const isIt = (path: unknown): boolean => isFileOf(lackedIndex(member), path);
-  const find = (topic: 'savedFile' | 'removedFile') =>
-    evidence.processes
-      .flatMap((each) => (each.machine === member?.machine ? each.logged(topic) : []))
-      .findLast(({ path }) => isIt(path));
-  const savedNs = find('savedFile')?.ns ?? Infinity;
-  const loss = evidence.powerLosses.find(({ machine, ns }) => machine === member?.machine && ns >= savedNs);
-  return (
-    loss !== undefined &&
-    loss.ns <= violation.atNs &&
-    !loss.after.some(isIt) &&
-    find('removedFile') === undefined
-  );
 };
 
 /** A power loss brought back a segment that the member had removed, but not the next one. */
 export const partlyUndonePurge: Matcher = (violation, { evidence }) => {
   const member = panicked(violation, /crc mismatch/, evidence);
-  const segmentsOf = (names: readonly string[]) =>
-    names.filter((name) => name.endsWith('.wal')).map(numberOf);
   return evidence.powerLosses.some(({ machine, ns, before, after }) => {
-    const [oldest, left] = [Math.min(...segmentsOf(before)), segmentsOf(after)];
+    const [oldest, left] = [Math.min(...before.map(numberOf)), after.map(numberOf)];
     const hasGap = left.some((each) => each + 1 < oldest && !left.includes(each + 1));
     return machine === member?.machine && ns <= violation.atNs && hasGap;
   });
 };
-
-/** The panic names its cause: only a read-only txn runs with its client's context. */
-export const canceledTxn: Matcher = (violation, { evidence }) =>
-  panicked(violation, /^unexpected error during txn: context (?:canceled|deadline exceeded)/, evidence) !==
-  undefined;
 
 // --- Leases
 
@@ -105,10 +75,7 @@ const leaseOf = ({ fields: { lease } }: Violation): bigint =>
 const callOf = (id: number | undefined, { history }: RunRecord): RecordedCall | undefined =>
   history.calls.find((call) => call.id === id);
 
-const entriesWith = (
-  entries: { values(): Iterable<TimedEntry> },
-  isWanted: (request: RaftRequest) => boolean,
-) =>
+const entriesWith = ({ entries }: Evidence, isWanted: (request: RaftRequest) => boolean) =>
   [...entries.values()].flatMap(({ type, data, ...place }) => {
     const entry = type === EntryType.normal ? readRaftEntry(data) : null;
     return entry?.kind === 'v3' && isWanted(entry.request) ? { ...place, request: entry.request } : [];
@@ -127,8 +94,8 @@ const isRevokeOf =
   (request: RaftRequest): boolean =>
     request.kind === 'lease_revoke' && request.lease_revoke.ID === lease;
 
-const grantOf = (lease: bigint, { entries }: Evidence) =>
-  entriesWith(entries, (request) => request.kind === 'lease_grant' && request.lease_grant.ID === lease)[0];
+const grantOf = (lease: bigint, evidence: Evidence) =>
+  entriesWith(evidence, (request) => request.kind === 'lease_grant' && request.lease_grant.ID === lease)[0];
 
 const renewalsOf = (lease: bigint, { history }: RunRecord): RecordedCall[] =>
   history.calls.filter(
@@ -136,9 +103,9 @@ const renewalsOf = (lease: bigint, { history }: RunRecord): RecordedCall[] =>
   );
 
 /** A checkpoint without a remaining TTL clears the one before it. */
-const checkpointsOf = (lease: bigint, clears: boolean, { entries }: Evidence) =>
+const checkpointsOf = (lease: bigint, clears: boolean, evidence: Evidence) =>
   entriesWith(
-    entries,
+    evidence,
     (request) =>
       request.kind === 'lease_checkpoint' &&
       request.lease_checkpoint.checkpoints.some(
@@ -172,7 +139,7 @@ export const checkpointDuringRenewal = ofRenewal((lease, { callNs, returnNs }, {
 /** The lease ran out while this renewal, or one before it, waited for the clearing of its checkpoint. */
 export const expiryDuringRenewal = ofRenewal((lease, { callNs, returnNs }, run) => {
   const { evidence } = run;
-  const [grant, [revoke]] = [grantOf(lease, evidence), entriesWith(evidence.entries, isRevokeOf(lease))];
+  const [grant, [revoke]] = [grantOf(lease, evidence), entriesWith(evidence, isRevokeOf(lease))];
   if (grant?.request.kind !== 'lease_grant' || revoke === undefined) return false;
   const clearedNs =
     checkpointsOf(lease, true, evidence).findLast(({ index }) => index < revoke.index)?.writtenNs ?? -1;
@@ -189,43 +156,30 @@ export const expiryDuringRenewal = ofRenewal((lease, { callNs, returnNs }, run) 
   );
 });
 
-/** A former leader sent the revocation, and had applied nothing of its successor's by the renewal. */
-export const revokeByStalledLeader = ofRenewal((lease, { callNs }, { evidence: { processes, entries } }) =>
-  processes.some((member) =>
-    entriesWith(member.forwarded, isRevokeOf(lease)).some(({ writtenNs }) => {
-      const deposedNs = member.led.findLast(({ toNs }) => toNs <= writtenNs)?.toNs ?? Infinity;
-      const next = [...entries.values()].find((entry) => entry.writtenNs >= deposedNs);
-      return next !== undefined && isPending(member, next.index, callNs);
-    }),
-  ),
-);
-
 /**
- * The leader had not applied the grant when it was asked to renew the lease. With `needsBacklog`, the
- * entries up to the grant must also have exceeded one batch, because the leader waits for that much.
+ * The leader had not applied the grant when it was asked to renew the lease. The entries up to the grant must
+ * also have exceeded one batch, because the leader waits for that much.
  */
-export const unappliedGrant =
-  ({ needsBacklog }: { readonly needsBacklog: boolean }): Matcher =>
-  (violation, run) => {
-    const { evidence } = run;
-    const call = violation.id === 'lease/no-early-expiry' ? callOf(violation.operations[1], run) : undefined;
-    if (call?.request.kind !== 'lease_keep_alive') return false;
-    const grant = grantOf(leaseOf(violation), evidence);
-    const isBehind = (leader: ProcessEvidence): boolean => {
-      if (grant === undefined || !isPending(leader, grant.index, call.callNs)) return false;
-      const backlog = [...evidence.entries.values()].filter(
-        ({ index }) => index <= grant.index && isPending(leader, index, grant.writtenNs),
-      );
-      return !needsBacklog || (backlog.length > 1 && entriesBytes(backlog) > evidence.batchBytesMax);
-    };
-    return evidence.leadersWithin(call.callNs, call.returnNs).some(isBehind) && forgetOutcome(call);
+export const unappliedGrant: Matcher = (violation, run) => {
+  const { evidence } = run;
+  const call = violation.id === 'lease/no-early-expiry' ? callOf(violation.operations[1], run) : undefined;
+  if (call?.request.kind !== 'lease_keep_alive') return false;
+  const grant = grantOf(leaseOf(violation), evidence);
+  const isBehind = (leader: ProcessEvidence): boolean => {
+    if (grant === undefined || !isPending(leader, grant.index, call.callNs)) return false;
+    const backlog = [...evidence.entries.values()].filter(
+      ({ index }) => index <= grant.index && isPending(leader, index, grant.writtenNs),
+    );
+    return backlog.length > 1 && entriesBytes(backlog) > evidence.batchBytesMax;
   };
+  return evidence.leadersWithin(call.callNs, call.returnNs).some(isBehind) && forgetOutcome(call);
+};
 
 /** Raft dropped the revocation of this lease, and the retry was not overdue. */
 export const droppedRevoke: Matcher = (violation, { evidence, timing }) => {
   if (violation.id !== 'lease/holder-sees-expiry') return false;
   const lease = leaseOf(violation);
-  const [retry] = entriesWith(evidence.entries, isRevokeOf(lease));
+  const [retry] = entriesWith(evidence, isRevokeOf(lease));
   return evidence.processes.some((leader) =>
     leader.logged('failedRevoke').some(({ ns, error, 'lease-id': id }) => {
       // A successor starts the lease's TTL again, and must revoke it in the end.
@@ -253,21 +207,6 @@ export const blockedJoin: Matcher = ({ id, atNs, fields: { ms } }, { evidence })
       each.startNs <= atNs &&
       atNs - Number(ms) * nsPerMs <= (each.logged('serves')[0]?.ns ?? each.endNs),
   );
-
-// --- Permissions
-
-/** The member served one of the RPCs that these releases leave open to clients without a user. */
-export const openRpc: Matcher = ({ id, fields: { accepted, error } }) =>
-  id === 'api/permissions' && error === errors.userEmpty.message && openRpcs.includes(accepted);
-
-const openRpcs: readonly unknown[] = [
-  'member_list',
-  'lease_grant',
-  'lease_keep_alive',
-  'lease_leases',
-  'alarm',
-  'compact',
-];
 
 // --- Watches
 
@@ -341,49 +280,18 @@ export const writeDuringCreation = ofWatch((watch, { guarantee, revision }, run)
   );
 });
 
-/** Returns the revisions of the snapshots under a watch, if the violation is its cancellation. */
-function snapshotsBeforeCancel(watch: RecordedWatch, found: WatchViolation, evidence: Evidence): number[] {
-  const last = watch.responses.at(-1);
-  return last !== undefined && found.key === null && last.response.compact_revision === found.revision
-    ? (senderOf(last, evidence)?.restoredRevisions(watch.callNs, last.ns) ?? [])
-    : [];
-}
-
 /** Only progress had taken the watch past the compaction, and its member then installed a snapshot. */
 export const snapshotUnderIdleWatch = ofWatch((watch, found, { evidence }) => {
   const revisionAt = (at: number): number => watch.responses.at(at)?.response.header.revision ?? 0;
   const start = startRevisionOf(watch.request) || revisionAt(0) + 1;
   const [next, progress] = [Math.max(start, (revisionsOf(watch).at(-1) ?? 0) + 1), revisionAt(-2)];
+  const last = watch.responses.at(-1);
+  if (last === undefined || found.key !== null || last.response.compact_revision !== found.revision)
+    return false;
+  const snapshots = senderOf(last, evidence)?.restoredRevisions(watch.callNs, last.ns) ?? [];
   return (
     next < found.revision &&
     found.revision <= progress + 1 &&
-    snapshotsBeforeCancel(watch, found, evidence).some((revision) => revision >= progress)
+    snapshots.some((revision) => revision >= progress)
   );
-});
-
-/** One snapshot moved a watch on a future revision back, to a revision that a later one had compacted. */
-export const snapshotsUnderFutureWatch = ofWatch((watch, found, { evidence }) => {
-  const [first = 0, ...later] = snapshotsBeforeCancel(watch, found, evidence);
-  return later.length > 0 && first + 1 < found.revision && found.revision <= startRevisionOf(watch.request);
-});
-
-/** Returns the revisions of the compactions that could remove a missed change before it was missed. */
-function compactionsOf({ atNs, obsoleteAt = Infinity }: WatchViolation, evidence: Evidence): number[] {
-  return entriesWith(evidence.entries, () => true)
-    .flatMap(({ request, writtenNs }) =>
-      request.kind === 'compact' && writtenNs <= atNs ? request.compact.revision : [],
-    )
-    .filter((revision) => revision >= obsoleteAt);
-}
-
-/** The missing event is a delete, and the store had been compacted at exactly its revision. */
-export const compactedTombstone = ofWatch(
-  (watch, found, run) =>
-    compactionsOf(found, run.evidence).includes(found.revision) && startAt(watch, found.revision + 1, run),
-);
-
-/** A compaction had overtaken the watch, and removed the missing event. */
-export const overtakenWatch = ofWatch((watch, found, run) => {
-  const compacted = compactionsOf(found, run.evidence).findLast((revision) => revision > found.revision);
-  return compacted !== undefined && startAt(watch, compacted, run);
 });

@@ -86,18 +86,10 @@ export class GrpcTransport implements ClientTransport {
     const observer = new WatchStream(this.world.exchanges, { member, token }, () =>
       this.world.readsAtOnce(client),
     );
-    const { scheduler } = this.world;
-    const future = new FutureWatches(
-      (sinceNs) =>
-        this.issues.evidence.processAt(member, scheduler.nowNs)?.restoredRevisions(sinceNs, Infinity) ?? [],
-    );
     const call: WatchCall = this.channelOf(client).watch(member, token, window, {
-      onResponse: (sent) => {
-        observer.onResponse(sent);
-        if (progress.mayBeEarly(sent) && this.issues.avoids('earlyProgress')) return call.take(1);
-        const due = future.withoutPremature(sent);
-        const response = due !== sent && this.issues.avoids('futureWatch') ? due : sent;
-        if (response === null) return call.take(1);
+      onResponse: (response) => {
+        observer.onResponse(response);
+        if (progress.mayBeEarly(response) && this.issues.avoids('earlyProgress')) return call.take(1);
         if (response.fragment) this.world.onTrigger('fragment', member);
         this.world.journal?.add('watchResponse', member, { client, response });
         receive({ kind: 'response', response });
@@ -108,16 +100,7 @@ export class GrpcTransport implements ClientTransport {
         receive({ kind: 'closed', reason: 'connection lost' });
       },
     });
-    const send = (wanted: WatchRequest): void => {
-      const request = this.issues.onWatchRequest(wanted, this.userTokens.has(token));
-      if (wanted.kind !== 'cancel')
-        this.subject.onRequest(
-          wanted.kind === 'create' ? 'watch' : 'progress',
-          request !== wanted,
-          scheduler.nowNs,
-        );
-      if (request === null) return;
-      future.onRequest(request, scheduler.nowNs);
+    const send = (request: WatchRequest): void => {
       progress.onRequest(request);
       observer.onRequest(request);
       call.send(request);
@@ -167,50 +150,5 @@ export class StreamProgress {
     if (created) this.newest = { requests: this.creations.shift() ?? 0, revision };
     if (created || canceled || id !== -1) return false;
     return ++this.responses <= this.newest.requests && revision <= this.newest.revision;
-  }
-}
-
-/** Follows the watches of a stream whose start revision their member had not reached when it created them. */
-export class FutureWatches {
-  /** By watch id. `createdAt` is the member's revision in the confirmation. */
-  private readonly watches = new Map<number, { start: number; sinceNs: number; createdAt: number }>();
-  private readonly snapshotsSince: (ns: number) => readonly number[];
-
-  /** `snapshotsSince` returns the revisions of the snapshots that the member has installed. */
-  constructor(snapshotsSince: (ns: number) => readonly number[]) {
-    this.snapshotsSince = snapshotsSince;
-  }
-
-  onRequest(request: WatchRequest, sinceNs: number): void {
-    if (request.kind === 'cancel') this.watches.delete(request.cancel.watch_id);
-    if (request.kind !== 'create') return;
-    const { watch_id: id = 0, start_revision: start = 0 } = request.create;
-    this.watches.set(id, { start, sinceNs, createdAt: Infinity });
-  }
-
-  /**
-   * Returns a response without what #20221 adds, or null if nothing is left. That is the progress of a member
-   * that is still behind a start, and the events between a snapshot and the start.
-   */
-  withoutPremature(response: WatchResponse): WatchResponse | null {
-    const { watch_id: id, created, canceled, events, header } = response;
-    const watch = this.watches.get(id);
-    if (canceled) this.watches.delete(id);
-    if (created && watch !== undefined) watch.createdAt = header.revision;
-    if (created || canceled) return response;
-    if (events.length === 0) {
-      const isPremature = [...this.watches].some(
-        ([each, { start, createdAt }]) =>
-          (id === -1 || id === each) && createdAt <= header.revision && header.revision < start - 1,
-      );
-      return isPremature ? null : response;
-    }
-    if (watch === undefined) return response;
-    const due = events.filter(
-      ({ kv: { mod_revision: revision } }) =>
-        revision >= watch.start || !this.snapshotsSince(watch.sinceNs).some((each) => each < revision),
-    );
-    if (due.length === events.length) return response;
-    return due.length === 0 ? null : { ...response, events: due };
   }
 }

@@ -111,7 +111,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     this.traffic = new PeerTraffic(shared, world.invariants);
     this.faultContext = this.createFaultContext();
     const { evidence } = issues;
-    this.traffic.onEntry = (machine, entry) => evidence.onEntry(machine, entry, world.scheduler.nowNs);
+    this.traffic.onEntry = (entry) => evidence.onEntry(entry, world.scheduler.nowNs);
     evidence.machineOf = (id) => membership.machineOf(id);
     evidence.batchBytesMax =
       { ...options.knobs, ...options.member }.messageBytesMax ?? evidence.batchBytesMax;

@@ -26,7 +26,7 @@ const topics = new Map<string, string>(
 );
 
 /** An entry, with the time at which a member first sent or wrote it. */
-export type TimedEntry = Entry & { readonly writtenNs: number };
+type TimedEntry = Entry & { readonly writtenNs: number };
 
 /** The facts about one process of a member. */
 export class ProcessEvidence {
@@ -37,8 +37,6 @@ export class ProcessEvidence {
   endNs = Infinity;
   /** The periods in which it was the leader. */
   readonly led: { readonly fromNs: number; toNs: number }[] = [];
-  /** The proposals that it has sent to a leader. */
-  readonly forwarded: TimedEntry[] = [];
   /** By index: the time at which it began to apply the entry. */
   readonly appliedNs = new Map<number, number>();
   /** The index of the last entry that it has begun to apply, or of its snapshot. */
@@ -67,7 +65,7 @@ export class ProcessEvidence {
   }
 }
 
-/** A power loss, with the names of the WAL segments and snapshot files before and after it. */
+/** A power loss, with the names of the WAL segments before and after it. */
 interface PowerLoss extends Readonly<Record<'before' | 'after', readonly string[]>> {
   readonly machine: number;
   readonly ns: number;
@@ -85,9 +83,9 @@ export class Evidence {
   /** Returns the machine of a member id, or 0. */
   machineOf: (id: bigint) => number = () => 0;
 
-  onEntry(machine: number, entry: Entry, writtenNs: number): void {
-    if (entry.index === 0) this.processAt(machine, writtenNs)?.forwarded.push({ ...entry, writtenNs });
-    else if (entry.term > (this.entries.get(entry.index)?.term ?? 0))
+  /** A proposal that a follower forwards has the term 0, and is ignored. */
+  onEntry(entry: Entry, writtenNs: number): void {
+    if (entry.term > (this.entries.get(entry.index)?.term ?? 0))
       this.entries.set(entry.index, { ...entry, writtenNs });
   }
 

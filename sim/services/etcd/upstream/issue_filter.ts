@@ -5,16 +5,14 @@
  *     its trigger          is avoided, with a warning       is allowed, even if another bug shares it
  *     a matching failure   is named, and counted as known   is named, and fails the run
  *
- * Only the faults that detcd draws, settings and the requests of the workload's clients are avoided. A script
- * or a program does what it likes, and a failure after such a trigger fails the run, with a hint.
+ * Only the requests of the workload's clients are avoided. A program does what it likes, and a failure after
+ * such a trigger fails the run, with a hint.
  */
 import type { Permission } from '../../../../core/api/auth.ts';
 import { errors } from '../../../../core/api/errors.ts';
 import type { RangeRequest, RangeResponse, RequestOp, ResponseOp } from '../../../../core/api/kv.ts';
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
-import type { WatchRequest } from '../../../../core/api/watch.ts';
 import type { ByteString } from '../../../../core/base/bytes.ts';
-import { endOfKeys } from '../../../../core/client/keys.ts';
 import { msg } from '../../../base/message.ts';
 import type { CheckReport } from '../../../run/scenario/service.ts';
 import type { World } from '../../../run/world/world.ts';
@@ -30,9 +28,6 @@ import type { EtcdVersion } from './versions.ts';
 /** The response to a request that is avoided. A client neither retries it, nor takes it to have an effect. */
 export const avoidedResponse = errors.notCapable;
 
-/** An ordinary end of a range, after any key that a workload uses. */
-const beyondAllKeys = '\xff'.repeat(8) as ByteString;
-
 /** The known issues of one run. */
 export class IssueFilter {
   /** The entries that tolerate the violations which `identify` has matched. */
@@ -44,7 +39,7 @@ export class IssueFilter {
   private readonly grants = new Map<string, { readonly end: string; readonly type: string | number }[]>();
   /** The issues that some member has, in the order in which they are matched. */
   private readonly present: readonly KnownIssue[];
-  private readonly allowed: Set<IssueTrigger | undefined>;
+  private readonly allowed: ReadonlySet<IssueTrigger | undefined>;
   private readonly tolerated: readonly KnownIssue[];
   private readonly occurred = new Set<IssueTrigger | undefined>();
 
@@ -69,19 +64,8 @@ export class IssueFilter {
     }));
   }
 
-  /** Stops avoiding a trigger. Its issue is still tolerated. */
-  allow(trigger: IssueTrigger | undefined): void {
-    this.allowed.add(trigger);
-  }
-
-  /** Records a trigger that the user has named, and that is therefore not avoided. */
-  onTrigger(trigger: IssueTrigger | null): void {
-    if (trigger !== null) this.occurred.add(trigger);
-  }
-
   /** Whether the run must do without a trigger now. Otherwise the trigger counts as having occurred. */
-  avoids(trigger: IssueTrigger | null): boolean {
-    if (trigger === null) return false;
+  avoids(trigger: IssueTrigger): boolean {
     const issue = this.allowed.has(trigger)
       ? undefined
       : this.present.find((each) => each.trigger === trigger);
@@ -119,18 +103,6 @@ export class IssueFilter {
     return triggersOf(request, isUser).some((trigger) => this.avoids(trigger));
   }
 
-  /** Returns the request to send on a watch stream instead of this one, or null to send none. */
-  onWatchRequest(request: WatchRequest, isUser: boolean): WatchRequest | null {
-    if (request.kind === 'progress' && this.avoids('progressRequest')) return null;
-    // The member rejects an empty range in its turn, as a fixed release rejects the revision.
-    if (request.kind === 'create' && (request.create.start_revision ?? 0) < 0 && this.avoids('negativeWatch'))
-      return { kind: 'create', create: { ...request.create, key: beyondAllKeys, range_end: beyondAllKeys } };
-    const isOpen = request.kind === 'create' && request.create.range_end === endOfKeys;
-    return isOpen && isUser && this.avoids('openWatch')
-      ? { kind: 'create', create: { ...request.create, range_end: beyondAllKeys } }
-      : request;
-  }
-
   /** Removes what the release gets wrong: the leases in keys-only ranges, and duplicate permissions. */
   maskHistory({ calls, authCalls }: CallHistory): void {
     for (const { request, outcome } of authCalls)
@@ -157,10 +129,9 @@ export class IssueFilter {
 
   /** Adds the triggers that only the history shows. Call it only if programs may have sent some. */
   addTriggersOf({ watches, calls }: CallHistory): void {
-    if (watches.some(({ request }) => (request.start_revision ?? 0) < 0)) this.occurred.add('negativeWatch');
     const responses = watches.flatMap((watch) => watch.responses);
     if (responses.some(({ response }) => 'watch_id' in response && response.watch_id === -1))
-      this.occurred.add('progressRequest').add('earlyProgress');
+      this.occurred.add('earlyProgress');
     for (const { request, user, outcome } of calls) {
       const error = outcome?.status === 'fail' ? outcome.error : null;
       for (const trigger of triggersOf(request, user !== null && user.name !== 'root'))
@@ -241,19 +212,9 @@ const readErrors: ReadonlySet<unknown> = new Set([
   errors.permissionDenied,
 ]);
 
-const uncheckedKinds: ReadonlySet<string> = new Set([
-  'lease_keep_alive',
-  'lease_time_to_live',
-  'lease_leases',
-  'alarm',
-  'compact',
-]);
-
 function triggersOf(request: ClientRequest, isUser: boolean): IssueTrigger[] {
-  if (request.kind === 'defragment') return ['defragmentation'];
   if (request.kind === 'compact' && request.compact.revision === 0) return ['compactionAtZero'];
   if (request.kind === 'alarm' && typeof request.alarm.action === 'number') return ['unknownAlarmAction'];
-  if (isUser && uncheckedKinds.has(request.kind)) return ['uncheckedRequest'];
   const hasUnknownSort = operationsOf(request).some(
     (each) => each.kind === 'range' && typeof each.range.sort_target === 'number',
   );
@@ -268,14 +229,7 @@ function triggersOf(request: ClientRequest, isUser: boolean): IssueTrigger[] {
   const mayFail = outermost.some(
     (each) => each.kind === 'range' && (mayBeDenied(each.range) || (each.range.revision ?? 0) > 0),
   );
-  const isUnchecked = outermost.some(
-    (each) => each.kind === 'txn' || (each.kind === 'put' && (each.put.prev_kv === true || !!each.put.lease)),
-  );
-  return [
-    ...ofRanges,
-    ...(writes && mayFail ? (['failingTxnRead'] as const) : []),
-    ...(isUser && isUnchecked ? (['uncheckedTxn'] as const) : []),
-  ];
+  return writes && mayFail ? [...ofRanges, 'failingTxnRead'] : ofRanges;
 }
 
 function keysOnlyResponses(request: RequestOp | undefined, response: ResponseOp): RangeResponse[] {

@@ -1,31 +1,17 @@
 /**
- * The known bugs of upstream etcd, by release. docs/reference/upstream-findings.md describes them, and
- * issue_filter.ts applies them to a run.
+ * The known bugs of upstream etcd's tested releases (releases.ts). docs/reference/upstream-findings.md
+ * describes them, and issue_filter.ts applies them to a run. Delete an issue once all of them have its fix.
  *
  * A run avoids an issue's trigger if it can. A trigger excuses nothing: only a matcher does, which recognizes
- * the issue by its cause. An issue with neither fails a run like a new bug. Each range of releases comes from
- * the source of the first release that has the fix.
+ * the issue by its cause. An issue with neither fails a run like a new bug.
  */
 import * as causes from './causes.ts';
 
 /** The conditions that a run can avoid, each with what the run then does without. */
 export const triggers = {
-  stall: 'preemptions and sleeping failpoints',
-  soleVoterCrash: 'crashes and disk errors of the only voter',
-  diskStall: 'disk stalls',
-  flood: 'floods of proposals',
-  smallCatchUp: 'the setting catchUpEntries, and thus snapshots from the leader',
-  smallCompactionBatch: 'the setting compactionBatchLimit',
-  defragmentation: 'defragmentations',
-  progressRequest: 'progress requests',
   earlyProgress: 'progress responses that may be older than a watch',
-  negativeWatch: 'watches from a negative revision',
-  futureWatch: 'what a member sends to a watch before it reaches its start',
   lostSnapshot: 'the wait for a lost snapshot in the recovery phase',
   failingTxnRead: 'txns with a write and a read that can fail',
-  uncheckedRequest: 'the requests of users for leases, alarms and compactions',
-  uncheckedTxn: 'txns of users that nest txns, or put with a lease or prev_kv',
-  openWatch: 'the open ends of the ranges that users watch',
   unknownAlarmAction: 'alarm requests with an unknown action',
   unknownSortTarget: 'ranges with an unknown sort target',
   secondAlarmType: 'the activation of a second type of alarm',
@@ -67,24 +53,6 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: causes.supersededSnapshot,
   },
   {
-    id: 'etcd-14110',
-    title: 'A member panics if a client abandons a read-only txn',
-    releases: { 5: [0, 5] },
-    matches: causes.canceledTxn,
-  },
-  {
-    id: 'etcd-14382',
-    title: 'A member cannot restart after a snapshot that follows requests for the alarms',
-    releases: { 5: [3, 5] },
-    trigger: 'flood',
-  },
-  {
-    id: 'etcd-22340',
-    title: 'A power loss removes the file of a received snapshot',
-    releases: { 5: [0, 35], 6: [0, 15], 7: [0, 2] },
-    matches: causes.unsyncedSnapshot,
-  },
-  {
     id: 'etcd-purge-gap',
     title: 'A member cannot start if a power loss undoes only a part of a purge of its WAL',
     releases: everywhere,
@@ -94,7 +62,7 @@ export const knownIssues: readonly KnownIssue[] = [
     id: 'etcd-early-renewal',
     title: 'A leader with a slow disk does not find a new lease',
     releases: everywhere,
-    matches: causes.unappliedGrant({ needsBacklog: true }),
+    matches: causes.unappliedGrant,
   },
   {
     id: 'etcd-short-renewal',
@@ -107,39 +75,6 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'A renewal succeeds although its lease expired while it cleared a checkpoint',
     releases: everywhere,
     matches: causes.expiryDuringRenewal,
-  },
-  {
-    id: 'etcd-13675',
-    title: 'A leader renews a lease before it has applied the grant',
-    releases: { 5: [0, 3] },
-    matches: causes.unappliedGrant({ needsBacklog: false }),
-  },
-  {
-    id: 'etcd-15247',
-    title: 'A deposed leader whose disk has stalled revokes leases',
-    releases: { 5: [0, 13] },
-    trigger: 'diskStall',
-    // A slow sync or a sleeping failpoint can stall it too.
-    matches: causes.revokeByStalledLeader,
-  },
-  {
-    id: 'etcd-lease-permissions',
-    title: 'Requests for leases, alarms, compactions and the member list need no permission',
-    releases: { 5: [0, 28], 6: [0, 9] },
-    trigger: 'uncheckedRequest',
-    matches: causes.openRpc,
-  },
-  {
-    id: 'etcd-txn-permissions',
-    title: 'Parts of a txn are not checked for permissions (CVE-2026-33343 and its sequel)',
-    releases: { 5: [0, 30], 6: [0, 11] },
-    trigger: 'uncheckedTxn',
-  },
-  {
-    id: 'etcd-watch-permissions',
-    title: 'A watch without an end is checked only for its first key (GHSA-xg4h-6gfc-h4m8)',
-    releases: { 5: [0, 33], 6: [0, 14], 7: [0, 1] },
-    trigger: 'openWatch',
   },
   {
     id: 'etcd-alarm-action',
@@ -164,12 +99,6 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'A grant does not replace a permission if the role has another one with the same key',
     releases: everywhere,
     trigger: 'repeatedGrant',
-  },
-  {
-    id: 'etcd-20709',
-    title: 'A watch from a negative revision is accepted, and makes others miss events',
-    releases: { 5: [0, 24], 6: [0, 6] },
-    trigger: 'negativeWatch',
   },
   {
     id: 'etcd-late-confirmation',
@@ -238,94 +167,16 @@ export const knownIssues: readonly KnownIssue[] = [
     trigger: 'compactionAtZero',
   },
   {
-    id: 'etcd-15220',
-    title: 'A progress notification overtakes events',
-    releases: { 5: [0, 8] },
-    trigger: 'progressRequest',
-  },
-  {
     id: 'etcd-early-progress',
     title: 'Progress overtakes the events of a new watch',
     releases: everywhere,
     trigger: 'earlyProgress',
   },
   {
-    id: 'etcd-18089',
-    title: 'A watch misses a delete at the compacted revision',
-    releases: { 5: [0, 16] },
-    matches: causes.compactedTombstone,
-  },
-  {
-    id: 'etcd-19179',
-    title: 'A watch misses a delete at the compacted revision after a restart',
-    releases: { 5: [0, 18] },
-    trigger: 'smallCompactionBatch',
-  },
-  {
-    id: 'etcd-17529',
-    title: 'A slow watch misses compacted events',
-    releases: { 5: [0, 13] },
-    matches: causes.overtakenWatch,
-  },
-  {
-    id: 'etcd-15271',
-    title: 'A watch goes back in time after a snapshot',
-    releases: { 5: [0, 8] },
-    trigger: 'smallCatchUp',
-  },
-  {
-    id: 'etcd-20221',
-    title: 'A watch on a future revision receives earlier events or progress',
-    releases: { 5: [0, 22], 6: [0, 2] },
-    trigger: 'futureWatch',
-    matches: causes.snapshotsUnderFutureWatch,
-  },
-  {
     id: 'etcd-18667',
     title: 'A txn whose read fails is applied by the other members',
     releases: { 5: unfixed, 6: unfixed },
     trigger: 'failingTxnRead',
-  },
-  {
-    id: 'etcd-14571',
-    title: 'A member denies permitted requests after a snapshot',
-    releases: { 5: [5, 6] },
-    trigger: 'smallCatchUp',
-  },
-  {
-    id: 'etcd-14685',
-    title: 'A crash during a defragmentation applies entries twice',
-    releases: { 5: [0, 6] },
-    trigger: 'defragmentation',
-  },
-  {
-    id: 'etcd-20271',
-    title: 'A defragmentation replaces the database of a snapshot',
-    releases: { 5: [0, 23], 6: [0, 5] },
-    trigger: 'defragmentation',
-  },
-  {
-    id: 'etcd-17780',
-    title: 'A crash during a compaction lowers the revision',
-    releases: { 5: [0, 14] },
-    trigger: 'smallCompactionBatch',
-  },
-  {
-    id: 'etcd-14370',
-    title: 'A single member loses an acknowledged write in a crash',
-    releases: { 5: [0, 5] },
-    trigger: 'soleVoterCrash',
-  },
-  {
-    id: 'etcd-13766',
-    title: 'A member skips an entry after a crash',
-    releases: { 5: [0, 3] },
-    trigger: 'stall',
-  },
-  {
-    id: 'etcd-20418',
-    title: 'A paused leader serves a stale read',
-    releases: { 5: [0, 28], 6: [0, 9] },
   },
 ];
 

@@ -36,7 +36,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   knownPanic: Violation | null = null;
   /** The first error that etcd printed. It reports an invalid flag as plain text, or as a mere warning. */
   firstError: string | undefined;
-  private filesBeforeCrash: readonly string[] = [];
+  private segmentsBeforeCrash: readonly string[] = [];
   private readonly world: World;
   private readonly evidence: Evidence;
 
@@ -57,11 +57,11 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
 
   /** Whether its disk has a WAL, in which case a member restarts instead of joining. */
   get hasLog(): boolean {
-    return this.disk.list('member/wal').some((name) => name.endsWith('.wal'));
+    return this.listSegments().length > 0;
   }
 
-  private listFiles(): string[] {
-    return [...this.disk.list('member/wal'), ...this.disk.list('member/snap')];
+  private listSegments(): string[] {
+    return this.disk.list('member/wal').filter((name) => name.endsWith('.wal'));
   }
 
   hasBug(): boolean {
@@ -146,13 +146,13 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   }
 
   override crash(mode: CrashMode, cause: number): void {
-    this.filesBeforeCrash = this.listFiles();
+    this.segmentsBeforeCrash = this.listSegments();
     super.crash(mode, cause);
   }
 
   protected override onPowerLoss({ droppedSectors, tornFiles }: CrashOutcome): void {
     const { facts, scheduler } = this.world;
-    const files = { before: this.filesBeforeCrash, after: this.listFiles() };
+    const files = { before: this.segmentsBeforeCrash, after: this.listSegments() };
     this.evidence.powerLosses.push({ machine: this.number, ns: scheduler.nowNs, ...files });
     facts.crashes++;
     facts.droppedSectors += droppedSectors;

@@ -44,7 +44,7 @@ const peerPort = 2380;
 /** The peer traffic and the logs of one cluster. */
 export class PeerTraffic {
   /** Called with each entry that a member sends or writes to its WAL. */
-  onEntry: (machine: number, entry: Entry) => void = () => undefined;
+  onEntry: (entry: Entry) => void = () => undefined;
   private readonly invariants: PeerInvariants;
   private readonly ids = new SeenIds();
   private readonly connections = new WeakMap<TcpPath, PeerConnection>();
@@ -66,7 +66,7 @@ export class PeerTraffic {
     this.members.set(number, member);
     host.tcp.decoder = (sender, bytes) => this.decode(member, sender, bytes) ?? other?.(sender, bytes);
     host.files.onWrite = (path, offsetBytes, bytes) => {
-      for (const entry of member.onFileWrite(path, offsetBytes, bytes)) this.onEntry(number, entry);
+      for (const entry of member.onFileWrite(path, offsetBytes, bytes)) this.onEntry(entry);
     };
   }
 
@@ -102,7 +102,7 @@ export class PeerTraffic {
     const connection = getOrInsert(this.connections, path, () => new PeerConnection(this.ids));
     const found = connection.push(isAccepted ? 'server' : 'client', bytes);
     for (const { message } of found) {
-      for (const entry of messageEntries(message)) this.onEntry(local.machine, entry);
+      for (const entry of messageEntries(message)) this.onEntry(entry);
       member.onSend(remote.machine, message);
       this.invariants.onSend(local.machine, remote.machine, message);
     }

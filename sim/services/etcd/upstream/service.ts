@@ -3,7 +3,6 @@
  * and the history checkers are the same. What needs the internals of detcd's own etcd is reported as not
  * applicable: a check in the verdict, and a fault or a setting as a warning.
  */
-import { errors } from '../../../../core/api/errors.ts';
 import { requestKinds } from '../../../../core/api/rpcs.ts';
 import { failpointSites } from '../../../../core/server/config.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
@@ -19,7 +18,7 @@ import { type CheckResult, createViolation } from '../../../trace/violation.ts';
 import { type Script, until } from '../../../world/script.ts';
 import { createInstance, type EtcdInstance } from '../cluster/instance.ts';
 import { invariantGuarantees, type InvariantName } from '../invariants/invariants.ts';
-import { type ArmedFailpoint, effectOf, whyNoFailpoint } from '../faults/context.ts';
+import { type ArmedFailpoint, whyNoFailpoint } from '../faults/context.ts';
 import { type EtcdNemesis, type EtcdOptions, isEtcdService, whyOptionsNotOnUpstream } from '../service.ts';
 import type { WorldOptions } from '../state/world.ts';
 import { UpstreamCluster } from './cluster.ts';
@@ -27,7 +26,7 @@ import { armRepeatedly, familyOf, sitesOf } from './failpoints.ts';
 import { findSpelling, hasSetting } from './flags.ts';
 import { UpstreamInspector } from './inspector.ts';
 import { IssueFilter } from './issue_filter.ts';
-import { type IssueTrigger, knownIssues } from './known_issues.ts';
+import { knownIssues } from './known_issues.ts';
 import { afterOmission, Subject } from './subject.ts';
 import { buildEtcd, findVersion } from './versions.ts';
 import { type ClusterFlags, type GivenFlag, noteUnapplied } from '../state/flags.ts';
@@ -56,12 +55,6 @@ const internalIds: ReadonlySet<string> = new Set(
 );
 
 const issueIds: readonly string[] = knownIssues.map(({ id }) => id);
-
-/** The settings that some known issue needs. */
-const triggersBySetting: Readonly<Record<string, IssueTrigger>> = {
-  catchUpEntries: 'smallCatchUp',
-  compactionBatchLimit: 'smallCompactionBatch',
-};
 
 const needsInternals = msg('upstream/needs-internals', "it needs the memory of detcd's own etcd");
 const needsRoot = msg(
@@ -134,8 +127,6 @@ function createUpstreamInstance(
   const lacks = ({ name }: GivenFlag): boolean => builds.some((build) => !findSpelling(build, name));
   const upstreamFlags = flags.given.filter(({ appliedBy }) => appliedBy === 'upstream');
   noteUnapplied(world, flags, (flag) => upstreamFlags.includes(flag) && lacks(flag));
-  // An operator's flag describes a real cluster, so it stays even if it exposes a known issue.
-  for (const setting of Object.keys(flags.settings)) issues.allow(triggersBySetting[setting]);
   if (options.database !== undefined)
     world.warn(
       msg(
@@ -147,18 +138,17 @@ function createUpstreamInstance(
   const usable = <Settings extends object>(settings: Settings | undefined, isChosen: boolean): Settings =>
     Object.fromEntries(
       Object.entries(settings ?? {}).filter(([setting]) => {
-        const hasFlag = builds.every((build) => hasSetting(build, setting));
-        if (hasFlag && !issues.avoids(triggersBySetting[setting] ?? null)) return true;
-        if (isChosen) subject.leaveOut(setting, hasFlag ? 0 : undefined);
-        if (isChosen && !hasFlag)
-          world.warn(
-            msg(
-              'upstream/no-flag',
-              'the setting {setting} is not applicable: this version of upstream etcd has no flag for it',
-              { setting },
-            ),
-            { kind: 'leftOut' },
-          );
+        if (builds.every((build) => hasSetting(build, setting))) return true;
+        if (!isChosen) return false;
+        subject.leaveOut(setting);
+        world.warn(
+          msg(
+            'upstream/no-flag',
+            'the setting {setting} is not applicable: this version of upstream etcd has no flag for it',
+            { setting },
+          ),
+          { kind: 'leftOut' },
+        );
         return false;
       }),
     ) as Settings;
@@ -223,12 +213,8 @@ function createUpstreamInstance(
       if (hasPrograms) issues.addTriggersOf(history);
       const voters = processes.filter(({ number }) => cluster.world.roster.voters.includes(number));
       const identified = issues.identify(instance.identify?.(violation) ?? violation, run, voters);
-      if (identified.cause?.['issue'] !== undefined) return identified;
-      const last = history.calls.findLast(
-        ({ request, outcome }) => request.kind === 'put' && outcome !== null,
-      );
-      const isFull = last?.outcome?.status !== 'ok' && last?.outcome?.error === errors.noSpace;
-      return subject.setAside(identified, { isOfEtcd: ownIds.has(violation.id), isFull });
+      const isSettled = identified.cause?.['issue'] !== undefined || ownIds.has(violation.id);
+      return isSettled ? identified : subject.setAside(identified);
     },
     isReady,
     bootMsMax: cluster.world.timing.progressMs,
@@ -242,17 +228,10 @@ function createUpstreamInstance(
     },
     whyImpossible: (action) => instance.whyImpossible?.(action) ?? whyNotApplicable(cluster, action),
     avoids(action, isDrawn) {
-      const { nowNs } = world.scheduler;
-      const reason = whyNotApplicable(cluster, action);
-      // The recovery phase cuts the power of a member only if it could not recover otherwise.
-      const trigger = reason === undefined && nowNs < world.faultsEndNs ? triggerOf(cluster, action) : null;
-      if (!isDrawn) {
-        issues.onTrigger(trigger);
-        return false;
-      }
-      if (reason !== undefined) world.warn(reason, { kind: 'leftOut' });
-      else if (!issues.avoids(trigger)) return false;
-      if (isScripted) subject.leaveOut(action.kind, reason === undefined ? nowNs : undefined);
+      const reason = isDrawn ? whyNotApplicable(cluster, action) : undefined;
+      if (reason === undefined) return false;
+      world.warn(reason, { kind: 'leftOut' });
+      if (isScripted) subject.leaveOut(action.kind);
       return true;
     },
     dispose: () => releaseGoProcesses(world),
@@ -331,36 +310,18 @@ function* resetDuringPartitions({ network }: World, nemesis: EtcdNemesis): Scrip
   }
 }
 
-/** Returns the trigger of a known issue that a fault would be. */
-function triggerOf({ world, processes }: UpstreamCluster, action: AnyAction): IssueTrigger | null {
-  const {
-    kind,
-    member = 0,
-    forNs,
-  } = action as AnyAction & { readonly member?: number; readonly forNs?: number };
-  const effect = kind === 'failpoint' ? effectOf(action as AnyAction & ArmedFailpoint) : null;
-  if (processes[member - 1] === undefined) return null;
-  if (kind === 'maintain') return Reflect.get(action, 'task') === 'defragment' ? 'defragmentation' : null;
-  if (kind === 'diskStall' || kind === 'flood') return kind;
-  if (effect === 'sleep' || (kind === 'preempt' && forNs !== 0)) return 'stall';
-  const endsProcess = effect !== null || kind === 'crash' || kind === 'kill' || kind === 'diskFaults';
-  return endsProcess && world.roster.voters.length === 1 ? 'soleVoterCrash' : null;
-}
-
 function checkApplicable(
   { name, injector, parameters: { etcd, bugs = [] } }: ServiceContext,
   options: EtcdOptions,
 ): void {
   const names: readonly string[] = [
     ...requestKinds,
-    'watch',
-    'progress',
     ...Object.keys({ ...options, ...(options.knobs !== 'drawn' && options.knobs) }),
   ];
   const unknown = options.needs?.find((kind) => !names.includes(kind) && !injector.faults.find({ kind }));
   if (unknown !== undefined)
     throw new UsageError(
-      `machines.${name}: \`needs\` has "${unknown}". Name one of its settings, or a kind of fault or request, such as diskStall or defragment.`,
+      `machines.${name}: \`needs\` has "${unknown}". Name one of its settings, or a kind of fault or request, such as failpoint or txn.`,
     );
   const { upgrades: _, ...own } = options;
   const reason = bugs.some((bug) => !issueIds.includes(bug))

@@ -11,16 +11,13 @@ export const afterOmission: KnownFailure = {
   reason: 'it may follow from what the run left out to avoid a known issue',
 };
 
-/** The requests with which a client can end a NOSPACE alarm. */
-const remedies: readonly string[] = ['defragment', 'compact', 'alarm'];
-
 /** The settings, and the kinds of faults and requests, that one run's scenario has asked for itself. */
 export class Subject {
   private readonly world: Pick<World, 'warn'>;
   private readonly needs: readonly string[] | undefined;
   private readonly sent = new Set<string>();
   private readonly leftOut = new Set<string>();
-  /** By name: the time at which it was first left out for a known issue. */
+  /** By kind of request: the time at which one was first left out for a known issue. */
   private readonly avoidedNs = new Map<string, number>();
 
   constructor(world: Pick<World, 'warn'>, needs: readonly string[] | undefined) {
@@ -28,16 +25,15 @@ export class Subject {
     this.needs = needs;
   }
 
-  /** Records that something was left out: for a known issue at the time `avoidedNs`, or as not applicable. */
-  leaveOut(name: string, avoidedNs?: number): void {
+  /** Records that a setting, a fault or a request was left out. */
+  leaveOut(name: string): void {
     this.leftOut.add(name);
-    if (avoidedNs !== undefined && !this.avoidedNs.has(name)) this.avoidedNs.set(name, avoidedNs);
   }
 
   /** Records a request of the workload. A random workload keeps its subject without a few of its txns. */
   onRequest(kind: string, isAvoided: boolean, nowNs: number): void {
-    if (isAvoided) this.leaveOut(kind, nowNs);
-    else this.sent.add(kind);
+    (isAvoided ? this.leftOut : this.sent).add(kind);
+    if (isAvoided && !this.avoidedNs.has(kind)) this.avoidedNs.set(kind, nowNs);
   }
 
   /** Reports a lost subject. Call it at the end of the run. */
@@ -50,16 +46,11 @@ export class Subject {
         );
   }
 
-  /**
-   * Marks a violation that avoiding a known issue may have caused. Among etcd's own properties, that is only
-   * the progress of a database that `isFull`. The scenario's own may assume anything, unless it has `needs`.
-   */
-  setAside(violation: Violation, { isOfEtcd, isFull }: Record<'isOfEtcd' | 'isFull', boolean>): Violation {
+  /** Marks a violation of the scenario's own property, which may rely on any request unless it has `needs`. */
+  setAside(violation: Violation): Violation {
     const { id, atNs } = violation;
-    const mayCause = (name: string): boolean =>
-      isOfEtcd ? id === 'etcd/progress' && isFull && remedies.includes(name) : this.needs === undefined;
-    const [name] = [...this.avoidedNs].find(([each, ns]) => ns <= atNs && mayCause(each)) ?? [];
-    if (name === undefined) return violation;
+    const [name] = [...this.avoidedNs].find(([, ns]) => ns <= atNs) ?? [];
+    if (name === undefined || this.needs !== undefined) return violation;
     this.world.warn(
       msg('upstream/set-aside', '{id} cannot be decided without `{name}`: {violation}', {
         id,

@@ -5,6 +5,7 @@ import { isCaught, scenariosToSearch } from '../../../../scenarios/bugs/hunt.ts'
 import { injectedBugs } from '../../../../scenarios/bugs/registry.ts';
 import type * as Library from '../../../../sim/api/library.ts';
 import { hasGo } from '../../../../sim/runtimes/go/toolchain.ts';
+import { knownIssues } from '../../../../sim/services/etcd/upstream/known_issues.ts';
 import { writeCheckout } from '../../../../tools/scoreboard/checkout.mjs';
 import { rows } from '../../../../tools/scoreboard/rows.mjs';
 import { newPath } from '../../../../tools/verdict/measure.mjs';
@@ -37,7 +38,8 @@ export const upstream: BugSet = {
       async prepare({ checkout, from, simulate }) {
         if (!hasGo()) throw new MissingToolError('needs Go: see docs/reference/go.md');
         const issue = `etcd-${Number.parseInt(name, 10)}`;
-        const [version, bugs] = revert === undefined ? [affected, [issue]] : [newPath(), []];
+        const bugs = knownIssues.some(({ id }) => id === issue) ? [issue] : [];
+        const version = revert === undefined ? affected : newPath();
         if (revert !== undefined) writeCheckout(affected, revert, version);
         const { etcd }: typeof Library = await import(
           pathToFileURL(join(checkout, 'dist/program/library.js')).href
