@@ -233,7 +233,10 @@ function ofProperty(id: string): StructuredMessage | undefined {
       return msg('headline/membership-order', 'The member lists contradict the membership changes.');
     // Storage
     case 'storage/write-ahead':
-      return msg('headline/write-ahead', 'A member relied on log entries that were not safely on its disk.');
+      return msg(
+        'headline/write-ahead',
+        'A member relied on a vote or an entry that was not safely on its disk.',
+      );
     case 'storage/sync-on-start':
       return msg('headline/sync-on-start', 'A restarted member used its log before syncing it.');
     case 'storage/crash-recovery':

@@ -57,7 +57,7 @@ export const orderingGuarantees = {
   logFirst: {
     id: 'storage/write-ahead',
     guarantee:
-      'A member applies an entry only after it is durable on its own disk, and truncates a torn log tail before it continues (etcd: issue 14370, wal.Repair).',
+      'A member sends a vote or acknowledges an entry only after syncing it (Raft thesis 3.8). detcd’s own etcd also applies only synced entries, and truncates a torn log tail before it continues.',
   },
   syncedStart: {
     id: 'storage/sync-on-start',
@@ -442,12 +442,29 @@ export class OrderingInvariants {
     );
   }
 
-  /** Called when a member acknowledges an entry that it never passed to its WAL. */
-  onUnwrittenAcknowledged(member: number, index: number): void {
+  /** Called when a member acknowledges its log up to `index`, unless a later leader may have replaced it. */
+  onAcknowledgementSent(member: number, index: number, isDurable: boolean): void {
+    this.checkCounts.logFirst++;
+    if (isDurable) return;
     const description = msg(
-      'storage/acknowledges-unwritten',
-      '{member} acknowledges entry {index}, which it has not written to its log',
+      'storage/acknowledge-before-sync',
+      '{member} acknowledges entry {index} before it is durable in its own log',
       { member: this.nameOf(member), index },
+    );
+    this.report('logFirst', description, [member]);
+  }
+
+  /** Called when a member grants a vote, or requests votes and thereby votes for itself. */
+  onVoteSent(member: number, term: number, isDurable: boolean): void {
+    this.checkCounts.logFirst++;
+    if (isDurable) return;
+    const description = msg(
+      'storage/vote-before-sync',
+      '{member} votes in term {term} before that vote is durable in its own log',
+      {
+        member: this.nameOf(member),
+        term,
+      },
     );
     this.report('logFirst', description, [member]);
   }

@@ -79,8 +79,17 @@ interface LogState {
   durable: number;
   /** The index at which durable entries were last replaced, or 0. */
   replaced: number;
-  /** The pending syncs in start order, each with the last entry that it covers. */
-  readonly syncs: { readonly id: number; covers: number; lost: boolean; donePath: string | null }[];
+  /** The last term in which the member's hard state allows it no further vote, and the last durable one. */
+  votedTerm: number;
+  durableVotedTerm: number;
+  /** The pending syncs in start order, each with the last entry and the vote that it covers. */
+  readonly syncs: {
+    readonly id: number;
+    readonly votedTerm: number;
+    covers: number;
+    lost: boolean;
+    donePath: string | null;
+  }[];
   /**
    * The files whose last sync failed, or reported success without persisting the data. No further entry
    * counts as durable until each of these files is synced successfully.
@@ -108,6 +117,8 @@ export class DurableLogs {
       hasUnreportedWrite: false,
       durable: 0,
       replaced: 0,
+      votedTerm: 0,
+      durableVotedTerm: 0,
       syncs: [],
       lostPaths: new Set<string>(),
     }));
@@ -142,6 +153,16 @@ export class DurableLogs {
     log.hasUnreportedWrite = false;
   }
 
+  /** Called when a member writes the record of a snapshot. A leader's stands for the entries that it skips. */
+  onSnapshotRecord(member: number, index: number, term: number): void {
+    if (index > this.log(member).appended) this.onAppend(member, index, term);
+  }
+
+  /** Called when a member saves its term and its vote, which is 0 if it has none. */
+  onHardState(member: number, term: number, vote: number): void {
+    this.log(member).votedTerm = vote === 0 ? term - 1 : term;
+  }
+
   /**
    * Called when a durable snapshot at `index` replaces the log. Any entries after it, up to `lastIndex`,
    * arrived together with the snapshot and were synced with the snapshot's WAL record.
@@ -171,6 +192,8 @@ export class DurableLogs {
     log.written = log.appended;
     log.hasUnreportedWrite = false;
     log.syncs.length = 0;
+    // The member may have found its vote, and then repeats it without a write.
+    log.durableVotedTerm = Math.max(log.durableVotedTerm, log.votedTerm);
     // Forget failed syncs that no longer matter: all of them if the whole log is known to be durable, and
     // otherwise those of temporary segments. A temporary segment that was never renamed holds no entry and is
     // never synced again.
@@ -190,7 +213,7 @@ export class DurableLogs {
 
   onSyncStarted(member: number, id: number): void {
     const log = this.log(member);
-    log.syncs.push({ id, covers: log.written, lost: false, donePath: null });
+    log.syncs.push({ id, votedTerm: log.votedTerm, covers: log.written, lost: false, donePath: null });
   }
 
   /** Called when a sync will report success without persisting its data. */
@@ -211,15 +234,18 @@ export class DurableLogs {
   }
 
   private onNextDone(log: LogState): void {
-    const { covers, lost, donePath } = assertDefined(log.syncs.shift(), 'a completed sync');
+    const { covers, votedTerm, lost, donePath } = assertDefined(log.syncs.shift(), 'a completed sync');
     if (lost) log.lostPaths.add(donePath ?? '');
     else log.lostPaths.delete(donePath ?? '');
-    if (log.lostPaths.size === 0 && covers > log.durable) log.durable = covers;
+    if (log.lostPaths.size > 0) return;
+    log.durable = Math.max(log.durable, covers);
+    log.durableVotedTerm = votedTerm;
   }
 
   // --- Querying which disks durably hold an entry
 
-  holds(member: number, index: number, term: number): boolean {
+  /** The default `term` is that of the member's own entry at `index`. */
+  holds(member: number, index: number, term = this.logs[member]?.terms[index]): boolean {
     const log = this.logs[member];
     if (log === undefined) return false;
     if (index <= log.durable && (index <= log.snapshotIndex || log.terms[index] === term)) return true;
@@ -232,10 +258,9 @@ export class DurableLogs {
     return durable < replaced;
   }
 
-  /** Whether the member has passed this entry to its WAL, synced or not, or has a snapshot that covers it. */
-  hasAppended(member: number, index: number, term: number): boolean {
-    const log = this.log(member);
-    return index <= log.snapshotIndex || log.terms[index] === term;
+  /** Whether the member could not vote again in `term` after a power loss. */
+  holdsVote(member: number, term: number): boolean {
+    return term <= this.log(member).durableVotedTerm;
   }
 
   quorumHolds({ voters, outgoing }: Voters, index: number, term: number): boolean {

@@ -280,6 +280,21 @@ export const writeDuringCreation = ofWatch((watch, { guarantee, revision }, run)
   );
 });
 
+/**
+ * The member had the event before it confirmed the watch, and had not yet sent this watch any `prev_kv`. So it
+ * may have prepared the response before it noted that option.
+ */
+export const eventBeforeOptions = ofWatch((watch, { guarantee, revision }, run) => {
+  const [created, ...later] = watch.responses.map(({ response }) => response);
+  if (guarantee !== 'prevKv' || created?.created !== true) return false;
+  const at = later.findIndex(({ events }) => events?.some(({ kv }) => kv.mod_revision === revision));
+  const early = later.slice(0, at + 1).flatMap(({ events }) => events ?? []);
+  const last = early.at(-1)?.kv.mod_revision ?? Infinity;
+  return (
+    last <= created.header.revision && early.every((event) => !event.prev_kv) && startAt(watch, last + 1, run)
+  );
+});
+
 /** Only progress had taken the watch past the compaction, and its member then installed a snapshot. */
 export const snapshotUnderIdleWatch = ofWatch((watch, found, { evidence }) => {
   const revisionAt = (at: number): number => watch.responses.at(at)?.response.header.revision ?? 0;

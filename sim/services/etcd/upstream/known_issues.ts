@@ -107,6 +107,12 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: causes.writeDuringCreation,
   },
   {
+    id: 'etcd-missing-prev-kv',
+    title: 'The first events of a watch lack their prev_kv',
+    releases: everywhere,
+    matches: causes.eventBeforeOptions,
+  },
+  {
     id: 'etcd-18385',
     title: 'A second voter takes 7 s to join',
     releases: everywhere,

@@ -102,10 +102,8 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     const { world, number, failpoints } = this;
     const before = failpoints.fired.length;
     const failpoint = failpoints.reach(site);
-    if (site === 'beforeApplyOneEntryNormal' || site === 'beforeApplyOneConfChange') {
-      const { evidence } = this.latest as UpstreamMember;
-      evidence.appliedNs.set(++evidence.appliedIndex, world.scheduler.nowNs + (failpoint?.sleepNs ?? 0));
-    }
+    if (site === 'beforeApplyOneEntryNormal' || site === 'beforeApplyOneConfChange')
+      this.latest?.onApply(failpoint?.sleepNs ?? 0);
     if (failpoint === null) return 0;
     const { sleepNs, error, mode = this.disk.hasLied ? 'drop' : 'random' } = failpoint;
     failpoints.awakeNs = Math.max(failpoints.awakeNs, world.scheduler.nowNs + (sleepNs ?? 0));

@@ -86,6 +86,13 @@ export class UpstreamMember implements MemberState {
     return this.host.machine.number;
   }
 
+  /** Called at the failpoint before each apply, where the member then sleeps for `sleepNs`. */
+  onApply(sleepNs: number): void {
+    const { evidence, world } = this;
+    evidence.appliedNs.set(++evidence.appliedIndex, world.scheduler.nowNs + sleepNs);
+    this.traffic.onApply(this.number, this.term, evidence.appliedIndex, world.roster.voters);
+  }
+
   onLine(line: LogFields): void {
     const { world, membership, number } = this;
     const { msg: message, level, error } = line;
@@ -150,6 +157,7 @@ export class UpstreamMember implements MemberState {
       this.ready = true;
       this.recoveredCommit = Number(match[1]);
       this.evidence.appliedIndex = Number(match[2]);
+      this.traffic.onRecovered(number, Number(match[3]), this.recoveredCommit);
       this.trace(
         Kind.recovered,
         Number(match[3]) - Number(match[2]),

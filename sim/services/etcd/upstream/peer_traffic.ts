@@ -9,7 +9,11 @@
  *
  * A member's commit index is therefore a lower bound, and stays 0 in a cluster of one. Observing changes
  * nothing in the run.
+ *
+ * The records and syncs of the WAL also go to `DurableLogs`. A sync counts even if the disk lies or fails,
+ * and so does the log that a member finds at its start.
  */
+import { NodeIdTable } from '../../../../core/base/ids.ts';
 import { getOrInsert } from '../../../../core/base/maps.ts';
 import { ProtobufError, ProtobufReader } from '../../../../core/base/protobuf.ts';
 import type { Entry } from '../../../../core/raft/entry.ts';
@@ -27,8 +31,10 @@ import { ByteFeed, type FrameReader } from '../../../../core/raft/peer_streams.t
 import { readEntry } from '../../../../core/raft/wire.ts';
 import {
   frameLength,
+  hardStateCodec,
   lengthFieldBytes,
   parseRecord,
+  readSnapshotMark,
   RecordType,
 } from '../../../../core/storage/wal/record.ts';
 import type { ProcessHost } from '../../../run/machines/process.ts';
@@ -36,6 +42,7 @@ import type { World } from '../../../run/world/world.ts';
 import { Kind } from '../../../trace/kinds.ts';
 import type { CarriedMessage, ConnectionEnd, SegmentDecoder, TcpPath } from '../../../world/tcp_segment.ts';
 import type { Invariants } from '../invariants/invariants.ts';
+import type { Voters } from '../invariants/quorum_invariants.ts';
 import { PeerConnection, type PeerMessage, SeenIds } from './peer_connection.ts';
 import { PeerInvariants } from './peer_invariants.ts';
 
@@ -45,15 +52,27 @@ const peerPort = 2380;
 export class PeerTraffic {
   /** Called with each entry that a member sends or writes to its WAL. */
   onEntry: (entry: Entry) => void = () => undefined;
-  private readonly invariants: PeerInvariants;
+  private readonly invariants: Invariants;
+  private readonly peerInvariants: PeerInvariants;
   private readonly ids = new SeenIds();
   private readonly connections = new WeakMap<TcpPath, PeerConnection>();
   /** By machine: its latest process. */
   private readonly members = new Map<number, ObservedMember>();
+  /** The highest index that a member has applied, or has found committed at its start. */
+  private settledIndex = 0;
+  /** The voters over time. Those before the last change may have committed entries that follow it. */
+  private voters: Voters[] = [];
 
   /** Reports violations to `invariants`. */
   constructor(world: World, invariants: Invariants) {
-    this.invariants = new PeerInvariants(invariants, (machine) => world.nameOf(machine));
+    this.invariants = invariants;
+    this.peerInvariants = new PeerInvariants(invariants, (machine) => world.nameOf(machine));
+    // A member has one sync of its WAL at a time, so the syncs need no ids.
+    world.boundaries.listen(({ kind, machine, target }) => {
+      if (!target.endsWith('.wal') || !this.members.has(machine)) return;
+      if (kind === 'sync') invariants.logs.onSyncStarted(machine, 0);
+      else if (kind === 'synced') invariants.logs.onSyncDone(machine, 0, target, false);
+    });
   }
 
   /**
@@ -62,7 +81,7 @@ export class PeerTraffic {
    */
   attach(host: ProcessHost, other?: SegmentDecoder): void {
     const { number } = host.machine;
-    const member = new ObservedMember(host, this.members.get(number)?.log ?? []);
+    const member = new ObservedMember(host, this.invariants, this.members.get(number)?.log ?? []);
     this.members.set(number, member);
     host.tcp.decoder = (sender, bytes) => this.decode(member, sender, bytes) ?? other?.(sender, bytes);
     host.files.onWrite = (path, offsetBytes, bytes) => {
@@ -73,7 +92,29 @@ export class PeerTraffic {
   /** Forgets the logs and the messages so far, because a new cluster starts. */
   reset(): void {
     this.members.clear();
-    this.invariants.reset();
+    this.peerInvariants.reset();
+    this.settledIndex = 0;
+    this.voters = [];
+  }
+
+  /** Called when a starting member has read its WAL. */
+  onRecovered(machine: number, lastIndex: number, commitIndex: number): void {
+    this.invariants.logs.onRecovered(machine, lastIndex, [], true);
+    this.settledIndex = Math.max(this.settledIndex, commitIndex);
+  }
+
+  /**
+   * Called before a member applies an entry, which it must do before it responds to the entry's client. Checks
+   * that a quorum has synced the entry. The member itself need not be among them.
+   */
+  onApply(machine: number, memberTerm: number, index: number, voters: readonly number[]): void {
+    if (index <= this.settledIndex) return;
+    this.settledIndex = index;
+    if (String(voters) !== String(this.voters.at(-1)?.voters)) this.voters.push({ voters, outgoing: [] });
+    const [before, after = before] = this.voters.slice(-2) as [Voters, Voters?];
+    const term = this.logsByRecency().findLast((log) => index in log)?.[index]?.term ?? memberTerm;
+    // The entries of term 1 add the founding members, and are committed from the start.
+    if (term > 1) this.invariants.onQuorum(machine, index, term, before, after);
   }
 
   /** The highest index that the machine's latest process is known to have committed, or 0. */
@@ -91,9 +132,13 @@ export class PeerTraffic {
    * member skipped with a snapshot.
    */
   newestLog(): readonly Entry[] {
-    const logs = [...this.members.values()].map(({ log }) => log);
-    logs.sort((a, b) => (a.at(-1)?.term ?? 0) - (b.at(-1)?.term ?? 0) || a.length - b.length);
+    const logs = this.logsByRecency();
     return (Object.assign([], ...logs) as Entry[]).slice(0, logs.at(-1)?.length);
+  }
+
+  private logsByRecency(): Entry[][] {
+    const logs = [...this.members.values()].map(({ log }) => log);
+    return logs.sort((a, b) => (a.at(-1)?.term ?? 0) - (b.at(-1)?.term ?? 0) || a.length - b.length);
   }
 
   private decode(member: ObservedMember, sender: ConnectionEnd, bytes: Uint8Array) {
@@ -104,7 +149,7 @@ export class PeerTraffic {
     for (const { message } of found) {
       for (const entry of messageEntries(message)) this.onEntry(entry);
       member.onSend(remote.machine, message);
-      this.invariants.onSend(local.machine, remote.machine, message);
+      this.peerInvariants.onSend(local.machine, remote.machine, message);
     }
     return found.length === 0 ? undefined : found.map((each) => this.carried(remote.machine, each));
   }
@@ -140,6 +185,8 @@ class ObservedMember {
   /** The entries that the machine has written, by index. Its next process continues the list. */
   readonly log: Entry[];
   private readonly host: ProcessHost;
+  private readonly invariants: Invariants;
+  private readonly hardStates = hardStateCodec(new NodeIdTable());
   private voteTerm = 0;
   /** Its replication progress with the leader of the latest term. */
   private following = { term: 0, announced: 0, matched: 0 };
@@ -147,8 +194,9 @@ class ObservedMember {
   private wal: { readonly path: string; readonly feed: ByteFeed; end: number } | null = null;
   private written: Entry[] = [];
 
-  constructor(host: ProcessHost, log: Entry[]) {
+  constructor(host: ProcessHost, invariants: Invariants, log: Entry[]) {
     this.host = host;
+    this.invariants = invariants;
     this.log = log;
   }
 
@@ -159,9 +207,13 @@ class ObservedMember {
     else if (type === MessageType.app || type === MessageType.heartbeat) this.commit(message.commit);
     else if (type === MessageType.appResp || type === MessageType.heartbeatResp) {
       const { following } = this;
+      // A later leader may have replaced the entries while the acknowledgement waited.
       if (term !== following.term) return;
-      if (type === MessageType.appResp && !message.reject)
+      if (type === MessageType.appResp && !message.reject) {
+        const [{ logs, ordering }, { number }] = [this.invariants, this.host.machine];
+        ordering.onAcknowledgementSent(number, message.index, logs.holds(number, message.index));
         following.matched = Math.max(following.matched, message.index);
+      }
       this.commit(Math.min(following.announced, following.matched));
     }
   }
@@ -177,6 +229,8 @@ class ObservedMember {
   }
 
   private vote(term: number, candidate: number): void {
+    const [{ logs, ordering }, { number }] = [this.invariants, this.host.machine];
+    ordering.onVoteSent(number, term, logs.holdsVote(number, term));
     if (term <= this.voteTerm) return;
     this.voteTerm = term;
     this.trace(Kind.vote, term, candidate);
@@ -192,7 +246,7 @@ class ObservedMember {
   onFileWrite(path: string, offsetBytes: number, bytes: Uint8Array): readonly Entry[] {
     if (!path.endsWith('.wal')) return [];
     if (this.wal?.path !== path || this.wal.end !== offsetBytes)
-      this.wal = { path, end: offsetBytes, feed: new ByteFeed(readWal((entry) => this.written.push(entry))) };
+      this.wal = { path, end: offsetBytes, feed: new ByteFeed(readWal(this.onRecord)) };
     this.wal.end += bytes.length;
     this.wal.feed.push(new Uint8Array(bytes));
     const entries = this.written.splice(0);
@@ -208,23 +262,38 @@ class ObservedMember {
     return entries;
   }
 
+  private readonly onRecord = (type: number, reader: ProtobufReader): void => {
+    const [{ logs }, { number }] = [this.invariants, this.host.machine];
+    if (type === RecordType.state) {
+      const { term, vote } = this.hardStates.read(reader);
+      logs.onHardState(number, term, vote);
+    } else if (type === RecordType.entry) {
+      const entry = readEntry(reader);
+      this.written.push(entry);
+      logs.onAppend(number, entry.index, entry.term);
+    } else if (type === RecordType.snapshot) {
+      const { index, term } = readSnapshotMark(reader);
+      logs.onSnapshotRecord(number, index, term);
+    }
+    logs.onWrite(number);
+  };
+
   private trace(kind: number, ...values: [number, number, number?, number?]): void {
     const { world, machine } = this.host;
     world.trace.add(kind, machine.number, machine.cause, ...values);
   }
 }
 
-/** Parses WAL frames, and passes on the entries. It ends at the first thing that is not a record. */
-function* readWal(onEntry: (entry: Entry) => unknown): FrameReader {
+/** Parses WAL frames, and passes on the records. It ends at the first thing that is not a record. */
+function* readWal(onRecord: (type: number, reader: ProtobufReader) => void): FrameReader {
   for (;;) {
     const length = frameLength(yield lengthFieldBytes, 0);
     if (length <= 0) return;
     const frame = yield Math.ceil(length / lengthFieldBytes) * lengthFieldBytes;
     const record = parseRecord(frame, 0, length);
     if (record === null) return;
-    if (record.type !== RecordType.entry) continue;
     try {
-      onEntry(readEntry(new ProtobufReader(frame, record.dataStart, record.dataEnd)));
+      onRecord(record.type, new ProtobufReader(frame, record.dataStart, record.dataEnd));
     } catch (error) {
       if (error instanceof ProtobufError) return;
       throw error;

@@ -36,6 +36,8 @@ const observable: readonly InvariantName[] = [
   'electionSafety',
   'logMatching',
   'leaderCompleteness',
+  'quorumDurable',
+  'logFirst',
   'equalHashes',
   'noPanic',
   'attempts',

@@ -210,15 +210,28 @@ export class Observation implements MemberObserver {
   /** Called when the member acknowledges its log up to `index` to the leader of `leaderTerm`. */
   onAcknowledged(leaderTerm: number, index: number): void {
     this.onLogUsed('acknowledge');
-    const { member, number } = this.process;
+    const { member, number, disk } = this.process;
     // In a later term, the entry may have been replaced while the acknowledgement waited for the disk.
     const term = member?.term === leaderTerm ? member.termAt(index) : 0;
     const { logs, ordering } = this.world.invariants;
-    if (term > 0 && !logs.hasAppended(number, index, term)) ordering.onUnwrittenAcknowledged(number, index);
+    if (term > 0 && disk.faultsHit === 0)
+      ordering.onAcknowledgementSent(number, index, logs.holds(number, index, term));
+  }
+
+  /** Called when the member sends its vote for `candidate`, which may be itself. */
+  onVoteSent(term: number, candidate: number): void {
+    const { number, disk } = this.process;
+    const { invariants } = this.world;
+    invariants.onVoteGranted(number, term, candidate);
+    if (disk.faultsHit === 0)
+      invariants.ordering.onVoteSent(number, term, invariants.logs.holdsVote(number, term));
   }
 
   onReady(): void {
-    if (this.process.member !== null) this.traceRaftState(this.process.member);
+    const { member, number } = this.process;
+    if (member === null) return;
+    this.traceRaftState(member);
+    this.world.invariants.logs.onHardState(number, member.term, member.vote);
   }
 
   /**

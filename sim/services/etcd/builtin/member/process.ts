@@ -802,10 +802,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
         invariants.ordering.onAcknowledged(this.number, message.term, index);
     } else if (message.type === MessageType.voteResp && !messageReject(message)) {
       this.observation.onLogUsed('vote');
-      invariants.onVoteGranted(this.number, message.term, message.to);
+      this.observation.onVoteSent(message.term, message.to);
       invariants.ordering.onVoteOrPreVoteGranted(this.number, message.to, message.term);
     } else if (message.type === MessageType.vote) {
-      invariants.onVoteGranted(this.number, message.term, this.number);
+      this.observation.onVoteSent(message.term, this.number);
     } else if (message.type === MessageType.heartbeat) {
       this.heartbeatSentNs = this.world.scheduler.nowNs;
       invariants.ordering.onHeartbeat(this.number, message.term, message.context);
