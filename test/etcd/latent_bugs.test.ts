@@ -14,6 +14,7 @@ import type { Disk } from '../../core/ports.ts';
 import { MemoryStorage } from '../../core/raft/log.ts';
 import { type Message, MessageType } from '../../core/raft/message.ts';
 import { RawNode } from '../../core/raft/node.ts';
+import type { Ready } from '../../core/raft/ready.ts';
 import { LeaseClock } from '../../core/server/leases.ts';
 import { CorruptionChecker, MaintenanceRequests, VersionMonitor } from '../../core/server/maintenance.ts';
 import { Member } from '../../core/server/member.ts';
@@ -162,6 +163,20 @@ describe('the invariants detect a latent bug', () => {
       yield* nemesis.bounce(1, 10);
     });
     expect(found(3, { nemesis: bounced.nemesis })).toMatch(/^syncedStart: n1 applies an entry before/);
+  });
+
+  it.each([
+    ['votes in term', (ready: Ready) => ready.entries.length === 0],
+    ['acknowledges entry', (ready: Ready) => (ready.entries[0]?.term ?? 0) > 1],
+  ])('a member that %s without a sync', (action, skipsSync) => {
+    const { ready } = RawNode.prototype;
+    vi.spyOn(RawNode.prototype, 'ready').mockImplementation(function (this: RawNode) {
+      const result = ready.call(this);
+      return skipsSync(result) ? Object.assign(result, { mustSync: false }) : result;
+    });
+    expect(found(3, { machines: { etcd: etcd({ members: 3 }) } })).toMatch(
+      new RegExp(`^logFirst: n\\d ${action}`),
+    );
   });
 
   it('a snapshot that is not recorded in the WAL', () => {

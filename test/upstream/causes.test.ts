@@ -166,6 +166,14 @@ function slow(at: number, isSecondVoter = true, line = 'failed to get downgrade 
 
 const written = (options = {}) => new Sample().writes(options);
 const idle = (request = {}) => written().watch(1, { key: 'b', ...request }, 1, {}, cancel(4));
+const lacking = (revision: number) => ({
+  events: puts(revision).events.map((event) => ({ ...event, prev_kv: null })),
+});
+const complete = (revision: number) => ({
+  events: puts(revision).events.map((event) => ({ ...event, prev_kv: puts(revision - 1).events[0]?.kv })),
+});
+const withPrevKv = (confirmed: number, ...responses: object[]) =>
+  written().watch(10 * confirmed, { start_revision: 3, prev_kv: true }, confirmed, ...responses);
 
 /** By issue: a run with its cause, and runs that violate the same property for other reasons. */
 const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>]> = {
@@ -242,6 +250,13 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
       'an explicit start': () => written().watch(30, { start_revision: 4 }, 3, puts(3)),
     },
   ],
+  'etcd-missing-prev-kv': [
+    () => withPrevKv(3, lacking(3)),
+    {
+      'an event after the confirmation': () => withPrevKv(2, lacking(3)),
+      'an event after one with its prev_kv': () => withPrevKv(4, complete(3), lacking(4)),
+    },
+  ],
   'etcd-needless-cancel': [
     () => idle().restore(99, 6),
     {
@@ -277,6 +292,7 @@ it.each([
     'lease/no-early-expiry',
     () => renew(notFound(1), 6, 0).entry(1, 4, grant(6n)).entry(1, 5, grant(7n)),
   ],
+  ['etcd-missing-prev-kv', 'watch/prev-kv', () => withPrevKv(3, lacking(3), lacking(4))],
 ])('checks the rest of a watch or a lease after %s', (issue, id, create) => {
   const sample = create();
   const { violations } = filterOf(5, 37).checkPastKnown(sample.check, sample);

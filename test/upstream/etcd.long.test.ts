@@ -76,6 +76,16 @@ describe.runIf(hasGo)('upstream etcd', () => {
     expect(repairs).toBeGreaterThan(0);
   });
 
+  it.each([
+    [1, ['raft/commit-quorum']],
+    [3, ['raft/commit-quorum', 'storage/write-ahead']],
+  ])('fails without any fault if its %i members do not sync', (members, ids) => {
+    const machines = { etcd: etcd({ members, version: '3.6', flags: '--unsafe-no-fsync' }) };
+    const given = { machines, durationMs: 500, nemesis: { faults: [] } };
+    const { info } = runScenario({ scenario: loader.loadObject(given, 'etcd.long.test.ts'), seed: '1' });
+    expect([new Set(violatedIn(info)), info.summary.crashes]).toEqual([new Set(ids), 0]);
+  });
+
   it('gets the time to commit a backlog at one entry per round trip', () => {
     const scenario: EtcdScenario = {
       name: 'backlog',
@@ -98,6 +108,25 @@ describe.runIf(hasGo)('upstream etcd', () => {
     expect(
       violatedIn(runScenario({ scenario: loader.loadObject(scenario, 'etcd.long.test.ts'), seed: '1' }).info),
     ).toEqual([]);
+  });
+
+  it('gets the time to serve many watches, one at a time and in no fixed order', () => {
+    const scenario: EtcdScenario = {
+      name: 'queued-watches',
+      description: 'Many watches start from the first revision, right before the recovery phase.',
+      machines: { etcd: etcd({ members: 1, version: '3.6', watchersPerSync: 1, watchBatchRevisionsMax: 1 }) },
+      clients: 1,
+      durationMs: 2000,
+      nemesis: { faults: [] },
+      *workload(client) {
+        for (let n = 0; n < 5; n++) yield* client.put('key', `${n}`);
+        for (let n = 0; n < 150; n++) yield* client.etcd.watch({ key: bytes('key'), start_revision: 1 });
+        while (!client.over) yield* client.sleep(100);
+      },
+    };
+    const { info } = runScenario({ scenario: loader.loadObject(scenario, 'etcd.long.test.ts'), seed: '1' });
+    expect(violatedIn(info)).toEqual([]);
+    expect(info.summary.virtualNs).toBeGreaterThan(60e9);
   });
 
   it('says which checks and faults are not applicable', () => {

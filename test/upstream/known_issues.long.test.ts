@@ -120,6 +120,35 @@ describe.runIf(hasGo)('upstream etcd', () => {
     expect(result).toMatchObject(only('etcd-late-confirmation'));
   });
 
+  it('omits the prev_kv of a first event', () => {
+    const result = runWith(
+      { members: 1 },
+      {
+        clients: 4,
+        durationMs: 6000,
+        *workload(client) {
+          for (let count = 0; !client.over; count++) {
+            const put = yield* client.etcd.put(bytes('key'), bytes(String(count)));
+            if (client.number === 1 || put.status !== 'ok') continue;
+            const start = put.response.header.revision;
+            const watch = yield* client.etcd.watch({
+              key: bytes('key'),
+              start_revision: start,
+              prev_kv: true,
+            });
+            yield* watch.next(100);
+            yield* watch.cancel();
+          }
+        },
+        *nemesis(nemesis) {
+          nemesis.preempt(1, { oneIn: 50, stallMs: 10, forMs: 6000 });
+          yield* nemesis.sleep(1);
+        },
+      },
+    );
+    expect(result).toMatchObject(only('etcd-missing-prev-kv'));
+  });
+
   it('cancels an idle watch after a snapshot', () => {
     const result = runWith(
       { ...snapshots, watchProgressIntervalMs: 200 },

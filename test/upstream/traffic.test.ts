@@ -1,14 +1,14 @@
 /** Observing upstream members. The members here are scripted, and speak the protocol with detcd's encoders. */
 import { describe, expect, it } from 'vitest';
 import { bigEndian64, concatBytes } from '../../core/base/bytes.ts';
-import { NodeIdTable } from '../../core/base/ids.ts';
+import { nodeId, NodeIdTable } from '../../core/base/ids.ts';
 import { nsPerSecond } from '../../core/limits.ts';
 import { emptySnapshot, EntryType, makeEntry } from '../../core/raft/entry.ts';
 import { type Message, MessageType } from '../../core/raft/message.ts';
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { AppendEncoder, encodePeerMessage, MessageEncoder } from '../../core/raft/peer_streams.ts';
-import { encodeEntry } from '../../core/raft/wire.ts';
-import { FrameWriter, RecordType } from '../../core/storage/wal/record.ts';
+import { encodeEntry, encodeHardState, encodeWith } from '../../core/raft/wire.ts';
+import { FrameWriter, RecordType, writeSnapshotMark } from '../../core/storage/wal/record.ts';
 import type { ProcessHost } from '../../sim/run/machines/process.ts';
 import { ProcessMachine } from '../../sim/run/machines/process_machine.ts';
 import { tcpOf } from '../../sim/run/world/tcp_bridge.ts';
@@ -44,6 +44,24 @@ const append = (term: number, [index, logTerm]: [number, number], commit: number
 });
 const heartbeat = (term: number, commit = 0) => ({ type: MessageType.heartbeat, term, commit, context: '' });
 const grant = (term: number) => ({ type: MessageType.voteResp, term, reject: false });
+const ack = (term: number, index: number) => ({
+  type: MessageType.appResp,
+  term,
+  index,
+  logTerm: 0,
+  reject: false,
+  rejectHint: 0,
+});
+
+type WalRecord = readonly [RecordType, Uint8Array];
+const logged = (term: number, index: number): WalRecord => [
+  RecordType.entry,
+  encodeEntry(entry(term, index)),
+];
+const voted = (term: number, vote: number): WalRecord => [
+  RecordType.state,
+  encodeHardState({ term, vote: nodeId(vote), commit: 0 }),
+];
 const addressed = (from: number, to: number, fields: object): Message =>
   ({ ...fields, from: idOf(from), to: idOf(to) }) as Message;
 
@@ -144,7 +162,19 @@ function cluster() {
     events(kind).filter(([, , type = 0]) => type < messageTypeNames.length);
   const violations = () =>
     invariants.violations.map(({ invariant, description }) => ({ invariant, ...description }));
-  return { world, traffic, hosts, connect, write, send, events, raftEvents, violations };
+  /** Writes records to a new segment of a member's WAL, and returns a function that syncs them. */
+  const save = (member: number, ...records: WalRecord[]) => {
+    const frames = new FrameWriter(0);
+    for (const [type, data] of records) frames.append(type, data);
+    const { files } = hosts[member] as ProcessHost;
+    const file = files.open(`/${trace.length}.wal`, { write: true, create: true });
+    files.write(file, frames.view());
+    return (): void => {
+      files.fsync(file, () => undefined);
+      wait();
+    };
+  };
+  return { world, traffic, hosts, save, connect, write, send, events, raftEvents, violations };
 }
 
 describe('the trace', () => {
@@ -178,7 +208,7 @@ describe('the trace', () => {
     send(2, 1, grant(2));
     send(3, 1, { ...grant(2), reject: true });
     send(1, 2, append(2, [3, 1], 5, 2));
-    send(2, 1, { type: MessageType.appResp, term: 2, index: 4, logTerm: 0, reject: false, rejectHint: 0 });
+    send(2, 1, ack(2, 4));
     expect(events('vote')).toEqual([
       [1, 2, 1],
       [2, 2, 1],
@@ -235,7 +265,8 @@ describe('the invariants', () => {
   });
 
   it('detect two votes in a term', () => {
-    const { send, violations } = cluster();
+    const { save, send, violations } = cluster();
+    save(3, voted(3, 2))();
     send(3, 1, grant(2), grant(2));
     send(3, 2, grant(2), grant(3));
     expect(violations()).toMatchObject([{ messageId: 'raft/two-votes', fields: { member: 'n3', term: 2 } }]);
@@ -263,5 +294,72 @@ describe('the invariants', () => {
     send(3, 2, append(3, [3, 1], 3, 3), append(3, [4, 3], 4));
     send(1, 2, append(2, [3, 1], 3, 2));
     expect(violations()).toEqual([]);
+  });
+});
+
+describe('the durability invariants', () => {
+  it('require a synced vote, or a synced later term', () => {
+    const { save, send, violations } = cluster();
+    save(3, voted(2, 0))();
+    const sync = save(3, voted(2, 1));
+    send(3, 1, grant(2));
+    sync();
+    send(3, 1, grant(2));
+    save(3, voted(4, 0))();
+    send(3, 1, grant(3), { type: MessageType.vote, term: 4, logTerm: 1, index: 3, context: '' });
+    expect(violations()).toMatchObject(
+      [2, 4].map((term) => ({ messageId: 'storage/vote-before-sync', fields: { member: 'n3', term } })),
+    );
+  });
+
+  it('require a synced entry or snapshot before an acknowledgement', () => {
+    const { save, send, violations } = cluster();
+    send(1, 2, heartbeat(2, 1));
+    const snapshot = [RecordType.snapshot, encodeWith(writeSnapshotMark, { index: 9, term: 2 })] as const;
+    for (const [index, record] of [
+      [1, logged(2, 1)],
+      [9, snapshot],
+    ] as const) {
+      const sync = save(2, record);
+      send(2, 1, ack(2, index));
+      sync();
+      send(2, 1, ack(2, index));
+    }
+    expect(violations()).toMatchObject(
+      [1, 9].map((index) => ({ messageId: 'storage/acknowledge-before-sync', fields: { index } })),
+    );
+  });
+
+  it('allow a late acknowledgement of replaced entries, but require a sync of their replacement', () => {
+    const { save, send, violations } = cluster();
+    send(1, 2, heartbeat(2, 1));
+    save(2, logged(2, 1), logged(2, 2), logged(2, 3))();
+    send(3, 2, heartbeat(3, 1));
+    save(2, logged(3, 2));
+    send(2, 1, ack(2, 3));
+    send(2, 3, ack(3, 2));
+    expect(violations()).toMatchObject([{ invariant: 'logFirst', fields: { member: 'n2', index: 2 } }]);
+  });
+
+  it('take what a member finds at its start for durable', () => {
+    const { traffic, save, send, violations } = cluster();
+    save(2, logged(2, 1), logged(2, 2), voted(2, 1));
+    traffic.onRecovered(2, 2, 1);
+    send(1, 2, heartbeat(2, 1));
+    send(2, 1, grant(2), ack(2, 2));
+    traffic.onApply(2, 2, 1, [1, 2, 3]);
+    expect(violations()).toEqual([]);
+  });
+
+  it('require a quorum of the current or the previous voters before an apply', () => {
+    const { traffic, save, violations } = cluster();
+    save(1, logged(2, 1), logged(2, 2), logged(2, 3), logged(2, 4))();
+    save(2, logged(2, 1), logged(2, 2), logged(2, 3))();
+    save(2, logged(2, 4));
+    const voters = [[1], [1, 3], [1, 2, 3], [1, 2, 3]];
+    for (const [at, each] of voters.entries()) traffic.onApply(3, 2, at + 1, each);
+    expect(violations()).toMatchObject([
+      { invariant: 'quorumDurable', fields: { member: 'n3', index: 4, missing: ['n2', 'n3'] } },
+    ]);
   });
 });
