@@ -174,7 +174,7 @@ describe('the invariants detect a latent bug', () => {
       const result = ready.call(this);
       return skipsSync(result) ? Object.assign(result, { mustSync: false }) : result;
     });
-    expect(found(3, { machines: { etcd: etcd({ members: 3 }) } })).toMatch(
+    expect(found(3, { machines: { etcd: earlyEtcd({ members: 3 }) } })).toMatch(
       new RegExp(`^logFirst: n\\d ${action}`),
     );
   });

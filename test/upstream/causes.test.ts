@@ -166,9 +166,6 @@ function slow(at: number, isSecondVoter = true, line = 'failed to get downgrade 
 
 const written = (options = {}) => new Sample().writes(options);
 const idle = (request = {}) => written().watch(1, { key: 'b', ...request }, 1, {}, cancel(4));
-const lacking = (revision: number) => ({
-  events: puts(revision).events.map((event) => ({ ...event, prev_kv: null })),
-});
 const complete = (revision: number) => ({
   events: puts(revision).events.map((event) => ({ ...event, prev_kv: puts(revision - 1).events[0]?.kv })),
 });
@@ -251,10 +248,10 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
     },
   ],
   'etcd-missing-prev-kv': [
-    () => withPrevKv(3, lacking(3)),
+    () => withPrevKv(3, puts(3)),
     {
-      'an event after the confirmation': () => withPrevKv(2, lacking(3)),
-      'an event after one with its prev_kv': () => withPrevKv(4, complete(3), lacking(4)),
+      'an event after the confirmation': () => withPrevKv(2, puts(3)),
+      'an event after one with its prev_kv': () => withPrevKv(4, complete(3), puts(4)),
     },
   ],
   'etcd-needless-cancel': [
@@ -292,7 +289,7 @@ it.each([
     'lease/no-early-expiry',
     () => renew(notFound(1), 6, 0).entry(1, 4, grant(6n)).entry(1, 5, grant(7n)),
   ],
-  ['etcd-missing-prev-kv', 'watch/prev-kv', () => withPrevKv(3, lacking(3), lacking(4))],
+  ['etcd-missing-prev-kv', 'watch/prev-kv', () => withPrevKv(3, puts(3), puts(4))],
 ])('checks the rest of a watch or a lease after %s', (issue, id, create) => {
   const sample = create();
   const { violations } = filterOf(5, 37).checkPastKnown(sample.check, sample);

@@ -124,25 +124,19 @@ describe.runIf(hasGo)('upstream etcd', () => {
     const result = runWith(
       { members: 1 },
       {
-        clients: 4,
-        durationMs: 6000,
+        clients: 3,
+        durationMs: 60_000,
         *workload(client) {
-          for (let count = 0; !client.over; count++) {
-            const put = yield* client.etcd.put(bytes('key'), bytes(String(count)));
-            if (client.number === 1 || put.status !== 'ok') continue;
-            const start = put.response.header.revision;
-            const watch = yield* client.etcd.watch({
-              key: bytes('key'),
-              start_revision: start,
-              prev_kv: true,
-            });
-            yield* watch.next(100);
+          for (const value of ['1', '2']) yield* client.put('key', value);
+          while (!client.over) {
+            const watch = yield* client.etcd.watch({ key: bytes('key'), start_revision: 2, prev_kv: true });
+            yield* watch.next(1000);
             yield* watch.cancel();
           }
         },
         *nemesis(nemesis) {
-          nemesis.preempt(1, { oneIn: 50, stallMs: 10, forMs: 6000 });
-          yield* nemesis.sleep(1);
+          yield* nemesis.sleep(500);
+          nemesis.preempt(1, { oneIn: 100, stallMs: 200, forMs: 60_000 });
         },
       },
     );

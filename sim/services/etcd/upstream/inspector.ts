@@ -54,7 +54,7 @@ interface Difference {
   readonly description: StructuredMessage;
   /** Set if members that have applied the same entries have different data. */
   readonly violates?: InvariantName;
-  /** For a watch that is behind: by how many revisions. Small batches catch up only ten a second. */
+  /** The revisions that watches are behind, in total. etcd serves those watches in no fixed order. */
   readonly watchLag?: number;
 }
 
@@ -358,6 +358,7 @@ export class UpstreamInspector implements ClusterInspector {
     machines: readonly UpstreamMachine[],
     revisionMax: number,
   ): RecoveryScript<Difference | null> {
+    let [description, watchLag] = [null as StructuredMessage | null, 0];
     for (const { header, kvs } of yield* this.requestAll<'range'>(machines, readAll)) {
       this.setMirror(header.revision, kvs);
       for (const watch of this.cluster.clients.flatMap(({ openWatches }) => openWatches)) {
@@ -369,14 +370,12 @@ export class UpstreamInspector implements ClusterInspector {
             kv.mod_revision <= revisionMax &&
             inRange(kv.key, firstKeyOf(request), request.range_end),
         );
-        if (missing !== undefined)
-          return {
-            description: describeSilentWatch(watch, missing.mod_revision),
-            watchLag: Math.min(header.revision, revisionMax) - (received ?? 0),
-          };
+        if (missing === undefined) continue;
+        description ??= describeSilentWatch(watch, missing.mod_revision);
+        watchLag += Math.min(header.revision, revisionMax) - (received ?? 0);
       }
     }
-    return null;
+    return description && { description, watchLag };
   }
 
   /** Sends all machines the request, and waits until they have responded. Throws NoReply. */
