@@ -139,10 +139,10 @@ export const walPreallocationBytes = 256 * 1024;
 export const walFilesKept = 5;
 export const snapshotFilesKept = 5;
 /**
- * A member takes a snapshot after applying more than this many entries since the last one (etcd 3.4
+ * A member takes a snapshot after applying more than this many entries since the last one (etcd
  * --snapshot-count).
  */
-export const snapshotCount = 100_000;
+export const snapshotCount = 10_000;
 /**
  * Entries before a snapshot that stay in memory, so that a slow follower seldom needs the snapshot (etcd:
  * SnapshotCatchUpEntries).
@@ -283,7 +283,7 @@ export type MemberLimits = {
    * A member rejects new writes while more entries than this are committed but not applied. Default: 5,000.
    */
   readonly unappliedEntriesMax: number;
-  /** The number of applied entries between snapshots. Default: 100,000. */
+  /** The number of applied entries between snapshots. Default: 10,000. */
   readonly snapshotCount: number;
   /** The entries before a snapshot that stay in memory for slow followers. Default: 5,000. */
   readonly catchUpEntries: number;
@@ -336,7 +336,7 @@ export type MemberLimits = {
   readonly watchResponseBytesMax: number;
 };
 
-/** The maximum number of learners in a cluster (etcd: maxLearners). */
+/** The default maximum number of learners in a cluster (etcd --max-learners). It is fixed in etcd 3.4. */
 export const learnersMax = 1;
 
 /**

@@ -5,11 +5,13 @@
 export const version = '0.1.0';
 
 /**
- * The etcd version whose API and file formats detcd implements, as reported by `endpoint status` and
- * /version.
+ * The etcd version whose client API detcd implements. Status, /version and /metrics report it to clients.
+ * Kubernetes decides by it whether to send watch progress requests.
  */
-export const etcdVersion = '3.4.23';
-/** The cluster version that members agree on: `etcdVersion` with patch level 0. */
+export const apiVersion = '3.6.18';
+/** The etcd version whose peer protocol and file formats detcd implements. Members report it to their peers. */
+export const peerVersion = '3.4.23';
+/** The cluster version that members agree on, and the version of their files: `peerVersion` with patch level 0. */
 export const clusterVersion = '3.4.0';
 /** The cluster version until every member's version is known. */
 export const minClusterVersion = '3.0.0';
@@ -25,5 +27,5 @@ export function formatRelease(release: number): string {
   return `${Math.floor(release / 1000)}.${release % 1000}`;
 }
 
-/** The release that detcd implements, as `releaseOf` encodes it. */
+/** The release whose files detcd reads and writes, as `releaseOf` encodes it. */
 export const ownRelease = releaseOf(clusterVersion);

@@ -13,6 +13,7 @@ import {
   repeated,
   schemaOf,
   string,
+  uint64,
 } from './schema.ts';
 
 const permissionType = enumSchema('authpb.Permission.Type', ['READ', 'WRITE', 'READWRITE']);
@@ -36,6 +37,8 @@ export const authEnableRequest = messageSchema('etcdserverpb.AuthEnableRequest',
 export interface AuthEnableRequest extends MessageOf<typeof authEnableRequest> {}
 export const authDisableRequest = messageSchema('etcdserverpb.AuthDisableRequest', {});
 export interface AuthDisableRequest extends MessageOf<typeof authDisableRequest> {}
+export const authStatusRequest = messageSchema('etcdserverpb.AuthStatusRequest', {});
+export interface AuthStatusRequest extends MessageOf<typeof authStatusRequest> {}
 export const userListRequest = messageSchema('etcdserverpb.AuthUserListRequest', {});
 export interface UserListRequest extends MessageOf<typeof userListRequest> {}
 export const roleListRequest = messageSchema('etcdserverpb.AuthRoleListRequest', {});
@@ -155,6 +158,14 @@ export type RoleAddResponse = HeaderOnlyResponse;
 export type RoleDeleteResponse = HeaderOnlyResponse;
 export type RoleGrantPermissionResponse = HeaderOnlyResponse;
 export type RoleRevokePermissionResponse = HeaderOnlyResponse;
+
+export const authStatusResponse = messageSchema('etcdserverpb.AuthStatusResponse', {
+  header,
+  enabled: bool(2),
+  /** The auth store's revision. It starts at 1, and grows with every change of a user or a role. */
+  authRevision: uint64(3),
+});
+export interface AuthStatusResponse extends MessageOf<typeof authStatusResponse> {}
 
 export const userGetResponse = messageSchema('etcdserverpb.AuthUserGetResponse', {
   header,

@@ -65,7 +65,7 @@ export const memberUpdateResponse = messageSchema('etcdserverpb.MemberUpdateResp
 });
 export interface MemberUpdateResponse extends MessageOf<typeof memberUpdateResponse> {}
 
-/** etcd 3.4 responds from the member's local state. Since 3.5 the request can ask for a linearizable read. */
+/** A member responds from its local state, unless the request asks for a linearizable read. */
 export const memberListRequest = messageSchema('etcdserverpb.MemberListRequest', {
   linearizable: optional(bool(1)),
 });

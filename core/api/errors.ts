@@ -101,7 +101,7 @@ const membershipSpecs = {
   unhealthy: refused('UNAVAILABLE', 'unhealthy cluster'),
   notLeader: refused('FAILED_PRECONDITION', 'not leader'),
   badLeaderTransferee: refused('FAILED_PRECONDITION', 'bad leader transferee'),
-  notSupportedForLearner: refused('UNAVAILABLE', 'rpc not supported for learner'),
+  notSupportedForLearner: refused('FAILED_PRECONDITION', 'rpc not supported for learner'),
   timeoutLeaderTransfer: untranslated(
     'etcdserver: request timed out, leader transfer took too long',
     'unknown',

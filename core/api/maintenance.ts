@@ -52,6 +52,12 @@ export interface AlarmResponse extends MessageOf<typeof alarmResponse> {}
 export const statusRequest = messageSchema('etcdserverpb.StatusRequest', {});
 export interface StatusRequest extends MessageOf<typeof statusRequest> {}
 
+export const downgradeInfo = messageSchema('etcdserverpb.DowngradeInfo', {
+  enabled: bool(1),
+  targetVersion: string(2),
+});
+export interface DowngradeInfo extends MessageOf<typeof downgradeInfo> {}
+
 export const statusResponse = messageSchema('etcdserverpb.StatusResponse', {
   header,
   version: string(2),
@@ -68,6 +74,12 @@ export const statusResponse = messageSchema('etcdserverpb.StatusResponse', {
   /** Bytes of the backend's file without free pages. */
   dbSizeInUse: int64(9),
   isLearner: bool(10),
+  /** The release whose format the backend has, such as `3.6.0`. Empty before etcd 3.6. */
+  storageVersion: string(11),
+  /** Bytes of the backend's file above which writes are refused. 0 before etcd 3.6. */
+  dbSizeQuota: int64(12),
+  /** Whether the cluster is being downgraded. Absent before etcd 3.6. */
+  downgradeInfo: optional(message<DowngradeInfo>(13, downgradeInfo)),
 });
 export interface StatusResponse extends MessageOf<typeof statusResponse> {}
 
@@ -104,6 +116,8 @@ export const hashKVResponse = messageSchema('etcdserverpb.HashKVResponse', {
   /** A 32-bit hash of all pairs from `compact_revision` to the requested revision. */
   hash: uint32(2),
   compact_revision: int64(3),
+  /** The revision up to which the hash was computed. 0 before etcd 3.6. */
+  hash_revision: int64(4),
 });
 export interface HashKVResponse extends MessageOf<typeof hashKVResponse> {}
 
@@ -127,5 +141,7 @@ export const snapshotResponse = messageSchema('etcdserverpb.SnapshotResponse', {
   /** Bytes remaining after this chunk. */
   remaining_bytes: uint64(2),
   blob: bytes(3),
+  /** The release whose format the backend has. Empty before etcd 3.6. */
+  version: string(4),
 });
 export interface SnapshotResponse extends MessageOf<typeof snapshotResponse> {}

@@ -80,9 +80,6 @@ const internalAuthenticateRequest = messageSchema('etcdserverpb.InternalAuthenti
 });
 interface InternalAuthenticateRequest extends MessageOf<typeof internalAuthenticateRequest> {}
 
-const authStatusRequest = messageSchema('etcdserverpb.AuthStatusRequest', {});
-interface AuthStatusRequest extends MessageOf<typeof authStatusRequest> {}
-
 interface RaftField<Body> {
   readonly number: number;
   /** The field's name in InternalRaftRequest, shown when a log is dumped. */
@@ -121,7 +118,7 @@ export const raftFields = {
     'authenticate',
     internalAuthenticateRequest,
   ),
-  auth_status: field<AuthStatusRequest>(1013, 'auth_status', authStatusRequest),
+  auth_status: field(1013, 'auth_status', rpcs.auth_status.request),
   user_add: field(1100, 'auth_user_add', rpcs.user_add.request),
   user_delete: field(1101, 'auth_user_delete', rpcs.user_delete.request),
   user_get: field(1102, 'auth_user_get', rpcs.user_get.request),
@@ -178,8 +175,9 @@ const codecByKind: ReadonlyMap<string, RaftCodec> = new Map(codecs.map((codec) =
 const codecByNumber: ReadonlyMap<number, RaftCodec> = new Map(codecs.map((codec) => [codec.number, codec]));
 
 /**
- * Whether this kind of client request can be stored in a Raft entry. That includes ranges, although a member
- * serves them without the log. It excludes `authenticate`, which is proposed as `internal_authenticate`.
+ * Whether this kind of client request can be stored in a Raft entry. That includes ranges and `auth_status`,
+ * although a member serves them without the log. It excludes `authenticate`, which is proposed as
+ * `internal_authenticate`.
  */
 export function isRaftRequest(request: ClientRequest): request is ClientRequest & RaftRequest {
   return codecByKind.has(request.kind);

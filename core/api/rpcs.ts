@@ -1,6 +1,6 @@
 /**
- * The RPCs of etcd 3.4: their gRPC and JSON gateway paths, message schemas (see schema.ts) and stateless
- * validation (`validateRequest`).
+ * The RPCs of etcd 3.6, except Downgrade: their gRPC and JSON gateway paths, message schemas (see schema.ts)
+ * and stateless validation (`validateRequest`).
  *
  * Message shapes and field names follow etcdserverpb, with the `Auth` prefix dropped from type names. A oneof
  * becomes a union tagged by `kind` (`target` for Compare). Protocol strings are UTF-8 byte strings, like
@@ -40,7 +40,7 @@ export type RequiredPermission =
 export interface Rpc<Request, Response> {
   /** `/package.Service/Method`, the value of gRPC's `:path` header. */
   readonly grpcPath: string;
-  /** The JSON gateway's POST paths. Empty if the RPC is gRPC only. */
+  /** The JSON gateway's POST paths. */
   readonly httpPaths: readonly string[];
   readonly needs: RequiredPermission;
   readonly request: MessageSchema<Request>;
@@ -175,8 +175,6 @@ export const rpcs = {
     maintenance.defragmentRequest,
     maintenance.defragmentResponse,
   ),
-  // In etcd 3.4, Hash and HashKV both declare the gateway path /v3/maintenance/hash, and Hash serves it.
-  // HashKV has its own path only since 3.6.
   hash: rpc<maintenance.HashRequest, maintenance.HashResponse>(
     'Maintenance/Hash',
     ['/v3/maintenance/hash'],
@@ -186,7 +184,7 @@ export const rpcs = {
   ),
   hash_kv: rpc<maintenance.HashKVRequest, maintenance.HashKVResponse>(
     'Maintenance/HashKV',
-    [],
+    ['/v3/maintenance/hashkv'],
     'root',
     maintenance.hashKVRequest,
     maintenance.hashKVResponse,
@@ -212,6 +210,13 @@ export const rpcs = {
     'root',
     auth.authDisableRequest,
     auth.authDisableResponse,
+  ),
+  auth_status: rpc<auth.AuthStatusRequest, auth.AuthStatusResponse>(
+    'Auth/AuthStatus',
+    ['/v3/auth/status'],
+    'root',
+    auth.authStatusRequest,
+    auth.authStatusResponse,
   ),
   authenticate: rpc<auth.AuthenticateRequest, auth.AuthenticateResponse>(
     'Auth/Authenticate',
@@ -371,15 +376,16 @@ export function isRequestOp(request: { readonly kind: string }): request is kv.R
 }
 
 const authKinds = [
-  ...(['auth_enable', 'auth_disable', 'user_add', 'user_get', 'user_list', 'user_delete'] as const),
+  ...(['auth_enable', 'auth_disable', 'auth_status'] as const),
+  ...(['user_add', 'user_get', 'user_list', 'user_delete'] as const),
   ...(['user_change_password', 'user_grant_role', 'user_revoke_role'] as const),
   ...(['role_add', 'role_get', 'role_list', 'role_delete'] as const),
   ...(['role_grant_permission', 'role_revoke_permission'] as const),
 ] as const;
 
 /**
- * Any Auth service request except Authenticate. All of them go through the Raft log, even reads. Authenticate
- * is separate because its password is verified before anything is proposed.
+ * Any Auth service request except Authenticate, whose password is verified before anything is proposed. All
+ * but AuthStatus go through the Raft log, even reads.
  */
 export type AuthRequest = Extract<ClientRequest, { readonly kind: (typeof authKinds)[number] }>;
 

@@ -266,6 +266,7 @@ export function isReadOnly(request: ClientRequest): boolean {
     case 'status':
     case 'hash':
     case 'hash_kv':
+    case 'auth_status':
     case 'user_get':
     case 'user_list':
     case 'role_get':
@@ -309,6 +310,7 @@ export function reactionTo(request: ClientRequest, error: ErrorResponse): RetryA
   if (tokenErrors.has(error.message)) return 'signIn';
   // This error describes the cluster, so every member would return it.
   if (error.message === errors.unhealthy.message) return 'giveUp';
+  if (error.message === errors.notSupportedForLearner.message) return 'elsewhere';
   if (error.code !== grpcCodes.UNAVAILABLE) return 'giveUp';
   return isRepeatable(request) || outcomeOf(error) === 'not-applied' ? 'elsewhere' : 'giveUp';
 }

@@ -11,7 +11,7 @@
  */
 import { type ErrorResponse, errors } from '../api/errors.ts';
 import { type PutRequest, type RequestOp, type TxnRequest, txnsIn } from '../api/kv.ts';
-import type { AlarmRequest } from '../api/maintenance.ts';
+import type { AlarmMember, AlarmRequest } from '../api/maintenance.ts';
 import {
   type InternalRaftRequest,
   type RaftEntry,
@@ -497,7 +497,7 @@ function perform(state: MemberState, request: RaftRequest, at: ApplyContext): Cl
       lessor.checkpoint(request.lease_checkpoint.checkpoints, at.nowNs);
       return { kind: 'lease_leases', lease_leases: { header, leases: [] } };
     case 'alarm':
-      return applyAlarm(state, request.alarm);
+      return { kind: 'alarm', alarm: { header, alarms: applyAlarm(state, request.alarm) } };
     case 'internal_authenticate': {
       const { name, simple_token } = request.internal_authenticate;
       const result = auth.authenticate(name, simple_token, at.index, at.nowNs);
@@ -519,18 +519,19 @@ function grant(state: MemberState, id: LeaseId, ttl: number, nowNs: number): Cli
   return { kind: 'lease_grant', lease_grant: { header, ID: id, TTL: granted.ttl, error: '' as ByteString } };
 }
 
-function applyAlarm(state: MemberState, request: AlarmRequest): ClientResponse {
+/** Returns the alarms that the response lists. */
+function applyAlarm(state: MemberState, request: AlarmRequest): AlarmMember[] {
   const { alarms, backend } = state;
   const { action = 'GET', memberID = 0n, alarm = 'NONE' } = request;
-  if (action === 'GET') return { kind: 'alarm', alarm: { alarms: alarms.list(alarm) } };
+  if (action === 'GET') return alarms.list(alarm);
   // An unknown action is a no-op. In etcd 3.4, the member that received the request crashes while responding.
-  if (typeof action === 'number') return { kind: 'alarm', alarm: { alarms: [] } };
+  if (typeof action === 'number') return [];
   const member = { memberID, alarm };
   if (action === 'ACTIVATE') {
     alarms.activate(member, backend);
-    return { kind: 'alarm', alarm: { alarms: [member] } };
+    return [member];
   }
-  return { kind: 'alarm', alarm: { alarms: alarms.deactivate(member, backend) ? [member] : [] } };
+  return alarms.deactivate(member, backend) ? [member] : [];
 }
 
 // --- Classifying requests and estimating their size

@@ -276,11 +276,13 @@ export function withHashedPassword(
 }
 
 /**
- * Applies a committed auth request that `checkAuth` allowed. `revision` is the MVCC revision for the header.
+ * Executes an auth request that `checkAuth` allowed. `revision` is the MVCC revision for the header.
  */
 export function applyAuthRequest(auth: AuthStore, request: AuthRequest, revision: number): ClientResponse {
   const header = revisionHeader(revision);
   switch (request.kind) {
+    case 'auth_status':
+      return { kind: 'auth_status', auth_status: { header, ...auth.status() } };
     case 'user_get':
       return toResponse(auth.userGet(request.user_get.name), (roles) => ({
         kind: 'user_get',
@@ -312,7 +314,7 @@ function toResponse<Value>(
 
 type AuthMutation = Exclude<
   AuthRequest,
-  { readonly kind: 'user_get' | 'user_list' | 'role_get' | 'role_list' }
+  { readonly kind: 'auth_status' | 'user_get' | 'user_list' | 'role_get' | 'role_list' }
 >;
 
 function applyMutation(auth: AuthStore, request: AuthMutation): AuthErrorName | null {

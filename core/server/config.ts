@@ -5,6 +5,7 @@ import {
   type AutoCompaction,
   electionTicks,
   heartbeatIntervalMs,
+  learnersMax,
   leaseCheckpointIntervalMs,
   memberLimits,
   type MemberLimits,
@@ -52,6 +53,8 @@ export interface MemberConfig extends MemberLimits {
   readonly autoCompaction: AutoCompaction;
   /** Reject membership changes that could cause quorum loss (etcd --strict-reconfig-check). */
   readonly strictReconfiguration: boolean;
+  /** The number of learners above which this member refuses to add one (etcd --max-learners). */
+  readonly learnersMax: number;
   /** Checkpoint the remaining TTL of long leases to the log (etcd --experimental-enable-lease-checkpoint). */
   readonly leaseCheckpoints: boolean;
   /** Interval between lease checkpoints, if `leaseCheckpoints` is on. */
@@ -82,6 +85,7 @@ export const memberDefaults = {
   quotaBytes,
   autoCompaction: { mode: 'off' },
   strictReconfiguration: true,
+  learnersMax,
   leaseCheckpoints: false,
   leaseCheckpointMs: leaseCheckpointIntervalMs,
   persistLeaseCheckpoints: false,

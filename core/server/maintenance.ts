@@ -6,7 +6,7 @@
 import { errors } from '../api/errors.ts';
 import type { AlarmMember } from '../api/maintenance.ts';
 import { type ClientResponse, revisionHeader } from '../api/rpcs.ts';
-import { fromText } from '../base/bytes.ts';
+import { emptyByteString, fromText } from '../base/bytes.ts';
 import { type NodeId, noNode } from '../base/ids.ts';
 import {
   autoCompactionIntervalMs,
@@ -19,7 +19,7 @@ import type { Token } from '../ports.ts';
 import { checkRevision } from '../store/mvcc/state.ts';
 import { attributesJson, attributesKey, clusterVersionKey } from '../store/v2/membership_keys.ts';
 import { makeV2Request } from '../store/v2/request.ts';
-import { clusterVersion, etcdVersion, minClusterVersion } from '../version.ts';
+import { apiVersion, clusterVersion, minClusterVersion, peerVersion } from '../version.ts';
 import type { MemberConfig } from './config.ts';
 import { type Invocation, isLeader, type RequestContext } from './pending.ts';
 import { Owner, type PeerResponse, Timer, type Tokens } from './ports.ts';
@@ -119,7 +119,7 @@ export function status(context: RequestContext): ClientResponse {
     kind: 'status',
     status: {
       header: revisionHeader(state.store.currentRevision),
-      version: fromText(etcdVersion),
+      version: fromText(apiVersion),
       dbSize: backend.sizeBytes,
       leader: node.leader === 0 ? 0n : ids.foreign(node.leader),
       raftIndex: node.commitIndex,
@@ -128,6 +128,9 @@ export function status(context: RequestContext): ClientResponse {
       errors: found.map(fromText),
       dbSizeInUse: backend.sizeInUseBytes,
       isLearner: membership.get(config.id)?.isLearner ?? false,
+      storageVersion: fromText(clusterVersion),
+      dbSizeQuota: config.quotaBytes,
+      downgradeInfo: { enabled: false, targetVersion: emptyByteString },
     },
   };
 }
@@ -147,9 +150,9 @@ export function hashKv({ state }: RequestContext, revision: number): ClientRespo
   const refused = checkRevision(store, revision);
   if (refused === 'compacted') return errors.compacted;
   if (refused === 'future') return errors.futureRevision;
-  const found = store.hashKv(revision);
+  const { hash, compactRevision: compact_revision, revision: hash_revision } = store.hashKv(revision);
   const header = revisionHeader(store.currentRevision);
-  return { kind: 'hash_kv', hash_kv: { header, hash: found.hash, compact_revision: found.compactRevision } };
+  return { kind: 'hash_kv', hash_kv: { header, hash, compact_revision, hash_revision } };
 }
 
 // --- compaction
@@ -372,7 +375,7 @@ export class VersionMonitor {
     const { config, state, peers, ports } = this.context;
     this.versions.clear();
     for (const { id } of state.membership.list()) {
-      if (id === config.id) this.versions.set(id, etcdVersion);
+      if (id === config.id) this.versions.set(id, peerVersion);
       else peers.call(id, { kind: 'version' }, { kind: 'version', member: id });
     }
     this.decide();
@@ -389,7 +392,7 @@ export class VersionMonitor {
   /**
    * Proposes a cluster version, once every member has reported its version or failed to respond:
    *
-   * - If all members run this build's minor version, proposes that version, unless it is already set.
+   * - If all members report the minor version of `peerVersion`, proposes that version, unless it is already set.
    * - Otherwise proposes `minClusterVersion`, but only if no cluster version is set yet.
    */
   private decide(): void {

@@ -7,10 +7,10 @@ import { type ErrorResponse, errors } from '../api/errors.ts';
 import { type ClientResponse, revisionHeader, validPeerUrls } from '../api/rpcs.ts';
 import { type ByteString, compareStrings, fromText, toText } from '../base/bytes.ts';
 import { type NodeId, noNode } from '../base/ids.ts';
-import { healthIntervalMs, learnerReadyPercent, nsPerMs } from '../limits.ts';
+import { healthIntervalMs, learnerReadyPercent, learnersMax, nsPerMs } from '../limits.ts';
 import { type ConfChange, ConfChangeType, makeConfChange } from '../raft/membership.ts';
 import { quorumOf } from '../raft/quorum.ts';
-import { type Invocation, isLeader, type RequestContext, timeoutErrorOf } from './pending.ts';
+import { type Invocation, isLeader, otherPrograms, type RequestContext, timeoutErrorOf } from './pending.ts';
 import type { PeerResponse } from './ports.ts';
 import { type ClusterMember, confChangeContext, type MembershipError } from './state.ts';
 
@@ -77,7 +77,9 @@ function changeOf(context: RequestContext, { request }: Invocation): ConfChange 
       const id = ids.local(foreign);
       const member = { id, name: '', peerUrls, clientUrls: [], isLearner };
       const type = isLearner ? ConfChangeType.addLearnerNode : ConfChangeType.addNode;
-      return makeConfChange(type, id, confChangeContext(member, false, ids));
+      // An etcd 3.4 member would apply the change with its fixed limit.
+      const limit = otherPrograms(context).includes('etcd') ? learnersMax : context.config.learnersMax;
+      return makeConfChange(type, id, confChangeContext(member, false, ids, limit));
     }
     case 'member_remove': {
       const id = ids.find(request.member_remove.ID);
@@ -153,7 +155,10 @@ function checkAddition(context: RequestContext, isLearner: boolean): ErrorRespon
   if (!context.config.strictReconfiguration) return null;
   if (!isLearner && !hasQuorumAfterAdd(context)) return errors.memberNotEnoughStarted;
   const voters = votersOf(context);
-  return countConnected(context, voters) === voters.length ? null : errors.unhealthy;
+  // The connected voters must be a quorum even if the new member, learner or not, counts as a voter that is
+  // down. A single member could never grow by that rule.
+  const isSafe = voters.length === 1 || countConnected(context, voters) >= quorumOf(voters.length + 1);
+  return isSafe ? null : errors.unhealthy;
 }
 
 function votersOf({ state }: RequestContext): ClusterMember[] {

@@ -21,7 +21,7 @@ import { type ByteString, emptyByteString } from '../base/bytes.ts';
 import { type NodeId, noNode, type RequestId } from '../base/ids.ts';
 import { nsPerMs, v2TreeBytesMax } from '../limits.ts';
 import { bytesAddedBy, type V2Request } from '../store/v2/request.ts';
-import { etcdVersion } from '../version.ts';
+import { peerVersion } from '../version.ts';
 import {
   checkPermission,
   isBlockedByNoSpace,
@@ -30,7 +30,7 @@ import {
   isReadOnly,
   checkLocalRequest,
 } from './apply.ts';
-import { isCheckedWhenCommitted, withHashedPassword } from './apply_auth.ts';
+import { applyAuthRequest, isCheckedWhenCommitted, withHashedPassword } from './apply_auth.ts';
 import { applyRequest } from './apply_kv.ts';
 import { LeaseRequests } from './leases.ts';
 import {
@@ -167,6 +167,8 @@ export class ClientRequests {
         else if (isSerializable(request) || context.config.bugs.has('local-reads')) this.serve(invocation);
         else context.reads.add(invocation, context.ports.clock.nowNs());
         return;
+      // etcd 3.6 proposes AuthStatus, but that entry would crash etcd 3.4, which must be able to read the log.
+      case 'auth_status':
       case 'authenticate':
         context.reads.add(invocation, context.ports.clock.nowNs());
         return;
@@ -207,7 +209,7 @@ export class ClientRequests {
 
   private localResponse(request: ClientRequest): ClientResponse {
     const { context } = this;
-    const { store, lessor } = context.state;
+    const { store, lessor, auth } = context.state;
     switch (request.kind) {
       case 'status':
         return status(context);
@@ -217,6 +219,8 @@ export class ClientRequests {
         return hashKv(context, request.hash_kv.revision ?? 0);
       case 'member_list':
         return listMembers(context);
+      case 'auth_status':
+        return applyAuthRequest(auth, request, store.currentRevision);
       case 'lease_leases': {
         const header = revisionHeader(store.currentRevision);
         const leases = lessor.list().map(({ id }) => ({ ID: id }));
@@ -292,7 +296,7 @@ export class ClientRequests {
     const { context } = this;
     const { request } = invocation;
     if (request.kind === 'authenticate') checkPassword(context, invocation);
-    else if (request.kind === 'member_list') this.serveLocally(invocation);
+    else if (request.kind === 'member_list' || request.kind === 'auth_status') this.serveLocally(invocation);
     else if (needsCluster(request)) {
       const denied = this.denialOf(invocation);
       if (denied !== null) context.respond(invocation, denied);
@@ -393,7 +397,8 @@ export class ClientRequests {
 
 /** Whether the request goes through the log. */
 function isProposed(request: ClientRequest): boolean {
-  return isRaftRequest(request) && !(isRequestOp(request) && isReadOnly(request));
+  const isRead = request.kind === 'auth_status' || (isRequestOp(request) && isReadOnly(request));
+  return isRaftRequest(request) && !isRead;
 }
 
 /** Whether the request needs the log or the leader, and not only this member's state. */
@@ -478,7 +483,7 @@ export class PeerRequests {
     const reply = (given: PeerResponse): void => ports.network.respondToPeer(id, given);
     if (state.membership.isRemoved(from)) reply({ kind: 'removed' });
     else if (call.kind === 'version') {
-      reply({ kind: 'version', server: etcdVersion, cluster: state.membership.version ?? '' });
+      reply({ kind: 'version', server: peerVersion, cluster: state.membership.version ?? '' });
     } else if (call.kind === 'hash_kv') reply(this.context.corruption.handleHashRequest(call.revision));
     else if (call.kind === 'member_promote')
       this.promote(this.invocationFor(id, promoteRequest(call.ID)), state.ids.find(call.ID) ?? noNode);

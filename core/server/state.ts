@@ -325,7 +325,9 @@ export class Membership {
     if (known !== undefined) return 'idExists';
     if (this.usesPeerUrl(fields, nodeId)) return 'peerUrlExists';
     const learners = this.list().filter(({ isLearner }) => isLearner).length;
-    return type === ConfChangeType.addLearnerNode && learners >= learnersMax ? 'tooManyLearners' : null;
+    return type === ConfChangeType.addLearnerNode && learners >= fields.learnersMax
+      ? 'tooManyLearners'
+      : null;
   }
 
   private usesPeerUrl({ peerUrls }: MemberFields, except: NodeId): boolean {
@@ -399,10 +401,19 @@ export function encodeMember(member: ClusterMember, ids: NodeIdTable): Uint8Arra
 /**
  * A conf change's context: the member, and whether the change promotes it from learner to voter (etcd:
  * ConfigChangeContext).
+ *
+ * It also carries the proposer's limit on learners, unless that is the default. etcd has no such field: each
+ * member applies its own flag, so members with different flags disagree about the membership.
  */
-export function confChangeContext(member: ClusterMember, isPromote: boolean, ids: NodeIdTable): Uint8Array {
+export function confChangeContext(
+  member: ClusterMember,
+  isPromote: boolean,
+  ids: NodeIdTable,
+  limit = learnersMax,
+): Uint8Array {
   const json = memberJson(member, ids);
-  return toBytes(`${json.slice(0, -1)},"isPromote":${isPromote}}` as ByteString);
+  const limitField = limit === learnersMax ? '' : `,"learnersMax":${limit}`;
+  return toBytes(`${json.slice(0, -1)},"isPromote":${isPromote}${limitField}}` as ByteString);
 }
 
 /** The fields of a conf change's context. Missing fields default to empty. */
@@ -410,9 +421,10 @@ interface MemberFields extends MemberAttributes {
   readonly peerUrls: readonly string[];
   /** True if the change promotes a learner to voter (etcd: ConfigChangeContext). */
   readonly isPromote: boolean;
+  readonly learnersMax: number;
 }
 
-const noFields: MemberFields = { name: '', peerUrls: [], clientUrls: [], isPromote: false };
+const noFields: MemberFields = { name: '', peerUrls: [], clientUrls: [], isPromote: false, learnersMax };
 
 function decodeFields({ context }: ConfChange): MemberFields {
   return context.length === 0 ? noFields : parseMember(toText(fromBytes(context)));
@@ -428,6 +440,7 @@ function parseMember(text: string): MemberFields {
     peerUrls: stringsOf(fields['peerURLs']),
     clientUrls: stringsOf(fields['clientURLs']),
     isPromote: fields['isPromote'] === true,
+    learnersMax: typeof fields['learnersMax'] === 'number' ? fields['learnersMax'] : learnersMax,
   };
 }
 

@@ -1,5 +1,5 @@
 /**
- * Defines and parses the flags of `detcd etcd serve`, which are etcd 3.4's flags in Go syntax. Each flag can
+ * Defines and parses the flags of `detcd etcd serve`, which are etcd's flags in Go syntax. Each flag can
  * also be set by an environment variable: ETCD_DATA_DIR sets --data-dir. serve_config.ts validates
  * combinations of flags.
  */
@@ -57,13 +57,18 @@ const member: readonly FlagSpec[] = [
   textFlag('advertise-client-urls', 'http://localhost:2379', 'client URLs to advertise'),
   textFlag('listen-peer-urls', 'http://localhost:2380', 'URLs to listen on for peers'),
   textFlag('initial-advertise-peer-urls', 'http://localhost:2380', 'peer URLs to advertise'),
-  countFlag('snapshot-count', '100000', 'number of applied entries between snapshots'),
+  countFlag('snapshot-count', '10000', 'number of applied entries between snapshots'),
   countFlag('heartbeat-interval', '100', 'heartbeat interval in milliseconds'),
   countFlag('election-timeout', '1000', 'election timeout in milliseconds'),
   booleanFlag('initial-election-tick-advance', 'true', 'start the first election early'),
   countFlag('quota-backend-bytes', '0', 'database size above which writes are refused; 0: 2 GiB'),
   countFlag('max-concurrent-streams', '20000', 'maximum concurrent gRPC calls per connection'),
-  textFlag('listen-metrics-urls', '', 'URLs that serve only /metrics and /health, comma separated'),
+  textFlag('listen-metrics-urls', '', 'URLs that serve only /metrics and the health checks, comma separated'),
+  durationFlag(
+    'watch-progress-notify-interval',
+    '10m',
+    'interval of progress notifications to idle watchers',
+  ),
   booleanFlag('enable-v2', 'false', 'also serve the v2 API'),
 ];
 
@@ -72,6 +77,7 @@ const clustering: readonly FlagSpec[] = [
   textFlag('initial-cluster-state', 'new', 'new or existing'),
   textFlag('initial-cluster-token', 'etcd-cluster', 'distinguishes clusters that have the same URLs'),
   booleanFlag('strict-reconfig-check', 'true', 'reject membership changes that could lose quorum'),
+  countFlag('max-learners', '1', 'number of learners above which this member refuses to add one'),
   booleanFlag('force-new-cluster', 'false', 'remove all other members and continue as a one-member cluster'),
   countFlag('skip-entry', '0', 'index of an entry to skip because applying it failed'),
   textFlag('auto-compaction-mode', 'periodic', 'periodic or revision'),
@@ -123,7 +129,7 @@ export const flagGroups: readonly FlagGroup[] = [
 export const flagSpecs: readonly FlagSpec[] = flagGroups.flatMap(({ flags }) => flags);
 
 /**
- * etcd 3.4 flags that `detcd etcd serve` does not support. They get their own error so that they don't look
+ * etcd's flags that `detcd etcd serve` does not support. They get their own error so that they don't look
  * like typos.
  */
 export const unsupportedEtcdFlags: ReadonlySet<string> = new Set(
@@ -137,7 +143,7 @@ export const unsupportedEtcdFlags: ReadonlySet<string> = new Set(
     'proxy-refresh-interval proxy-dial-timeout proxy-write-timeout proxy-read-timeout',
     'experimental-initial-corrupt-check experimental-enable-v2v3',
     'experimental-peer-skip-client-san-verification experimental-backend-bbolt-freelist-type',
-    'socket-reuse-port socket-reuse-address',
+    'socket-reuse-port socket-reuse-address feature-gates',
   ].flatMap((line) => line.split(' ')),
 );
 

@@ -68,6 +68,8 @@ export function memberConfigOf(config: ServeConfig, disk: Disk, joined: JoinedCl
     electionTicks,
     requestTimeoutMs: requestTimeoutMsOf(electionTicks * heartbeatIntervalMs),
     strictReconfiguration,
+    learnersMax: config.learnersMax,
+    watchProgressIntervalMs: config.watchProgressIntervalMs,
     forceNewCluster,
     skippedEntries: skippedEntriesOf(config),
     joins,

@@ -3,7 +3,11 @@
  * ConfigError, with etcd's message where etcd has one.
  */
 import { compareStrings } from '../../base/bytes.ts';
-import { type AutoCompaction, quotaBytes as standardQuotaBytes } from '../../limits.ts';
+import {
+  type AutoCompaction,
+  quotaBytes as standardQuotaBytes,
+  watchProgressIntervalMs,
+} from '../../limits.ts';
 import type { LogLevel } from '../../ports.ts';
 import { type JwtAlgorithm, jwtAlgorithms, jwtTtlSeconds } from '../../store/auth/tokens.ts';
 import { autoCompactionOf, ConfigError, electionTicksOf, parseDuration } from '../../server/flag_values.ts';
@@ -31,7 +35,7 @@ export interface ServeConfig {
   readonly name: string;
   readonly dataDirectory: string;
   readonly listenClientUrls: readonly ListenUrl[];
-  /** These URLs serve only /metrics and /health. */
+  /** These URLs serve only /metrics and the health checks. */
   readonly listenMetricsUrls: readonly ListenUrl[];
   readonly advertiseClientUrls: readonly string[];
   readonly listenPeerUrls: readonly ListenUrl[];
@@ -47,6 +51,8 @@ export interface ServeConfig {
   readonly quotaBytes: number;
   readonly autoCompaction: AutoCompaction;
   readonly strictReconfiguration: boolean;
+  readonly learnersMax: number;
+  readonly watchProgressIntervalMs: number;
   readonly forceNewCluster: boolean;
   /** The index given to --skip-entry, or 0 if there is none. */
   readonly skippedEntry: number;
@@ -104,6 +110,8 @@ export function serveConfigOf(flags: FlagValues): ServeConfig {
       flags.text('auto-compaction-retention'),
     ),
     strictReconfiguration: flags.boolean('strict-reconfig-check'),
+    learnersMax: flags.count('max-learners'),
+    watchProgressIntervalMs: progressIntervalMsOf(flags),
     forceNewCluster: flags.boolean('force-new-cluster'),
     skippedEntry: flags.count('skip-entry'),
     leaseCheckpoints: flags.boolean('experimental-enable-lease-checkpoint'),
@@ -128,6 +136,14 @@ export function serveConfigOf(flags: FlagValues): ServeConfig {
   checkTls([...config.listenClientUrls, ...listenMetricsUrls], config.clientTls, '', 'client');
   checkTls(config.listenPeerUrls, config.peerTls, 'peer-', 'peer');
   return config;
+}
+
+/** As in etcd, 0 selects the default, and the shortest interval is 100 ms. */
+function progressIntervalMsOf(flags: FlagValues): number {
+  return Math.max(
+    100,
+    Math.round(flags.duration('watch-progress-notify-interval')) || watchProgressIntervalMs,
+  );
 }
 
 function corsOf(value: string): readonly string[] {

@@ -32,6 +32,7 @@ import { type NodeId, noNode } from '../../base/ids.ts';
 import { keepAlivesWaitingMax } from '../../limits.ts';
 import type { Log } from '../../ports.ts';
 import type { Member } from '../../server/member.ts';
+import { clusterVersion } from '../../version.ts';
 import { errorOfReason, reasonOf, RequestFailure } from '../config/errors.ts';
 import { packageRoot } from '../../host/package_root.ts';
 import type { ServedMember } from '../host/member_host.ts';
@@ -149,7 +150,7 @@ function serveWatch(
 /** Bytes of the database file per message (etcd: snapshotSendBufferSize). */
 const chunkBytes = 32 * 1024;
 
-/** etcd 3.4 leaves the header of snapshot responses empty. */
+/** etcd leaves the header of snapshot responses empty. */
 const emptyHeader = { cluster_id: 0n, member_id: 0n, revision: 0, raft_term: 0 };
 
 /**
@@ -163,15 +164,16 @@ export async function* snapshotChunks(
   const startedMs = performance.now();
   const backup = await host.backup(token);
   const hash = createHash('sha256');
+  const version = fromText(clusterVersion);
   try {
     const { sizeBytes } = backup;
     for (let at = 0; at < sizeBytes; at += chunkBytes) {
       const chunk = await backup.read(at, Math.min(chunkBytes, sizeBytes - at));
       hash.update(chunk);
       const remaining_bytes = sizeBytes - at - chunk.length;
-      yield { header: emptyHeader, remaining_bytes, blob: fromBytes(chunk) };
+      yield { header: emptyHeader, remaining_bytes, blob: fromBytes(chunk), version };
     }
-    yield { header: emptyHeader, remaining_bytes: 0, blob: fromBytes(hash.digest()) };
+    yield { header: emptyHeader, remaining_bytes: 0, blob: fromBytes(hash.digest()), version };
     host.metrics.snapshots.observe((performance.now() - startedMs) / 1000);
   } finally {
     await backup.close();

@@ -1,5 +1,5 @@
 /**
- * Routes HTTP/1 requests on client URLs. This file serves the JSON gateway (etcd's grpc-gateway), /health and
+ * Routes HTTP/1 requests on client URLs. This file serves the JSON gateway (etcd's grpc-gateway) and
  * /version. The handlers for /metrics and /v2 are passed in.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -16,13 +16,13 @@ import {
 import type { SnapshotResponse } from '../../api/maintenance.ts';
 import { type ClientResponse, type RequestKind, snapshotRpc, watchRpc } from '../../api/rpcs.ts';
 import { bodyOf, rpcOf } from '../../api/wire.ts';
-import { type ByteString, fromText, hexDigits } from '../../base/bytes.ts';
-import { noNode } from '../../base/ids.ts';
+import { type ByteString, hexDigits } from '../../base/bytes.ts';
 import { cleanPath } from '../../store/v2/tree.ts';
-import { etcdVersion } from '../../version.ts';
+import { apiVersion, clusterVersion } from '../../version.ts';
 import { errorOfReason, RequestFailure } from '../config/errors.ts';
 import type { ServedMember } from '../host/member_host.ts';
 import { type Credentials, sendSnapshot, snapshotError, snapshotChunks } from './grpc.ts';
+import { serveHealth } from './health.ts';
 import type { LockGateway } from './lock.ts';
 import {
   sendJson,
@@ -68,7 +68,7 @@ export class HttpRouter {
       return;
     }
     if (!this.parts.origins.admits(request, response)) return;
-    if (target.isClean) this.route(request, response, target.path);
+    if (target.isClean) this.route(request, response, target);
     else redirect(request, response, target);
   }
 
@@ -76,22 +76,28 @@ export class HttpRouter {
   handleMetrics(request: IncomingMessage, response: ServerResponse): void {
     response.on('error', () => undefined);
     const { host, metrics } = this.parts;
-    const path = targetOf(request.url ?? '/')?.path;
-    if (path === '/health') void health(host, request, response);
-    else if (path === undefined || !metrics.handle(request, response, path)) notFound(response);
+    const target = targetOf(request.url ?? '/');
+    if (target === null) notFound(response);
+    else if (serveHealth(host, request, response, target)) return;
+    else if (!metrics.handle(request, response, target.path)) notFound(response);
   }
 
-  private route(request: IncomingMessage, response: ServerResponse, path: ByteString): void {
+  private route(request: IncomingMessage, response: ServerResponse, target: RequestTarget): void {
     const { host, gateway, metrics, v2 } = this.parts;
-    if (path === '/health') void health(host, request, response);
-    else if (path === '/version') this.version(response);
+    const { path } = target;
+    if (serveHealth(host, request, response, target)) return;
+    if (path === '/version') this.version(response);
     else if (gateway.handle(request, response, path) || metrics.handle(request, response, path)) return;
     else if (v2 === null || !v2.handle(request, response, path)) notFound(response);
   }
 
   private version(response: ServerResponse): void {
     const cluster = this.parts.host.state?.membership.version ?? 'not_decided';
-    sendJson(response, 200, JSON.stringify({ etcdserver: etcdVersion, etcdcluster: cluster }));
+    sendJson(
+      response,
+      200,
+      JSON.stringify({ etcdserver: apiVersion, etcdcluster: cluster, storage: clusterVersion }),
+    );
   }
 }
 
@@ -208,31 +214,7 @@ function refuseHost(response: ServerResponse, name: string): void {
 }
 
 /**
- * Serves /health. A healthy member has no alarms, has a leader and can serve a linearizable read (etcd:
- * checkHealth).
- */
-async function health(host: ServedMember, request: IncomingMessage, response: ServerResponse): Promise<void> {
-  if (request.method !== 'GET') {
-    response.setHeader('Allow', 'GET');
-    sendText(response, 405, 'Method Not Allowed\n');
-    return;
-  }
-  const isHealthy = await isServing(host);
-  (isHealthy ? host.metrics.healthy : host.metrics.unhealthy).inc();
-  sendText(response, isHealthy ? 200 : 503, `{"health":"${isHealthy}"}`);
-}
-
-async function isServing(host: ServedMember): Promise<boolean> {
-  const { state, member } = host;
-  if (state === null || state.alarms.list('NONE').length > 0 || member.leader === noNode) return false;
-  const result = await host.request({ kind: 'range', range: { key: fromText('health') } }, undefined);
-  // With auth enabled, this anonymous read is denied. That still counts as healthy, because permissions are
-  // checked only after a quorum has confirmed the read index.
-  return result.kind !== 'error' || result.message === errors.userEmpty.message;
-}
-
-/**
- * Maps the /v3beta/ prefix, which etcd 3.4 still accepts, to /v3/. Returns null for paths outside the
+ * Maps the /v3beta/ prefix, which etcd still accepts, to /v3/. Returns null for paths outside the
  * gateway.
  */
 function canonicalGatewayPath(path: string): string | null {

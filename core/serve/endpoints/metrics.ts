@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { noNode } from '../../base/ids.ts';
 import { dbPath, walDirectory } from '../../server/boot.ts';
-import { etcdVersion } from '../../version.ts';
+import { apiVersion } from '../../version.ts';
 import { type ServedMember, RequestMetrics } from '../host/member_host.ts';
 import { codeNames } from '../../base/grpc_codes.ts';
 import { type CallMetrics, methodName, type ServedMethod, serviceName } from './grpc_server.ts';
@@ -121,7 +121,7 @@ function addServer(metrics: MemberMetrics, host: ServedMember): void {
   add('proposals_applied_total', 'Index of the last applied entry.', () => member.appliedIndex);
   add('proposals_pending', 'Number of pending requests.', () => host.requestsWaiting);
   add('quota_backend_bytes', 'Database size above which writes are refused.', () => config.quotaBytes);
-  metrics.label('etcd_server_version', 'The version served.', 'server_version', () => etcdVersion);
+  metrics.label('etcd_server_version', 'The version served.', 'server_version', () => apiVersion);
   metrics.label('etcd_server_id', 'The id of this member.', 'server_id', () =>
     config.ids.foreign(config.id).toString(16),
   );

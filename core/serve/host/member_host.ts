@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import { getHeapStatistics } from 'node:v8';
 import { Counter, Histogram, type Registry } from 'prom-client';
 import { errors } from '../../api/errors.ts';
+import type { AlarmMember } from '../../api/maintenance.ts';
 import { isRaftRequest } from '../../api/raft_request.ts';
 import type { ClientRequest, ClientResponse } from '../../api/rpcs.ts';
 import type { WatchRequest } from '../../api/watch.ts';
@@ -111,7 +112,7 @@ export interface ServedMember extends Pick<
 /** The state that health checks, metrics and the v2 API report. */
 export interface ServedState {
   readonly membership: Pick<MemberState['membership'], 'version' | 'list' | 'removed' | 'get'>;
-  readonly alarms: { list(type: 'NONE'): readonly unknown[] };
+  readonly alarms: { list(type: 'NONE'): readonly AlarmMember[] };
   readonly backend: Pick<MemberState['backend'], 'sizeBytes' | 'sizeInUseBytes' | 'openReaders'>;
   readonly store: Pick<MemberState['store'], 'currentRevision' | 'compactRevision' | 'keyCount'>;
   readonly watches: Pick<MemberState['watches'], 'syncedCount' | 'unsyncedCount' | 'victimCount'>;

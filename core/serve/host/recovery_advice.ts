@@ -19,7 +19,7 @@ import { Buckets } from '../../storage/backend/bucket_names.ts';
 import { readDatabase } from '../../storage/backend/database.ts';
 import { listSegments, noSnapshot } from '../../storage/wal/recover.ts';
 import { readLog } from '../../storage/wal/replay.ts';
-import { etcdVersion } from '../../version.ts';
+import { peerVersion } from '../../version.ts';
 import { readLogOwner } from '../config/member_config.ts';
 import type { ServeConfig } from '../config/serve_config.ts';
 import { shellQuote } from '../../host/printing.ts';
@@ -49,7 +49,7 @@ export function withRecoveryAdvice(reason: string, config: ServeConfig, disk: Di
     return `${dataDirectory}: ${reason}. Check the disk (free space, permissions, health), then restart the member`;
   const version = newer.exec(reason)?.[1];
   if (version !== undefined)
-    return `${dataDirectory}: the cluster version is ${version}, but this server is etcd ${etcdVersion}: use a server of the cluster's version`;
+    return `${dataDirectory}: the cluster version is ${version}, but this server has the file formats of etcd ${peerVersion}: use a server of the cluster's version`;
   if (!damaged.test(reason)) return reason;
   const problem = `the member can't start on ${dataDirectory}: ${reason}`;
   const members = countMembers(disk);

@@ -11,7 +11,7 @@ import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import type { ConnectionOptions } from 'node:tls';
 import type { NodeId, NodeIdTable } from '../../base/ids.ts';
 import type { MemberProgram } from '../../server/ports.ts';
-import { etcdVersion, minClusterVersion } from '../../version.ts';
+import { peerVersion, minClusterVersion } from '../../version.ts';
 
 /** The identity that a member presents to its peers. */
 export interface PeerIdentity {
@@ -43,7 +43,7 @@ export function programIn(responseHeaders: IncomingHttpHeaders): MemberProgram {
 export function headersOf({ id, clusterId, ids, peerUrls }: PeerIdentity): Record<string, string> {
   return {
     'X-Server-From': hexOf(id, ids),
-    'X-Server-Version': etcdVersion,
+    'X-Server-Version': peerVersion,
     'X-Min-Cluster-Version': minClusterVersion,
     'X-Etcd-Cluster-ID': clusterId.toString(16),
     'X-PeerURLs': peerUrls.join(','),
@@ -73,7 +73,7 @@ export function incompatibility(headers: IncomingHttpHeaders, clusterId: bigint)
   // As in etcd, a peer that sends no version headers is assumed to run version 2.0.0.
   const server = headerText(headers, 'X-Server-Version') || '2.0.0';
   const minimum = headerText(headers, 'X-Min-Cluster-Version') || '2.0.0';
-  if (compareReleases(server, minClusterVersion) < 0 || compareReleases(minimum, etcdVersion) > 0) {
+  if (compareReleases(server, minClusterVersion) < 0 || compareReleases(minimum, peerVersion) > 0) {
     return incompatibleVersion;
   }
   return headerText(headers, 'X-Etcd-Cluster-ID') === clusterId.toString(16) ? null : clusterIdMismatch;

@@ -15,7 +15,7 @@ import { compareStrings } from '../../base/bytes.ts';
 import type { Disk } from '../../ports.ts';
 import { walDirectory } from '../../server/boot.ts';
 import { walExists } from '../../storage/wal/wal.ts';
-import { etcdVersion, minClusterVersion } from '../../version.ts';
+import { peerVersion, minClusterVersion } from '../../version.ts';
 import { ConfigError } from '../../server/flag_values.ts';
 import { firstMemberId, type JoinedCluster } from '../config/member_config.ts';
 import type { ServeConfig } from '../config/serve_config.ts';
@@ -146,7 +146,7 @@ async function checkVersions(dialer: PeerDialer, members: readonly ListedMember[
   const known = responses.filter((cluster) => cluster !== null);
   const fits = (cluster: string): boolean =>
     cluster === 'not_decided' ||
-    (compareReleases(cluster, minClusterVersion) >= 0 && compareReleases(cluster, etcdVersion) <= 0);
+    (compareReleases(cluster, minClusterVersion) >= 0 && compareReleases(cluster, peerVersion) <= 0);
   if (known.length === 0 || !known.every(fits)) {
     throw new ConfigError('incompatible with current running cluster');
   }

@@ -26,7 +26,7 @@ import type { Message } from '../../raft/message.ts';
 import type { MemberConfig } from '../../server/config.ts';
 import type { MemberProgram, PeerResponse, PeerCall } from '../../server/ports.ts';
 import type { Membership } from '../../server/state.ts';
-import { etcdVersion } from '../../version.ts';
+import { peerVersion } from '../../version.ts';
 import type { JoinedCluster } from '../config/member_config.ts';
 import type { ListenUrl, ServeConfig } from '../config/serve_config.ts';
 import { listenAt, createConnectionLimiter } from '../endpoints/listener.ts';
@@ -207,7 +207,7 @@ export class RaftHttp implements PeerTransport {
     const membership = this.handler?.membership() ?? null;
     if (path === '/version') {
       const etcdcluster = membership?.version ?? 'not_decided';
-      sendJson(response, 200, JSON.stringify({ etcdserver: etcdVersion, etcdcluster }));
+      sendJson(response, 200, JSON.stringify({ etcdserver: peerVersion, etcdcluster }));
     } else if (path === '/members' && request.method !== 'GET') methodNotAllowed(response, 'GET');
     else if (path === '/members') {
       const { ids, clusterId } = this.parts.identity;

@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { NodeId, NodeIdTable } from '../../base/ids.ts';
 import { ProtobufError } from '../../base/protobuf.ts';
 import { type Message, MessageType } from '../../raft/message.ts';
-import { etcdVersion } from '../../version.ts';
+import { peerVersion } from '../../version.ts';
 import { sendText } from '../endpoints/reply.ts';
 import type { PeerHandler, SnapshotReceipt } from '../host/network.ts';
 import { methodNotAllowed, readBytes } from './calls.ts';
@@ -53,7 +53,7 @@ export class RaftRequests {
     const { identity } = this.parts;
     response.setHeader('X-Etcd-Cluster-ID', identity.clusterId.toString(16));
     response.setHeader(programHeader, 'detcd');
-    if (isStream) response.setHeader('X-Server-Version', etcdVersion);
+    if (isStream) response.setHeader('X-Server-Version', peerVersion);
     const handler = this.parts.handler();
     const refused = incompatibility(request.headers, identity.clusterId);
     if (request.method !== method) methodNotAllowed(response, method);

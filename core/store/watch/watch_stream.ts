@@ -154,10 +154,15 @@ export class WatchStream implements WatcherOutput {
   }
 
   /**
-   * Queues a progress notification for all watchers of the stream. Returns false and queues nothing if a
-   * watcher lags or starts in the future, or if the channel is full. etcd also ignores such a request.
+   * Queues a progress notification for all watchers of the stream. As in etcd 3.6, it returns false and queues
+   * nothing in these cases:
+   *
+   * - The stream has no watcher, or its channel is full.
+   * - A watcher lags, or starts in the future.
+   * - A compaction has ended a watcher, and the client has not canceled it yet.
    */
   requestProgress(): boolean {
+    if (this.watchers.size === 0 || this.ended.size > 0) return false;
     return this.offerProgress(this.watchers.values(), noWatchId);
   }
 

@@ -162,7 +162,7 @@ function isObject(value: unknown): value is object {
 }
 
 function isRead({ kind }: AuthRequest | SignIn): boolean {
-  return ['authenticate', 'user_get', 'user_list', 'role_get', 'role_list'].includes(kind);
+  return ['authenticate', 'auth_status', 'user_get', 'user_list', 'role_get', 'role_list'].includes(kind);
 }
 
 /**
@@ -203,6 +203,10 @@ function applyRequest(state: AuthState, request: AuthRequest | SignIn): Transiti
   switch (request.kind) {
     case 'authenticate':
       return signIn(state, request.authenticate.name, request.authenticate.password) ?? expecting(() => true);
+    case 'auth_status':
+      return expecting(
+        (reported) => reported.kind === 'auth_status' && reported.auth_status.enabled === state.enabled,
+      );
     case 'user_get': {
       const user = users.get(request.user_get.name);
       if (user === undefined) return 'userNotFound';
@@ -260,7 +264,10 @@ function permissionText({ permType, key, range_end }: Permission): string {
   return JSON.stringify([permType, key, range_end]);
 }
 
-type Change = Exclude<AuthRequest, { readonly kind: 'user_get' | 'user_list' | 'role_get' | 'role_list' }>;
+type Change = Exclude<
+  AuthRequest,
+  { readonly kind: 'auth_status' | 'user_get' | 'user_list' | 'role_get' | 'role_list' }
+>;
 
 /** Returns the state after a change (the same object for a no-op), or the error. */
 function change(state: AuthState, request: Change): Parts | Refusal {

@@ -366,6 +366,7 @@ function applyChange(
   const requested = JSON.parse(toText(fromBytes(context)) || '{}') as {
     peerURLs?: string[] | null;
     isPromote?: boolean;
+    learnersMax?: number;
   };
   if (requested.isPromote === true)
     return known === undefined ? before : [...others, { ...known, isLearner: false }];
@@ -374,7 +375,8 @@ function applyChange(
   if (type === ConfChangeType.updateNode)
     return known === undefined ? before : [...others, { ...known, peerUrls }];
   const isLearner = type === ConfChangeType.addLearnerNode;
-  const hasRoom = !isLearner || others.filter((each) => each.isLearner).length < learnersMax;
+  const hasRoom =
+    !isLearner || others.filter((each) => each.isLearner).length < (requested.learnersMax ?? learnersMax);
   return known === undefined && id !== 0 && hasRoom ? [...others, { id, isLearner, peerUrls }] : before;
 }
 

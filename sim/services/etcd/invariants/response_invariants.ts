@@ -172,7 +172,10 @@ const reasons = new Map<ErrorResponse, Reason>([
       at.stableForNs < (healthIntervalMs + 500) * nsPerMs && !allVotersActive(at, healthIntervalMs * nsPerMs),
   ],
   [errors.learnerNotReady, (at, request) => mayBeForwarded(at, request) || promotesLaggard(at, request)],
-  [errors.tooManyLearners, ({ state }) => state.membership.list().some(({ isLearner }) => isLearner)],
+  [
+    errors.tooManyLearners,
+    (at) => at.state.membership.list().filter((m) => m.isLearner).length >= at.config.learnersMax,
+  ],
   [errors.memberNotFound, (at, request) => mayBeForwarded(at, request) || namedBy(at, request) === undefined],
   [
     errors.memberNotLearner,
@@ -271,7 +274,7 @@ function costsQuorum({ member, state }: ResponseContext, request: ClientRequest)
  * Whether the member must reject a membership change because too few voters are reachable. That is so in two
  * cases:
  *
- * - The request adds a member while some voter is silent.
+ * - The request adds a member to several voters, and the active ones would not be a quorum with one voter more.
  * - The request removes an active voter, and the remaining active voters would not be a quorum.
  */
 function lacksPeers({ state, config, peerActivity }: ResponseContext, request: ClientRequest): boolean {
@@ -279,7 +282,7 @@ function lacksPeers({ state, config, peerActivity }: ResponseContext, request: C
     return false;
   const voters = state.membership.list().filter(({ isLearner }) => !isLearner);
   const active = voters.filter(({ id }) => id === config.id || !peerActivity.isSilent(id));
-  if (request.kind === 'member_add') return active.length < voters.length;
+  if (request.kind === 'member_add') return voters.length > 1 && 2 * active.length <= voters.length + 1;
   const leaving = memberOf(state, request.member_remove.ID);
   if (leaving?.isLearner !== false) return false;
   const runs = leaving.id === config.id || peerActivity.isActive(leaving.id);

@@ -28,6 +28,7 @@ export const settingFlags: Readonly<Record<string, SettingFlag>> = {
   authTokenTtlSeconds: { name: 'auth-token-ttl', kind: 'count' },
   preVote: { name: 'pre-vote', kind: 'boolean' },
   strictReconfiguration: { name: 'strict-reconfig-check', kind: 'boolean' },
+  learnersMax: { name: 'max-learners', kind: 'count', zero: 0 },
   quotaBytes: { name: 'quota-backend-bytes', kind: 'count' },
   leaseCheckpoints: { name: 'enable-lease-checkpoint', kind: 'boolean', gate: 'LeaseCheckpoint' },
   persistLeaseCheckpoints: {
@@ -73,7 +74,7 @@ export const flagRules: ReadonlyMap<string, FlagRule> = new Map([
     boolean: `initial-election-tick-advance enable-v2 enable-pprof enable-grpc-gateway initial-corrupt-check
       txn-mode-write-with-shared-buffer unsafe-no-fsync compact-hash-check-enabled
       stop-grpc-service-on-defrag`,
-    count: `max-txn-ops max-request-bytes max-concurrent-streams max-learners
+    count: `max-txn-ops max-request-bytes max-concurrent-streams
       bootstrap-defrag-threshold-megabytes`,
     duration: `grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout raft-read-timeout
       raft-write-timeout downgrade-check-time compact-hash-check-time warning-apply-duration

@@ -28,6 +28,11 @@ export interface MemberSettings extends Partial<MemberLimits> {
   readonly heartbeatIntervalMs?: number;
   /** Whether membership changes that could cost the quorum are rejected. */
   readonly strictReconfiguration?: boolean;
+  /**
+   * Set only by `--max-learners`.
+   * @internal
+   */
+  readonly learnersMax?: number;
   /** The database size in bytes above which writes are rejected. */
   readonly quotaBytes?: number;
   /** Whether the remaining TTL of long leases is checkpointed in the log. */

@@ -285,7 +285,11 @@ export function changesStore(request: ApiRequest): boolean {
 
 /** Whether the member responds only after it has applied the request's entry. */
 export function isLogged(request: ApiRequest): boolean {
-  return changesStore(request) || otherEntries.has(request.kind) || isAuthRequest(request);
+  return (
+    changesStore(request) ||
+    otherEntries.has(request.kind) ||
+    (isAuthRequest(request) && request.kind !== 'auth_status')
+  );
 }
 
 /** Returns the ranges, puts and deletes of a request, from all branches. */
