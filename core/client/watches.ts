@@ -230,6 +230,9 @@ export class Watches {
     if (whole === null) return;
     this.parts.observer?.onWatchResponse(watch.id, whole);
     watch.onResponse(whole);
+    // Until the client cancels a compacted watcher, the member ignores progress requests on its stream.
+    if (whole.compact_revision > 0 && this.stream !== null)
+      this.parts.ports.sendStream(this.stream.id, { kind: 'cancel', cancel: { watch_id: watch.id } });
     if (watch.ended) this.closeIfIdle();
     this.wake(watch);
   }

@@ -114,11 +114,11 @@ export function promotion(context: RequestContext, id: NodeId): ConfChange | Err
   const { node, state, config } = context;
   const known = state.membership.get(id);
   if (known === undefined) return errors.memberNotFound;
-  if (!known.isLearner) return errors.memberNotLearner;
   const { progress } = node.raft;
   const leaderMatch = progress.get(config.id)?.match ?? 0;
   const match = progress.get(id)?.match ?? 0;
   if (match * 100 < leaderMatch * learnerReadyPercent) return errors.learnerNotReady;
+  if (!known.isLearner) return errors.memberNotLearner;
   const strict = config.strictReconfiguration;
   const refused = strict && !hasQuorumAfterPromote(context) ? errors.memberNotEnoughStarted : null;
   return refused ?? makeConfChange(ConfChangeType.addNode, id, confChangeContext(known, true, state.ids));

@@ -144,6 +144,7 @@ const rights: Readonly<Record<RequestKind, readonly Row[]>> = {
   role_revoke_permission: [
     [root, { kind: 'role_revoke_permission', role_revoke_permission: { role: name, key: name } }],
   ],
+  auth_status: [[root, bare('auth_status')]],
   auth_disable: [[root, bare('auth_disable')]],
 };
 

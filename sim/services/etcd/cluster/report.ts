@@ -100,7 +100,7 @@ function apiSettingsOf(cluster: BaseCluster, { founders, backup }: Era): ApiSett
     paddingBytes: world.databaseSize?.sizeBytes,
     txnOperationsMax: limitOf('max-txn-ops'),
     requestBytesMax: limitOf('max-request-bytes'),
-    learnersMax: limitOf('max-learners'),
+    learnersMax: world.options.member?.learnersMax,
     tokenTtlSeconds: world.knob('authTokenTtlSeconds'),
     heartbeatMs: world.timing.heartbeatMs,
     electionMs: world.timing.electionMs,

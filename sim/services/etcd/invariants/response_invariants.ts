@@ -289,12 +289,12 @@ function lacksPeers({ state, config, peerActivity }: ResponseContext, request: C
   return runs && 2 * (active.length - 1) <= voters.length - 1;
 }
 
-/** Whether the request would make a leader promote a learner that is too far behind. */
+/** Whether the request would make a leader promote a member that is too far behind. */
 function promotesLaggard({ member, state, config }: ResponseContext, request: ClientRequest): boolean {
   if (request.kind !== 'member_promote' || member.role !== 'leader') return false;
   const learner = memberOf(state, request.member_promote.ID);
   const matchOf = (of: number): number => member.status()?.progress.find(({ id }) => id === of)?.match ?? 0;
-  return learner?.isLearner === true && 100 * matchOf(learner.id) < learnerReadyPercent * matchOf(config.id);
+  return learner !== undefined && 100 * matchOf(learner.id) < learnerReadyPercent * matchOf(config.id);
 }
 
 /**
