@@ -50,7 +50,8 @@ describe.runIf(hasEtcd)('the gateway of a real etcd', () => {
     const [path] = rpcs[request.kind].httpPaths;
     const json = requestToJson(request);
     expect(requestFromJson(request.kind, json), json).toEqual(request);
-    if (path === undefined) return;
+    // HashKV has a gateway path only since etcd 3.6.
+    if (path === undefined || request.kind === 'hash_kv') return;
     const headers = token === undefined ? {} : { authorization: token };
     const { status, body: text } = await etcd.request('POST', path, json, headers);
     // etcd derives a member id from the URLs and the current second, so a duplicate add fails with "member

@@ -83,7 +83,12 @@ describe('JSON responses', () => {
         '"create_revision":"2","mod_revision":"2","version":"1","value":"YmFy"}},' +
         '{"type":"DELETE","kv":{"key":"Zm9v","mod_revision":"3"}}]}}\n',
     );
-    const piece = { header: { ...header, revision: 0 }, remaining_bytes: 5, blob: fromText('abc'), version: fromText('') };
+    const piece = {
+      header: { ...header, revision: 0 },
+      remaining_bytes: 5,
+      blob: fromText('abc'),
+      version: fromText(''),
+    };
     expect(messageToJson(snapshotRpc.response, piece)).toContain('"remaining_bytes":"5","blob":"YWJj"}');
   });
 

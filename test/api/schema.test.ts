@@ -30,13 +30,18 @@ for (const line of lines) {
   else [...published.values()].at(-1)?.push(line.trim());
 }
 
-/** Fields that detcd's schemas have, but etcd 3.4's do not, because etcd added them in 3.5. */
+/** Fields that detcd's schemas have, but etcd 3.4's do not, because etcd added them in 3.5 or 3.6. */
 const later = new Set([
   'etcdserverpb.AuthUserAddRequest.hashedPassword',
   'etcdserverpb.AuthUserChangePasswordRequest.hashedPassword',
   'etcdserverpb.MemberListRequest.linearizable',
+  'etcdserverpb.StatusResponse.storageVersion',
+  'etcdserverpb.StatusResponse.dbSizeQuota',
+  'etcdserverpb.StatusResponse.downgradeInfo',
+  'etcdserverpb.HashKVResponse.hash_revision',
+  'etcdserverpb.SnapshotResponse.version',
 ]);
-const laterMessages = /^membershippb\.|\.AuthStatusRequest$/;
+const laterMessages = /^membershippb\.|\.(AuthStatusRequest|AuthStatusResponse|DowngradeInfo)$/;
 
 const protoTypes: Readonly<Record<string, string>> = { int64Id: 'int64', uint64Id: 'uint64' };
 
@@ -75,7 +80,9 @@ describe('the schemas', () => {
 
   it('have every rpc, with its messages', () => {
     const all = [...requestKinds.map((kind) => rpcs[kind]), watchRpc, snapshotRpc];
-    const ours = all.map(({ grpcPath, request, response }) => `${grpcPath} ${request.name} ${response.name}`);
+    const ours = all
+      .filter(({ request }) => !laterMessages.test(request.name))
+      .map(({ grpcPath, request, response }) => `${grpcPath} ${request.name} ${response.name}`);
     const theirs: string[] = [];
     for (const [heading, methods] of published) {
       if (!heading.startsWith('service ')) continue;

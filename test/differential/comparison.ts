@@ -71,8 +71,12 @@ export class Comparison {
       return mismatch ?? (await this.watches.compare());
     }
     const ourRequest = resolve<WatchRequest>(step.request, this.ourNames);
+    // Open watch streams without a token while auth is disabled. A stream keeps its token, and etcd would
+    // reject it then. See `tokensWhileAuthIsOff`.
+    const as = this.ourNames.authIsOn ? step.as : anonymous;
     const skipped = differences.find(
-      (difference) => difference.skipsWatch?.(ourRequest, this.ourNames) === true,
+      (difference) =>
+        difference.skipsWatch?.(ourRequest, this.ourNames, this.watches.receivedBy(as)) === true,
     );
     if (skipped !== undefined) {
       this.tally.differences.count(skipped);
@@ -81,9 +85,6 @@ export class Comparison {
     this.ourNames.learnWatch(ourRequest);
     this.count(`watch_${step.request.kind}`);
     const theirRequest = resolve<WatchRequest>(step.request, this.theirNames);
-    // Open watch streams without a token while auth is disabled. A stream keeps its token, and etcd would
-    // reject it then. See `tokensWhileAuthIsOff`.
-    const as = this.ourNames.authIsOn ? step.as : anonymous;
     return this.watches.request(as, ourRequest, theirRequest);
   }
 
@@ -125,7 +126,13 @@ export class Comparison {
   }
 
   private differ(request: ClientRequest, ours: ClientResponse, theirs: ClientResponse): WatchMismatch | null {
-    const ourText = normalised(request, ours, this.ourNames);
+    let older = ours;
+    for (const difference of differences) {
+      const rewritten = difference.as34?.(older) ?? null;
+      if (rewritten !== null) this.tally.differences.count(difference);
+      older = rewritten ?? older;
+    }
+    const ourText = normalised(request, older, this.ourNames);
     const theirText = normalised(request, theirs, this.theirNames);
     if (ourText === theirText) return null;
     const explained = (difference: Difference): boolean =>

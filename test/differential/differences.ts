@@ -5,7 +5,7 @@
 import { errors, grpcCodes } from '../../core/api/errors.ts';
 import type { RequestOp } from '../../core/api/kv.ts';
 import { type ClientRequest, type ClientResponse, isRequestOp } from '../../core/api/rpcs.ts';
-import type { WatchRequest } from '../../core/api/watch.ts';
+import type { WatchRequest, WatchResponse } from '../../core/api/watch.ts';
 import { isReadOnly } from '../../core/server/apply.ts';
 import type { Names } from './names.ts';
 
@@ -17,7 +17,9 @@ export interface Exchange {
 export interface Difference {
   readonly name: string;
   /** Returns true for watch requests that must be sent to neither detcd nor etcd. */
-  readonly skipsWatch?: (request: WatchRequest, names: Names) => boolean;
+  readonly skipsWatch?: (request: WatchRequest, names: Names, received: readonly WatchResponse[]) => boolean;
+  /** Returns detcd's response as etcd 3.4 would send it, or null if this difference does not change it. */
+  readonly as34?: (ours: ClientResponse) => ClientResponse | null;
   /**
    * Returns true for requests that must be sent to neither detcd nor etcd. `names` holds the state learned
    * from detcd's earlier responses.
@@ -81,6 +83,16 @@ function hasEmptyRange(value: unknown): boolean {
   return Object.values(value).some(hasEmptyRange);
 }
 
+/** Whether a stream with these responses has no watcher, or a compacted one that the client has not canceled. */
+function ignoresProgress(received: readonly WatchResponse[]): boolean {
+  const isCompacted = new Map<number, boolean>();
+  for (const { watch_id, created, canceled, compact_revision } of received) {
+    if (canceled && compact_revision === 0) isCompacted.delete(watch_id);
+    else if (created || canceled) isCompacted.set(watch_id, canceled);
+  }
+  return isCompacted.size === 0 || [...isCompacted.values()].includes(true);
+}
+
 /**
  * While auth is disabled, etcd rejects a request that carries a token, and detcd does not. The comparison
  * avoids that by sending the request to etcd without its token.
@@ -115,6 +127,19 @@ export const differences: readonly Difference[] = [
   {
     name: 'progress with a future watcher',
     skipsWatch: (request, names) => request.kind === 'progress' && names.watchesFuture,
+  },
+  {
+    name: 'progress without a live watcher',
+    skipsWatch: (request, _names, received) => request.kind === 'progress' && ignoresProgress(received),
+  },
+  {
+    name: 'fields of etcd 3.6',
+    as34(ours) {
+      if (ours.kind === 'alarm') return { kind: 'alarm', alarm: { alarms: ours.alarm.alarms } };
+      return ours.kind === 'hash_kv'
+        ? { kind: 'hash_kv', hash_kv: { ...ours.hash_kv, hash_revision: 0 } }
+        : null;
+    },
   },
   {
     name: 'a member added twice',

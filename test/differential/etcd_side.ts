@@ -74,7 +74,8 @@ export class EtcdSide implements Side {
   private async send(request: ClientRequest, token: ByteString | undefined): Promise<ClientResponse> {
     const { kind } = request;
     const [path] = rpcs[kind].httpPaths;
-    if (path === undefined) return this.callByGrpc(request, token);
+    // HashKV has a gateway path only since etcd 3.6.
+    if (path === undefined || kind === 'hash_kv') return this.callByGrpc(request, token);
     const { status, text } = await this.text('POST', path, requestToJson(request), token);
     const isStream = kind === 'lease_keep_alive';
     if (status !== 200 || text.startsWith('{"error"')) return errorOf(text);

@@ -1,4 +1,4 @@
-import type { WatchRequest } from '../../core/api/watch.ts';
+import type { WatchRequest, WatchResponse } from '../../core/api/watch.ts';
 import type { WatchCreateRequest } from '../../core/store/watch/messages.ts';
 import type { Names } from './names.ts';
 import { watchLines } from './normalise.ts';
@@ -53,6 +53,11 @@ export class WatchPairs {
     // history. Sleep instead, so that the scan finishes before the next compaction.
     if (silent && ours.kind === 'create' && startsInThePast(ours.create)) await this.theirs.pass(syncRoundMs);
     return mismatch;
+  }
+
+  /** Returns the responses that detcd has sent on this caller's stream. */
+  receivedBy(as: Identity): readonly WatchResponse[] {
+    return this.pairs.get(this.nameOf(as))?.ours.received ?? [];
   }
 
   private nameOf(as: Identity): string {

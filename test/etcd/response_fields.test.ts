@@ -42,9 +42,14 @@ const undetermined: readonly Exemption[] = [
     'Elections change it. response_invariants.ts compares it with the state of a built-in member.',
   ],
   [
-    /^(status\.(version|dbSize|dbSizeInUse)|hash(_kv)?\.hash)$/,
+    /^(status\.(version|storageVersion|dbSize|dbSizeInUse)|hash(_kv)?\.hash)$/,
     'It depends on the release and its storage format.',
   ],
+  [
+    /^(status\.(dbSizeQuota|downgradeInfo.*)|hash_kv\.hash_revision|alarm\.header)$/,
+    'Older releases omit it. current_api.test.ts covers a built-in member.',
+  ],
+  [/^auth_status\.authRevision$/, 'Releases differ in the requests that raise it.'],
   [/^hash_kv\.compact_revision$/, 'A member can compact on its own. api_models.test.ts covers its bounds.'],
   [
     /^member_(add|update)\.members\.name$/,
@@ -135,7 +140,8 @@ const workloads: Record<string, Workload> = {
     yield* call('role_grant_permission', { name: a, perm: { permType: 'WRITE', ...all } });
     yield* call('role_get', { role: a });
     yield* call('user_get', { name });
-    for (const kind of ['user_list', 'role_list', 'auth_enable'] as const) yield* call(kind, {});
+    for (const kind of ['user_list', 'role_list', 'auth_status', 'auth_enable'] as const)
+      yield* call(kind, {});
     yield* client.etcd.authenticate(name, password);
     yield* call('role_revoke_permission', { role: a, ...all });
     yield* call('user_revoke_role', { name, role: a });

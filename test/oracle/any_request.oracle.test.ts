@@ -34,13 +34,14 @@ import { waitMsMax } from '../timeouts.ts';
 
 // --- Generating requests
 
-/** The request kinds that are never sent, because they would break the cluster or lock the test out. */
+/** The request kinds that are never sent, because they would break the cluster or lock the test out. etcd 3.4 lacks AuthStatus. */
 const excludedKinds: ReadonlySet<string> = new Set([
   'member_add',
   'member_remove',
   'member_update',
   'member_promote',
   'auth_enable',
+  'auth_status',
 ]);
 const writes: readonly RequestKind[] = ['put', 'txn', 'txn', 'delete_range', 'lease_grant'];
 const kinds = [
@@ -148,6 +149,8 @@ async function responseTo(session: GrpcSession, kind: RequestKind, bytes: Uint8A
   // Each protobuf library has its own message for malformed input.
   if (status !== 0) return status === 13 ? 'unreadable' : `${status} ${message}`;
   return JSON.stringify(decodeResponse(kind, body), (name, value: unknown) => {
+    // etcd 3.4 sends neither `hash_revision` nor the header of a response to Alarm.
+    if (name === 'hash_revision' || (name === 'header' && kind === 'alarm')) return undefined;
     if (name === 'header') return { revision: (value as { readonly revision: number }).revision };
     // Sort the alarms and a lease's keys, because etcd lists them in the random order of a Go map.
     if (name === 'alarms' || name === 'keys')
@@ -221,7 +224,9 @@ describe.skipIf(!hasEtcd)('a watch stream', () => {
   it('continues after no-op requests, as in a real etcd 3.4', async () => {
     const theirs = await withEtcd({}, ({ url }) => queuedWatchResponses(url));
     expect(theirs.length).toBeGreaterThan(5);
-    expect(await withDetcd({}, ({ url }) => queuedWatchResponses(url))).toEqual(theirs);
+    // Only etcd 3.4 responds to the progress request of a stream without watchers.
+    expect(theirs[0]).toMatchObject({ watch_id: -1, created: false });
+    expect(await withDetcd({}, ({ url }) => queuedWatchResponses(url))).toEqual(theirs.slice(1));
   });
 });
 

@@ -48,7 +48,7 @@ describe('adding members', () => {
     expect(errorOrKind(cluster.call(follower, addMember(4)))).toBe('member_add');
   });
 
-  it('is rejected as unhealthy until every voter has been connected for 5 s', () => {
+  it('is rejected as unhealthy until enough voters have been connected for 5 s', () => {
     const { cluster, leader } = settled();
     const [follower] = cluster.followers();
     if (follower === undefined) throw new Error('expected three members');
@@ -65,16 +65,30 @@ describe('adding members', () => {
     expect(errorOrKind(cluster.call(leader, addMember(5)))).toBe('member_add');
   });
 
-  it('is rejected until the previously added voter has started', () => {
+  it.each([
+    // Voters, those of them that are down, and whether the others are a quorum with one voter more.
+    [2, 0, true],
+    [3, 1, false],
+    [4, 1, true],
+    [5, 1, true],
+    [5, 2, false],
+  ])('with %i voters, of which %i are down, is accepted: %s', (voters, down, isAccepted) => {
+    for (const isLearner of [true, false]) {
+      const { cluster, leader } = settled(voters);
+      for (const follower of cluster.followers().slice(0, down)) follower.isolated = true;
+      cluster.run(4000);
+      const response = errorOrKind(cluster.call(leader, addMember(9, isLearner)));
+      expect(response).toBe(isAccepted ? 'member_add' : errors.unhealthy.message);
+    }
+  });
+
+  it('is rejected if too many of the added voters have not started', () => {
     const { cluster, leader } = settled();
-    cluster.call(leader, addMember(4));
-    cluster.run(500);
-    // Only three of the four voters have started, so further additions are rejected.
-    const responses = [5, 6].map((id) => errorOrKind(cluster.call(leader, addMember(id))));
-    expect(responses[0]).toBe(errors.unhealthy.message);
+    for (const id of [4, 5]) expect(errorOrKind(cluster.call(leader, addMember(id)))).toBe('member_add');
+    expect(cluster.call(leader, addMember(6))).toEqual(errors.memberNotEnoughStarted);
     cluster.join(4);
     cluster.run(7000);
-    expect(errorOrKind(cluster.call(leader, addMember(5)))).toBe('member_add');
+    expect(errorOrKind(cluster.call(leader, addMember(6)))).toBe('member_add');
   });
 
   it('a single-member cluster can grow although the second member has not started', () => {
@@ -101,6 +115,26 @@ describe('learners', () => {
     const { cluster, leader } = settled();
     expect(errorOrKind(cluster.call(leader, addMember(4, true)))).toBe('member_add');
     expect(cluster.call(leader, addMember(5, true))).toEqual(errors.tooManyLearners);
+  });
+
+  it('every member applies the limit of the member that received the request', () => {
+    const { cluster, leader } = settled();
+    Object.assign(leader.member.config, { learnersMax: 2 });
+    const [follower] = cluster.followers() as [LocalMember];
+    expect(errorOrKind(cluster.call(follower, addMember(4, true)))).toBe('member_add');
+    expect(cluster.call(follower, addMember(5, true))).toEqual(errors.tooManyLearners);
+    expect(errorOrKind(cluster.call(leader, addMember(6, true)))).toBe('member_add');
+    expect(cluster.call(leader, addMember(7, true))).toEqual(errors.tooManyLearners);
+    cluster.run(500);
+    expect(memberIds(cluster.call(follower, list))).toEqual([1, 2, 3, 4, 6]);
+  });
+
+  it('the promotion of a voter that lags fails for the lag, as in etcd 3.6', () => {
+    const { cluster, leader } = settled();
+    const [follower] = cluster.followers() as [LocalMember];
+    follower.isolated = true;
+    for (let i = 0; i < 10; i++) cluster.call(leader, put('x'));
+    expect(cluster.call(leader, promoteMember(follower.number))).toEqual(errors.learnerNotReady);
   });
 
   it("is promoted when it has 90 % of the leader's log, not before", () => {

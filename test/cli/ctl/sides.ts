@@ -3,6 +3,7 @@
  */
 import { EtcdProcess } from '../../etcd_process.ts';
 import { InProcessDetcd } from '../../serve/server/in_process_detcd.ts';
+import { asEtcd34 } from '../../since_etcd34.ts';
 import type { CommandResult } from '../../serve/server/etcdctl.ts';
 import type { Step } from '../../serve/server/sequences.ts';
 import { type Program, programs, runWith } from './programs.ts';
@@ -65,7 +66,7 @@ export class Side {
       .replaceAll(this.url.replace('http://', ''), 'ADDRESS')
       .replaceAll(this.lease, 'LEASE')
       .replaceAll(this.member, 'MEMBER');
-    return normalised(own);
+    return normalised(this.server instanceof EtcdProcess ? own : asEtcd34(own));
   }
 
   end(): Promise<void> {

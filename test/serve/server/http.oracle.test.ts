@@ -2,6 +2,7 @@ import { type IncomingMessage, request } from 'node:http';
 import { text as readText } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EtcdProcess, hasEtcd } from '../../etcd_process.ts';
+import { asEtcd34 } from '../../since_etcd34.ts';
 import { InProcessDetcd } from './in_process_detcd.ts';
 import { runEtcdctl } from './etcdctl.ts';
 import { gatewayRequests, type HttpRequestSpec, v2Membership, v2Requests } from './v2_requests.ts';
@@ -71,7 +72,7 @@ describe.runIf(hasEtcd)('HTTP responses match a real etcd’s', () => {
           fetchNormalized(etcd.url, spec),
           fetchNormalized(detcd.url, spec),
         ]);
-        expect(`${line}\n${found}`).toBe(`${line}\n${expected}`);
+        expect(`${line}\n${asEtcd34(found)}`).toBe(`${line}\n${expected}`);
       }
     });
   }

@@ -55,7 +55,7 @@ describe('a served member', () => {
     expect(await found.json()).toMatchObject({ kvs: [{ key: 'YQ==', value: 'MQ==' }] });
     const made = await fetch(`${detcd.url}/v2/keys/k?value=v`, { method: 'PUT' });
     expect([made.status, made.headers.get('x-etcd-index')]).toEqual([201, '4']);
-    expect(await (await fetch(`${detcd.url}/health`)).text()).toBe('{"health":"true"}');
+    expect(await (await fetch(`${detcd.url}/health`)).text()).toBe('{"health":"true","reason":""}');
     expect(await (await fetch(`${detcd.url}/metrics`)).text()).toMatch(/^etcd_server_has_leader 1$/m);
   });
 
@@ -65,8 +65,9 @@ describe('a served member', () => {
     expect(log.subarray(-100_000).equals(Buffer.alloc(100_000))).toBe(true);
   });
 
-  it('serves only /health and /metrics on --listen-metrics-urls', async () => {
-    expect(await (await fetch(`${metricsUrl}/health`)).text()).toBe('{"health":"true"}');
+  it('serves only the health checks and /metrics on --listen-metrics-urls', async () => {
+    expect(await (await fetch(`${metricsUrl}/readyz`)).text()).toBe('ok\n');
+    expect(await (await fetch(`${metricsUrl}/health`)).text()).toBe('{"health":"true","reason":""}');
     expect(await (await fetch(`${metricsUrl}/metrics`)).text()).toMatch(/^etcd_server_has_leader 1$/m);
     const rejected = await fetch(`${metricsUrl}/v3/kv/range`, { method: 'POST', body: '{"key":"YQ=="}' });
     expect(rejected.status).toBe(404);
@@ -108,6 +109,7 @@ describe('a served member', () => {
     for await (const piece of stream) pieces.push(piece as SnapshotResponse);
     const last = pieces.pop();
     expect(last?.blob).toHaveLength(32);
+    expect(last?.version).toBe('3.4.0');
     const bytes = pieces.reduce((sum, { blob }) => sum + blob.length, 0);
     expect(pieces[0]?.remaining_bytes).toBe(bytes - (pieces[0]?.blob.length ?? 0));
     expect(bytes % 4096).toBe(0);

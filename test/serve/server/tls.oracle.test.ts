@@ -45,7 +45,7 @@ describe.runIf(hasEtcd)('TLS', () => {
           ...args,
         ]);
       expect((await as('ann', 'put', 'a', '1')).out).toBe('OK\n');
-      expect((await as('ann', 'endpoint', 'status')).out).toContain('3.4.23');
+      expect((await as('ann', 'endpoint', 'status')).out).toContain('3.6.18');
       const certified = {
         ca: readFileSync(file('ca.pem')),
         cert: readFileSync(file('ann.pem')),

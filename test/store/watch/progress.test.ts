@@ -65,6 +65,23 @@ describe('progress on request', () => {
     expect(take(stream)).toEqual(['#-1 @3']);
   });
 
+  it('is not sent on a stream without watchers', () => {
+    expect(new WatchBench().stream().requestProgress()).toBe(false);
+  });
+
+  it('is not sent until the client has canceled a compacted watcher', () => {
+    const bench = new WatchBench();
+    for (const value of ['1', '2']) bench.put('a', value);
+    bench.compact(3);
+    const stream = bench.stream();
+    stream.create({ key: text('a') });
+    stream.create({ key: text('a'), start_revision: 2 });
+    bench.sync();
+    expect(stream.requestProgress()).toBe(false);
+    stream.cancel(1);
+    expect(stream.requestProgress()).toBe(true);
+  });
+
   it('is not sent while the channel is full', () => {
     const bench = new WatchBench();
     const stream = bench.stream();
