@@ -90,7 +90,8 @@ describe('retries', () => {
     const put: ClientRequest = { kind: 'put', put: { key, value } };
     const error = errors[name];
     if (outcomeOf(error) === 'unknown') expect(reactionTo(put, error)).toBe('giveUp');
-    if (error.code !== grpcCodes.UNAVAILABLE) expect(reactionTo(put, error)).not.toBe('elsewhere');
+    if (name === 'notSupportedForLearner') expect(reactionTo(put, error)).toBe('elsewhere');
+    else if (error.code !== grpcCodes.UNAVAILABLE) expect(reactionTo(put, error)).not.toBe('elsewhere');
   });
 
   it('an error caused by the request itself is returned immediately', () => {

@@ -142,6 +142,16 @@ describe('a watch', () => {
     expect(world.streams.length).toBe(1);
   });
 
+  it('cancels a compacted watcher, so that the member responds to progress requests again', () => {
+    const world = new ScriptedCluster();
+    reading(world);
+    const { watch_id = 0 } = world.created();
+    reading(world);
+    world.sendWatchResponse({ watch_id, created: true, revision: 30 });
+    world.sendWatchResponse({ watch_id, canceled: true, compact_revision: 11 });
+    expect(world.stream().requests.at(-1)).toEqual({ kind: 'cancel', cancel: { watch_id } });
+  });
+
   it('reports a rejection', () => {
     const world = new ScriptedCluster();
     const watch = reading(world);

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { EtcdProcess, hasEtcd, scratchDirectory } from '../../etcd_process.ts';
+import { asEtcd34 } from '../../since_etcd34.ts';
 import { InProcessDetcd } from './in_process_detcd.ts';
 import { type CommandResult, runEtcdctl, runMeanwhile } from './etcdctl.ts';
 import { sequences, type Step } from './sequences.ts';
@@ -88,7 +89,7 @@ describe.runIf(hasEtcd)('etcdctl sees no difference', () => {
         const [ours, theirs] = [formatResult(found, here), formatResult(expected, there)];
         // Ignore the order of member lists. They are sorted by id, and the two servers assign different ids.
         const ordered = (text: string): string => (name === 'members' ? inOrder(text) : text);
-        expect(`${tokens}\n${ordered(ours)}`).toBe(`${tokens}\n${ordered(theirs)}`);
+        expect(`${tokens}\n${ordered(asEtcd34(ours))}`).toBe(`${tokens}\n${ordered(theirs)}`);
       }
     });
   }

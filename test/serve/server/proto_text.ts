@@ -23,7 +23,7 @@ export const protoSources: readonly ProtoFile[] = [
   {
     name: 'rpc.proto',
     package: 'etcdserverpb',
-    about: 'The client services of etcd 3.4 and their messages.',
+    about: 'The client services of etcd 3.6, except Downgrade, and their messages.',
     imports: ['kv.proto', 'auth.proto'],
   },
   {

@@ -67,7 +67,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 6, arbitrary: fc.record({ kind: kind('take'), stream, count: fc.integer({ min: 1, max: 6 }) }) },
   { weight: 5, arbitrary: fc.record({ kind: kind('unsynced', 'victims') }) },
   { weight: 1, arbitrary: fc.record({ kind: kind('settle') }) },
-  { weight: 2, arbitrary: fc.record({ kind: kind('progress'), stream }) },
+  { weight: 5, arbitrary: fc.record({ kind: kind('progress'), stream }) },
   { weight: 1, arbitrary: fc.record({ kind: kind('interval') }) },
   { weight: 1, arbitrary: fc.record({ kind: kind('reopen'), stream }) },
   {
