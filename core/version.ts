@@ -9,9 +9,9 @@ export const version = '0.1.0';
  * Kubernetes decides by it whether to send watch progress requests.
  */
 export const apiVersion = '3.6.18';
-/** The etcd version whose peer protocol and file formats detcd implements. Members report it to their peers. */
+/** The etcd version whose peer protocol and file formats detcd implements. Members report it to peers. */
 export const peerVersion = '3.4.23';
-/** The cluster version that members agree on, and the version of their files: `peerVersion` with patch level 0. */
+/** The cluster version that members agree on, and that of their files: `peerVersion` with patch level 0. */
 export const clusterVersion = '3.4.0';
 /** The cluster version until every member's version is known. */
 export const minClusterVersion = '3.0.0';

@@ -392,7 +392,7 @@ export class VersionMonitor {
   /**
    * Proposes a cluster version, once every member has reported its version or failed to respond:
    *
-   * - If all members report the minor version of `peerVersion`, proposes that version, unless it is already set.
+   * - If all members report the minor version of `peerVersion`, proposes it, unless it is already set.
    * - Otherwise proposes `minClusterVersion`, but only if no cluster version is set yet.
    */
   private decide(): void {

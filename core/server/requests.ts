@@ -167,7 +167,7 @@ export class ClientRequests {
         else if (isSerializable(request) || context.config.bugs.has('local-reads')) this.serve(invocation);
         else context.reads.add(invocation, context.ports.clock.nowNs());
         return;
-      // etcd 3.6 proposes AuthStatus, but that entry would crash etcd 3.4, which must be able to read the log.
+      // etcd 3.6 proposes AuthStatus, but that entry would crash an etcd 3.4 that reads the log.
       case 'auth_status':
       case 'authenticate':
         context.reads.add(invocation, context.ports.clock.nowNs());

@@ -61,7 +61,7 @@ export function serveHealth(
   return true;
 }
 
-/** Responds with `ok`, or with status 503. A failure, and a request with `verbose`, lists each check's result. */
+/** Responds with `ok`, or with status 503. On a failure or with `verbose`, it lists each result. */
 async function sendChecks(
   host: ServedMember,
   response: ServerResponse,
@@ -93,8 +93,8 @@ async function sendHealth(
 }
 
 /**
- * Returns why /health fails, or null. A healthy member has no alarm other than those in `exclude`, has a leader
- * and serves a linearizable read. With `serializable=true`, a local read suffices.
+ * Returns why /health fails, or null. A healthy member has no alarm other than those in `exclude`, has a
+ * leader and serves a linearizable read. With `serializable=true`, a local read suffices.
  */
 async function healthFailure(host: ServedMember, parameters: URLSearchParams): Promise<string | null> {
   const alarm = alarmsOf(host).find((each) => !parameters.getAll('exclude').includes(each));

@@ -154,8 +154,8 @@ export class WatchStream implements WatcherOutput {
   }
 
   /**
-   * Queues a progress notification for all watchers of the stream. As in etcd 3.6, it returns false and queues
-   * nothing in these cases:
+   * Queues a progress notification for all watchers of the stream. As in etcd 3.6, it returns false and
+   * queues nothing in these cases:
    *
    * - The stream has no watcher, or its channel is full.
    * - A watcher lags, or starts in the future.

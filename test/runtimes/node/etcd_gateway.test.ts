@@ -43,7 +43,7 @@ it('serves health, metrics, members, locks and snapshots', { tags: 'slow' }, () 
     console.log(atob((await post('lock/lock', { name: key, lease })).key).slice(0, 2));
     console.log((await get('/v3/maintenance/snapshot', { method: 'POST', body: '{}' })).includes('"blob"'));`);
   expect([lines, violations]).toEqual([
-    ['{"health":"true"} etcd_server_has_leader 1', '3 n2', 'k/', 'true'],
+    ['{"health":"true","reason":""} etcd_server_has_leader 1', '3 n2', 'k/', 'true'],
     [],
   ]);
 });

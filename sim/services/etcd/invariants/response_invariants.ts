@@ -274,7 +274,7 @@ function costsQuorum({ member, state }: ResponseContext, request: ClientRequest)
  * Whether the member must reject a membership change because too few voters are reachable. That is so in two
  * cases:
  *
- * - The request adds a member to several voters, and the active ones would not be a quorum with one voter more.
+ * - The request adds a member to several voters, and the active ones are no quorum with one voter more.
  * - The request removes an active voter, and the remaining active voters would not be a quorum.
  */
 function lacksPeers({ state, config, peerActivity }: ResponseContext, request: ClientRequest): boolean {
