@@ -49,6 +49,14 @@ describe('flags of serve', () => {
     ]);
   });
 
+  it('set the limit on learners and the interval of progress notifications', () => {
+    expect(configOf(['--max-learners=3', '--watch-progress-notify-interval=5s'])).toMatchObject({
+      learnersMax: 3,
+      watchProgressIntervalMs: 5000,
+    });
+    expect(configOf(['--watch-progress-notify-interval=1ms']).watchProgressIntervalMs).toBe(100);
+  });
+
   it('can be set in the environment', () => {
     const environment = { ETCD_NAME: 'e', ETCD_SNAPSHOT_COUNT: '7', ETCDCTL_API: '3', ETCD_DATA_DIR: '' };
     expect(configOf([], environment)).toMatchObject({ name: 'e', snapshotCount: 7, dataDirectory: 'e.etcd' });
