@@ -517,7 +517,8 @@ function knownMembers({ membership, ids }: MemberState): string[] {
 // --- Checking how a client retries its calls
 
 /** The read-only request kinds, listed here independently of the client's own list. */
-const readKinds = /^(?:range|status|hash|hash_kv|lease_time_to_live|lease_leases|\w+_get|\w+_list)$/;
+const readKinds =
+  /^(?:range|status|auth_status|hash|hash_kv|lease_time_to_live|lease_leases|\w+_get|\w+_list)$/;
 
 function onlyReads(request: ClientRequest): boolean {
   if (request.kind !== 'txn') return readKinds.test(request.kind);
