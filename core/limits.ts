@@ -344,6 +344,15 @@ export const learnersMax = 1;
  * endpoints (etcd: clientv3).
  */
 export const clientRetryMs = 25;
+/** The maximum number of attempts of one call (etcd: clientv3). */
+export const clientAttemptsMax = 100;
+/** The wait after failed attempts to connect, which grows with each (grpc-go's default). */
+export const reconnectBackoff = { firstMs: 1000, factor: 1.6, jitterPercent: 20, maxMs: 120_000 };
+/** The time after which an attempt to connect has failed (grpc-go). */
+export const connectTimeoutMs = 20_000;
+/** The shortest interval of a client's keep-alive pings, and their default timeout (grpc-go). */
+export const keepAliveMsMin = 10_000;
+export const keepAliveTimeoutMs = 20_000;
 /**
  * Initial and maximum delay of the exponential backoff for reopening a broken watch stream (etcd: clientv3).
  */

@@ -20,7 +20,8 @@ import { assertDefined } from '../../core/base/assert.ts';
 import { type ByteString, fromText } from '../../core/base/bytes.ts';
 import { type NodeId, nodeId, type RequestId } from '../../core/base/ids.ts';
 import { type EtcdClient, etcdClient, type Outcome, type Task } from '../../core/client/api.ts';
-import type { ClientObserver, ClientPorts, WaitId } from '../../core/client/calls.ts';
+import type { Connection, ConnectionEvents } from '../../core/client/balancer.ts';
+import type { ClientObserver, ClientPorts, Route, WaitId } from '../../core/client/calls.ts';
 import { Client } from '../../core/client/client.ts';
 import type { StreamId } from '../../core/ports.ts';
 import { codeNames } from '../../core/base/grpc_codes.ts';
@@ -183,8 +184,16 @@ class GrpcPorts implements ClientPorts {
     return assertDefined(this.channels.get(node), `the channel of endpoint ${node}`);
   }
 
-  send(node: NodeId, attempt: RequestId, request: ClientRequest, token: ByteString | undefined): void {
-    const channel = this.channel(node);
+  /** grpc-js does its own keep-alive. A connection's end shows when the next request is refused. */
+  connect(to: NodeId, events: ConnectionEvents): Connection {
+    this.channel(to).connect((connected) => {
+      if (this.client !== null) queueMicrotask(() => (connected ? events.onAlive() : events.onClosed()));
+    });
+    return { isRetransmitting: false, ping: () => undefined, close: () => undefined };
+  }
+
+  send({ to, token }: Route, attempt: RequestId, request: ClientRequest): void {
+    const channel = this.channel(to);
     channel.connect((connected) => {
       if (this.client === null) return;
       if (!connected) this.to.onRefused(attempt);
@@ -225,10 +234,10 @@ class GrpcPorts implements ClientPorts {
 
   // --- watches
 
-  openStream(node: NodeId, _window: number, token: ByteString | undefined): StreamId {
+  openStream({ to, token }: Route): StreamId {
     const id = this.nextStream++;
     this.streams.set(id, { call: null, unsent: [] });
-    const channel = this.channel(node);
+    const channel = this.channel(to);
     channel.connect((connected) => {
       const stream = this.streams.get(id);
       if (stream === undefined || this.client === null) return;

@@ -164,6 +164,13 @@ function buildErrors(): { [Name in ErrorName]: ErrorResponse } {
   return built as { [Name in ErrorName]: ErrorResponse };
 }
 
+/** The result of a call whose connection closed before the response. */
+export const connectionLost: ErrorResponse = {
+  kind: 'error',
+  code: grpcCodes.UNAVAILABLE,
+  message: 'connection lost',
+};
+
 const outcomes: ReadonlyMap<string, Outcome> = new Map(
   Object.values<ErrorSpec>(specs).map((spec) => [spec.message, spec.outcome] as const),
 );

@@ -57,8 +57,8 @@ export interface EtcdClient {
   readonly bugs: BugSwitches;
 
   /**
-   * Sends any API request. A write that may have been applied is never retried, except for lease renewals and
-   * logins, which are safe to repeat.
+   * Sends any API request. As in clientv3, a put, a delete or a txn is not retried after an error. A read or a
+   * lease request is retried if the member responds that it is unavailable.
    */
   call(request: ClientRequest, options?: CallOptions): Task<Outcome>;
 
@@ -106,6 +106,12 @@ export interface EtcdClient {
   /** Discards the credentials of `authenticate`, so that later requests are anonymous. */
   signOut(): Task;
 
+  /**
+   * Replaces the members over which the client spreads its requests in turn (default: all). One member pins
+   * the client to it. Open watches move only when their stream breaks.
+   */
+  setEndpoints(endpoints: readonly NodeId[]): Task;
+
   /** Waits for `ms` milliseconds. */
   sleep(ms: number): Task;
   /** The client's own clock, integer nanoseconds since an arbitrary origin. */
@@ -115,8 +121,8 @@ export interface EtcdClient {
 /** The options that every request accepts. */
 export interface CallOptions {
   /**
-   * Sends the request only to this member, without failover. By default the client's load balancer chooses a
-   * member.
+   * Sends the request once to this member, on a connection of its own, and fails if that is refused. By
+   * default it goes to the next of the client's endpoints whose connection is ready.
    */
   readonly endpoint?: NodeId;
   /** Timeout for the whole call, including retries. Defaults to the client's timeout. */
@@ -159,7 +165,7 @@ export interface WatchOptions extends Omit<WatchCreateRequest, 'watch_id'> {
   readonly created_notify?: boolean;
 }
 
-/** A watch. If its member fails, it resumes on another without missing or duplicating events. */
+/** A watch. If its stream breaks, it resumes on the next member without missing or duplicating events. */
 export interface WatchHandle {
   /** Returns the next update, or null on timeout. Updates are buffered until they are read. */
   next(timeoutMs: number): Task<WatchUpdate | null>;
@@ -235,6 +241,8 @@ export type ClientEffect =
   | { readonly kind: 'signIn'; readonly name: ByteString; readonly password: ByteString }
   /** Result: undefined, immediately. */
   | { readonly kind: 'signOut' }
+  /** Result: undefined, immediately. */
+  | { readonly kind: 'setEndpoints'; readonly endpoints: readonly NodeId[] }
   /** Result: WatchId, immediately. */
   | { readonly kind: 'watch'; readonly options: WatchOptions }
   /** Result: WatchUpdate, or null on timeout. */
@@ -345,7 +353,10 @@ const leaseMethods: Pick<
   },
 };
 
-const otherMethods: Pick<EtcdClient, 'watch' | 'authenticate' | 'signOut' | 'sleep' | 'now'> = {
+const otherMethods: Pick<
+  EtcdClient,
+  'watch' | 'authenticate' | 'signOut' | 'setEndpoints' | 'sleep' | 'now'
+> = {
   *watch(options: WatchOptions) {
     return watchHandle(yield* perform<WatchId>({ kind: 'watch', options }));
   },
@@ -353,6 +364,7 @@ const otherMethods: Pick<EtcdClient, 'watch' | 'authenticate' | 'signOut' | 'sle
     return narrowOutcome('authenticate', yield* perform<Outcome>({ kind: 'signIn', name, password }));
   },
   signOut: () => perform({ kind: 'signOut' }),
+  setEndpoints: (endpoints) => perform({ kind: 'setEndpoints', endpoints }),
   sleep: (ms) => perform({ kind: 'sleep', ns: nanoseconds(ms) }),
   now: () => perform<number>({ kind: 'now' }),
 };

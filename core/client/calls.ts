@@ -1,26 +1,27 @@
 /**
  * The life cycle of one request: endpoint choice, retries and the final outcome.
  *
- * A request is retried only when that is safe (clientv3: retry.go). A write that reached a member may be in
+ * The rules are clientv3's (retry.go). A write that reached a member is not sent again, because it may be in
  * the log, even without a response:
  *
  *     put a=1 -> m1    m1 appends it to its log and is partitioned
  *                      timeout: `unknown`. A retry could apply a=1 again, over another client's a=2
- *     put a=1 -> m1    m1 responds "no leader": the request is in no log
- *     put a=1 -> m2    ok
+ *     get a   -> m2    m2 responds "leader changed"
+ *     get a   -> m3    ok
  *
- * Idempotent requests (reads, lease renewals, authentication) fail over whenever a member is unavailable. If
- * a member rejects an expired token, the client authenticates again, and all calls wait for the new token.
+ * A repeatable request, such as a read, is retried whenever a member responds that it is unavailable. The
+ * timeout covers all attempts, so a silent member fails the call. If a member rejects an expired token, the
+ * client authenticates again, and all calls wait for the new token.
  */
-import { type ErrorResponse, errors, grpcCodes, outcomeOf } from '../api/errors.ts';
+import { connectionLost, type ErrorResponse, errors, grpcCodes, outcomeOf } from '../api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../api/rpcs.ts';
 import type { WatchRequest, WatchResponse } from '../api/watch.ts';
-import { assert } from '../base/assert.ts';
 import type { ByteString } from '../base/bytes.ts';
 import { type NodeId, type RequestId, requestId } from '../base/ids.ts';
-import { clientRetryMs, nsPerMs } from '../limits.ts';
+import { clientAttemptsMax, clientRetryMs, nsPerMs } from '../limits.ts';
 import type { Clock, Random, StreamId, Token } from '../ports.ts';
 import type { CallOptions, KeeperId, Outcome, WatchId, WatchOptions } from './api.ts';
+import type { Balancer, Connection, ConnectionEvents } from './balancer.ts';
 
 interface Call {
   readonly id: CallId;
@@ -52,9 +53,10 @@ interface CallsParts {
   readonly ports: ClientPorts;
   readonly observer: ClientObserver | null;
   readonly timers: Timers;
-  readonly balancer: Balancer<NodeId>;
+  readonly balancer: Balancer;
   readonly signIn: SignIn;
   readonly timeoutMs: number;
+  readonly requireLeader: boolean;
   readonly onDone: OnCallDone;
 }
 
@@ -65,6 +67,10 @@ export class Calls {
   /** Calls that wait for a new auth token. `renewal` is the Authenticate call that fetches it. */
   private awaitingToken: Call[] = [];
   private renewal: CallId | null = null;
+  /** Calls that wait for a connection. */
+  private readonly unconnected = new Set<Call>();
+  /** clientv3 renews all leases on one stream, which stays on its member until it fails. */
+  private leaseEndpoint: NodeId | null = null;
   private nextCall = 1;
   private nextAttempt = 1;
 
@@ -102,15 +108,37 @@ export class Calls {
       this.awaitingToken.push(call);
       return;
     }
-    const { ports, balancer, signIn } = this.parts;
+    const { ports, balancer, signIn, requireLeader } = this.parts;
+    const isKeeper = call.by.kind === 'keeper';
+    const endpoint = call.fixed ?? balancer.pick(isKeeper ? this.leaseEndpoint : null);
+    if (endpoint === null) {
+      this.unconnected.add(call);
+      return;
+    }
+    if (isKeeper) this.leaseEndpoint = endpoint;
     const attempt = requestId(this.nextAttempt++);
-    const endpoint = call.fixed ?? balancer.current;
     call.attempt = attempt;
     call.endpoint = endpoint;
     call.attempts++;
     this.byAttempt.set(attempt, call);
     const token = call.request.kind === 'authenticate' ? undefined : signIn.token;
-    ports.send(endpoint, attempt, call.request, token, call.id);
+    const isDirect = call.fixed !== null;
+    const route = { to: endpoint, token, isDirect, requiresLeader: requireLeader || isKeeper };
+    ports.send(route, attempt, call.request, call.id);
+  }
+
+  /** Sends the calls that wait for a connection, if there is one now. */
+  onConnected(): void {
+    const waiting = [...this.unconnected];
+    this.unconnected.clear();
+    for (const call of waiting) this.send(call);
+  }
+
+  /** Returns the attempts in flight on the balancer's connection to a member. */
+  attemptsOn(to: NodeId): RequestId[] {
+    return [...this.byAttempt].flatMap(([id, { fixed, endpoint }]) =>
+      fixed === null && endpoint === to ? id : [],
+    );
   }
 
   // --- Handling responses and timeouts
@@ -118,6 +146,8 @@ export class Calls {
   onResponse(attempt: RequestId, response: ClientResponse): void {
     const call = this.take(attempt);
     if (call === undefined) return;
+    if (call.fixed === null && response !== connectionLost)
+      this.parts.balancer.onReceived(call.endpoint as NodeId);
     if (response.kind === 'error') this.failed(call, response);
     else this.finish(call, { status: 'ok', response });
   }
@@ -128,9 +158,11 @@ export class Calls {
     if (call === undefined) return;
     call.message = 'connection refused';
     call.error = null;
-    this.failOver(call);
-    if (call.fixed === null) this.sendElsewhere(call);
-    else this.giveUp(call);
+    if (call.fixed !== null) return this.giveUp(call);
+    this.parts.balancer.onRefused(call.endpoint as NodeId);
+    // gRPC repeats such an attempt itself, so clientv3 does not count it.
+    call.attempts--;
+    this.send(call);
   }
 
   private take(attempt: RequestId): Call | undefined {
@@ -145,25 +177,17 @@ export class Calls {
     call.message = error.message;
     call.error = error;
     if (outcomeOf(error) === 'unknown') call.maybeApplied = true;
-    // Fail over, because another endpoint may be available.
-    if (error.code === grpcCodes.UNAVAILABLE) this.failOver(call);
-    const reaction = reactionTo(call.request, error);
-    if (reaction === 'elsewhere' && call.fixed === null) this.sendElsewhere(call);
+    if (call.by.kind === 'keeper') this.leaseEndpoint = null;
+    const reaction = reactionTo(call.request, error, this.parts.balancer.size);
+    if (reaction === 'retry' && call.fixed === null && call.attempts < clientAttemptsMax) this.retry(call);
     else if (reaction === 'signIn' && this.mayRenewFor(call)) this.sendWithNewToken(call);
     else this.giveUp(call);
   }
 
-  private failOver({ fixed, endpoint }: Call): void {
-    if (fixed === null && endpoint !== null) this.parts.balancer.failOver(endpoint);
-  }
-
-  /**
-   * Retries on the next endpoint. As in clientv3, it pauses first after every `quorum` failed attempts (every
-   * second attempt with three endpoints).
-   */
-  private sendElsewhere(call: Call): void {
+  /** As in clientv3, it pauses whenever the call has failed as often as a majority has endpoints. */
+  private retry(call: Call): void {
     const { balancer, timers, ports } = this.parts;
-    if (call.attempts % balancer.quorum !== 0) {
+    if (call.attempts % (Math.floor(balancer.size / 2) + 1) !== 0) {
       this.send(call);
       return;
     }
@@ -184,7 +208,6 @@ export class Calls {
       call.maybeApplied = true;
       call.message = `no response within ${call.timeoutMs} ms`;
       call.error = null;
-      this.failOver(call);
     }
     this.giveUp(call);
   }
@@ -199,6 +222,7 @@ export class Calls {
   private finish(call: Call, outcome: Outcome): void {
     const { timers, observer, onDone } = this.parts;
     this.calls.delete(call.id);
+    this.unconnected.delete(call);
     timers.cancel(call.deadline);
     observer?.onReturn(call.id, outcome);
     if (this.renewal === call.id) this.onRenewed(outcome);
@@ -279,69 +303,40 @@ export function isReadOnly(request: ClientRequest): boolean {
   }
 }
 
-/**
- * Whether the request is safe to send twice: a read, a lease renewal or a login. A repeated login only leaves
- * an unused token behind.
- */
+/** Whether clientv3 sends the request again after an error, although it may have taken effect. */
 function isRepeatable(request: ClientRequest): boolean {
-  return isReadOnly(request) || request.kind === 'lease_keep_alive' || request.kind === 'authenticate';
+  switch (request.kind) {
+    case 'txn':
+      return false;
+    // clientv3 always lets the member choose the id, so a repeated grant only leaves an unused lease behind.
+    case 'lease_grant':
+      return (request.lease_grant.ID ?? 0n) === 0n;
+    case 'lease_revoke':
+    case 'lease_keep_alive':
+    case 'alarm':
+    case 'move_leader':
+      return true;
+    default:
+      return isReadOnly(request);
+  }
 }
 
-/**
- * The client's reaction to an error response: give up, retry on another member (`elsewhere`), or retry with a
- * new auth token (`signIn`).
- */
-type RetryAction = 'giveUp' | 'elsewhere' | 'signIn';
+/** The client's reaction to an error response. `signIn` is a retry with a new auth token. */
+type RetryAction = 'giveUp' | 'retry' | 'signIn';
 
 const tokenErrors = new Set(
   [errors.invalidAuthToken, errors.authOldRevision, errors.userEmpty].map(({ message }) => message),
 );
 
 /**
- * Decides whether to retry after an error response, following etcd's client (clientv3: retry.go,
- * retry_interceptor.go). A rejected auth token causes a new login. Only UNAVAILABLE causes a failover: always
- * for an idempotent request, and for other requests only if they were definitely not applied. Like etcd,
- * detcd does not deduplicate, so the caller must handle an unknown outcome.
- *
- * clientv3 retries a write only if it had no connection. This client also retries on errors such as `no
- * leader`, which a member returns only for requests that are in no log.
+ * Decides whether to retry after an error response (clientv3: retry.go, retry_interceptor.go). `endpoints` is
+ * the number of the client's endpoints. Like etcd, detcd does not deduplicate, so the caller must handle an
+ * unknown outcome.
  */
-export function reactionTo(request: ClientRequest, error: ErrorResponse): RetryAction {
+export function reactionTo(request: ClientRequest, error: ErrorResponse, endpoints = 1): RetryAction {
   if (tokenErrors.has(error.message)) return 'signIn';
-  // This error describes the cluster, so every member would return it.
-  if (error.message === errors.unhealthy.message) return 'giveUp';
-  if (error.message === errors.notSupportedForLearner.message) return 'elsewhere';
-  if (error.code !== grpcCodes.UNAVAILABLE) return 'giveUp';
-  return isRepeatable(request) || outcomeOf(error) === 'not-applied' ? 'elsewhere' : 'giveUp';
-}
-
-/**
- * Chooses the endpoint for each request. It begins at index `start`, keeps an endpoint until it fails, and
- * then uses the next.
- */
-export class Balancer<Endpoint> {
-  private readonly endpoints: readonly Endpoint[];
-  private position: number;
-
-  constructor(endpoints: readonly Endpoint[], start: number) {
-    assert(endpoints.length > 0, 'a client needs at least one endpoint');
-    this.endpoints = endpoints;
-    this.position = start % endpoints.length;
-  }
-
-  /** The number of endpoints that form a majority. */
-  get quorum(): number {
-    return Math.floor(this.endpoints.length / 2) + 1;
-  }
-
-  get current(): Endpoint {
-    return this.endpoints[this.position] as Endpoint;
-  }
-
-  /** Moves on from a failed endpoint. Does nothing if it is no longer the current one. */
-  failOver(from: Endpoint): void {
-    if (from === this.current) this.position = (this.position + 1) % this.endpoints.length;
-  }
+  if (error.message === errors.notSupportedForLearner.message && endpoints > 1) return 'retry';
+  return error.code === grpcCodes.UNAVAILABLE && isRepeatable(request) ? 'retry' : 'giveUp';
 }
 
 interface Credentials {
@@ -408,30 +403,36 @@ export type Caller =
   | { readonly kind: 'keeper'; readonly keeper: KeeperId }
   | { readonly kind: 'client' };
 
+/** The destination and the metadata of an attempt or a watch stream. */
+export interface Route {
+  readonly to: NodeId;
+  readonly token: ByteString | undefined;
+  /** Whether it dials the member itself, instead of using the connection from `ClientPorts.connect`. */
+  readonly isDirect: boolean;
+  /** Whether a member that knows no leader must reject it. */
+  readonly requiresLeader: boolean;
+}
+
 /**
  * The client's I/O: a simulated network, clock and random source (sim/services/etcd), or gRPC and the real
  * ones (cli/ctl/client.ts).
  */
 export interface ClientPorts {
   readonly clock: Pick<Clock, 'nowNs' | 'armTimer'>;
-  /** Used only for retry jitter. */
+  /** Used only for jitter. */
   readonly random: Random;
+  /** Opens the connection for later requests and streams to a member, in place of any earlier one. */
+  connect(to: NodeId, events: ConnectionEvents): Connection;
   /**
    * Sends one attempt of a request. The implementation must later call `Client.onResponse(attempt, ...)`, or
    * `Client.onRefused(attempt)` if the endpoint was unreachable.
    */
-  send(
-    to: NodeId,
-    attempt: RequestId,
-    request: ClientRequest,
-    token: ByteString | undefined,
-    call: CallId,
-  ): void;
+  send(route: Route, attempt: RequestId, request: ClientRequest, call: CallId): void;
   /**
    * Opens a watch stream. The member may send up to `window` responses before the client acknowledges any
    * with `takeStream`.
    */
-  openStream(to: NodeId, window: number, token: ByteString | undefined): StreamId;
+  openStream(route: Route, window: number): StreamId;
   sendStream(stream: StreamId, request: WatchRequest): void;
   /** Acknowledges `count` more responses, which reopens the flow control window. */
   takeStream(stream: StreamId, count: number): void;
@@ -461,6 +462,7 @@ type TimerPurpose =
   | { readonly kind: 'callDeadline'; readonly call: CallId }
   | { readonly kind: 'callRetry'; readonly call: CallId }
   | { readonly kind: 'watchWait'; readonly watch: WatchId; readonly wait: WaitId }
+  | { readonly kind: 'connection'; readonly to: NodeId }
   | { readonly kind: 'streamReopen' }
   | { readonly kind: 'keeperRenew'; readonly keeper: KeeperId }
   | { readonly kind: 'keeperDeadline'; readonly keeper: KeeperId }

@@ -1,9 +1,10 @@
 /**
  * An etcd client, written as a synchronous state machine that runs any number of concurrent operations. Its
  * inputs are the effects that scripts yield (api.ts), responses and timers. Its output goes through
- * `ClientPorts`. The work is split into requests (calls.ts), watches (watches.ts) and lease renewals
- * (keepers.ts).
+ * `ClientPorts`. The work is split into connections (balancer.ts), requests (calls.ts), watches (watches.ts)
+ * and lease renewals (keepers.ts).
  */
+import { connectionLost } from '../api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../api/rpcs.ts';
 import type { WatchResponse } from '../api/watch.ts';
 import type { NodeId, RequestId } from '../base/ids.ts';
@@ -11,8 +12,8 @@ import { watchWindow } from '../limits.ts';
 import type { StreamId, Token } from '../ports.ts';
 import type { LeaseId } from '../store/mvcc/revision.ts';
 import type { CallOptions, ClientEffect, KeeperId, KeeperState, Outcome } from './api.ts';
+import { Balancer, type ClientSettings } from './balancer.ts';
 import {
-  Balancer,
   type Caller,
   type CallId,
   Calls,
@@ -25,7 +26,7 @@ import {
 import { Keepers } from './keepers.ts';
 import { Watches } from './watches.ts';
 
-export interface ClientOptions {
+export interface ClientOptions extends ClientSettings {
   readonly endpoints: readonly NodeId[];
   /** Index of the first endpoint to use. Default: 0. */
   readonly start?: number;
@@ -46,7 +47,7 @@ const nothing: EffectStart = { done: true, result: undefined };
 export class Client {
   private readonly ports: ClientPorts;
   private readonly timers: Timers;
-  private readonly balancer: Balancer<NodeId>;
+  readonly balancer: Balancer;
   private readonly signIn = new SignIn();
   private readonly calls: Calls;
   private readonly watches: Watches;
@@ -58,10 +59,21 @@ export class Client {
   constructor(ports: ClientPorts, options: ClientOptions, observer: ClientObserver | null = null) {
     this.ports = ports;
     const timers = new Timers(ports.clock);
-    const balancer = new Balancer(options.endpoints, options.start ?? 0);
+    const balancer = new Balancer(
+      {
+        ports,
+        timers,
+        settings: options,
+        isBusy: (to) => this.calls.attemptsOn(to).length > 0 || this.watches.streamOn(to) !== null,
+        onReady: () => this.onConnected(),
+        onAborted: (to) => this.onAborted(to),
+      },
+      options.endpoints,
+      options.start ?? 0,
+    );
     const { signIn } = this;
-    const { timeoutMs } = options;
-    const shared = { ports, observer, timers, balancer, signIn };
+    const { timeoutMs, requireLeader = false } = options;
+    const shared = { ports, observer, timers, balancer, signIn, requireLeader };
     this.timers = timers;
     this.balancer = balancer;
     this.calls = new Calls({
@@ -75,11 +87,6 @@ export class Client {
       renewToken: () => this.calls.renewToken(),
     });
     this.keepers = new Keepers(ports, timers, this.calls);
-  }
-
-  /** The member the next request goes to. */
-  get endpoint(): NodeId {
-    return this.balancer.current;
   }
 
   // --- Starting the effects that scripts yield
@@ -99,6 +106,10 @@ export class Client {
       }
       case 'now':
         return { done: true, result: this.timers.nowNs() };
+      case 'setEndpoints':
+        this.balancer.setEndpoints(effect.endpoints);
+        this.onConnected();
+        return nothing;
       case 'signOut':
         this.signIn.signOut();
         return nothing;
@@ -190,12 +201,27 @@ export class Client {
     if (due === undefined) return;
     if (due.kind === 'callDeadline') this.calls.onDeadline(due.call);
     else if (due.kind === 'callRetry') this.calls.onRetry(due.call);
+    else if (due.kind === 'connection') this.balancer.onTimer(due.to);
     else if (due.kind === 'watchWait') this.watches.onWaitTimeout(due.watch, due.wait);
     else if (due.kind === 'streamReopen') this.watches.onReopen();
     else if (due.kind === 'keeperRenew') this.keepers.onRenew(due.keeper);
     else if (due.kind === 'keeperDeadline') this.keepers.onDeadline(due.keeper);
     else if (due.kind === 'keeperWait') this.keepers.onWaitTimeout(due.keeper, due.wait);
     else this.ports.resume(due.wait, undefined);
+  }
+
+  private onConnected(): void {
+    this.calls.onConnected();
+    this.watches.onConnected();
+  }
+
+  private onAborted(to: NodeId): void {
+    const stream = this.watches.streamOn(to);
+    if (stream !== null) {
+      this.ports.closeStream(stream);
+      this.watches.onClosed(stream);
+    }
+    for (const attempt of this.calls.attemptsOn(to)) this.calls.onResponse(attempt, connectionLost);
   }
 
   private onDone(call: CallId, request: ClientRequest, by: Caller, outcome: Outcome): void {

@@ -1,6 +1,6 @@
 /**
- * A client's watches, multiplexed on one stream. If the stream breaks, the client reopens it on another
- * member and resumes each watch after its last revision. The script sees no missed or duplicate events (etcd:
+ * A client's watches, multiplexed on one stream. If the stream breaks, the client reopens it on the next
+ * connection and resumes each watch after its last revision. The script sees no missed or duplicate events (etcd:
  * clientv3, watchGrpcStream):
  *
  *     m1  created at revision 4              resume at 5     (no start revision was given)
@@ -21,7 +21,8 @@ import { nsPerMs, watchReopenMaxMs, watchReopenMinMs } from '../limits.ts';
 import type { StreamId, Token } from '../ports.ts';
 import { type WatchEvent, noWatchId, type WatchCreateRequest } from '../store/watch/messages.ts';
 import type { WatchUpdate, WatchId, WatchOptions } from './api.ts';
-import type { Balancer, ClientObserver, ClientPorts, SignIn, Timers, WaitId } from './calls.ts';
+import type { Balancer } from './balancer.ts';
+import type { ClientObserver, ClientPorts, SignIn, Timers, WaitId } from './calls.ts';
 
 interface Stream {
   readonly id: StreamId;
@@ -36,7 +37,8 @@ interface WatchesParts {
   readonly ports: ClientPorts;
   readonly observer: ClientObserver | null;
   readonly timers: Timers;
-  readonly balancer: Balancer<NodeId>;
+  readonly balancer: Balancer;
+  readonly requireLeader: boolean;
   readonly signIn: SignIn;
   /** Flow control window: the maximum number of unacknowledged responses. */
   readonly window: number;
@@ -127,9 +129,13 @@ export class Watches {
   // --- Opening and reopening the watch stream
 
   private open(): void {
-    const { ports, balancer, signIn, window } = this.parts;
-    const endpoint = balancer.current;
-    const id = ports.openStream(endpoint, window, signIn.token);
+    const { ports, balancer, signIn, window, requireLeader: requiresLeader } = this.parts;
+    const endpoint = balancer.pick();
+    if (endpoint === null) return;
+    const id = ports.openStream(
+      { to: endpoint, token: signIn.token, isDirect: false, requiresLeader },
+      window,
+    );
     this.stream = { id, endpoint, taken: 0, creating: [] };
     for (const watch of this.live()) this.create(this.stream, watch);
   }
@@ -143,7 +149,6 @@ export class Watches {
   /** The member closed the stream or the connection was lost. Reopens it with exponential backoff. */
   onClosed(id: StreamId): void {
     if (this.stream?.id !== id) return;
-    this.parts.balancer.failOver(this.stream.endpoint);
     this.abandon();
     if (this.live().length === 0) return;
     const pauseMs = Math.min(watchReopenMinMs << Math.min(this.failures, 20), watchReopenMaxMs);
@@ -159,7 +164,17 @@ export class Watches {
 
   onReopen(): void {
     this.reopening = false;
-    if (this.stream === null && this.live().length > 0) this.open();
+    this.onConnected();
+  }
+
+  /** Opens the stream if watches are waiting for a connection, and there is one now. */
+  onConnected(): void {
+    if (this.stream === null && !this.reopening && this.live().length > 0) this.open();
+  }
+
+  /** Returns the stream if it is on a member's connection. */
+  streamOn(to: NodeId): StreamId | null {
+    return this.stream?.endpoint === to ? this.stream.id : null;
   }
 
   /**
@@ -179,6 +194,7 @@ export class Watches {
     const { stream } = this;
     if (stream?.id !== id) return;
     this.failures = 0;
+    this.parts.balancer.onReceived(stream.endpoint);
     stream.taken++;
     if (stream.taken >= this.parts.window / 2) {
       this.parts.ports.takeStream(id, stream.taken);

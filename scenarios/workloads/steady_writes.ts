@@ -31,9 +31,9 @@ export function steadyWrites(options: SteadyWritesOptions = {}): Workload {
   const { intervalMs = 50, timeoutMs = 300, valueBytes = 16, pinned = false } = options;
   return function* (client) {
     const { etcd, number, members } = client;
-    const call = { timeoutMs, ...(pinned && { endpoint: nodeId(1 + ((number - 1) % members)) }) };
+    if (pinned) yield* etcd.setEndpoints([nodeId(1 + ((number - 1) % members))]);
     for (let count = 1; !client.over; count++) {
-      yield* etcd.put(bytes(`key${number}`), bytes(String(count).padEnd(valueBytes, '.')), call);
+      yield* etcd.put(bytes(`key${number}`), bytes(String(count).padEnd(valueBytes, '.')), { timeoutMs });
       yield* client.sleep(intervalMs);
     }
   };

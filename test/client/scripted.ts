@@ -6,28 +6,33 @@ import {
   revisionHeader,
 } from '../../core/api/rpcs.ts';
 import type { WatchRequest, WatchResponse } from '../../core/api/watch.ts';
-import { type ByteString, fromText } from '../../core/base/bytes.ts';
+import { fromText } from '../../core/base/bytes.ts';
 import { type NodeId, nodeId, type RequestId } from '../../core/base/ids.ts';
 import { type EtcdClient, etcdClient, type Outcome, type Task } from '../../core/client/api.ts';
-import type { Caller, ClientObserver, ClientPorts, WaitId } from '../../core/client/calls.ts';
+import type { Connection, ConnectionEvents } from '../../core/client/balancer.ts';
+import type { Caller, ClientObserver, ClientPorts, Route, WaitId } from '../../core/client/calls.ts';
 import { Client, type ClientOptions } from '../../core/client/client.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { noLease } from '../../core/store/mvcc/revision.ts';
 import type { WatchEvent } from '../../core/store/watch/messages.ts';
 
-export interface Sent {
-  readonly to: number;
+export interface Sent extends Route {
   readonly attempt: RequestId;
   readonly request: ClientRequest;
-  readonly token: ByteString | undefined;
   readonly call: number;
 }
 
-export interface OpenedStream {
-  readonly id: number;
+export interface OpenedConnection extends Connection, ConnectionEvents {
   readonly to: number;
+  readonly atMs: number;
+  isRetransmitting: boolean;
+  pings: number;
+  isClosed: boolean;
+}
+
+export interface OpenedStream extends Route {
+  readonly id: number;
   readonly window: number;
-  readonly token: ByteString | undefined;
   readonly requests: WatchRequest[];
   readonly taken: number[];
   closed: boolean;
@@ -53,6 +58,7 @@ export class ScriptedCluster implements ClientPorts, ClientObserver {
   };
   readonly random = { below: () => 0 };
   readonly sent: Sent[] = [];
+  readonly connections: OpenedConnection[] = [];
   readonly streams: OpenedStream[] = [];
   readonly observed: string[] = [];
   readonly client: Client;
@@ -63,6 +69,8 @@ export class ScriptedCluster implements ClientPorts, ClientObserver {
   constructor(options: Partial<ClientOptions> = {}) {
     const endpoints = [1, 2, 3].map(nodeId);
     this.client = new Client(this, { endpoints, timeoutMs: 1000, ...options }, this);
+    this.client.balancer.pick();
+    for (const connection of this.connections) connection.onAlive();
   }
 
   /** Runs a task until it blocks. The test's later actions resume it. */
@@ -109,19 +117,33 @@ export class ScriptedCluster implements ClientPorts, ClientObserver {
 
   // --- ports
 
-  send(
-    to: NodeId,
-    attempt: RequestId,
-    request: ClientRequest,
-    token: ByteString | undefined,
-    call: number,
-  ): void {
-    this.sent.push({ to, attempt, request, token, call });
+  connect(to: NodeId, events: ConnectionEvents): Connection {
+    const connection: OpenedConnection = {
+      ...events,
+      to,
+      atMs: this.nowNs / nsPerMs,
+      isRetransmitting: false,
+      pings: 0,
+      isClosed: false,
+      ping: () => void connection.pings++,
+      close: () => void (connection.isClosed = true),
+    };
+    this.connections.push(connection);
+    return connection;
   }
 
-  openStream(to: NodeId, window: number, token: ByteString | undefined): number {
+  /** Returns the newest connection to a member. */
+  connection(to: number): OpenedConnection {
+    return this.connections.findLast((each) => each.to === to) as OpenedConnection;
+  }
+
+  send(route: Route, attempt: RequestId, request: ClientRequest, call: number): void {
+    this.sent.push({ ...route, attempt, request, call });
+  }
+
+  openStream(route: Route, window: number): number {
     const id = this.streams.length + 1;
-    this.streams.push({ id, to, window, token, requests: [], taken: [], closed: false });
+    this.streams.push({ ...route, id, window, requests: [], taken: [], closed: false });
     return id;
   }
 

@@ -82,7 +82,7 @@ it(
   () => {
     withChannel((channel, run, send) => {
       const seen: string[] = [];
-      const watch = channel.watch(1, undefined, 2, {
+      const watch = channel.watch(1, {}, 2, {
         onResponse: ({ events }) => seen.push(events[0]?.kv.value ?? 'created'),
         onClosed: () => seen.push('closed'),
       });

@@ -6,7 +6,8 @@
 import * as z from 'zod';
 import { emptyByteString } from '../../../core/base/bytes.ts';
 import { bugIds, isBugId } from '../../../core/bugs.ts';
-import { memberLimits, membersMax, nsPerMs } from '../../../core/limits.ts';
+import type { ClientSettings } from '../../../core/client/balancer.ts';
+import { keepAliveMsMin, memberLimits, membersMax, nsPerMs } from '../../../core/limits.ts';
 import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { Run } from '../../run/run.ts';
@@ -50,6 +51,8 @@ export interface EtcdOptions extends MemberSettings {
    * none). On detcd's own etcd, it also counts for a member's status and for the quota.
    */
   readonly database?: DatabaseOptions;
+  /** The keep-alive and require-leader settings of the workload's clients (default: those of clientv3). */
+  readonly client?: ClientSettings;
   /** The smallest `--members` that the scenario makes sense with (default 1). */
   readonly membersMin?: number;
   /** Machines that the nemesis can add to the cluster, numbered after the members (default 0). */
@@ -120,6 +123,13 @@ const optionsSchema = z
     flags: z.union([z.string(), z.array(z.string())]),
     configFile: z.never('a path, in a scenario that runs in Node'),
     database: databaseSchema,
+    client: z
+      .strictObject({
+        keepAliveMs: wholeNumber(keepAliveMsMin),
+        keepAliveTimeoutMs: wholeNumber(1),
+        requireLeader: z.boolean(),
+      })
+      .partial(),
     membersMin: wholeNumber(1, membersMax),
     spares: wholeNumber(0, membersMax),
     sparesTakeOver: z.boolean(),
@@ -161,6 +171,7 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
     members,
     flags: commandLine = [],
     database,
+    client,
     membersMin = 1,
     spares,
     sparesTakeOver = false,
@@ -217,6 +228,7 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
         ...(parameters.imported && { imported: parameters.imported as readonly ImportedDirectory[] }),
         member,
         ...(database && { database }),
+        ...(client && { client }),
         knobs:
           parameters.knobs ??
           (knobs === 'drawn'

@@ -1,4 +1,5 @@
 /** A cluster of detcd's own etcd, and the routing of its events. */
+import { errors } from '../../../../core/api/errors.ts';
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
 import { nodeId, requestId } from '../../../../core/base/ids.ts';
 import { lastIndex } from '../../../../core/raft/log.ts';
@@ -205,14 +206,18 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
     const process = this.process(to);
     if (process.defer(Ev.request, sendEvent, from, envelope)) return;
     const row = this.transport.arriveCall(to, sendEvent, from, envelope.operation, true);
-    if (row < 0) return;
-    if (process.takesConnections) {
-      process.request(envelope, row);
-    } else {
-      // The port is closed, so the connection is refused and the request certainly had no effect.
-      const { call, operation, client } = envelope;
-      this.transport.sendResponse(row, to, client, { call, operation, response: null });
-    }
+    // A direct request has no connection yet, so it fails in its handshake.
+    if (row < 0 || (process.isOff && envelope.isDirect === false)) return;
+    const isOpen = process.takesConnections && !process.isTerminating;
+    if (isOpen && !(envelope.requiresLeader === true && process.isLeaderless))
+      return process.request(envelope, row);
+    // If the port is closed, the connection is refused and the request certainly had no effect.
+    const { call, operation, client } = envelope;
+    this.transport.sendResponse(row, to, client, {
+      call,
+      operation,
+      response: isOpen ? errors.noLeader : null,
+    });
   }
 
   private deliverResponse(to: number, sendEvent: number, from: number, envelope: ResponseEnvelope): void {

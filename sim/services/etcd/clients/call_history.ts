@@ -252,6 +252,7 @@ export class CallRecorder implements ClientObserver {
   private readonly history: CallHistory;
   private readonly endpoint: number;
   private readonly client: string;
+  private readonly connectedSinceNs: () => number;
   private readonly open = new Map<CallId, PendingCall>();
   private readonly watches = new Map<WatchId, RecordedWatch>();
   /** For each watch that the script has not canceled, how many of its responses the script has read. */
@@ -282,7 +283,14 @@ export class CallRecorder implements ClientObserver {
    * `number` is the client's number in the run. `process` is the logical process under which the history
    * records the script's first call.
    */
-  constructor(world: World, history: CallHistory, number: number, process: number) {
+  constructor(
+    world: World,
+    history: CallHistory,
+    number: number,
+    process: number,
+    connectedSinceNs: () => number,
+  ) {
+    this.connectedSinceNs = connectedSinceNs;
     this.world = world;
     this.history = history;
     this.endpoint = world.shared.endpointOfClient(number);
@@ -468,7 +476,10 @@ export class CallRecorder implements ClientObserver {
     const { nowNs } = this.world.scheduler;
     if (open.by.kind === 'client') this.signedInNs = nowNs;
     if (outcome.status !== 'ok')
-      this.reportProblem(open, open.attempts.onGivenUp(outcome.status, nowNs, this.signedInNs));
+      this.reportProblem(
+        open,
+        open.attempts.onGivenUp(outcome.status, nowNs, Math.max(this.signedInNs, this.connectedSinceNs())),
+      );
     else if (open.by.kind === 'keeper' && outcome.response.kind === 'lease_keep_alive')
       this.renewed = { open, keeper: open.by.keeper, ttlSeconds: outcome.response.lease_keep_alive.TTL };
     if (record !== null) {

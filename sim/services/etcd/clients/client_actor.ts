@@ -3,7 +3,9 @@
  * by a workload script. The nemesis or the user can also inject calls. All requests and responses are
  * recorded (see call_history.ts).
  */
-import { UsageError } from '../../../base/usage_error.ts';
+import * as z from 'zod';
+import { checkInput, UsageError, wholeNumber } from '../../../base/input.ts';
+import { connectionLost } from '../../../../core/api/errors.ts';
 import type { LeaseKeepAliveResponse } from '../../../../core/api/lease.ts';
 import { type ClientRequest, rpcs } from '../../../../core/api/rpcs.ts';
 import type { WatchRequest } from '../../../../core/api/watch.ts';
@@ -20,7 +22,8 @@ import {
   type WatchUpdate,
   type WatchId,
 } from '../../../../core/client/api.ts';
-import type { CallId, ClientPorts, WaitId } from '../../../../core/client/calls.ts';
+import type { Connection, ConnectionEvents } from '../../../../core/client/balancer.ts';
+import type { CallId, ClientPorts, Route, WaitId } from '../../../../core/client/calls.ts';
 import { Client, type ClientOptions } from '../../../../core/client/client.ts';
 import { bytes, prefixRange } from '../../../../core/client/keys.ts';
 import { withNamespace } from '../../../../core/client/recipes/namespace.ts';
@@ -55,7 +58,7 @@ import {
 } from './call_history.ts';
 import type { CallResult, WorkloadClient } from '../workload/scenario.ts';
 import type { StreamEnvelope, WatchTransport } from '../builtin/member/streams.ts';
-import { connectionLost, type RequestEnvelope, type ResponseEnvelope } from '../builtin/member/transport.ts';
+import type { RequestEnvelope, ResponseEnvelope } from '../builtin/member/transport.ts';
 import { Ev, type World } from '../state/world.ts';
 import { copyLogFields } from '../../../run/machines/datagrams.ts';
 
@@ -87,6 +90,7 @@ export const ignoredCall = 0;
  * `frame`, never from within one of these methods.
  */
 export interface ClientTransport {
+  connect(client: number, to: number, events: ConnectionEvents): Connection;
   /** The client stops waiting for the response at `deadlineNs`. */
   sendRequest(cause: number, to: number, envelope: RequestEnvelope, deadlineNs: number): void;
   readonly watches: Pick<WatchTransport, 'open' | 'toMember' | 'clientDown'>;
@@ -200,6 +204,7 @@ export class ClientActor implements ClientPorts {
     const random = world.shared.random.fork(`client/${number}`);
     this.random = random.fork('retry');
     this.options = {
+      ...world.options.client,
       endpoints: members,
       start: number - 1,
       timeoutMs: world.knob('clientTimeoutMs'),
@@ -218,8 +223,14 @@ export class ClientActor implements ClientPorts {
    * history.
    */
   private newProcess(process: number): ClientProcess {
-    const recorder = new CallRecorder(this.world, this.history, this.number, process);
-    const client = new Client(this, this.options, recorder);
+    const recorder = new CallRecorder(
+      this.world,
+      this.history,
+      this.number,
+      process,
+      () => client.balancer.connectedSinceNs,
+    );
+    const client: Client = new Client(this, this.options, recorder);
     return { client, recorder, injectedCalls: new InjectedCalls(client, recorder) };
   }
 
@@ -237,10 +248,13 @@ export class ClientActor implements ClientPorts {
   }
 
   /**
-   * An open watch that the client library has not yet requested on its current watch stream, if there is one.
+   * An open watch that the client library has not yet requested on its current watch stream, although it has a
+   * connection.
    */
   get unresumedWatch(): RecordedWatch | undefined {
-    return this.isGone ? undefined : this.process.recorder.findWatchExcept(this.stream.watches);
+    const { client, recorder } = this.process;
+    if (this.isGone || client.balancer.connectedSinceNs === Infinity) return undefined;
+    return recorder.findWatchExcept(this.stream.watches);
   }
 
   // --- Running the workload script
@@ -283,6 +297,7 @@ export class ClientActor implements ClientPorts {
         return;
       }
       if (wait.kind === 'request') checkRequest(wait['request']);
+      if (wait.kind === 'setEndpoints') checkEndpoints(wait['endpoints'], this.world.machines);
       this.waitsForText = wait.kind === 'call';
       this.lastWait = wait;
       this.requestedNs = this.nowNs();
@@ -373,6 +388,17 @@ export class ClientActor implements ClientPorts {
     }
   }
 
+  /** Ends the backoff for a member (default: all), so that no deadline has to allow for its two minutes. */
+  reconnect(member?: number): void {
+    if (!this.isGone)
+      this.process.client.balancer.reconnect(member === undefined ? undefined : nodeId(member));
+  }
+
+  /** Replaces the client's endpoints (default: all machines), whatever its script has chosen. */
+  setEndpoints(members: readonly number[] = this.options.endpoints): void {
+    if (!this.isGone) this.process.client.begin({ kind: 'setEndpoints', endpoints: members.map(nodeId) });
+  }
+
   comeBack(): void {
     this.isGone = false;
     this.firstOperation = this.history.nextId();
@@ -402,7 +428,10 @@ export class ClientActor implements ClientPorts {
     };
     const way = random.below(10);
     if (way === 0) {
-      const stream = this.openStream(nodeId(member), watchWindow, undefined);
+      const stream = this.openStream(
+        { to: nodeId(member), token: undefined, isDirect: true, requiresLeader: false },
+        watchWindow,
+      );
       this.hostileStreams.add(stream);
       for (let i = random.between(1, 4); i > 0; i--)
         this.sendStream(stream, anyWatchRequest(random, options));
@@ -440,11 +469,21 @@ export class ClientActor implements ClientPorts {
     this.world.scheduler.schedule(dueNs, Ev.clientTimer, this.endpoint, token, this.generation, null);
   }
 
+  connect(to: NodeId, events: ConnectionEvents): Connection {
+    const { generation } = this;
+    const ifAlive = (event: keyof ConnectionEvents) => () => {
+      if (generation === this.generation) events[event]();
+    };
+    return this.transport.connect(this.endpoint, to, {
+      onAlive: ifAlive('onAlive'),
+      onClosed: ifAlive('onClosed'),
+    });
+  }
+
   send(
-    to: NodeId,
+    { to, token, isDirect, requiresLeader }: Route,
     attempt: RequestId,
     request: ClientRequest,
-    token: ByteString | undefined,
     call: CallId,
   ): void {
     const { operation, invokeEvent, deadlineNs } = this.process.recorder.invocationOf(call);
@@ -455,7 +494,7 @@ export class ClientActor implements ClientPorts {
       this.nextRenewals.delete(request.lease_keep_alive.ID);
     }
     const signed = token ?? this.ownToken;
-    const envelope = { client, call: attempt, operation, request, token: signed };
+    const envelope = { client, call: attempt, operation, request, token: signed, isDirect, requiresLeader };
     this.transport.sendRequest(invokeEvent, to, envelope, deadlineNs);
   }
 
@@ -467,8 +506,12 @@ export class ClientActor implements ClientPorts {
     return this.world.options.imported === undefined ? undefined : this.transport.rootToken;
   }
 
-  openStream(to: NodeId, window: number, token: ByteString | undefined): StreamId {
-    return this.transport.watches.open(this.endpoint, to, window, token ?? this.ownToken);
+  openStream(route: Route, window: number): StreamId {
+    return this.transport.watches.open(
+      this.endpoint,
+      { ...route, token: route.token ?? this.ownToken },
+      window,
+    );
   }
 
   sendStream(stream: StreamId, request: WatchRequest): void {
@@ -776,4 +819,8 @@ function checkRequest(given: unknown): void {
   throw new UsageError(
     `client.etcd.call(): expected a kind and a field of that name, as in { kind: 'member_list', member_list: {} }, but got the kind ${kind}. The kinds are ${Object.keys(rpcs).join(', ')}.`,
   );
+}
+
+function checkEndpoints(given: unknown, machines: number): void {
+  checkInput(z.array(wholeNumber(1, machines)).min(1), given, 'client.etcd.setEndpoints()');
 }

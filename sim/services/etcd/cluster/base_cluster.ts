@@ -5,6 +5,7 @@
  */
 import type { ClientRequest, ClientResponse } from '../../../../core/api/rpcs.ts';
 import { nodeId } from '../../../../core/base/ids.ts';
+import { nsPerMs } from '../../../../core/limits.ts';
 import type { FaultInjector } from '../../../run/machines/fault_injector.ts';
 import type { ClusterRestore } from '../../../trace/run_info.ts';
 import type { VirtualDisk } from '../../../world/disk/disk.ts';
@@ -81,6 +82,13 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
       { length: options.clients },
       (_, i) => new ClientActor(world, transport, i + 1, ids, this.history),
     );
+    // An operator adds a new member to the clients' endpoints, so its connections begin without a backoff.
+    const announce = (spare: number): void =>
+      shared.after(world.timing.roundMs * nsPerMs, () => {
+        if (!this.serves(spare)) announce(spare);
+        else for (const client of this.clients) client.reconnect(spare);
+      });
+    ids.slice(options.members).forEach(announce);
     const origin = { backup: null, bumpRevision: 0, founders: world.roster.voters, firstIndex: 0 };
     this.eras = [{ ...origin, startNs: 0, start: { calls: -1, exchanges: 0 } }];
     this.copies = new LogCopies(world, processes);

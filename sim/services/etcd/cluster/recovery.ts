@@ -108,9 +108,9 @@ export class Recovery {
     );
     yield* this.elect(quorum, when);
     const client = workloadContinues ? undefined : clients[0];
+    client?.setEndpoints(quorum);
     yield* withBareMajority(
       cluster.injector,
-      // Otherwise a client could keep retrying on a member outside the quorum forever.
       [...quorum, ...clients.map(({ endpoint }) => endpoint)],
       cluster.members.filter((member) => !quorum.includes(member)),
       client === undefined ? this.read(quorum, when) : this.write(client, [], when),
@@ -129,6 +129,10 @@ export class Recovery {
     } = cluster;
     const { scheduler, timing } = cluster.world;
     waitForPendingCalls(cluster);
+    for (const each of cluster.clients) {
+      each.setEndpoints();
+      each.reconnect();
+    }
     if (this.stalled === null)
       yield* client === undefined
         ? this.read(cluster.members, afterHealing)
@@ -332,6 +336,7 @@ export function* heal(
   yield waitAtMost(timing.stopMs, () => !stopping.some(({ isTerminating }) => isTerminating));
   for (const { number: member, canStart } of stopping)
     if (canStart) injector.applyUnrecorded({ kind: 'restart', member });
+  for (const client of cluster.clients) client.reconnect();
 }
 
 function powerOff(cluster: BaseCluster, member: number): void {

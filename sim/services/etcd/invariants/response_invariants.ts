@@ -20,6 +20,7 @@ import { type ByteString, compareStrings, fromText, toText } from '../../../../c
 import type { RequestId } from '../../../../core/base/ids.ts';
 import type { KeeperState, Outcome } from '../../../../core/client/api.ts';
 import {
+  clientAttemptsMax,
   clientRetryMs,
   healthIntervalMs,
   learnerReadyPercent,
@@ -520,6 +521,9 @@ function knownMembers({ membership, ids }: MemberState): string[] {
 const readKinds =
   /^(?:range|status|auth_status|hash|hash_kv|lease_time_to_live|lease_leases|\w+_get|\w+_list)$/;
 
+/** The other kinds that clientv3 may send twice. */
+const repeatableKinds = /^(?:lease_\w+|alarm|move_leader)$/;
+
 function onlyReads(request: ClientRequest): boolean {
   if (request.kind !== 'txn') return readKinds.test(request.kind);
   return [...request.txn.success, ...request.txn.failure].every(({ kind }) => kind === 'range');
@@ -538,6 +542,7 @@ export class Attempts {
   private readonly isFixed: boolean;
   /** Whether an earlier attempt may have taken effect. */
   private isOpen = false;
+  private sent = 0;
   /** The time since which the client has been free to retry the call, or Infinity if it should not retry. */
   private idleNs = Infinity;
 
@@ -550,13 +555,13 @@ export class Attempts {
   }
 
   private get mayRepeat(): boolean {
-    const { kind } = this.request;
-    return !this.isOpen || onlyReads(this.request) || kind === 'lease_keep_alive' || kind === 'authenticate';
+    return !this.isOpen || onlyReads(this.request) || repeatableKinds.test(this.request.kind);
   }
 
   onSent(attempt: RequestId): CallProblem | null {
     this.isOpen ||= this.inFlight !== null;
     this.inFlight = attempt;
+    this.sent++;
     this.idleNs = Infinity;
     return this.mayRepeat
       ? null
@@ -576,9 +581,11 @@ export class Attempts {
     if (response !== null) {
       if (response.kind !== 'error') return;
       this.isOpen ||= outcomeOf(response) === 'unknown';
-      if (response.code !== grpcCodes.UNAVAILABLE || response.message === errors.unhealthy.message) return;
+      const { kind } = this.request;
+      if (response.code !== grpcCodes.UNAVAILABLE || this.sent >= clientAttemptsMax) return;
+      if (!readKinds.test(kind) && kind !== 'lease_keep_alive') return;
     }
-    if (this.mayRepeat && !this.isFixed) this.idleNs = nowNs;
+    if (!this.isFixed) this.idleNs = nowNs;
   }
 
   /** Checks that a lease's keep-alive loop set its deadline from the TTL in the renewal's response. */
@@ -596,10 +603,10 @@ export class Attempts {
 
   /**
    * Checks a call that ended without success: its status must be `unknown` exactly if it may have taken
-   * effect, and the client must not have given up early. `signedInNs` is when the client last refreshed its
-   * auth token. A refresh delays calls, and so excuses a missing retry.
+   * effect, and the client must not have given up early. `blockedNs` is when the client last waited for an
+   * auth token or a connection, which excuses a missing retry.
    */
-  onGivenUp(status: Outcome['status'], nowNs: number, signedInNs: number): CallProblem | null {
+  onGivenUp(status: Outcome['status'], nowNs: number, blockedNs: number): CallProblem | null {
     const isOpen = (this.isOpen || this.inFlight !== null) && !onlyReads(this.request);
     if (isOpen !== (status === 'unknown'))
       return isOpen
@@ -615,7 +622,7 @@ export class Attempts {
               '{client}, call {operation}: reported as unknown, but it cannot have taken effect',
               context,
             );
-    if (this.idleNs === Infinity || signedInNs >= this.idleNs) return null;
+    if (this.idleNs === Infinity || blockedNs >= this.idleNs) return null;
     const isIdle = nowNs < this.callNs + this.timeoutNs || nowNs - this.idleNs > 2 * clientRetryMs * nsPerMs;
     return isIdle
       ? (context) =>

@@ -5,7 +5,7 @@ import { nsPerMs } from '../../../../core/limits.ts';
 
 /** How long a member waits for the response to a request to another member, other than a Raft message. */
 export const peerCallTimeoutNs = 1000 * nsPerMs;
-/** How long it takes both ends to notice that a watch stream is broken (compare gRPC keep-alive). */
+/** How long it takes at least to notice that a watch stream is broken. */
 export const streamTimeoutNs = 2000 * nsPerMs;
 /** How long a member waits for the acknowledgement of a snapshot. */
 export const snapshotTimeoutNs = 1000 * nsPerMs;

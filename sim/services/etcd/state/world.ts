@@ -3,6 +3,7 @@
  * facts. Endpoints are numbered from 1: first the members, then the spares, then the clients. `Ev` lists the
  * kinds of scheduler events.
  */
+import type { ClientSettings } from '../../../../core/client/balancer.ts';
 import { getOrInsert } from '../../../../core/base/maps.ts';
 import type { Entry } from '../../../../core/raft/entry.ts';
 import type { ErrorResponse } from '../../../../core/api/errors.ts';
@@ -37,6 +38,7 @@ export interface WorldOptions {
   readonly sparesTakeOver?: boolean;
   readonly bugs: BugSwitches;
   readonly member?: MemberSettings;
+  readonly client?: ClientSettings;
   /** The flags that upstream etcd gets besides those for `member`. */
   readonly upstreamFlags?: readonly GivenFlag[];
   readonly database?: DatabaseOptions;

@@ -1,8 +1,14 @@
 /**
- * etcd's API over gRPC, from one machine or client to the members. A channel keeps one connection to each
- * member, and replaces it once it has failed.
+ * etcd's API over gRPC, from one machine or client to the members. A client's balancer manages its own
+ * connections (`connect`). For direct calls, a channel keeps another to each member, and soon replaces one
+ * that is broken.
  */
-import { errorFromMessage, type ErrorResponse, type GrpcCode } from '../../../../core/api/errors.ts';
+import {
+  connectionLost,
+  errorFromMessage,
+  type ErrorResponse,
+  type GrpcCode,
+} from '../../../../core/api/errors.ts';
 import { type ClientRequest, type ClientResponse, snapshotRpc, watchRpc } from '../../../../core/api/rpcs.ts';
 import type { WatchRequest, WatchResponse } from '../../../../core/api/watch.ts';
 import {
@@ -14,12 +20,13 @@ import {
   rpcOf,
 } from '../../../../core/api/wire.ts';
 import { type ByteString, toBytes } from '../../../../core/base/bytes.ts';
+import type { ConnectionEvents } from '../../../../core/client/balancer.ts';
+import type { Route } from '../../../../core/client/calls.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import { tcpOf } from '../../../run/world/tcp_bridge.ts';
 import type { World } from '../../../run/world/world.ts';
 import { TcpSockets } from '../../../world/tcp.ts';
 import type { KeepAlive, TcpPath } from '../../../world/tcp_segment.ts';
-import { connectionLost } from '../builtin/member/transport.ts';
 import type { CallTraffic } from './call_traffic.ts';
 import { type CallEnd, type CallHandler, type GrpcCall, GrpcConnection } from './grpc_connection.ts';
 import { lagMsOf } from '../invariants/timing.ts';
@@ -42,10 +49,13 @@ export function isOfChannel(path: TcpPath): boolean {
   return channelPaths.has(path);
 }
 
-/** Options of one call. */
-export interface ChannelCall {
-  /** The auth token, if the caller has one. */
+/** A call is direct unless it says otherwise. */
+type CallRoute = Partial<Pick<Route, 'isDirect' | 'requiresLeader'>> & {
   readonly token?: string | undefined;
+};
+
+/** Options of one call. */
+export interface ChannelCall extends CallRoute {
   /** When the call is cancelled, in true time. Its callback is then never called. */
   readonly deadlineNs: number;
   /** The trace event that caused it. */
@@ -76,6 +86,7 @@ export class Channel {
   private readonly machine: { readonly number: number; cause: number };
   private readonly sockets: TcpSockets;
   private readonly connections = new Map<number, GrpcConnection>();
+  private readonly balanced = new Map<number, GrpcConnection>();
   private readonly traffic: CallTraffic | null;
 
   /** With `traffic`, the trace shows the calls that belong to operations. */
@@ -101,31 +112,36 @@ export class Channel {
   request(
     to: number,
     request: ClientRequest,
-    { token, deadlineNs, cause, operation }: ChannelCall,
+    { deadlineNs, cause, operation, ...route }: ChannelCall,
     respond: (response: ClientResponse | null) => void,
   ): void {
     const { kind } = request;
     const timeoutNs = Math.max(nsPerMs, deadlineNs - this.world.scheduler.nowNs);
     let response: ClientResponse | null = null;
     this.machine.cause = cause;
-    const metadata = { 'grpc-timeout': `${Math.ceil(timeoutNs / nsPerMs)}m`, ...(token && { token }) };
-    const [connection, call] = this.createCall(to, rpcOf(kind).grpcPath, metadata, {
-      onMessage: (message) => (response = decodeResponse(kind, message)),
-      onEnd: (end) => respond(end === 'unsent' ? null : (response ?? errorOf(end))),
-    });
+    const metadata = { 'grpc-timeout': `${Math.ceil(timeoutNs / nsPerMs)}m` };
+    const [connection, call] = this.createCall(
+      to,
+      rpcOf(kind).grpcPath,
+      { ...route, metadata },
+      {
+        onMessage: (message) => (response = decodeResponse(kind, message)),
+        onEnd: (end) => respond(end === 'unsent' ? null : (response ?? errorOf(end))),
+      },
+    );
     if (operation !== undefined) this.traffic?.track(connection.path, call, operation);
     connection.send(call, encodeRequest(request), true);
     this.world.after(timeoutNs, () => {
       if (!connection.isOpen(call)) return;
       connection.cancel(call);
-      // As with TCP_USER_TIMEOUT, which grpc-go sets. Later calls would otherwise wait for TCP's backoff.
-      if (connection.isRetransmitting) connection.close();
+      // Later calls would otherwise wait for TCP's backoff.
+      if (route.isDirect !== false && connection.isRetransmitting) connection.close();
     });
   }
 
   /** Opens a watch stream, which passes on `window` responses before it needs `take`. */
-  watch(to: number, token: string | undefined, window: number, handler: WatchHandler): WatchCall {
-    const [connection, call] = this.createCall(to, watchRpc.grpcPath, token ? { token } : {}, {
+  watch(to: number, route: CallRoute, window: number, handler: WatchHandler): WatchCall {
+    const [connection, call] = this.createCall(to, watchRpc.grpcPath, route, {
       onMessage: (message) => handler.onResponse(decodeWatchResponse(message)),
       onEnd: () => handler.onClosed(),
     });
@@ -140,22 +156,27 @@ export class Channel {
   /** Downloads a member's database. `receive` gets null if the call fails. */
   snapshot(to: number, token: string | undefined, receive: (database: Uint8Array | null) => void): void {
     const blobs: ByteString[] = [];
-    const [connection, call] = this.createCall(to, snapshotRpc.grpcPath, token ? { token } : {}, {
-      onMessage: (message) => blobs.push(decodeMessage(snapshotRpc.response, message).blob),
-      // The last message has the checksum.
-      onEnd: (end) =>
-        receive(
-          typeof end === 'object' && end.code === 0
-            ? toBytes(blobs.slice(0, -1).join('') as ByteString)
-            : null,
-        ),
-    });
+    const [connection, call] = this.createCall(
+      to,
+      snapshotRpc.grpcPath,
+      { token },
+      {
+        onMessage: (message) => blobs.push(decodeMessage(snapshotRpc.response, message).blob),
+        // The last message has the checksum.
+        onEnd: (end) =>
+          receive(
+            typeof end === 'object' && end.code === 0
+              ? toBytes(blobs.slice(0, -1).join('') as ByteString)
+              : null,
+          ),
+      },
+    );
     connection.send(call, new Uint8Array(), true);
   }
 
   /** Closes all connections, which ends their calls. */
   close(): void {
-    const connections = [...this.connections.values()];
+    const connections = [...this.connections.values(), ...this.balanced.values()];
     this.connections.clear();
     for (const connection of connections) connection.close();
   }
@@ -163,11 +184,12 @@ export class Channel {
   private createCall(
     to: number,
     path: string,
-    metadata: Readonly<Record<string, string>>,
+    { token, isDirect, requiresLeader, metadata }: CallRoute & { readonly metadata?: object },
     handler: CallHandler,
   ): readonly [GrpcConnection, GrpcCall] {
-    const connection = this.connectionTo(to);
-    const call = connection.createCall(path, metadata, handler);
+    const connection = (isDirect === false && this.balanced.get(to)) || this.connectionTo(to);
+    const fields = { ...metadata, ...(token && { token }), ...(requiresLeader && { hasleader: 'true' }) };
+    const call = connection.createCall(path, fields, handler);
     if (!connection.isReady)
       this.world.after(connectTimeoutNs + 2 * lagMsOf(this.world.slowestLinks) * nsPerMs, () => {
         if (call.id > 0 || !connection.isOpen(call)) return;
@@ -181,13 +203,25 @@ export class Channel {
   private connectionTo(machine: number): GrpcConnection {
     const known = this.connections.get(machine);
     if (known?.isUsable === true) return known;
-    const socket = this.sockets.connect({ machine, port: clientPort });
-    socket.setKeepAlive(keepAlive);
-    channelPaths.add(socket.path);
-    this.traffic?.observe(socket.path);
-    const connection = new GrpcConnection(socket, `${this.world.nameOf(machine)}:${clientPort}`);
+    const connection = this.dial(machine, keepAlive);
     this.connections.set(machine, connection);
     return connection;
+  }
+
+  /** Opens the connection for the calls that are not direct. */
+  connect(machine: number, events: ConnectionEvents): GrpcConnection {
+    const connection = this.dial(machine, null);
+    connection.events = events;
+    this.balanced.set(machine, connection);
+    return connection;
+  }
+
+  private dial(machine: number, probes: KeepAlive | null): GrpcConnection {
+    const socket = this.sockets.connect({ machine, port: clientPort });
+    socket.setKeepAlive(probes);
+    channelPaths.add(socket.path);
+    this.traffic?.observe(socket.path);
+    return new GrpcConnection(socket, `${this.world.nameOf(machine)}:${clientPort}`);
   }
 }
 

@@ -1,6 +1,8 @@
 /** Carries the requests and watch streams of the workload's clients to upstream members, over gRPC. */
 import { errors } from '../../../../core/api/errors.ts';
 import type { WatchRequest, WatchResponse } from '../../../../core/api/watch.ts';
+import type { Connection, ConnectionEvents } from '../../../../core/client/balancer.ts';
+import type { Route } from '../../../../core/client/calls.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import { tcpOf } from '../../../run/world/tcp_bridge.ts';
 import { WatchStream } from '../checkers/api/watch_streams.ts';
@@ -19,7 +21,7 @@ export class GrpcTransport implements ClientTransport {
   /** Returns the client at an endpoint. The cluster sets it once the clients exist. */
   clientAt: (endpoint: number) => ClientActor | undefined = () => undefined;
   readonly watches: ClientTransport['watches'] = {
-    open: (client, member, window, token) => this.openStream(client, member, window, token),
+    open: (client, route, window) => this.openStream(client, route, window),
     toMember: (stream, frame) => this.sendFrame(stream, frame),
     clientDown: (client) => this.dropClient(client),
   };
@@ -42,6 +44,10 @@ export class GrpcTransport implements ClientTransport {
     this.membership = membership;
   }
 
+  connect(client: number, to: number, events: ConnectionEvents): Connection {
+    return this.channelOf(client).connect(to, events);
+  }
+
   sendRequest(cause: number, to: number, envelope: RequestEnvelope, deadlineNs: number): void {
     const { client, call, operation, token } = envelope;
     const request = this.membership.withIds(envelope.request);
@@ -52,7 +58,7 @@ export class GrpcTransport implements ClientTransport {
       return this.world.shared.after(nsPerMs, () => this.clientAt(client)?.response(response));
     }
     const exchange = this.world.exchanges.begin({ member: to, token, operation, deadlineNs }, request);
-    this.channelOf(client).request(to, request, { token, deadlineNs, cause, operation }, (response) => {
+    this.channelOf(client).request(to, request, { ...envelope, deadlineNs, cause }, (response) => {
       this.world.exchanges.complete(exchange, response);
       if (
         request.kind === 'authenticate' &&
@@ -79,14 +85,15 @@ export class GrpcTransport implements ClientTransport {
     return channel;
   }
 
-  private openStream(client: number, member: number, window: number, token: string | undefined): number {
+  private openStream(client: number, route: Route, window: number): number {
+    const { to: member, token } = route;
     const stream = ++this.lastStream;
     const receive = (frame: StreamFrame): void => this.clientAt(client)?.frame({ stream, frame });
     const progress = new StreamProgress();
     const observer = new WatchStream(this.world.exchanges, { member, token }, () =>
       this.world.readsAtOnce(client),
     );
-    const call: WatchCall = this.channelOf(client).watch(member, token, window, {
+    const call: WatchCall = this.channelOf(client).watch(member, route, window, {
       onResponse: (response) => {
         observer.onResponse(response);
         if (progress.mayBeEarly(response) && this.issues.avoids('earlyProgress')) return call.take(1);

@@ -9,6 +9,7 @@
  * no effect.
  */
 import HPACK from 'hpack';
+import type { Connection, ConnectionEvents } from '../../../../core/client/balancer.ts';
 import { GrpcDecoder } from '../../../protocols/grpc.ts';
 import {
   FrameFlag,
@@ -82,7 +83,8 @@ export class GrpcCall {
 }
 
 /** A client's connection to one server. */
-export class GrpcConnection {
+export class GrpcConnection implements Connection {
+  events: ConnectionEvents | null = null;
   private readonly stream: TcpStream;
   private readonly authority: string;
   private readonly hpack = new HPACK();
@@ -175,10 +177,16 @@ export class GrpcConnection {
     this.flush();
   }
 
+  ping(): void {
+    this.queueFrame(FrameType.ping, 0, 0, Buffer.alloc(8));
+    this.flush();
+  }
+
   /** Resets the connection, and ends its calls. Their handlers are called before this returns. */
   close(): void {
     this.state = 'closed';
     this.stream.close('reset');
+    this.events?.onClosed();
     for (const call of this.calls) this.endCall(call, call.id === 0 ? 'unsent' : 'lost');
   }
 
@@ -259,7 +267,7 @@ export class GrpcConnection {
       case FrameType.ping:
         return (flags & FrameFlag.ack) === 0
           ? this.queueFrame(FrameType.ping, FrameFlag.ack, 0, payload)
-          : undefined;
+          : this.events?.onAlive();
       case FrameType.goAway:
         return this.onGoAway(payload.readUInt32BE(0));
       case FrameType.window:
@@ -283,12 +291,15 @@ export class GrpcConnection {
       for (const call of this.calls) call.sendWindow += change;
     }
     this.queueFrame(FrameType.settings, FrameFlag.ack, 0, noBytes);
-    if (this.state === 'connecting') this.state = 'ready';
+    if (this.state !== 'connecting') return;
+    this.state = 'ready';
+    this.events?.onAlive();
   }
 
   /** The server still completes the calls up to `lastId`, and has not processed the others. */
   private onGoAway(lastId: number): void {
     this.state = 'draining';
+    this.events?.onClosed();
     for (const call of this.calls) if (call.id === 0 || call.id > lastId) this.endCall(call, 'unsent');
   }
 

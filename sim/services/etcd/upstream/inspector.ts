@@ -144,7 +144,7 @@ export class UpstreamInspector implements ClusterInspector {
       if (range?.kind !== 'range') return retry();
       const { header, kvs } = range.range;
       this.setMirror(header.revision, kvs);
-      const watch = machine.channel.watch(machine.number, cluster.rootToken, Infinity, {
+      const watch = machine.channel.watch(machine.number, { token: cluster.rootToken }, Infinity, {
         onClosed: retry,
         onResponse: ({ events, canceled }) => {
           const { mirror } = this;

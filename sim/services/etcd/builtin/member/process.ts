@@ -9,7 +9,7 @@
  * Every start and every exit increments `incarnation`, so that timers and responses for an earlier process
  * are dropped. The disk and the clock belong to the machine and outlive its processes.
  */
-import { errors } from '../../../../../core/api/errors.ts';
+import { connectionLost, errors } from '../../../../../core/api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../../../../core/api/rpcs.ts';
 import type { WatchResponse } from '../../../../../core/api/watch.ts';
 import { AssertionError } from '../../../../../core/base/assert.ts';
@@ -71,7 +71,7 @@ import { memberSettingsOf } from '../../state/knobs.ts';
 import { MemberViewer } from './member_view.ts';
 import { Observation, type SyncsDone } from './observation.ts';
 import type { PeerResponseEnvelope, StreamEnvelope, StreamFrame } from './streams.ts';
-import { connectionLost, type RequestEnvelope, simulatorToken, type Transport } from './transport.ts';
+import { type RequestEnvelope, simulatorToken, type Transport } from './transport.ts';
 import { adminEndpoint, Ev, type World, type WorldOptions } from '../../state/world.ts';
 import { timingOf } from '../../invariants/timing.ts';
 
@@ -227,6 +227,16 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   /** Whether the client port is open. Otherwise the machine refuses connections. */
   get takesConnections(): boolean {
     return this.member !== null && this.member.ready && this.member.hasJoined;
+  }
+
+  /** Whether the machine has lost power, so that it does not even refuse a connection. */
+  get isOff(): boolean {
+    return this.connectedNs !== null && !this.isUp && !this.booting;
+  }
+
+  /** Whether the member rejects a request that requires a leader. */
+  get isLeaderless(): boolean {
+    return this.serves && this.member?.leader === 0;
   }
 
   /** The total size of the WAL segments. */

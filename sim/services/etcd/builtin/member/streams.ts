@@ -6,11 +6,31 @@ import type { WatchRequest, WatchResponse } from '../../../../../core/api/watch.
 import type { ByteString } from '../../../../../core/base/bytes.ts';
 import { requestId, type RequestId } from '../../../../../core/base/ids.ts';
 import type { PeerResponse, PeerCall } from '../../../../../core/server/ports.ts';
+import type { Route } from '../../../../../core/client/calls.ts';
+import { nsPerMs } from '../../../../../core/limits.ts';
+import type { VirtualMachine } from '../../../../run/machines/machine.ts';
 import { Kind } from '../../../../trace/kinds.ts';
 import type { WatchView } from '../../../../trace/machine_view.ts';
 import { otherTraffic } from '../../../../world/network.ts';
 import { peerCallTimeoutNs, streamTimeoutNs } from '../../state/limits.ts';
 import { Ev, type World } from '../../state/world.ts';
+
+/** The state of a member that its clients' connections depend on. */
+interface ListeningMember extends VirtualMachine {
+  readonly isOff: boolean;
+  readonly takesConnections: boolean;
+  readonly isLeaderless: boolean;
+}
+
+export function memberAt(world: World, number: number): ListeningMember {
+  return world.shared.endpoints[number] as ListeningMember;
+}
+
+/** Whether a client and the kernel of a member's machine receive each other's packets. */
+export function isReachable(world: World, client: number, member: number): boolean {
+  const { network } = world;
+  return !memberAt(world, member).isOff && network.isOpen(client, member) && network.isOpen(member, client);
+}
 
 /** A frame on a watch stream, in either direction. */
 export type StreamFrame =
@@ -38,7 +58,8 @@ interface Stream {
 
 /**
  * Carries clients' watch streams. Each is a connection that is ordered and lossless while the link is open. A
- * frame that cannot be delivered breaks the connection, and both ends notice after a timeout.
+ * frame that cannot be delivered breaks the connection. The member notices after a timeout, and the client as
+ * soon after that as it can reach the member.
  */
 export class WatchTransport {
   private readonly world: World;
@@ -55,11 +76,29 @@ export class WatchTransport {
   }
 
   /** Opens a stream to a member and returns its id. */
-  open(client: number, member: number, window: number, token: ByteString | undefined): number {
+  open(client: number, { to: member, token, requiresLeader }: Route, window: number): number {
     const stream = this.allocateId();
     this.streams.set(stream, { client, member, lastToMemberNs: 0, lastToClientNs: 0, revision: undefined });
-    this.toMember(stream, { kind: 'open', window, token });
+    if (!requiresLeader || this.requireLeader(stream, member, 1))
+      this.toMember(stream, { kind: 'open', window, token });
     return stream;
+  }
+
+  /** Ends a stream at its start, or after three election timeouts, if its member has no leader. */
+  private requireLeader(id: number, number: number, checksLeft: number): boolean {
+    const { shared, timing } = this.world;
+    const left = memberAt(this.world, number).isLeaderless ? checksLeft - 1 : 3;
+    const frame: StreamFrame = { kind: 'closed', reason: 'no leader' };
+    if (left > 0)
+      shared.after(
+        timing.electionMs * nsPerMs,
+        () => this.streams.has(id) && this.requireLeader(id, number, left),
+      );
+    else {
+      this.schedule(shared.scheduler.nowNs, number, id, frame);
+      this.toClient(id, frame);
+    }
+    return left > 0;
   }
 
   toMember(id: number, frame: StreamFrame): void {
@@ -110,7 +149,12 @@ export class WatchTransport {
     const frame: StreamFrame = { kind: 'closed', reason: 'connection lost' };
     const atNs = scheduler.nowNs + streamTimeoutNs;
     this.schedule(Math.max(atNs, stream.lastToMemberNs), stream.member, id, frame);
-    this.schedule(Math.max(atNs, stream.lastToClientNs), stream.client, id, frame);
+    const notify = (): void => {
+      if (isReachable(this.world, stream.client, stream.member))
+        this.schedule(scheduler.nowNs, stream.client, id, frame);
+      else this.world.shared.after(streamTimeoutNs / 8, notify);
+    };
+    this.world.shared.after(Math.max(atNs, stream.lastToClientNs) - scheduler.nowNs, notify);
   }
 
   private schedule(atNs: number, target: number, stream: number, frame: StreamFrame): void {

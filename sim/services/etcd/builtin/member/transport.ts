@@ -8,13 +8,15 @@
  * - A corrupted frame is never delivered. The receiver detects the bad checksum and resets the connection,
  *   which loses everything else in flight on it.
  */
-import { type ErrorResponse, grpcCodes } from '../../../../../core/api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../../../../core/api/rpcs.ts';
 import { assert } from '../../../../../core/base/assert.ts';
 import { type ByteString, fromText } from '../../../../../core/base/bytes.ts';
 import { crc32c } from '../../../../../core/base/crc32c.ts';
 import type { RequestId } from '../../../../../core/base/ids.ts';
 import { ProtobufError } from '../../../../../core/base/protobuf.ts';
+import type { Connection, ConnectionEvents } from '../../../../../core/client/balancer.ts';
+import type { Route } from '../../../../../core/client/calls.ts';
+import { nsPerMs } from '../../../../../core/limits.ts';
 import {
   type Message,
   messageCommit,
@@ -30,7 +32,7 @@ import type { Forgery } from '../../faults/context.ts';
 import { dropReasons, Kind } from '../../../../trace/kinds.ts';
 import { type DropReason, otherTraffic, rememberedMessages } from '../../../../world/network.ts';
 import { snapshotTimeoutNs } from '../../state/limits.ts';
-import { frameBytes, PeerCallTransport, WatchTransport } from './streams.ts';
+import { frameBytes, isReachable, memberAt, PeerCallTransport, WatchTransport } from './streams.ts';
 import { Ev, type World } from '../../state/world.ts';
 
 const { send: kindSend, deliver: kindDeliver, drop: kindDrop, duplicate: kindDuplicate } = Kind;
@@ -42,7 +44,7 @@ const { send: kindSend, deliver: kindDeliver, drop: kindDrop, duplicate: kindDup
 type InFlight = Message | Uint8Array;
 
 /** A client's request in flight. `operation` is its id in the history. */
-export interface RequestEnvelope {
+export interface RequestEnvelope extends Partial<Pick<Route, 'isDirect' | 'requiresLeader'>> {
   readonly client: number;
   readonly call: RequestId;
   readonly operation: number;
@@ -61,13 +63,6 @@ export interface ResponseEnvelope {
   readonly operation: number;
   readonly response: ClientResponse | null;
 }
-
-/** The result of a call whose connection closed before the response. */
-export const connectionLost: ErrorResponse = {
-  kind: 'error',
-  code: grpcCodes.UNAVAILABLE,
-  message: 'connection lost',
-};
 
 /** A snapshot in flight. */
 export interface SnapshotEnvelope {
@@ -307,6 +302,41 @@ export class Transport {
     this.world.trace.add(kindDrop, to, sendEvent, from, type, reasonCode[reason]);
     this.world.facts.lostMessages++;
     this.world.facts.dropped(reason);
+  }
+
+  /** Opens a client's connection. A handshake or a ping takes no time, but waits for the member's process. */
+  connect(client: number, to: number, events: ConnectionEvents): Connection {
+    const { world } = this;
+    const member = memberAt(world, to);
+    /** The process that has accepted the connection. */
+    let incarnation: number | null = null;
+    let isClosed = false;
+    const exchange = (retryMs: number): void => {
+      if (isClosed) return;
+      // TCP doubles its wait after each loss. A process that is starting or paused already listens.
+      if (!isReachable(world, client, to))
+        return world.shared.after(retryMs * nsPerMs, () => exchange(2 * retryMs));
+      if (
+        member.isTerminating ||
+        !(member.isUp || member.booting) ||
+        member.incarnation !== (incarnation ?? member.incarnation)
+      )
+        return events.onClosed();
+      if (member.paused || !member.takesConnections)
+        return world.shared.after(20 * nsPerMs, () => exchange(retryMs));
+      if (incarnation === null)
+        member.endListeners.push((lostPower) => lostPower || world.shared.after(0, () => exchange(200)));
+      incarnation = member.incarnation;
+      events.onAlive();
+    };
+    world.shared.after(0, () => exchange(1000));
+    return {
+      get isRetransmitting() {
+        return !isReachable(world, client, to);
+      },
+      ping: () => world.shared.after(0, () => exchange(200)),
+      close: () => void (isClosed = true),
+    };
   }
 
   sendRequest(cause: number, to: number, envelope: RequestEnvelope): void {
