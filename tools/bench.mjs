@@ -35,7 +35,7 @@ const benchmarks = {
     entry: 'dist/test/bench/cluster.js',
   },
   outages: {
-    purpose: 'how long writes stop after the same faults on native and on simulated etcd',
+    purpose: 'how long writes stop, and how many fail, after the same faults on native and on simulated etcd',
     targets: ['modules', 'program'],
     entry: 'dist/test/bench/outages/main.js',
   },

@@ -11,8 +11,8 @@
 import { assert } from '../base/assert.ts';
 import type { NodeId } from '../base/ids.ts';
 import { connectTimeoutMs, keepAliveTimeoutMs, nsPerMs, reconnectBackoff } from '../limits.ts';
-import type { Token } from '../ports.ts';
-import type { ClientPorts, Timers } from './calls.ts';
+import type { Random, Token } from '../ports.ts';
+import type { Timers } from './timers.ts';
 
 /** The settings of an etcd client. The defaults are those of clientv3, the official Go client. */
 export interface ClientSettings {
@@ -42,12 +42,20 @@ export interface Connection {
   close(): void;
 }
 
-/** Receives a connection's events, never from within `ClientPorts.connect`. */
+/** Receives a connection's events, never from within `connect`. */
 export interface ConnectionEvents {
   /** The member has completed the handshake, or has responded to a ping. */
   onAlive(): void;
   /** The connection was refused or has ended, or takes no new requests. */
   onClosed(): void;
+}
+
+/** The I/O that the connections need. */
+export interface ConnectionPorts {
+  /** Used only for jitter. */
+  readonly random: Random;
+  /** Opens the connection for later requests and streams to a member, in place of any earlier one. */
+  connect(to: NodeId, events: ConnectionEvents): Connection;
 }
 
 interface Link {
@@ -65,7 +73,7 @@ interface Link {
 }
 
 interface BalancerParts {
-  readonly ports: ClientPorts;
+  readonly ports: ConnectionPorts;
   readonly timers: Timers;
   readonly settings: ClientSettings;
   /** Whether a request or a watch stream is open on a member's connection. */

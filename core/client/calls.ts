@@ -19,9 +19,10 @@ import type { WatchRequest, WatchResponse } from '../api/watch.ts';
 import type { ByteString } from '../base/bytes.ts';
 import { type NodeId, type RequestId, requestId } from '../base/ids.ts';
 import { clientAttemptsMax, clientRetryMs, nsPerMs } from '../limits.ts';
-import type { Clock, Random, StreamId, Token } from '../ports.ts';
+import type { Clock, StreamId, Token } from '../ports.ts';
 import type { CallOptions, KeeperId, Outcome, WatchId, WatchOptions } from './api.ts';
-import type { Balancer, Connection, ConnectionEvents } from './balancer.ts';
+import type { Balancer, ConnectionPorts } from './balancer.ts';
+import type { CallId, Timers, WaitId } from './timers.ts';
 
 interface Call {
   readonly id: CallId;
@@ -384,15 +385,7 @@ export class SignIn {
   }
 }
 
-// --- The client's I/O, observer and timers
-
-/** Identifies a call within one client. A call includes all attempts for one request. */
-export type CallId = number;
-/**
- * Identifies an effect that a script is waiting for. The client passes this id to `ClientPorts.resume` with
- * the result.
- */
-export type WaitId = number;
+// --- The client's I/O and observer
 
 /**
  * The origin of a call: a script, the background renewal of a lease (`keeper`), or the client itself when it
@@ -417,12 +410,8 @@ export interface Route {
  * The client's I/O: a simulated network, clock and random source (sim/services/etcd), or gRPC and the real
  * ones (cli/ctl/client.ts).
  */
-export interface ClientPorts {
+export interface ClientPorts extends ConnectionPorts {
   readonly clock: Pick<Clock, 'nowNs' | 'armTimer'>;
-  /** Used only for jitter. */
-  readonly random: Random;
-  /** Opens the connection for later requests and streams to a member, in place of any earlier one. */
-  connect(to: NodeId, events: ConnectionEvents): Connection;
   /**
    * Sends one attempt of a request. The implementation must later call `Client.onResponse(attempt, ...)`, or
    * `Client.onRefused(attempt)` if the endpoint was unreachable.
@@ -455,49 +444,4 @@ export interface ClientObserver {
    */
   onWatchResponse(watch: WatchId, response: WatchResponse): void;
   onWatchCanceled(watch: WatchId): void;
-}
-
-/** The purpose of a timer. */
-type TimerPurpose =
-  | { readonly kind: 'callDeadline'; readonly call: CallId }
-  | { readonly kind: 'callRetry'; readonly call: CallId }
-  | { readonly kind: 'watchWait'; readonly watch: WatchId; readonly wait: WaitId }
-  | { readonly kind: 'connection'; readonly to: NodeId }
-  | { readonly kind: 'streamReopen' }
-  | { readonly kind: 'keeperRenew'; readonly keeper: KeeperId }
-  | { readonly kind: 'keeperDeadline'; readonly keeper: KeeperId }
-  | { readonly kind: 'keeperWait'; readonly keeper: KeeperId; readonly wait: WaitId }
-  | { readonly kind: 'sleep'; readonly wait: WaitId };
-
-/** A client's timers, as plain data. A cancelled timer still fires but is ignored. */
-export class Timers {
-  private readonly clock: Pick<Clock, 'nowNs' | 'armTimer'>;
-  private readonly dues = new Map<Token, TimerPurpose>();
-  private nextToken = 1;
-
-  constructor(clock: Pick<Clock, 'nowNs' | 'armTimer'>) {
-    this.clock = clock;
-  }
-
-  nowNs(): number {
-    return this.clock.nowNs();
-  }
-
-  arm(delayNs: number, due: TimerPurpose): Token {
-    const token = this.nextToken++;
-    this.dues.set(token, due);
-    this.clock.armTimer(token, delayNs);
-    return token;
-  }
-
-  cancel(token: Token): void {
-    this.dues.delete(token);
-  }
-
-  /** Removes the timer and returns its purpose, or undefined if it was cancelled. */
-  take(token: Token): TimerPurpose | undefined {
-    const due = this.dues.get(token);
-    this.dues.delete(token);
-    return due;
-  }
 }

@@ -13,16 +13,8 @@ import type { StreamId, Token } from '../ports.ts';
 import type { LeaseId } from '../store/mvcc/revision.ts';
 import type { CallOptions, ClientEffect, KeeperId, KeeperState, Outcome } from './api.ts';
 import { Balancer, type ClientSettings } from './balancer.ts';
-import {
-  type Caller,
-  type CallId,
-  Calls,
-  type ClientObserver,
-  type ClientPorts,
-  SignIn,
-  Timers,
-  type WaitId,
-} from './calls.ts';
+import { type Caller, Calls, type ClientObserver, type ClientPorts, SignIn } from './calls.ts';
+import { type CallId, Timers, type WaitId } from './timers.ts';
 import { Keepers } from './keepers.ts';
 import { Watches } from './watches.ts';
 

@@ -18,7 +18,8 @@ import { keepAliveRetryMs, nsPerMs, nsPerSecond } from '../limits.ts';
 import type { Token } from '../ports.ts';
 import type { LeaseId } from '../store/mvcc/revision.ts';
 import type { KeeperId, KeeperState, Outcome } from './api.ts';
-import type { Calls, ClientPorts, Timers, WaitId } from './calls.ts';
+import type { Calls, ClientPorts } from './calls.ts';
+import type { Timers, WaitId } from './timers.ts';
 
 interface Keeper {
   readonly id: KeeperId;

@@ -22,7 +22,8 @@ import type { StreamId, Token } from '../ports.ts';
 import { type WatchEvent, noWatchId, type WatchCreateRequest } from '../store/watch/messages.ts';
 import type { WatchUpdate, WatchId, WatchOptions } from './api.ts';
 import type { Balancer } from './balancer.ts';
-import type { ClientObserver, ClientPorts, SignIn, Timers, WaitId } from './calls.ts';
+import type { ClientObserver, ClientPorts, SignIn } from './calls.ts';
+import type { Timers, WaitId } from './timers.ts';
 
 interface Stream {
   readonly id: StreamId;

@@ -84,11 +84,16 @@ export const measurements = {
   },
   outages: {
     command: 'npm run bench -- outages',
-    table: {
-      columns: ['Experiment', 'Native', 'Upstream, simulated', "detcd's etcd"],
-      row: /^(\S.*?) {2,}(\d.*?) {2,}(\d.*?) {2,}(\d.*)$/gm,
-    },
-    lines: [/^etcd v.*/gm],
+    table: aligned(
+      'Experiment',
+      'Failed: native',
+      'upstream',
+      "detcd's",
+      'Outage: native',
+      'upstream',
+      "detcd's",
+    ),
+    lines: [/^etcd and clientv3 .*/gm],
     usesGo: true,
   },
   simulator: {

@@ -23,6 +23,10 @@ export interface ClusterOptions {
    * free ports.
    */
   readonly firstPort?: number;
+  /** The executable of the program `etcd` (default: the one on the PATH). */
+  readonly etcdPath?: string;
+  /** Returns the URL at which a member listens for the peers that dial `peerUrl` (default: the same). */
+  readonly peerListenerOf?: (peerUrl: string) => Promise<string>;
   /** Added to this process's environment. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -52,6 +56,7 @@ export class ClusterMember {
   readonly url: string;
   readonly peerUrl: string;
   readonly directory: string;
+  peerListener: string;
   log = '';
   private readonly options: ClusterOptions;
   private child: ChildProcess | null = null;
@@ -65,6 +70,7 @@ export class ClusterMember {
     this.program = parts.program;
     this.url = parts.url;
     this.peerUrl = parts.peerUrl;
+    this.peerListener = parts.peerUrl;
     this.directory = parts.directory;
     this.options = options;
   }
@@ -75,7 +81,7 @@ export class ClusterMember {
       `--data-dir=${this.directory}`,
       `--listen-client-urls=${this.url}`,
       `--advertise-client-urls=${this.url}`,
-      `--listen-peer-urls=${this.peerUrl}`,
+      `--listen-peer-urls=${this.peerListener}`,
       `--initial-advertise-peer-urls=${this.peerUrl}`,
       `--initial-cluster=${initialCluster}`,
       `--initial-cluster-state=${state}`,
@@ -83,7 +89,9 @@ export class ClusterMember {
     ];
     const env = { ...process.env, ...this.options.env };
     const [program, first] =
-      this.program === 'etcd' ? ['etcd', []] : [process.execPath, [detcdProgram, 'etcd', 'serve']];
+      this.program === 'etcd'
+        ? [this.options.etcdPath ?? 'etcd', []]
+        : [process.execPath, [detcdProgram, 'etcd', 'serve']];
     this.log = '';
     const child = spawn(program, [...first, ...flags], { stdio: ['ignore', 'ignore', 'pipe'], env });
     child.on('error', (error) => (this.log += error.message));
@@ -221,6 +229,7 @@ export class Cluster {
       ...this.options,
       args: [...(this.options.args ?? []), ...args],
     });
+    member.peerListener = (await this.options.peerListenerOf?.(peerUrl)) ?? peerUrl;
     this.members.push(member);
     return member;
   }

@@ -35,7 +35,8 @@ import type {
   WatchId,
   WatchOptions,
 } from '../../../../core/client/api.ts';
-import type { Caller, CallId, ClientObserver } from '../../../../core/client/calls.ts';
+import type { Caller, ClientObserver } from '../../../../core/client/calls.ts';
+import type { CallId } from '../../../../core/client/timers.ts';
 import { prefixRange } from '../../../../core/client/keys.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import { authRefusalOf, isAboutAuth } from '../checkers/auth.ts';

@@ -23,7 +23,8 @@ import {
   type WatchId,
 } from '../../../../core/client/api.ts';
 import type { Connection, ConnectionEvents } from '../../../../core/client/balancer.ts';
-import type { CallId, ClientPorts, Route, WaitId } from '../../../../core/client/calls.ts';
+import type { ClientPorts, Route } from '../../../../core/client/calls.ts';
+import type { CallId, WaitId } from '../../../../core/client/timers.ts';
 import { Client, type ClientOptions } from '../../../../core/client/client.ts';
 import { bytes, prefixRange } from '../../../../core/client/keys.ts';
 import { withNamespace } from '../../../../core/client/recipes/namespace.ts';

@@ -1,0 +1,52 @@
+// The workload `steadyWrites` with etcd's official client. It runs one client for each endpoint that is given
+// as an argument, until its input ends. Each write prints the client's number, its start and its end in Unix
+// microseconds, and whether it succeeded.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+)
+
+var (
+	interval   = flag.Duration("interval", 0, "the pause after each write")
+	timeout    = flag.Duration("timeout", 0, "the timeout of each write")
+	valueBytes = flag.Int("value-bytes", 0, "the size of each value")
+	pinned     = flag.Bool("pinned", false, "whether client N has only endpoint N")
+)
+
+func write(number int, endpoints []string) {
+	client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()})
+	if err != nil {
+		log.Fatal(err)
+	}
+	for {
+		start := time.Now()
+		ctx, cancel := context.WithTimeout(context.Background(), *timeout)
+		_, err := client.Put(ctx, fmt.Sprint("key", number), strings.Repeat(".", *valueBytes))
+		cancel()
+		fmt.Println(number, start.UnixMicro(), time.Now().UnixMicro(), err == nil)
+		time.Sleep(*interval)
+	}
+}
+
+func main() {
+	flag.Parse()
+	for at, own := range flag.Args() {
+		endpoints := flag.Args()
+		if *pinned {
+			endpoints = []string{own}
+		}
+		go write(at+1, endpoints)
+	}
+	_, _ = io.Copy(io.Discard, os.Stdin)
+}
