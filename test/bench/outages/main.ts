@@ -13,6 +13,7 @@ import { measureSimulated } from './simulated.ts';
 const version = 'v3.6.18';
 /** Fewer values give a median no confidence interval. */
 const trialsMin = 6;
+const clustersAtOnce = 4;
 
 const usage = `usage: npm run bench -- outages [--trials N]
 
@@ -98,10 +99,14 @@ async function main(): Promise<number> {
     );
     return 2;
   }
-  // The native clusters mostly wait, so they share the machine with each other, but not with a simulation.
-  const natives = await Promise.all(
-    experiments.map((experiment) => measureNative(experiment, trials, programs)),
-  );
+  // The native clusters mostly wait, so a few share the machine with each other, but not with a simulation.
+  const natives: Trial[][] = [];
+  const waiting = [...experiments.entries()];
+  const runWaiting = async (): Promise<void> => {
+    for (let next = waiting.shift(); next !== undefined; next = waiting.shift())
+      natives[next[0]] = await measureNative(next[1], trials, programs);
+  };
+  await Promise.all(Array.from({ length: clustersAtOnce }, runWaiting));
   print(
     `etcd and clientv3 ${version}, ${trials} trials each; outage: the median of the longest, in ms (95% interval)`,
   );
