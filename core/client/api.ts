@@ -57,8 +57,8 @@ export interface EtcdClient {
   readonly bugs: BugSwitches;
 
   /**
-   * Sends any API request. As in clientv3, a put, a delete or a txn is not retried after an error. A read or a
-   * lease request is retried if the member responds that it is unavailable.
+   * Sends any API request. As in clientv3, a put, a delete or a txn is not retried after an error. A read
+   * or a lease request is retried if the member responds that it is unavailable.
    */
   call(request: ClientRequest, options?: CallOptions): Task<Outcome>;
 

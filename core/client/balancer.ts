@@ -1,6 +1,6 @@
 /**
- * A client's connections, and the choice among them, as in clientv3 with grpc-go's `round_robin`. Each request
- * takes the next connection that is ready, and waits if there is none.
+ * A client's connections, and the choice among them, as in clientv3 with grpc-go's `round_robin`. Each
+ * request takes the next connection that is ready, and waits if there is none.
  *
  *     idle -> connecting -> ready -> connecting      a connection that ends is replaced at once
  *             connecting -> backoff -> connecting    after 1 s, then 1.6 times as long each time
@@ -26,6 +26,8 @@ export interface ClientSettings {
    * connection (clientv3: `DialKeepAliveTimeout`, default 20,000).
    */
   readonly keepAliveTimeoutMs?: number;
+  /** The longest wait between two attempts to connect, before jitter (gRPC: `MaxDelay`, default 120,000). */
+  readonly backoffMaxMs?: number;
   /**
    * Whether a member that knows no leader rejects requests and ends watch streams, instead of holding them
    * (clientv3: `WithRequireLeader`, default false). `keepAlive` always requires a leader for its renewals.
@@ -197,8 +199,9 @@ export class Balancer {
   }
 
   private backOff(link: Link): void {
-    const { firstMs, factor, jitterPercent, maxMs } = reconnectBackoff;
-    let waitMs = firstMs;
+    const { firstMs, factor, jitterPercent } = reconnectBackoff;
+    const maxMs = this.parts.settings.backoffMaxMs ?? reconnectBackoff.maxMs;
+    let waitMs = Math.min(firstMs, maxMs);
     for (let count = 0; count < link.failures; count++) waitMs = Math.min(waitMs * factor, maxMs);
     // gRPC adds no jitter to the first backoff.
     const percent =

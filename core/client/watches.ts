@@ -1,7 +1,7 @@
 /**
  * A client's watches, multiplexed on one stream. If the stream breaks, the client reopens it on the next
- * connection and resumes each watch after its last revision. The script sees no missed or duplicate events (etcd:
- * clientv3, watchGrpcStream):
+ * connection and resumes each watch after its last revision. The script sees no missed or duplicate events
+ * (etcd: clientv3, watchGrpcStream):
  *
  *     m1  created at revision 4              resume at 5     (no start revision was given)
  *     m1  events of revisions 5 and 6        resume at 7

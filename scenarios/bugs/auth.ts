@@ -8,6 +8,7 @@ import type { Attempt, PermissionChange } from '../../sim/services/etcd/checkers
 import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { pinToOwnMember } from '../workloads/pinned.ts';
 import { checkAuthAttempts } from '../workloads/auth.ts';
 import { checkLeaseHolders } from '../workloads/lease_holders.ts';
 import type { InjectedBug } from './injected_bug.ts';
@@ -84,7 +85,7 @@ const readyMs = 4000;
 const committedMs = 500;
 const restartedMs = readyMs + committedMs + 1500;
 
-/** Crashes and restarts a follower other than n1. The first client is connected to n1. */
+/** Crashes and restarts a follower other than n1. That does not disturb a client that is pinned to n1. */
 function* restartFollower(nemesis: EtcdNemesis): Script {
   yield* untilMs(nemesis, readyMs + committedMs);
   const [follower = 0] = nemesis.followers().filter((member) => member !== 1);
@@ -118,6 +119,7 @@ const authAppliedTwice: InjectedBug = {
       clients: 1,
       durationMs: 7000,
       *workload(client) {
+        yield* pinToOwnMember(client);
         yield* enableAuth(client, ['ann']);
         yield* untilMs(client, readyMs);
         yield* callUntilOk(client, permit('ann', 'another'));

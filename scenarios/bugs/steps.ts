@@ -4,6 +4,7 @@ import { bytes } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { pinToOwnMember } from '../workloads/pinned.ts';
 import { untilMs } from '../workloads/timetable.ts';
 
 /** Retries a put until it succeeds, and returns its revision. */
@@ -56,20 +57,18 @@ export function* putNew({ etcd }: WorkloadClient, prefix: string, count: number,
   for (let i = 1; i <= count; i++) yield* etcd.put(bytes(`${prefix}${i}`), bytes(value));
 }
 
-/**
- * Writes the same key repeatedly. It starts once every member serves clients, so the first client stays
- * connected to n1.
- */
+/** Writes the same key repeatedly through the client's own member, once every member serves clients. */
 export function writer(key: string, pauseMs: number): Workload {
   return function* (client): Script {
+    yield* pinToOwnMember(client);
     yield* untilMs(client, servingMs);
     yield* keepPutting(client, key, pauseMs);
   };
 }
 
 /**
- * Waits until the cluster serves clients, then returns a follower other than n1. The first client is
- * connected to n1, so faults on the returned follower do not disturb that client.
+ * Waits until the cluster serves clients, then returns a follower other than n1. So its faults do not
+ * disturb a client that is pinned to n1.
  */
 export function* pickFollower(nemesis: EtcdNemesis): Script<number> {
   yield* untilMs(nemesis, servingMs + 500);

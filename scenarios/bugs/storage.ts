@@ -6,6 +6,7 @@ import { bytes, prefixRange } from '../../core/client/keys.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { pinToOwnMember } from '../workloads/pinned.ts';
 import { disarmAlarms } from '../workloads/space.ts';
 import type { InjectedBug } from './injected_bug.ts';
 import {
@@ -50,6 +51,7 @@ const indexBeforeData: InjectedBug = {
       clients: 1,
       durationMs: 5000,
       *workload(client) {
+        yield* pinToOwnMember(client);
         yield* untilMs(client, servingMs);
         const revision = yield* putUntilOk(client, 'a');
         yield* untilMs(client, servingMs + 600);

@@ -5,17 +5,19 @@ import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/et
 import type { Script } from '../../sim/world/script.ts';
 import type { InjectedBug } from './injected_bug.ts';
 import { keepPutting, noFaults, putUntilOk, putAllUntilOk, waitForKey } from './steps.ts';
+import { pinToOwnMember } from '../workloads/pinned.ts';
 import { atEnd } from '../workloads/goals.ts';
 import { untilMs } from '../workloads/timetable.ts';
 
 const writer = 4;
 
-/** By this time every member serves clients, so each client stays connected to its initial member. */
+/** By this time every member serves clients. */
 const servingMs = 2500;
 
 /** Three clients each watch on a different member. The fourth writes. */
 function watchersAndWriter(startRevision: number): Workload {
   return function* workload(client): Script {
+    yield* pinToOwnMember(client);
     yield* untilMs(client, servingMs);
     if (client.number === writer) return yield* keepPutting(client, 'a', 10);
     const start = startRevision === 0 ? {} : { start_revision: startRevision };

@@ -372,9 +372,9 @@ function* watchAll({ etcd }: WorkloadClient): Script {
 const lessonWatchResume: EtcdScenario = {
   name: 'lesson-watch-resume',
   description: 'One client writes and another watches. The watch survives a process crash and a power loss.',
-  machines: { etcd: etcd({ members: 3 }) },
+  machines: { etcd: etcd({ members: 3, client: { keepAliveMs: 10_000, keepAliveTimeoutMs: 1000 } }) },
   clients: 2,
-  durationMs: 9000,
+  durationMs: 17_000,
   links: visibleLinks,
   workload: (client) => (client.number === 1 ? calmWriters(100)(client) : watchAll(client)),
   *nemesis(nemesis) {

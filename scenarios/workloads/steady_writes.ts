@@ -1,9 +1,9 @@
 /** A workload for measurements: it writes at a steady pace and draws nothing at random. */
-import { nodeId } from '../../core/base/ids.ts';
 import { bytes } from '../../core/client/keys.ts';
 import { checkInput } from '../../sim/base/input.ts';
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 import { steadyWritesSchema } from './options.ts';
+import { pinToOwnMember } from './pinned.ts';
 
 /** Options of `steadyWrites`. */
 export interface SteadyWritesOptions {
@@ -30,8 +30,8 @@ export function steadyWrites(options: SteadyWritesOptions = {}): Workload {
   checkInput(steadyWritesSchema, options, 'steadyWrites()');
   const { intervalMs = 50, timeoutMs = 300, valueBytes = 16, pinned = false } = options;
   return function* (client) {
-    const { etcd, number, members } = client;
-    if (pinned) yield* etcd.setEndpoints([nodeId(1 + ((number - 1) % members))]);
+    const { etcd, number } = client;
+    if (pinned) yield* pinToOwnMember(client);
     for (let count = 1; !client.over; count++) {
       yield* etcd.put(bytes(`key${number}`), bytes(String(count).padEnd(valueBytes, '.')), { timeoutMs });
       yield* client.sleep(intervalMs);

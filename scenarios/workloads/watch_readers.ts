@@ -21,7 +21,7 @@ export interface WatchReaderOptions {
   readonly watches: number;
   /**
    * Whether to read the current revision with a serializable read. That read succeeds on a partitioned
-   * member, so the client stays connected to it instead of failing over. Default: false.
+   * member, so the client goes on opening watches there. Default: false.
    */
   readonly stays: boolean;
   /** Occasionally request a watch from a negative revision, which must be rejected. Default: false. */

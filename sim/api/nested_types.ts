@@ -138,3 +138,4 @@ export type { ViolationMessage, ViolationSubject } from '../trace/subject.ts';
 export type { ViolationDetail } from '../trace/violation.ts';
 export type { CrashMode } from '../world/disk/faults.ts';
 export type { LinkParameters } from '../world/network.ts';
+export type { ClientSettings } from '../../core/client/balancer.ts';

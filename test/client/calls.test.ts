@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { errorNames, errors, grpcCodes, outcomeOf } from '../../core/api/errors.ts';
+import { errorNames, errors } from '../../core/api/errors.ts';
 import type { ClientRequest } from '../../core/api/rpcs.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import { isReadOnly, reactionTo } from '../../core/client/calls.ts';
@@ -11,24 +11,6 @@ const key = bytes('x');
 const value = bytes('1');
 
 describe('endpoints', () => {
-  it('sticks to the first endpoint while it responds', () => {
-    const world = new ScriptedCluster({ start: 1 });
-    for (let i = 0; i < 3; i++) {
-      const put = world.run(world.etcd.put(key, value));
-      world.respond(done('put'));
-      expect(put.result?.status).toBe('ok');
-    }
-    expect(world.route).toEqual([2, 2, 2]);
-  });
-
-  it('fails over once, even if two calls fail on the same endpoint', () => {
-    const world = new ScriptedCluster();
-    world.run(world.etcd.put(key, value));
-    world.run(world.etcd.put(key, value));
-    world.advance(1000);
-    expect(world.client.endpoint).toBe(2);
-  });
-
   it('uses only the given endpoint if a call specifies one', () => {
     const world = new ScriptedCluster();
     const call = world.run(world.etcd.get(key, { endpoint: nodeId(3) }));
@@ -37,8 +19,10 @@ describe('endpoints', () => {
     const refused = world.run(world.etcd.put(key, value, { endpoint: nodeId(3) }));
     world.refuse();
     expect(refused.result?.status).toBe('fail');
-    expect(world.route).toEqual([3, 3]);
-    expect(world.client.endpoint).toBe(1);
+    expect(world.sent).toMatchObject([
+      { to: 3, isDirect: true },
+      { to: 3, isDirect: true },
+    ]);
   });
 });
 
@@ -63,35 +47,46 @@ describe('retries', () => {
     expect(isReadOnly(txn([range, put]))).toBe(false);
   });
 
-  it('a write fails over on a refused connection, with a backoff after each quorum of attempts', () => {
+  it('a write that a closed connection refused goes to the next member', () => {
     const world = new ScriptedCluster();
     const put = world.run(world.etcd.put(key, value));
     world.refuse();
-    expect(world.route).toEqual([1, 2]);
     world.refuse();
-    expect(world.route).toEqual([1, 2]);
-    world.advance(clientRetryMs);
     expect(world.route).toEqual([1, 2, 3]);
     world.respond(done('put'));
     expect(put.result?.status).toBe('ok');
   });
 
-  it('a write is retried only if it was definitely not applied', () => {
-    const world = new ScriptedCluster();
-    const put = world.run(world.etcd.put(key, value));
+  it('a read pauses after each majority of attempts, and gives up after 100', () => {
+    const world = new ScriptedCluster({ timeoutMs: 10_000 });
+    const read = world.run(world.etcd.get(key));
+    world.respond(errors.noLeader);
     world.respond(errors.noLeader);
     expect(world.route).toEqual([1, 2]);
-    world.respond(errors.timeout);
-    expect(world.route).toEqual([1, 2]);
-    expect(put.result).toMatchObject({ status: 'unknown', message: errors.timeout.message });
+    for (let i = 0; i < 200 && !read.done; i++) {
+      world.advance(clientRetryMs);
+      world.respond(errors.noLeader);
+    }
+    expect(world.sent).toHaveLength(100);
+    expect(read.result).toMatchObject({ status: 'fail', error: errors.noLeader });
   });
 
-  it.each(errorNames)('a write is not retried after "%s" unless that error means not applied', (name) => {
+  it.each(errorNames)('a write is retried after "%s" only if a learner has rejected it', (name) => {
     const put: ClientRequest = { kind: 'put', put: { key, value } };
-    const error = errors[name];
-    if (outcomeOf(error) === 'unknown') expect(reactionTo(put, error)).toBe('giveUp');
-    if (name === 'notSupportedForLearner') expect(reactionTo(put, error)).toBe('elsewhere');
-    else if (error.code !== grpcCodes.UNAVAILABLE) expect(reactionTo(put, error)).not.toBe('elsewhere');
+    expect(reactionTo(put, errors[name], 3) === 'retry').toBe(name === 'notSupportedForLearner');
+    expect(reactionTo(put, errors[name], 1)).not.toBe('retry');
+  });
+
+  it.each<[ClientRequest, string]>([
+    [{ kind: 'txn', txn: { compare: [], success: [], failure: [] } }, 'giveUp'],
+    [{ kind: 'authenticate', authenticate: { name: key, password: key } }, 'giveUp'],
+    [{ kind: 'member_add', member_add: { peerURLs: [value] } }, 'giveUp'],
+    [{ kind: 'lease_grant', lease_grant: { TTL: 5, ID: 7n } }, 'giveUp'],
+    [{ kind: 'lease_grant', lease_grant: { TTL: 5, ID: 0n } }, 'retry'],
+    [{ kind: 'lease_revoke', lease_revoke: { ID: 7n } }, 'retry'],
+    [{ kind: 'member_list', member_list: {} }, 'retry'],
+  ])('repeats the requests that clientv3 repeats: %#', (request, reaction) => {
+    expect(reactionTo(request, errors.timeout)).toBe(reaction);
   });
 
   it('an error caused by the request itself is returned immediately', () => {
@@ -100,13 +95,6 @@ describe('retries', () => {
     world.respond(errors.futureRevision);
     expect(read.result).toMatchObject({ status: 'fail', error: errors.futureRevision });
     expect(world.route).toEqual([1]);
-    expect(world.client.endpoint).toBe(1);
-  });
-
-  it('a cluster-wide error causes no failover', () => {
-    const add = { kind: 'member_add', member_add: { peerURLs: [value] } } as const;
-    expect(reactionTo(add, errors.unhealthy)).toBe('giveUp');
-    expect(reactionTo(add, errors.noLeader)).toBe('elsewhere');
   });
 
   it('a lease renewal is retried, but its outcome stays unknown if an earlier attempt may have succeeded', () => {
@@ -130,7 +118,6 @@ describe('timeouts', () => {
     expect(put.done).toBe(false);
     world.advance(1);
     expect(put.result).toEqual({ status: 'unknown', message: 'no response within 1000 ms', error: null });
-    expect(world.client.endpoint).toBe(2);
     world.respond(done('put'));
     expect(world.observed).toEqual(['invoke 1 put by script', 'return 1 unknown']);
   });
@@ -144,29 +131,22 @@ describe('timeouts', () => {
 
   it('the timeout covers the whole call, not each attempt', () => {
     const world = new ScriptedCluster();
-    const put = world.run(world.etcd.put(key, value));
+    const read = world.run(world.etcd.get(key));
     world.advance(900);
     world.respond(errors.noLeader);
     world.advance(100);
-    expect(put.done).toBe(true);
-    expect(put.result?.status).toBe('unknown');
+    expect(world.route).toEqual([1, 2]);
+    expect(read.result?.status).toBe('fail');
   });
 
   it('a write that times out with no attempt in flight fails definitely', () => {
     const world = new ScriptedCluster();
     const put = world.run(world.etcd.put(key, value, { timeoutMs: 30 }));
-    world.refuse();
-    world.refuse();
-    world.advance(10);
-    expect(world.sent.length).toBe(2);
-    world.advance(clientRetryMs - 10);
-    world.refuse();
-    world.refuse();
+    for (let i = 0; i < 3; i++) world.refuse();
     world.advance(30);
     expect(put.result).toMatchObject({ status: 'fail', message: 'connection refused' });
-    const sent = world.sent.length;
-    world.advance(1000);
-    expect(world.sent.length).toBe(sent);
+    world.connection(1).onAlive();
+    expect(world.sent).toHaveLength(3);
   });
 
   it('sleep advances the client’s clock', () => {

@@ -1007,7 +1007,8 @@ describe('the retry checker', () => {
     [put, errors.timeout, 'unknown', null],
     [put, errors.timeout, 'fail', 'client/false-failure'],
     [put, errors.leaseNotFound, 'fail', null],
-    [put, errors.noLeader, 'fail', 'client/gave-up-early'],
+    [put, errors.noLeader, 'fail', null],
+    [get, errors.noLeader, 'fail', 'client/gave-up-early'],
     [get, errors.timeout, 'unknown', 'client/false-unknown'],
   ] as const)('checks the reported outcome: %#', (request, error, status, expectedId) => {
     expect(

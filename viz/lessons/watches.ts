@@ -107,14 +107,14 @@ export const watchResume: Lesson = {
         right: 0,
       },
       reveal: begins,
-      outcome: 'c2 gives up after 2 s of silence',
+      outcome: 'c2 gives up after 11 s of silence',
       answer:
-        'A dead machine is as silent as a key that does not change. c2 finds out by *keepalive*, a probe of the connection, and here has a new stream after 2 s. etcd’s Go client sends such probes only if you set DialKeepAliveTime, and at most every 10 s. Without that setting, its watch can stay silent for hours.',
+        'A dead machine is as silent as a key that does not change. c2 finds out by *keepalive*, a probe of the connection, and here has a new stream after 11 s. etcd’s Go client sends such probes only if you set DialKeepAliveTime, and at most every 10 s. Without that setting, its watch can stay silent for hours.',
       assert: {
-        claim: 'c2 received nothing for at least 2 s, and its member is still down.',
+        claim: 'c2 received nothing for at least 10 s, and its member is still down.',
         holds: ({ run, at, shown }) =>
           count(run, receives(1), at, shown) === 0 &&
-          nsOf(run, shown) - nsOf(run, at) >= 2e9 &&
+          nsOf(run, shown) - nsOf(run, at) >= 10e9 &&
           stateOf(run, laneOf(run, at), shown).gap?.kind === 'down',
       },
     },
@@ -122,7 +122,7 @@ export const watchResume: Lesson = {
       title: 'What it missed',
       waits: 'the cluster to keep writing',
       when: event('apply'),
-      camera: { beforeMs: 2300, afterMs: 60 },
+      camera: { beforeMs: 11_300, afterMs: 60 },
       text: 'Meanwhile c1 has written more. Members do not share the state of their watches.',
       question: {
         prompt: 'What does c2 get?',

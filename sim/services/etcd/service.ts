@@ -51,7 +51,7 @@ export interface EtcdOptions extends MemberSettings {
    * none). On detcd's own etcd, it also counts for a member's status and for the quota.
    */
   readonly database?: DatabaseOptions;
-  /** The keep-alive and require-leader settings of the workload's clients (default: those of clientv3). */
+  /** The keep-alive, backoff and require-leader settings of the workload's clients (default: clientv3's). */
   readonly client?: ClientSettings;
   /** The smallest `--members` that the scenario makes sense with (default 1). */
   readonly membersMin?: number;
@@ -127,6 +127,7 @@ const optionsSchema = z
       .strictObject({
         keepAliveMs: wholeNumber(keepAliveMsMin),
         keepAliveTimeoutMs: wholeNumber(1),
+        backoffMaxMs: wholeNumber(1),
         requireLeader: z.boolean(),
       })
       .partial(),

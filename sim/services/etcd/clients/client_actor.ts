@@ -249,8 +249,8 @@ export class ClientActor implements ClientPorts {
   }
 
   /**
-   * An open watch that the client library has not yet requested on its current watch stream, although it has a
-   * connection.
+   * An open watch that the client library has not yet requested on its current watch stream, although it has
+   * a connection.
    */
   get unresumedWatch(): RecordedWatch | undefined {
     const { client, recorder } = this.process;

@@ -1,0 +1,4 @@
+import { describe } from 'vitest';
+import { testBadMember } from './bad_member.ts';
+
+describe("one bad member of detcd's etcd", () => testBadMember({}));
