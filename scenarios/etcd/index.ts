@@ -171,8 +171,6 @@ export const catalogue: readonly EtcdScenario[] = scenarios.map((scenario) =>
     knobs: 'drawn',
     triggeredFaults: true,
     needs: ['crash'],
-    // With clientv3's defaults, the clients would spend most of a run waiting for members that are gone.
-    client: { keepAliveMs: 10_000, keepAliveTimeoutMs: 500, backoffMaxMs: 100 },
     ...scenario.machines.etcd.options,
   }),
 );

@@ -130,7 +130,7 @@ export class Recovery {
     const { scheduler, timing } = cluster.world;
     waitForPendingCalls(cluster);
     for (const each of cluster.clients) {
-      each.setEndpoints();
+      if (!cluster.isBroken) each.setEndpoints();
       each.reconnect();
     }
     if (this.stalled === null)
