@@ -312,7 +312,7 @@ const lockWithoutRecheck: InjectedBug = {
       },
       check: checkLockRecipe,
     },
-    seed: '20',
+    seed: '70',
     hunt: ['recipe-lock'],
   },
 };

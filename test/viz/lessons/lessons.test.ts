@@ -110,7 +110,7 @@ describe('lessons', () => {
 
   it('on watches distinguish a killed process from a silent machine crash', { tags: 'slow' }, () => {
     expect(textOf(watchResume)).toMatch(
-      /process of n\d is killed.*Only \d+(?:\.\d+)? ms after.*whole machine dies.*after 2 s.*DialKeepAliveTime/,
+      /process of n\d is killed.*Only \d+(?:\.\d+)? ms after.*whole machine dies.*after 11 s.*DialKeepAliveTime/,
     );
   });
 
