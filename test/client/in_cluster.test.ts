@@ -50,7 +50,8 @@ describe('a lease that is kept alive', () => {
     for (let round = 0; round < 3; round++) {
       runMs(cluster, 4000);
       const member = cluster.leader();
-      cluster.injector.apply({ kind: 'crash', member, mode: 'drop' });
+      // Like clientv3, the client would go on renewing on a member that has not closed its connection.
+      cluster.injector.apply({ kind: 'crash', member, mode: 'drop', closes: true });
       runMs(cluster, 3000);
       cluster.injector.apply({ kind: 'restart', member });
     }

@@ -244,6 +244,9 @@ function runOf(name: string): BaseCluster {
       yield* nemesis.addMember('n2', 'addLearner');
       yield* nemesis.sleep(2000);
       yield* nemesis.admin('promoteMember', 'n2', 'n1');
+      // A new member's id is checked against its other responses, so it must send several.
+      yield* nemesis.sleep(500);
+      for (const key of ['a', 'b']) nemesis.call('c1', { kind: 'get', key, via: 'n2' });
     },
   };
   const run = openRun({ scenario, seed: '1' });

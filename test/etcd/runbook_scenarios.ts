@@ -95,11 +95,11 @@ export const restore = (bumpRevision: number): Runbook =>
     yield* succeed(nemesis.restoreSnapshot({ bumpRevision }));
   };
 
-/** The clients use n1 and n2, so they go on while n3 falls behind. */
+/** The writer waits for n3 only until its timeout, and then goes on while n3 falls behind. */
 export function* force(nemesis: EtcdNemesis): Script {
   yield* succeed(nemesis.moveLeader(1));
   nemesis.isolate(3);
-  yield* nemesis.sleep(600);
+  yield* nemesis.sleep(4000);
   loseDisks(nemesis, [1, 2]);
   nemesis.heal();
   yield* succeed(nemesis.forceNewCluster(3));

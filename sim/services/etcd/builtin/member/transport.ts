@@ -325,7 +325,12 @@ export class Transport {
       if (member.paused || !member.takesConnections)
         return world.shared.after(20 * nsPerMs, () => exchange(retryMs));
       if (incarnation === null)
-        member.endListeners.push((lostPower) => lostPower || world.shared.after(0, () => exchange(200)));
+        member.endListeners.push((lostPower) => {
+          if (!lostPower)
+            world.shared.after(0, () =>
+              world.network.isOpen(to, client) ? events.onClosed() : exchange(200),
+            );
+        });
       incarnation = member.incarnation;
       events.onAlive();
     };
