@@ -25,7 +25,7 @@ import {
   swarmRuns,
 } from '../../sim/search/swarm.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
-import { wholeApi } from '../../scenarios/etcd/whole_api.ts';
+import { swarmRound } from '../../scenarios/swarm_round.ts';
 import { Option } from 'commander';
 import { type CliCommand, print, printJson, onInterrupt } from '../shared/command.ts';
 import {
@@ -112,7 +112,7 @@ export interface SwarmFlags extends RunFlags, CrashPointFlags, VerboseFlags {
 export function defineSwarm(command: CliCommand): void {
   command
     .explain(
-      'Runs scenarios on many seeds in worker threads, checks each run, and appends every result to a file. SCENARIOS are names from `detcd list`, your own files, or test files with `simTest`s (default: all etcd scenarios). Every scenario runs a seed before any runs the next one. Without SCENARIOS and --duration, two seeds in three get a short run, with a third of the duration.',
+      'Runs scenarios on many seeds in worker threads, checks each run, and appends every result to a file. SCENARIOS are names from `detcd list`, your own files, or test files with `simTest`s (default: all etcd scenarios). Each round runs every scenario. Without SCENARIOS, it starts with the whole API on one member and on three, and without --duration, two seeds in three get a short run, with a third of the duration.',
     )
     .argument('[SCENARIOS...]')
     .addOptions([
@@ -296,9 +296,8 @@ export function swarmOptions(names: readonly string[], flags: SwarmFlags): Swarm
     flags.etcd === undefined &&
     scenarios.some(({ machines }) => withoutCombinations(machines).some(({ kind }) => kind === 'etcd'));
   const { canary: hasCanary = runs >= canaryRunsMin && bugs.length === 0 && hasOwnEtcd } = flags;
-  // Only the catalogue's checks are known to hold for any duration. An upstream run spends too long on
-  // booting.
-  const hasShortRuns = names.length === 0 && flags.duration === undefined && flags.etcd === undefined;
+  // Only the catalogue's checks are known to hold for any duration.
+  const hasShortRuns = names.length === 0 && flags.duration === undefined;
   // A short run may end before it can reach a goal.
   const enoughRuns = goalRunsDefault * (hasShortRuns ? fullLengthEvery : 1);
   // Some goals count events that upstream etcd does not reveal, or need the nemesis.
@@ -307,10 +306,8 @@ export function swarmOptions(names: readonly string[], flags: SwarmFlags): Swarm
   } = flags;
   const canaryEvery = hasCanary ? canaryInterval : 0;
   const plan = {
-    // Upstream is checked only through its API, so the scenario that uses all of it gets a third of the runs.
-    scenarios: [...chosen.keys()].flatMap((name, at) =>
-      names.length === 0 && flags.etcd !== undefined && at % 2 === 1 ? [name, wholeApi.name] : name,
-    ),
+    scenarios:
+      names.length === 0 ? swarmRound([...chosen.keys()], flags.etcd !== undefined) : [...chosen.keys()],
     firstSeed,
     runs,
     shard,

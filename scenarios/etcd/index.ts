@@ -78,6 +78,7 @@ import { v2Keys } from './v2_keys.ts';
 import { v2Watches } from './v2_watches.ts';
 import { watchBehindSnapshots } from './watch_behind_snapshots.ts';
 import { wholeApi } from './whole_api.ts';
+import { wholeApiAlone } from './whole_api_alone.ts';
 
 /** In the order that `detcd` lists them. The build appends new files; you may reorder the list. */
 const scenarios: readonly EtcdScenario[] = [
@@ -160,6 +161,7 @@ const scenarios: readonly EtcdScenario[] = [
   snapshotStorm,
   lateMessages,
   wholeApi,
+  wholeApiAlone,
 ];
 
 /**

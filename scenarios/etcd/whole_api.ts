@@ -2,14 +2,19 @@ import { defaultNemesis } from '../../sim/faults/default_nemesis.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { subjects } from '../listing/subjects.ts';
-import { anyCallsAsAdmin } from '../workloads/any_calls.ts';
+import { anyCallsAsAdmin } from '../workloads/admin_calls.ts';
 import { hasLogged } from '../workloads/client_logs.ts';
 import { atEnd } from '../workloads/goals.ts';
 
-/** Adds the spare as a learner, which the clients may promote, or removes it again. */
-function* changeMembers(nemesis: EtcdNemesis, spare: number): Script {
-  if (nemesis.spares.includes(spare)) yield* nemesis.addMember(spare, 'addLearner');
-  else yield* nemesis.admin(nemesis.random.pick(['promoteMember', 'removeMember']), spare);
+/** Adds the spare as a learner, promotes it through any member, or removes it again. */
+function* changeMembers(nemesis: EtcdNemesis): Script {
+  const { random } = nemesis;
+  const [unused] = nemesis.spares;
+  const spare = nemesis.machines().length;
+  if (unused !== undefined && (yield* nemesis.addMember(unused, 'addLearner')) === 'ok')
+    yield* nemesis.untilCaughtUp(unused, 1000);
+  if (nemesis.members.includes(spare) && random.chance(2, 3))
+    yield* nemesis.admin(random.pick(['promoteMember', 'promoteMember', 'removeMember']), spare);
 }
 
 /** Makes a member load its state from its disk or from a snapshot. It may then become the leader. */
@@ -24,6 +29,34 @@ function* reload(nemesis: EtcdNemesis): Script {
   if (leader !== 0 && random.chance(1, 2)) nemesis.sendAdmin('moveLeader', member, leader);
 }
 
+/** Makes a follower install a snapshot while its clients stay connected. */
+function* fallBehind(nemesis: EtcdNemesis): Script {
+  const [member] = nemesis.some(1, nemesis.followers());
+  if (member === undefined) return yield* reload(nemesis);
+  nemesis.partition([member], nemesis.peers(member));
+  yield* nemesis.sleepBetween(500, 900);
+  // Otherwise TCP would deliver the missing entries after all.
+  nemesis.resetConnections([member], nemesis.peers(member));
+  nemesis.heal();
+}
+
+/** Leaves only what is on the disks. */
+function* losePower(nemesis: EtcdNemesis): Script {
+  const { members } = nemesis;
+  for (const member of members) nemesis.crash(member, 'random');
+  yield* nemesis.sleep(50);
+  for (const member of members) nemesis.restart(member);
+}
+
+/** The downloaded database is checked like a read. */
+function* downloadSnapshot(nemesis: EtcdNemesis): Script {
+  const member = nemesis.random.pick(nemesis.members);
+  nemesis.inject({ kind: 'maintain', member, task: 'saveSnapshot' });
+  yield* nemesis.sleep(50);
+}
+
+const steps = [reload, reload, reload, fallBehind, fallBehind, losePower, changeMembers, changeMembers];
+
 export const wholeApi: EtcdScenario = {
   name: 'whole-api',
   subject: subjects.mixed,
@@ -35,6 +68,11 @@ export const wholeApi: EtcdScenario = {
       spares: 1,
       snapshotCount: 20,
       catchUpEntries: 5,
+      // A short run then has several WAL segments, compaction batches, fragments and progress notifications.
+      walSegmentBytes: 10_000,
+      compactionBatchLimit: 10,
+      watchResponseBytesMax: 150,
+      watchProgressIntervalMs: 1000,
       // With the strict check, no member could be added within 5 s of a start.
       strictReconfiguration: false,
       // They leave little time in which requests succeed.
@@ -48,16 +86,16 @@ export const wholeApi: EtcdScenario = {
   windDownMs: 60_000,
   workload: anyCallsAsAdmin,
   *nemesis(nemesis) {
-    const {
-      random,
-      spares: [spare],
-    } = nemesis;
-    yield* nemesis.untilLeader();
-    for (let rounds = random.below(6); rounds > 0; rounds--) {
-      yield* nemesis.sleepBetween(300, 2000);
-      yield* spare !== undefined && random.chance(1, 3) ? changeMembers(nemesis, spare) : reload(nemesis);
+    const { random } = nemesis;
+    // The first steps come after a calm stretch each, so that there is new state to lose.
+    for (let left = random.pick([1, 3, Infinity]); left > 0; left--) {
+      yield* nemesis.untilLeader();
+      yield* nemesis.sleepBetween(600, 1600);
+      if (random.chance(1, 3)) yield* downloadSnapshot(nemesis);
+      yield* random.pick(steps)(nemesis);
     }
-    yield* defaultNemesis()(nemesis);
+    // A long outage would take most of the run's CPU time.
+    yield* defaultNemesis({ strategies: ['!long-outage'] })(nemesis);
   },
   sometimes: {
     'auth was enabled': atEnd(hasLogged('auth_enable')),

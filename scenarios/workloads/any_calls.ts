@@ -7,29 +7,18 @@
  * - watches from past, current and future revisions
  *
  * In `registers` and `etcdTraffic`, each client runs it instead with a probability of `anyCallsPer100`
- * percent. `anyCallsAsAdmin` adds logins, alarms, membership changes and edge values, for the scenario
- * `whole-api`.
+ * percent. admin_calls.ts extends it for the scenario `whole-api`.
  *
  * These clients write a few keys of their own, so that they conflict, and also read and watch other clients'
  * keys. The general history checkers (sim/checkers) verify the responses.
  */
-import { errors, grpcCodes } from '../../core/api/errors.ts';
 import type { RequestOp } from '../../core/api/kv.ts';
-import {
-  type ClientRequest,
-  isAuthRequest,
-  type RequestKind,
-  requestKinds,
-  validateRequest,
-} from '../../core/api/rpcs.ts';
+import { type ClientRequest, isAuthRequest, type RequestKind, requestKinds } from '../../core/api/rpcs.ts';
 import type { ByteString } from '../../core/base/bytes.ts';
-import { nodeId } from '../../core/base/ids.ts';
 import type { Outcome, WatchHandle } from '../../core/client/api.ts';
-import { reactionTo } from '../../core/client/calls.ts';
 import { bytes } from '../../core/client/keys.ts';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import type { LeaseId } from '../../core/store/mvcc/revision.ts';
-import { listedMembers } from '../../sim/services/etcd/checkers/api/members.ts';
 import { revisionOf } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
 import {
   anyClientRequest,
@@ -39,10 +28,10 @@ import {
 import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { disarmAlarms } from './space.ts';
-import { pickWeighted, Traffic, trafficDefaults, type TrafficOptions, type Weights } from './traffic.ts';
+import { pickWeighted, Traffic, type TrafficOptions, type Weights } from './traffic.ts';
 
-type Mix = Weights<RequestKind | 'watch' | 'auth'>;
+/** The weights of request kinds. `auth` stands for `authKinds`. */
+export type Mix = Weights<RequestKind | 'watch' | 'auth'>;
 
 /**
  * The general request mix. It omits requests that could stop members or lock out other clients: membership
@@ -117,10 +106,11 @@ export function amongAnyCalls(options: TrafficOptions, workload: Workload): Work
       : workload(client);
 }
 
-class AnyCalls extends Traffic {
-  private compacted = 0;
+/** One client that sends random requests. */
+export class AnyCalls extends Traffic {
+  protected compacted = 0;
   protected readonly watches: WatchHandle[] = [];
-  protected readonly mix = this.random.fork('mix').pick(mixes);
+  protected mix = this.random.fork('mix').pick(mixes);
   private readonly watchesMax =
     this.mix === manyWatches ? manyMax : this.random.fork('watches').pick([3, 3, 16]);
   private leases = 0;
@@ -248,167 +238,8 @@ class AnyCalls extends Traffic {
 }
 
 /** Returns one of many overlapping ranges over the keys a to f. */
-function someRange(random: RandomStream): { key: ByteString; range_end: ByteString } {
+export function someRange(random: RandomStream): { key: ByteString; range_end: ByteString } {
   const low = random.below(6);
   const bound = (at: number): ByteString => bytes('abcdefg'.charAt(at) + random.pick(['', '0', '1']));
   return { key: bound(low), range_end: bound(random.between(low + 1, 6)) };
-}
-
-// --- All requests, including those that can stop a cluster
-
-/** The requests by service. Each client uses a random subset of the services, and of each one's requests. */
-const services: readonly Mix[] = [
-  { put: 8, range: 8, txn: 10, delete_range: 3, compact: 2 },
-  { lease_grant: 4, lease_revoke: 2, lease_keep_alive: 3, lease_time_to_live: 4, lease_leases: 3, put: 8 },
-  { watch: 10 },
-  { auth: 10, authenticate: 2, auth_enable: 1, auth_disable: 1 },
-  { member_add: 2, member_update: 2, member_promote: 2, member_remove: 2, member_list: 3 },
-  { alarm: 3, status: 3, hash: 1, hash_kv: 2, defragment: 1, move_leader: 1 },
-];
-
-const root = bytes('root');
-/** Root's password never changes, so that the first client can always disable auth. */
-const password = bytes('secret');
-const users = [root, bytes('u1'), bytes('u2')];
-/** Members at these addresses have no machine. They stay learners, so they never count towards a quorum. */
-const absentUrl = /^http:\/\/n\d{3}:/;
-
-/**
- * The workload that sends any request to any member, under changing users. The first client also keeps the
- * cluster usable: it disarms alarms, and disables auth at the end. So the scenario needs `windDownMs`.
- */
-export const anyCallsAsAdmin: Workload = (client) =>
-  new AdminCalls(client, { ...trafficDefaults, pauseMeanMs: 60 }).run();
-
-class AdminCalls extends AnyCalls {
-  protected override readonly mix: Mix = Object.fromEntries([
-    ['put', 2],
-    ...services
-      .filter(() => this.random.chance(1, 2))
-      .flatMap((mix) => Object.entries(mix).filter(() => this.random.chance(3, 4))),
-  ]);
-  /** Edge values crash old releases, which ends a run. So most runs have none. */
-  private readonly hostilePercent = this.random.chance(1, 8) ? 20 : 0;
-  /** The members without a machine in the last listing. */
-  private absent: readonly bigint[] = [];
-  private member = 1;
-
-  override *run(): Script {
-    const { client, random } = this;
-    const isKeeper = client.number === 1;
-    if (isKeeper && random.chance(1, 2)) yield* this.enableAuth();
-    while (!client.over) {
-      yield* this.pace.next();
-      yield* isKeeper && random.chance(1, 16) ? this.disarm() : this.next();
-    }
-    for (const watch of this.watches) yield* watch.cancel();
-    if (!isKeeper) return;
-    // A request that timed out may still take effect.
-    for (let quiet = 0; quiet < 3; yield* client.sleep(500))
-      quiet =
-        (yield* this.disarm()) &&
-        (yield* this.etcd.call({ kind: 'auth_disable', auth_disable: {} })).status === 'ok'
-          ? quiet + 1
-          : 0;
-  }
-
-  /** Random requests would hardly ever get as far as users with permissions. */
-  private *enableAuth(): Script {
-    const { etcd, client, random } = this;
-    while ((yield* etcd.get(root)).status !== 'ok' && !client.over) yield* client.sleep(100);
-    for (const [at, name] of users.entries()) {
-      const role = at === 0 ? root : bytes(`r${at}`);
-      const perm = { permType: random.pick(['READ', 'WRITE', 'READWRITE'] as const), ...someRange(random) };
-      yield* etcd.call({ kind: 'user_add', user_add: { name, password } });
-      yield* etcd.call({ kind: 'role_add', role_add: { name: role } });
-      yield* etcd.call({ kind: 'user_grant_role', user_grant_role: { user: name, role } });
-      yield* etcd.call({ kind: 'role_grant_permission', role_grant_permission: { name: role, perm } });
-    }
-    yield* this.sendRequest('auth_enable');
-  }
-
-  /** Signs in as root and disarms all alarms. Returns whether there certainly was none. */
-  private *disarm(): Script<boolean> {
-    yield* this.etcd.authenticate(root, password);
-    return yield* disarmAlarms(this.client);
-  }
-
-  protected override options(): AnyRequestOptions {
-    // The last number is that of the spare.
-    const machines = Array.from({ length: this.client.members + 1 }, (_, i) => BigInt(i + 1));
-    const members = this.absent.length > 0 && this.random.chance(1, 2) ? this.absent : machines;
-    return { ...super.options(), members, hostilePercent: this.hostilePercent, sizeMax: 200 };
-  }
-
-  /** Some leases must outlast restarts and the run. */
-  protected override drawTtl(drawn: number): number {
-    return this.random.chance(1, 2) ? drawn : super.drawTtl(drawn);
-  }
-
-  protected override *call(drawn: ClientRequest): Script<Outcome> {
-    const { client, etcd, random } = this;
-    if (random.chance(1, 6)) this.member = random.between(1, client.members + 1);
-    const outcome = yield* etcd.call(this.recoverable(drawn), { endpoint: nodeId(this.member) });
-    if (outcome.status === 'ok') {
-      if (drawn.kind === 'auth_enable' || drawn.kind === 'member_update') client.log(drawn.kind, {});
-      const absent = listedMembers(outcome.response)?.filter(({ peerURLs }) =>
-        peerURLs.every((url) => absentUrl.test(url)),
-      );
-      this.absent = absent?.map(({ ID }) => ID) ?? this.absent;
-    } else if (outcome.error === null || outcome.error.code === grpcCodes.UNAVAILABLE)
-      this.member = random.between(1, client.members);
-    const isLockedOut =
-      outcome.status !== 'ok' && reactionTo(drawn, outcome.error ?? errors.timeout) === 'signIn';
-    if (random.chance(1, isLockedOut ? 3 : 40)) {
-      yield* etcd.signOut();
-      if (random.chance(4, 5)) yield* etcd.authenticate(random.pick(users), password);
-    }
-    return outcome;
-  }
-
-  /** Replaces the values with which a request would cost the cluster its quorum, or root its password. */
-  private recoverable(request: ClientRequest): ClientRequest {
-    const { random, client, absent } = this;
-    const urlOf = (machine: number | bigint): ByteString => bytes(`http://n${machine}:2380`);
-    const taken = (): ByteString => urlOf(random.between(1, client.members));
-    const unused = (): ByteString => urlOf(random.between(100, 999));
-    switch (request.kind) {
-      case 'member_add':
-        if (random.chance(2, 3)) return { ...request, member_add: { peerURLs: [unused()], isLearner: true } };
-        return validateRequest(request) === null
-          ? { ...request, member_add: { ...request.member_add, peerURLs: [taken()] } }
-          : request;
-      case 'member_update': {
-        const ID = random.pick(this.options().members ?? []);
-        // The spare can join only if the other members are at the addresses in its flags.
-        const own = absent.includes(ID) ? [unused(), unused()].slice(random.below(2)) : [urlOf(ID)];
-        return {
-          ...request,
-          member_update: { ID, peerURLs: [...new Set(random.chance(1, 6) ? [...own, taken()] : own)] },
-        };
-      }
-      case 'member_remove':
-        return { ...request, member_remove: { ID: absent[0] ?? 99n } };
-      case 'user_add':
-        return request.user_add.name === root ? { ...request, user_add: { name: root, password } } : request;
-      case 'user_change_password':
-        return request.user_change_password.name === root
-          ? { ...request, user_change_password: { name: root, password } }
-          : request;
-      case 'alarm':
-        // Few drawn requests have all three fields, and an alarm without a type is an edge value.
-        return random.chance(1, 2) && (this.hostilePercent > 0 || request.alarm.action !== 'ACTIVATE')
-          ? request
-          : {
-              ...request,
-              alarm: {
-                ...request.alarm,
-                action: random.pick(['ACTIVATE', 'DEACTIVATE']),
-                alarm: random.pick(['NOSPACE', 'CORRUPT']),
-              },
-            };
-      default:
-        return request;
-    }
-  }
 }

@@ -47,6 +47,10 @@ export interface AnyRequestOptions {
   readonly leases?: readonly bigint[];
   /** The values that friendly requests write and compare with. */
   readonly values?: readonly ByteString[];
+  /** The keys at which friendly requests start (default: a to f). */
+  readonly keys?: readonly ByteString[];
+  /** The optional fields that every second message has, with a boolean being true (default: none). */
+  readonly commonFields?: readonly string[];
   /**
    * The request kinds to draw from. Listing a kind twice doubles its weight. The default is all kinds,
    * weighted towards key-value requests.
@@ -247,7 +251,8 @@ class MessageGenerator {
         !(choices.includes(field) && this.drawEdgeCase(12))
       )
         continue;
-      if (field.presence === 'optional' && !random.chance(...optionalShare(schema))) continue;
+      const share = this.isCommon(field) ? ([1, 2] as const) : optionalShare(schema);
+      if (field.presence === 'optional' && !random.chance(...share)) continue;
       if (field.presence !== 'optional' && this.drawEdgeCase(12)) continue;
       const count = field.repeated ? this.count() : this.drawEdgeCase(24) ? 2 : 1;
       // In a txn's Compare message, the `target` enum must name the operand that is set in the oneof. Both
@@ -256,6 +261,10 @@ class MessageGenerator {
       if (field.repeated && field.type.kind === 'enum') this.packed(writer, field, count);
       else for (let i = 0; i < count; i++) this.value(writer, schema, field, isTarget ? chosen : -1, depth);
     }
+  }
+
+  private isCommon({ name }: NamedField): boolean {
+    return this.options.commonFields?.includes(name) === true;
   }
 
   private mayNest(depth: number): boolean {
@@ -294,7 +303,7 @@ class MessageGenerator {
         );
         return;
       case 'bool':
-        writer.bool(number, this.random.chance(1, 4));
+        writer.bool(number, this.isCommon(field) || this.random.chance(1, 4));
         return;
       default:
         writer.uint64(
@@ -326,9 +335,8 @@ class MessageGenerator {
     // Long lists need many distinct keys.
     if (this.drawEdgeCase(6)) return fromText(`k${random.below(10_000)}`);
     if (this.drawEdgeCase()) return random.pick(edgeCaseBytes);
-    const { values } = this.options;
-    if (name === 'value' && values !== undefined) return random.pick(values);
-    return random.pick(friendlyBytes[`${message}.${name}`] ?? friendlyBytes[name] ?? keys);
+    const own = name === 'value' ? this.options.values : name === 'key' ? this.options.keys : undefined;
+    return random.pick(own ?? friendlyBytes[`${message}.${name}`] ?? friendlyBytes[name] ?? keys);
   }
 
   private integer(message: string, name: string): bigint {

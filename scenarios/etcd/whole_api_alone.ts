@@ -1,0 +1,9 @@
+import { type EtcdScenario, withEtcdOptions } from '../../sim/services/etcd/service.ts';
+import { wholeApi } from './whole_api.ts';
+
+/** On upstream etcd, a request to one member takes a third of the CPU time. */
+export const wholeApiAlone: EtcdScenario = {
+  ...withEtcdOptions(wholeApi, { members: 1, strictReconfiguration: true }),
+  name: 'whole-api-alone',
+  description: 'Clients send all kinds of requests to a single member, which restarts and gets a second one.',
+};

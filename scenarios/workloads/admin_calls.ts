@@ -1,0 +1,325 @@
+/**
+ * The workload of `whole-api`. To the requests of any_calls.ts, it adds logins, alarms, membership changes and
+ * edge values.
+ *
+ * A run on upstream etcd has time for only a few hundred requests, and independent draws would mostly be
+ * rejected. So a client sends bursts to one service, names what it knows to exist, and reads what it changed.
+ */
+import { errors, grpcCodes } from '../../core/api/errors.ts';
+import {
+  type ClientRequest,
+  type RequestBodies,
+  type RequestKind,
+  type SuccessResponse,
+  validateRequest,
+} from '../../core/api/rpcs.ts';
+import type { ByteString } from '../../core/base/bytes.ts';
+import { nodeId } from '../../core/base/ids.ts';
+import type { Outcome } from '../../core/client/api.ts';
+import { reactionTo } from '../../core/client/calls.ts';
+import { bytes } from '../../core/client/keys.ts';
+import type { LeaseId } from '../../core/store/mvcc/revision.ts';
+import { listedMembers } from '../../sim/services/etcd/checkers/api/members.ts';
+import type { AnyRequestOptions } from '../../sim/services/etcd/workload/any_request.ts';
+import type { Workload } from '../../sim/services/etcd/workload/scenario.ts';
+import type { Script } from '../../sim/world/script.ts';
+import { AnyCalls, type Mix, someRange } from './any_calls.ts';
+import { disarmAlarms } from './space.ts';
+import { trafficDefaults } from './traffic.ts';
+
+const kv: Mix = { put: 10, range: 8, txn: 10, delete_range: 2, compact: 1 };
+const watches: Mix = { watch: 14, put: 6, txn: 2, delete_range: 1 };
+const leases: Mix = {
+  lease_grant: 3,
+  lease_revoke: 1,
+  lease_keep_alive: 2,
+  lease_time_to_live: 2,
+  lease_leases: 1,
+  put: 8,
+  txn: 2,
+  delete_range: 1,
+};
+const auth: Mix = {
+  auth: 12,
+  user_revoke_role: 1,
+  role_revoke_permission: 3,
+  authenticate: 2,
+  auth_enable: 1,
+  auth_disable: 1,
+};
+const members: Mix = { member_add: 2, member_update: 2, member_promote: 2, member_remove: 2, member_list: 1 };
+const maintenance: Mix = { alarm: 2, status: 2, hash: 1, hash_kv: 2, defragment: 1, move_leader: 1, put: 2 };
+
+/** The mixes of a burst. The first client is the administrator, and the others mostly use the store. */
+const adminMixes = [auth, auth, members, maintenance];
+const userMixes = [...[kv, watches, leases].flatMap((mix) => [mix, mix, mix, mix]), ...adminMixes.slice(1)];
+const burstMean = 12;
+
+/** The requests that show the effect of a request. One of them follows it half of the time. */
+const followUps: Partial<Record<RequestKind, readonly RequestKind[]>> = {
+  compact: ['range', 'hash_kv'],
+  lease_grant: ['put'],
+  lease_revoke: ['range', 'lease_leases'],
+  role_revoke_permission: ['role_get'],
+  role_delete: ['user_get'],
+  user_revoke_role: ['user_get'],
+  user_change_password: ['authenticate'],
+  member_add: ['member_list'],
+  member_update: ['member_list'],
+  member_remove: ['member_list'],
+  alarm: ['put', 'txn', 'lease_grant', 'status'],
+  defragment: ['range', 'hash_kv'],
+};
+
+/** Each burst favours one of these groups, because some options matter only together. */
+const fieldGroups = [
+  ['limit', 'sort_order', 'sort_target', 'lease', 'prev_kv', 'filters'],
+  ['limit', 'sort_order', 'sort_target', 'lease', 'keys_only', 'fragment', 'start_revision'],
+  ['limit', 'min_create_revision', 'max_mod_revision', 'lease', 'ignore_value', 'progress_notify'],
+  ['limit', 'max_create_revision', 'min_mod_revision', 'ignore_lease', 'prev_kv', 'physical'],
+  ['revision', 'count_only', 'lease', 'prev_kv', 'fragment', 'start_revision'],
+].map((group) => [...group, 'range_end', 'value', 'keys', 'linearizable']);
+/** Low keys are frequent, so that most ranges have several keys. A range from `\0` starts at the first key. */
+const keys = Array.from('\0aaabbcdef', bytes);
+
+const root = bytes('root');
+/** Root's password never changes, so that the first client can always disable auth. */
+const password = bytes('secret');
+const users = [root, bytes('u1'), bytes('u2')];
+/** Members at these addresses have no machine. They stay learners, so they never count towards a quorum. */
+const absentUrl = /^http:\/\/n\d{3}:/;
+
+/** The rounds from the healing until a leader has been elected and has led for a round. */
+const settleRounds = 3;
+const calmRequests = 25;
+
+/**
+ * The workload that sends any request to any member, under changing users. After the faults, it waits for the
+ * cluster to settle and sends some more. The first client also keeps the cluster usable: it disarms alarms,
+ * and disables auth at the end. So the scenario needs `windDownMs`.
+ */
+export const anyCallsAsAdmin: Workload = (client) =>
+  new AdminCalls(client, { ...trafficDefaults, pauseMeanMs: 25 }).run();
+
+class AdminCalls extends AnyCalls {
+  private readonly isAdmin = this.client.number === 1;
+  /** Edge values crash old releases, which ends a run. So most runs have none. */
+  private readonly hostilePercent = this.random.chance(1, 8) ? 20 : 0;
+  private burstLeft = 0;
+  private commonFields: readonly string[] = [];
+  /** The members without a machine in the last listing. */
+  private absent: readonly bigint[] = [];
+  /** The last leases that this client has seen granted or listed, and not missing since. */
+  private liveLeases: readonly LeaseId[] = [];
+  private readonly grants: RequestBodies['role_grant_permission'][] = [];
+  private member = 1;
+
+  override *run(): Script {
+    const { client, random } = this;
+    if (this.isAdmin) yield* this.addUsers();
+    if (this.isAdmin && random.chance(1, 2)) yield* this.sendRequest('auth_enable');
+    while (!client.over) yield* this.next();
+    yield* client.sleep(settleRounds * client.roundMs);
+    for (let left = calmRequests; left > 0; left--) yield* this.next();
+    if (!this.isAdmin) return;
+    // A request that timed out may still take effect.
+    for (let quiet = 0; quiet < 3; yield* client.sleep(500))
+      quiet =
+        (yield* this.disarm()) &&
+        (yield* this.etcd.call({ kind: 'auth_disable', auth_disable: {} })).status === 'ok'
+          ? quiet + 1
+          : 0;
+  }
+
+  protected override *next(): Script {
+    const { client, random } = this;
+    yield* this.pace.next();
+    if (this.burstLeft-- > 0) return yield* super.next();
+    this.burstLeft = random.below(2 * burstMean);
+    this.commonFields = random.pick(fieldGroups);
+    this.mix = random.pick(this.isAdmin ? adminMixes : userMixes);
+    if (this.isAdmin) yield* this.disarm();
+    else if (this.mix === watches && random.chance(1, 2)) yield* this.probeProgress();
+    else if (!client.over && random.chance(1, 6)) yield* this.compactAtDelete();
+  }
+
+  protected override *sendRequest(kind: RequestKind): Script {
+    // The administrator may have finished, and could not undo these.
+    if (this.client.over && (kind === 'alarm' || kind === 'auth_enable')) return;
+    yield* super.sendRequest(kind);
+  }
+
+  /** Random requests would hardly ever get as far as users with permissions. */
+  private *addUsers(): Script {
+    const { etcd, client, random } = this;
+    while ((yield* etcd.get(root)).status !== 'ok' && !client.over) yield* client.sleep(100);
+    for (const [at, name] of users.entries()) {
+      const role = at === 0 ? root : bytes(`r${at}`);
+      yield* etcd.call({ kind: 'user_add', user_add: { name, password } });
+      yield* etcd.call({ kind: 'role_add', role_add: { name: role } });
+      yield* etcd.call({ kind: 'user_grant_role', user_grant_role: { user: name, role } });
+      for (const permType of at === 0
+        ? []
+        : (['READWRITE', random.pick(['READ', 'WRITE'] as const)] as const)) {
+        const grant = { name: role, perm: { permType, ...someRange(random) } };
+        yield* etcd.call({ kind: 'role_grant_permission', role_grant_permission: grant });
+        this.grants.push(grant);
+      }
+    }
+  }
+
+  /** Signs in as root and disarms all alarms. Returns whether there certainly was none. */
+  private *disarm(): Script<boolean> {
+    yield* this.etcd.authenticate(root, password);
+    return yield* disarmAlarms(this.client);
+  }
+
+  /** Requests progress on a new stream: while its only watch catches up, and again when that is idle. */
+  private *probeProgress(): Script {
+    const { client, etcd, random } = this;
+    for (const watch of this.watches.splice(0)) yield* watch.cancel();
+    const key = random.chance(2, 3) ? bytes('idle') : random.pick(keys);
+    const start_revision = random.between(
+      Math.max(1, this.compacted, this.lastRevision - 5),
+      this.lastRevision,
+    );
+    const watch = yield* etcd.watch({ key, start_revision });
+    this.watches.push(watch);
+    for (const pauseMs of [random.below(20), 300]) {
+      yield* client.sleep(pauseMs);
+      yield* watch.progress();
+    }
+    // An event of a later watch could hide that the response is missing.
+    let update = yield* watch.next(3 * client.roundMs);
+    while (update?.kind === 'events') update = yield* watch.next(0);
+  }
+
+  /** Compacts at the revision of a delete, and watches from there: the oldest event must still arrive. */
+  private *compactAtDelete(): Script {
+    const { etcd, random } = this;
+    const key = random.pick(keys);
+    const deleted = yield* etcd.delete(key);
+    if (deleted.status !== 'ok') return;
+    const { revision } = deleted.response.header;
+    if ((yield* etcd.compact(revision, random.chance(1, 2))).status !== 'ok') return;
+    this.compacted = Math.max(this.compacted, revision);
+    this.watches.push(yield* etcd.watch({ key, start_revision: revision, prev_kv: random.chance(1, 2) }));
+  }
+
+  protected override options(): AnyRequestOptions {
+    const { random, absent, liveLeases, commonFields, hostilePercent } = this;
+    // The last number is that of the spare.
+    const machines = Array.from({ length: this.client.members + 1 }, (_, i) => BigInt(i + 1));
+    return {
+      ...super.options(),
+      ...(liveLeases.length > 0 && random.chance(7, 8) && { leases: liveLeases }),
+      members: absent.length > 0 && random.chance(1, 2) ? absent : machines,
+      keys,
+      commonFields: liveLeases.length > 0 ? commonFields : commonFields.filter((name) => name !== 'lease'),
+      hostilePercent,
+      sizeMax: 200,
+    };
+  }
+
+  /** Some leases must outlast restarts and the run, and others must expire within it. */
+  protected override drawTtl(drawn: number): number {
+    return this.random.chance(1, 2) ? drawn : this.random.between(1, 3);
+  }
+
+  protected override *call(drawn: ClientRequest): Script<Outcome> {
+    const { client, etcd, random } = this;
+    // The spare is seldom running.
+    if (random.chance(1, 6)) this.member = random.between(1, client.members + Number(random.chance(1, 4)));
+    const request = this.recoverable(drawn);
+    const outcome = yield* etcd.call(request, { endpoint: nodeId(this.member) });
+    if (outcome.status === 'ok') {
+      this.remember(request, outcome.response);
+      const next = followUps[request.kind];
+      if (next !== undefined && random.chance(1, 2)) yield* this.sendRequest(random.pick(next));
+      return outcome;
+    }
+    const { error } = outcome;
+    if (error === null || error.code === grpcCodes.UNAVAILABLE)
+      this.member = random.between(1, client.members);
+    if (error?.message === errors.leaseNotFound.message) this.liveLeases = this.liveLeases.slice(1);
+    const isLockedOut = reactionTo(request, error ?? errors.timeout) === 'signIn';
+    if (isLockedOut || (error?.message === errors.permissionDenied.message && random.chance(1, 8))) {
+      yield* etcd.signOut();
+      if (random.chance(4, 5)) yield* etcd.authenticate(random.pick(users), password);
+    }
+    return outcome;
+  }
+
+  private remember(request: ClientRequest, response: SuccessResponse): void {
+    if (request.kind === 'auth_enable' || request.kind === 'member_update') this.client.log(request.kind, {});
+    if (request.kind === 'role_grant_permission') this.grants.push(request.role_grant_permission);
+    if (response.kind === 'lease_grant')
+      this.liveLeases = [...this.liveLeases, response.lease_grant.ID].slice(-3);
+    if (response.kind === 'lease_leases')
+      this.liveLeases = response.lease_leases.leases.map(({ ID }) => ID).slice(-3);
+    if (request.kind === 'lease_revoke')
+      this.liveLeases = this.liveLeases.filter((id) => id !== request.lease_revoke.ID);
+    const absent = listedMembers(response)?.filter(({ peerURLs }) =>
+      peerURLs.every((url) => absentUrl.test(url)),
+    );
+    this.absent = absent?.map(({ ID }) => ID) ?? this.absent;
+  }
+
+  /**
+   * Replaces the values with which a request would cost the cluster its quorum, or root its password, or
+   * would hardly ever succeed.
+   */
+  private recoverable(request: ClientRequest): ClientRequest {
+    const { random, client, absent } = this;
+    const urlOf = (machine: number | bigint): ByteString => bytes(`http://n${machine}:2380`);
+    const taken = (): ByteString => urlOf(random.between(1, client.members));
+    const unused = (): ByteString => urlOf(random.between(100, 999));
+    switch (request.kind) {
+      case 'member_add':
+        if (random.chance(2, 3)) return { ...request, member_add: { peerURLs: [unused()], isLearner: true } };
+        return validateRequest(request) === null
+          ? { ...request, member_add: { ...request.member_add, peerURLs: [taken()] } }
+          : request;
+      case 'member_update': {
+        const ID = random.pick(this.options().members ?? []);
+        // The spare can join only if the other members are at the addresses in its flags.
+        const own = absent.includes(ID) ? [unused(), unused()].slice(random.below(2)) : [urlOf(ID)];
+        return {
+          ...request,
+          member_update: { ID, peerURLs: [...new Set(random.chance(1, 6) ? [...own, taken()] : own)] },
+        };
+      }
+      case 'member_remove':
+        return { ...request, member_remove: { ID: absent[0] ?? 99n } };
+      case 'user_add':
+        return request.user_add.name === root ? { ...request, user_add: { name: root, password } } : request;
+      case 'user_change_password':
+        return request.user_change_password.name === root
+          ? { ...request, user_change_password: { name: root, password } }
+          : request;
+      case 'role_revoke_permission': {
+        const [grant] = this.grants.splice(random.below(this.grants.length + 1), 1);
+        if (grant?.perm === undefined) return request;
+        const { key, range_end } = grant.perm;
+        return {
+          ...request,
+          role_revoke_permission: { role: grant.name, key, ...(range_end && { range_end }) },
+        };
+      }
+      case 'alarm':
+        // Few drawn requests have all three fields, and an alarm without a type is an edge value.
+        return random.chance(1, 2) && (this.hostilePercent > 0 || request.alarm.action !== 'ACTIVATE')
+          ? request
+          : {
+              ...request,
+              alarm: {
+                ...request.alarm,
+                action: random.pick(['ACTIVATE', 'DEACTIVATE']),
+                alarm: random.pick(['NOSPACE', 'CORRUPT']),
+              },
+            };
+      default:
+        return request;
+    }
+  }
+}
