@@ -7,12 +7,11 @@ import { hasLogged } from '../workloads/client_logs.ts';
 import { atEnd } from '../workloads/goals.ts';
 
 /** Adds the spare as a learner, promotes it through any member, or removes it again. */
-function* changeMembers(nemesis: EtcdNemesis): Script {
+function* changeMembers(nemesis: EtcdNemesis, spare: number | undefined): Script {
   const { random } = nemesis;
-  const [unused] = nemesis.spares;
-  const spare = nemesis.machines().length;
-  if (unused !== undefined && (yield* nemesis.addMember(unused, 'addLearner')) === 'ok')
-    yield* nemesis.untilCaughtUp(unused, 1000);
+  if (spare === undefined) return;
+  if (nemesis.spares.includes(spare) && (yield* nemesis.addMember(spare, 'addLearner')) === 'ok')
+    yield* nemesis.untilCaughtUp(spare, 1000);
   if (nemesis.members.includes(spare) && random.chance(2, 3))
     yield* nemesis.admin(random.pick(['promoteMember', 'promoteMember', 'removeMember']), spare);
 }
@@ -22,8 +21,13 @@ function* reload(nemesis: EtcdNemesis): Script {
   const { random } = nemesis;
   const member = random.pick(nemesis.members);
   const downMs = random.pick([50, 1000]);
-  if (random.chance(1, 2)) yield* nemesis.bounce(member, downMs);
-  else yield* nemesis.restartGracefully(member, downMs);
+  if (random.chance(1, 3)) yield* nemesis.restartGracefully(member, downMs);
+  else {
+    // Most moments have nothing in flight that a power loss could tear.
+    const kind = random.pick(['sync', 'commit', 'rename']);
+    yield* nemesis.untilBoundary({ machine: member, kind }, 300);
+    yield* nemesis.bounce(member, downMs);
+  }
   yield* nemesis.untilCaughtUp(member, 1000);
   const leader = nemesis.leader();
   if (leader !== 0 && random.chance(1, 2)) nemesis.sendAdmin('moveLeader', member, leader);
@@ -55,7 +59,16 @@ function* downloadSnapshot(nemesis: EtcdNemesis): Script {
   yield* nemesis.sleep(50);
 }
 
-const steps = [reload, reload, reload, fallBehind, fallBehind, losePower, changeMembers, changeMembers];
+const steps: readonly (typeof changeMembers)[] = [
+  reload,
+  reload,
+  reload,
+  fallBehind,
+  fallBehind,
+  losePower,
+  changeMembers,
+  changeMembers,
+];
 
 export const wholeApi: EtcdScenario = {
   name: 'whole-api',
@@ -86,13 +99,16 @@ export const wholeApi: EtcdScenario = {
   windDownMs: 60_000,
   workload: anyCallsAsAdmin,
   *nemesis(nemesis) {
-    const { random } = nemesis;
+    const {
+      random,
+      spares: [spare],
+    } = nemesis;
     // The first steps come after a calm stretch each, so that there is new state to lose.
     for (let left = random.pick([1, 3, Infinity]); left > 0; left--) {
       yield* nemesis.untilLeader();
       yield* nemesis.sleepBetween(600, 1600);
       if (random.chance(1, 3)) yield* downloadSnapshot(nemesis);
-      yield* random.pick(steps)(nemesis);
+      yield* random.pick(steps)(nemesis, spare);
     }
     // A long outage would take most of the run's CPU time.
     yield* defaultNemesis({ strategies: ['!long-outage'] })(nemesis);

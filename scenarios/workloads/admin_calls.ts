@@ -221,6 +221,11 @@ class AdminCalls extends AnyCalls {
     };
   }
 
+  /** Long values span several sectors of the WAL, so that a power loss can tear them. */
+  protected override value(): string {
+    return super.value().padEnd(this.random.chance(1, 8) ? 1200 : 0, '.');
+  }
+
   /** Some leases must outlast restarts and the run, and others must expire within it. */
   protected override drawTtl(drawn: number): number {
     return this.random.chance(1, 2) ? drawn : this.random.between(1, 3);
@@ -266,8 +271,8 @@ class AdminCalls extends AnyCalls {
   }
 
   /**
-   * Replaces the values with which a request would cost the cluster its quorum, or root its password, or
-   * would hardly ever succeed.
+   * Replaces the values with which a request would cost the cluster its quorum, or root its password. Adds
+   * the cases that random values hardly ever produce.
    */
   private recoverable(request: ClientRequest): ClientRequest {
     const { random, client, absent } = this;
@@ -297,6 +302,12 @@ class AdminCalls extends AnyCalls {
         return request.user_change_password.name === root
           ? { ...request, user_change_password: { name: root, password } }
           : request;
+      case 'txn': {
+        // Drawn txns are valid. One with both branches in one may write a key twice.
+        const { txn } = request;
+        if (random.chance(7, 8)) return request;
+        return { ...request, txn: { ...txn, success: [...txn.success, ...txn.failure] } };
+      }
       case 'role_revoke_permission': {
         const [grant] = this.grants.splice(random.below(this.grants.length + 1), 1);
         if (grant?.perm === undefined) return request;

@@ -233,6 +233,17 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
       'a join that is slow for another reason': () => slow(10, true, 'another'),
     },
   ],
+  'etcd-stale-token': [
+    () => unchecked(missingRejection, 'lease_grant', 'invalidAuthToken').restore(0.5, 2),
+    {
+      'no snapshot': () => unchecked(missingRejection, 'lease_grant', 'invalidAuthToken'),
+      'a later snapshot': () => unchecked(missingRejection, 'lease_grant', 'invalidAuthToken').restore(2, 2),
+      'a snapshot of another member': () =>
+        unchecked(missingRejection, 'lease_grant', 'invalidAuthToken').restore(0.5, 2, 2),
+      'a missing permission': () => unchecked(missingRejection, 'put', 'permissionDenied').restore(0.5, 2),
+      'a wrong rejection': () => unchecked(unjustifiedRejection, 'put', 'invalidAuthToken').restore(0.5, 2),
+    },
+  ],
   'etcd-late-confirmation': [
     () => written().watch(30, {}, 3, puts(3, 4)),
     {
@@ -294,6 +305,21 @@ it.each([
   const sample = create();
   const { violations } = filterOf(5, 37).checkPastKnown(sample.check, sample);
   expect(violations.map((each) => each.cause?.['issue'] ?? each.id)).toEqual([id, issue]);
+});
+
+it('forgets the passwords only of the calls that a member served after a snapshot', () => {
+  const sample = written().restore(45, 4).report(70, 'auth/linearizability');
+  for (const call of sample.history.calls) call.user = { name: key, password: key };
+  const { violations } = filterOf(6, 18).checkPastKnown(sample.check, sample);
+  // The sample reports its violation again, as the checker would if that had another cause.
+  expect(violations.map((each) => each.cause?.['issue'])).toEqual([undefined, 'etcd-stale-token']);
+  expect(sample.history.calls.map(({ user }) => user?.password)).toEqual([
+    key,
+    key,
+    key,
+    undefined,
+    undefined,
+  ]);
 });
 
 it('excuses a stall after a known panic only if that has cost the quorum', () => {

@@ -208,6 +208,27 @@ export const blockedJoin: Matcher = ({ id, atNs, fields: { ms } }, { evidence })
       atNs - Number(ms) * nsPerMs <= (each.logged('serves')[0]?.ns ?? each.endNs),
   );
 
+// --- Permissions
+
+/** A member accepted an invalid token, after a snapshot with which it may have skipped the invalidation. */
+export const tokenAcrossSnapshot: Matcher = ({ id, fields, atNs }, { evidence, history }) => {
+  const hasRestored = (machine: number, ns: number): boolean =>
+    evidence.processAt(machine, ns)?.restoredRevisions(0, ns)[0] !== undefined;
+  if (id === 'api/permissions' && fields['accepted'] && fields['error'] === errors.invalidAuthToken.message)
+    return hasRestored(Number((fields['member'] as string).slice(1)), atNs);
+  const calls = (id === 'auth/linearizability' ? history.calls : []).filter(
+    ({ user, outcome, returnNs }) =>
+      user?.password !== undefined &&
+      outcome?.status === 'ok' &&
+      hasRestored(evidence.machineOf(headerOf(bodyOf(outcome.response))?.member_id ?? 0n), returnNs ?? 0),
+  );
+  // Their permissions are still checked.
+  return (
+    calls.length > 0 &&
+    (() => calls.forEach((call) => Object.assign(call, { user: { name: call.user?.name } })))
+  );
+};
+
 // --- Watches
 
 /** Makes a matcher for the violations that the watch checker finds. */

@@ -77,6 +77,12 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: causes.expiryDuringRenewal,
   },
   {
+    id: 'etcd-stale-token',
+    title: 'A member that skips a change of password through a snapshot accepts the old tokens',
+    releases: everywhere,
+    matches: causes.tokenAcrossSnapshot,
+  },
+  {
     id: 'etcd-alarm-action',
     title: 'An alarm request with an unknown action crashes the member',
     releases: everywhere,
