@@ -134,6 +134,7 @@ class AdminCalls extends AnyCalls {
   protected override *next(): Script {
     const { client, random } = this;
     yield* this.pace.next();
+    this.observeRevision(this.compacted);
     if (this.burstLeft-- > 0) return yield* super.next();
     this.burstLeft = random.below(2 * burstMean);
     this.commonFields = random.pick(fieldGroups);
