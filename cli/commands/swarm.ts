@@ -112,7 +112,7 @@ export interface SwarmFlags extends RunFlags, CrashPointFlags, VerboseFlags {
 export function defineSwarm(command: CliCommand): void {
   command
     .explain(
-      'Runs scenarios on many seeds in worker threads, checks each run, and appends every result to a file. SCENARIOS are names from `detcd list`, your own files, or test files with `simTest`s (default: all etcd scenarios). Each round runs every scenario. Without SCENARIOS, it starts with the whole API on one member and on three, and without --duration, two seeds in three get a short run, with a third of the duration.',
+      'Runs scenarios on many seeds in worker threads, checks each run, and appends every result to a file. SCENARIOS are names from `detcd list`, your own files, or test files with `simTest`s (default: all etcd scenarios). Each round runs every scenario. Without SCENARIOS, it starts with the whole API, on one member and then on three, and with --etcd that gets every second run. Without SCENARIOS and --duration, two seeds in three get a short run, with a third of the duration.',
     )
     .argument('[SCENARIOS...]')
     .addOptions([

@@ -16,6 +16,12 @@ function* changeMembers(nemesis: EtcdNemesis, spare: number | undefined): Script
     yield* nemesis.admin(random.pick(['promoteMember', 'promoteMember', 'removeMember']), spare);
 }
 
+/** Waits briefly until a power loss could tear a write to the WAL or to the database. */
+function* untilSync(nemesis: EtcdNemesis, machine: number): Script {
+  const target = nemesis.random.pick(['wal', 'wal', 'db']);
+  yield* nemesis.untilBoundary({ machine, kind: 'sync', target }, 300);
+}
+
 /** Makes a member load its state from its disk or from a snapshot. It may then become the leader. */
 function* reload(nemesis: EtcdNemesis): Script {
   const { random } = nemesis;
@@ -23,10 +29,8 @@ function* reload(nemesis: EtcdNemesis): Script {
   const downMs = random.pick([50, 1000]);
   if (random.chance(1, 3)) yield* nemesis.restartGracefully(member, downMs);
   else {
-    // Most moments have nothing in flight that a power loss could tear.
-    const kind = random.pick(['sync', 'commit', 'rename']);
-    yield* nemesis.untilBoundary({ machine: member, kind }, 300);
-    yield* nemesis.bounce(member, downMs);
+    yield* untilSync(nemesis, member);
+    yield* nemesis.bounce(member, downMs, random.pick(['tear', 'random']));
   }
   yield* nemesis.untilCaughtUp(member, 1000);
   const leader = nemesis.leader();
@@ -47,7 +51,8 @@ function* fallBehind(nemesis: EtcdNemesis): Script {
 /** Leaves only what is on the disks. */
 function* losePower(nemesis: EtcdNemesis): Script {
   const { members } = nemesis;
-  for (const member of members) nemesis.crash(member, 'random');
+  yield* untilSync(nemesis, nemesis.random.pick(members));
+  for (const member of members) nemesis.crash(member, nemesis.random.pick(['tear', 'drop']));
   yield* nemesis.sleep(50);
   for (const member of members) nemesis.restart(member);
 }
@@ -84,8 +89,11 @@ export const wholeApi: EtcdScenario = {
       // A short run then has several WAL segments, compaction batches, fragments and progress notifications.
       walSegmentBytes: 10_000,
       compactionBatchLimit: 10,
+      compactionPauseMs: 100,
       watchResponseBytesMax: 150,
       watchProgressIntervalMs: 1000,
+      // Two watches of one stream then suffice to block one of them.
+      watchChannelSlots: 1,
       // With the strict check, no member could be added within 5 s of a start.
       strictReconfiguration: false,
       // They leave little time in which requests succeed.

@@ -1,14 +1,13 @@
-import { type EtcdScenario, withEtcdOptions } from '../../sim/services/etcd/service.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { wholeApi } from './whole_api.ts';
+
+// Only with the usual number of slots do the checks require prompt events and progress.
+const { watchChannelSlots: _, ...options } = wholeApi.machines.etcd.options;
 
 /** On upstream etcd, a request to one member takes far less CPU time than one to three. */
 export const wholeApiAlone: EtcdScenario = {
-  ...withEtcdOptions(wholeApi, {
-    members: 1,
-    strictReconfiguration: true,
-    // Two watches of one stream then suffice to block one of them.
-    watchChannelSlots: 1,
-  }),
+  ...wholeApi,
   name: 'whole-api-alone',
   description: 'Clients send all kinds of requests to a single member, which restarts and gets a second one.',
+  machines: { etcd: etcd({ ...options, members: 1, strictReconfiguration: true }) },
 };

@@ -304,10 +304,15 @@ class AdminCalls extends AnyCalls {
           ? { ...request, user_change_password: { name: root, password } }
           : request;
       case 'txn': {
-        // Drawn txns are valid. One with both branches in one may write a key twice.
+        // Drawn txns are valid. One that also runs its other branch, or itself, may write a key twice.
         const { txn } = request;
         if (random.chance(7, 8)) return request;
-        return { ...request, txn: { ...txn, success: [...txn.success, ...txn.failure] } };
+        const success = random.pick([
+          [...txn.success, ...txn.failure],
+          [...txn.success, request],
+          [request, request],
+        ]);
+        return { ...request, txn: { ...txn, success } };
       }
       case 'role_revoke_permission': {
         const [grant] = this.grants.splice(random.below(this.grants.length + 1), 1);

@@ -482,6 +482,11 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       ask('compact', { revision: 2, physical: true }),
       wait(1),
     ],
+    'a renewal can wait after a CORRUPT alarm': [
+      [alarm('ACTIVATE', corrupt), alarm('ACTIVATE', noSpace)],
+      ask('lease_keep_alive', { ID: 3n }),
+      wait(1),
+    ],
     'a forged token can wait': [...enableAuth, [askPut({ token: 'x.99' }), askPut(user)], wait(1)],
     'a watch is confirmed': [create(), [created, nothing], wait(1)],
     'a slow reader is owed nothing': [[observe({ isRead: false }), nothing], create(), wait(1)],

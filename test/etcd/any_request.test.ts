@@ -1,9 +1,12 @@
 import { expect, test, vi } from 'vitest';
+import { errors } from '../../core/api/errors.ts';
 import { rpcs, snapshotRpc, validateRequest, watchRpc } from '../../core/api/rpcs.ts';
 import type { AnySchema } from '../../core/api/schema.ts';
 import { encodeRequest, encodeWatchRequest } from '../../core/api/wire.ts';
+import { fromText } from '../../core/base/bytes.ts';
 import { ProtobufReader } from '../../core/base/protobuf.ts';
 import { wholeApi } from '../../scenarios/etcd/whole_api.ts';
+import { wholeApiAlone } from '../../scenarios/etcd/whole_api_alone.ts';
 import { run } from '../../sim/api/library.ts';
 import { ExchangeLog } from '../../sim/services/etcd/checkers/api/exchanges.ts';
 import { WatchStream } from '../../sim/services/etcd/checkers/api/watch_streams.ts';
@@ -63,6 +66,50 @@ test('friendly requests are valid, and hostile ones contain edge cases', { tags:
   expect(hostile.some(({ kind, bytes }) => kind === 'txn' && bytes.length > 20_000)).toBe(true);
   expect(anyV2Request(random).path.startsWith('/1/')).toBe(true);
 });
+
+test('a common field is set in every second request, and keys come from the given ones', () => {
+  const random = new RandomStream('3');
+  const options = { kinds: ['put'], keys: [fromText('x')], commonFields: ['prev_kv'] } as const;
+  const puts = Array.from({ length: 200 }, () => anyClientRequest(random, options)).flatMap((request) =>
+    request.kind === 'put' ? request.put : [],
+  );
+  expect(new Set(puts.map(({ key }) => key))).toEqual(new Set(['x']));
+  expect(puts.filter(({ prev_kv }) => prev_kv === true).length / puts.length).toBeCloseTo(0.5, 0.7);
+});
+
+test(
+  'a few short runs of the whole API reach its sequences, and end with calm traffic',
+  { tags: 'slow' },
+  () => {
+    const exchanges = vi.spyOn(ExchangeLog.prototype, 'complete');
+    const streams = vi.spyOn(WatchStream.prototype, 'onRequest');
+    const found = new Set<string>();
+    for (let seed = 1; seed <= 6; seed++) {
+      expect(run(wholeApiAlone, { seed, durationMs: 4000 }).violations).toEqual([]);
+      const calls = exchanges.mock.calls.splice(0).filter(([{ route }]) => route.operation !== 0);
+      expect(calls.filter(([{ isCalm, callNs }]) => isCalm && callNs > 7e9).length).toBeGreaterThan(30);
+      let [deleted, compacted] = [0, 0];
+      for (const [{ request }, response] of calls) {
+        found.add(response?.kind === 'error' ? response.message : (response?.kind ?? ''));
+        if (response?.kind === 'delete_range') deleted = response.delete_range.header.revision;
+        if (request.kind === 'compact' && request.compact.revision === deleted) compacted = deleted;
+        if (request.kind === 'watch' && request.watch.start_revision === compacted) found.add('edge');
+      }
+    }
+    for (const [request] of streams.mock.calls)
+      found.add(request.kind === 'create' ? request.create.key : request.kind);
+    vi.restoreAllMocks();
+    const wanted = [
+      'role_revoke_permission',
+      'lease_revoke',
+      errors.duplicateKey.message,
+      'edge',
+      'idle',
+      'progress',
+    ];
+    expect(wanted.filter((each) => !found.has(each))).toEqual([]);
+  },
+);
 
 test('a log entry holds the request in its field of the raft request', () => {
   const bytes = new Uint8Array([0x0a, 1, 0x61]);

@@ -1,5 +1,15 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { swarmOptions } from '../../../cli/commands/swarm.ts';
+import { catalogue } from '../../../scenarios/catalogue.ts';
+import { plannedRuns } from '../../../sim/pool/campaign.ts';
+import { whyNotOnUpstream } from '../../../sim/services/etcd/service.ts';
 import { canary, shortDurationMs, type SwarmPlan, swarmRuns } from '../../../sim/search/swarm.ts';
+
+// The plan needs no build of upstream etcd.
+vi.mock('../../../cli/shared/run_selection.ts', async (original) => ({
+  ...(await original<object>()),
+  prepareRuns: () => undefined,
+}));
 
 const plan: SwarmPlan = {
   scenarios: ['a', 'b', 'c'],
@@ -64,4 +74,40 @@ it('gives every third seed a full run, whichever seed comes first', () => {
   const runs = [...swarmRuns({ ...plan, scenarios: ['a'], hasShortRuns: true, canaryEvery: 2 })];
   expect(runs.flatMap((run) => (run.isShort ? [run.seed] : []))).toEqual(['5', '7', '8', '10', '11']);
   expect([30_000, 20_000, 500].map(shortDurationMs)).toEqual([10_000, 7000, 500]);
+});
+
+describe('the default swarm', { tags: 'slow' }, () => {
+  const runsOf = (flags: { etcd?: string }) => [
+    ...plannedRuns(swarmOptions([], { ...flags, from: 1, jobs: 1, out: 'unused', canary: false }).plan),
+  ];
+  const isWholeApi = ({ scenario }: { scenario: string }): boolean => scenario.startsWith('whole-api');
+
+  it('starts with short runs of the whole API, and then runs each other scenario once', () => {
+    const round = runsOf({}).slice(0, catalogue.length);
+    expect(round.slice(0, 2)).toMatchObject([
+      { scenario: 'whole-api-alone', isShort: true },
+      { scenario: 'whole-api', isShort: true },
+    ]);
+    expect(new Set(round.map(({ scenario }) => scenario))).toEqual(
+      new Set(catalogue.map(({ name }) => name)),
+    );
+  });
+
+  it('on upstream etcd, gives the whole API the first runs and every second one after them', () => {
+    const runs = runsOf({ etcd: '3.6' });
+    expect(
+      runs.slice(0, 9).map(({ scenario, isShort }) => `${scenario} ${isShort ? 'short' : 'full'}`),
+    ).toEqual([
+      ...['short', 'short', 'full', 'short', 'short'].map((length) => `whole-api-alone ${length}`),
+      'whole-api short',
+      'whole-api short',
+      'whole-api-alone full',
+      'snapshot-storm short',
+    ]);
+    expect(runs.slice(7, 107).every((run, at) => isWholeApi(run) === (at % 2 === 0))).toBe(true);
+    const applicable = catalogue.filter((scenario) => whyNotOnUpstream(scenario) === null);
+    expect(new Set(runs.map(({ scenario }) => scenario))).toEqual(
+      new Set(applicable.map(({ name }) => name)),
+    );
+  });
 });

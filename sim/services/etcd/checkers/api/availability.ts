@@ -26,6 +26,11 @@ const changesMembers = ({ request: { kind } }: Exchange): boolean =>
 /** Whether a request may wait for other work, or be dropped, although the member is calm. */
 export function mayWait(at: Exchange, all: readonly Exchange[], settings: ApiSettings): boolean {
   if (at.request.kind === 'compact') return settings.compactsSlowly && at.request.compact.physical === true;
+  // The renewal of an expired lease waits for its revocation, which a CORRUPT alarm rejects.
+  if (at.request.kind === 'lease_keep_alive')
+    return all.some(
+      ({ request, start }) => start < at.end && request.kind === 'alarm' && request.alarm.alarm === 'CORRUPT',
+    );
   // The leader drops a membership change until it has applied the one before.
   const marginNs = settings.electionMs * nsPerMs;
   const isNear = (other: Exchange): boolean => other !== at && Math.abs(other.callNs - at.callNs) < marginNs;
