@@ -307,6 +307,12 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
     'an attached key is listed': [grant, attach('a'), [ttl({ keys: ['a'] }), ttl({})]],
     'a detached key is not listed': [grant, attach('a'), [nothing, put()], ttl({ keys: ['a'] })],
     'the time to live falls under one leader': [grant, wait(5), [fault, nothing], ttl({})],
+    'a dropped membership change restarts a lease': [
+      grant,
+      wait(5),
+      [ask('member_add', learner), addLearner],
+      ttl({}),
+    ],
     'a renewal restores the time to live': [
       grant,
       wait(7),
@@ -485,7 +491,7 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
     'a renewal can wait after a CORRUPT alarm': [
       [alarm('ACTIVATE', corrupt), alarm('ACTIVATE', noSpace)],
       ask('lease_keep_alive', { ID: 3n }),
-      wait(1),
+      wait(2),
     ],
     'a forged token can wait': [...enableAuth, [askPut({ token: 'x.99' }), askPut(user)], wait(1)],
     'a watch is confirmed': [create(), [created, nothing], wait(1)],

@@ -20,7 +20,8 @@ function mayCostQuorum({ request: { kind }, isCalm, connectivity }: Exchange): b
     : connected + 1 < quorumOf(voters + 1);
 }
 
-const changesMembers = ({ request: { kind } }: Exchange): boolean =>
+/** Whether the request adds, removes, updates or promotes a member. */
+export const changesMembers = ({ request: { kind } }: Exchange): boolean =>
   kind.startsWith('member_') && kind !== 'member_list';
 
 /** Whether a request may wait for other work, or be dropped, although the member is calm. */

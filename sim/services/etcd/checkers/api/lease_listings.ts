@@ -9,6 +9,7 @@ import { isRequestOp } from '../../../../../core/api/rpcs.ts';
 import type { ByteString } from '../../../../../core/base/bytes.ts';
 import { nsPerMs, nsPerSecond } from '../../../../../core/limits.ts';
 import { inRange, keepsSomething, noLease } from '../history/etcd_history.ts';
+import { changesMembers } from './availability.ts';
 import {
   type ApiResponse,
   type Exchange,
@@ -98,7 +99,10 @@ export class LeasesModel implements ApiModel {
   /** Whether one undisturbed leader has timed a lease since its first grant. */
   private hasOneLeader(id: bigint, at: Exchange): boolean {
     const first = this.grants.get(id)?.[0];
-    return first !== undefined && isUndisturbed(first.by, at);
+    // Raft turns a membership change that it drops into an empty entry, at which the leader restarts all leases.
+    const mayRestart = (each: Exchange): boolean =>
+      changesMembers(each) && !hasSucceeded(each) && each.start < at.end;
+    return first !== undefined && isUndisturbed(first.by, at) && !this.exchanges.some(mayRestart);
   }
 
   /**
