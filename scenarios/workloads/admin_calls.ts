@@ -54,6 +54,8 @@ const maintenance: Mix = { alarm: 2, status: 2, hash: 1, hash_kv: 2, defragment:
 const adminMixes = [auth, auth, members, maintenance];
 const userMixes = [...[kv, watches, leases].flatMap((mix) => [mix, mix, mix, mix]), ...adminMixes.slice(1)];
 const burstMean = 12;
+/** The lease ids that a member chooses contain the time, so they are far larger than those of clients. */
+const memberChosenIdMin = 2n ** 32n;
 
 /** The requests that show the effect of a request. One of them follows it half of the time. */
 const followUps: Partial<Record<RequestKind, readonly RequestKind[]>> = {
@@ -261,8 +263,11 @@ class AdminCalls extends AnyCalls {
     if (request.kind === 'role_grant_permission') this.grants.push(request.role_grant_permission);
     if (response.kind === 'lease_grant')
       this.liveLeases = [...this.liveLeases, response.lease_grant.ID].slice(-3);
+    // The store's checker cannot tie an id that a member chose to a grant whose response was lost.
     if (response.kind === 'lease_leases')
-      this.liveLeases = response.lease_leases.leases.map(({ ID }) => ID).slice(-3);
+      this.liveLeases = response.lease_leases.leases
+        .flatMap(({ ID }) => (ID < memberChosenIdMin ? ID : []))
+        .slice(-3);
     if (request.kind === 'lease_revoke')
       this.liveLeases = this.liveLeases.filter((id) => id !== request.lease_revoke.ID);
     const absent = listedMembers(response)?.filter(({ peerURLs }) =>
