@@ -9,6 +9,7 @@ import type { ClientRequest } from '../../core/api/rpcs.ts';
 import type { ByteString } from '../../core/base/bytes.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import { bytes, endOfKeys, text } from '../../core/client/keys.ts';
+import { changesStore } from '../../sim/services/etcd/checkers/api/exchanges.ts';
 import {
   type Attempt,
   checkAuthWindows,
@@ -248,7 +249,9 @@ function* runUser(client: WorkloadClient, trespass: boolean): Script {
     if (random.chance(1, 4)) yield* etcd.call(anyClientRequest(random, { kinds: keyKinds }));
     if (random.chance(1, 8)) {
       const request = random.pick(rootOnlyRequests);
-      if ((yield* etcd.call(request)).status === 'ok') client.log('overreach', { user, kind: request.kind });
+      const { status } = yield* etcd.call(request);
+      // A member that has not enabled auth yet serves the other requests. `api/permissions` knows which one has.
+      if (status === 'ok' && changesStore(request)) client.log('overreach', { user, kind: request.kind });
     }
     if (trespass && random.chance(1, 2)) {
       yield* tryOtherWays(client, user, guardedKeys);
