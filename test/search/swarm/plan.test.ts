@@ -1,15 +1,10 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { swarmOptions } from '../../../cli/commands/swarm.ts';
 import { catalogue } from '../../../scenarios/catalogue.ts';
+import { swarmRound } from '../../../scenarios/swarm_round.ts';
 import { plannedRuns } from '../../../sim/pool/campaign.ts';
 import { whyNotOnUpstream } from '../../../sim/services/etcd/service.ts';
 import { canary, shortDurationMs, type SwarmPlan, swarmRuns } from '../../../sim/search/swarm.ts';
-
-// The plan needs no build of upstream etcd.
-vi.mock('../../../cli/shared/run_selection.ts', async (original) => ({
-  ...(await original<object>()),
-  prepareRuns: () => undefined,
-}));
 
 const plan: SwarmPlan = {
   scenarios: ['a', 'b', 'c'],
@@ -77,13 +72,11 @@ it('gives every third seed a full run, whichever seed comes first', () => {
 });
 
 describe('the default swarm', { tags: 'slow' }, () => {
-  const runsOf = (flags: { etcd?: string }) => [
-    ...plannedRuns(swarmOptions([], { ...flags, from: 1, jobs: 1, out: 'unused', canary: false }).plan),
-  ];
   const isWholeApi = ({ scenario }: { scenario: string }): boolean => scenario.startsWith('whole-api');
 
   it('starts with short runs of the whole API, and then runs each other scenario once', () => {
-    const round = runsOf({}).slice(0, catalogue.length);
+    const options = swarmOptions([], { from: 1, jobs: 1, out: 'unused', canary: false });
+    const round = [...plannedRuns(options.plan)].slice(0, catalogue.length);
     expect(round.slice(0, 2)).toMatchObject([
       { scenario: 'whole-api-alone', isShort: true },
       { scenario: 'whole-api', isShort: true },
@@ -94,7 +87,12 @@ describe('the default swarm', { tags: 'slow' }, () => {
   });
 
   it('on upstream etcd, gives the whole API the first runs and every second one after them', () => {
-    const runs = runsOf({ etcd: '3.6' });
+    const applicable = catalogue.filter((scenario) => whyNotOnUpstream(scenario) === null);
+    const scenarios = swarmRound(
+      applicable.map(({ name }) => name),
+      true,
+    );
+    const runs = [...swarmRuns({ ...plan, scenarios, firstSeed: 1, runs: 200, hasShortRuns: true })];
     expect(
       runs.slice(0, 9).map(({ scenario, isShort }) => `${scenario} ${isShort ? 'short' : 'full'}`),
     ).toEqual([
@@ -105,7 +103,6 @@ describe('the default swarm', { tags: 'slow' }, () => {
       'snapshot-storm short',
     ]);
     expect(runs.slice(7, 107).every((run, at) => isWholeApi(run) === (at % 2 === 0))).toBe(true);
-    const applicable = catalogue.filter((scenario) => whyNotOnUpstream(scenario) === null);
     expect(new Set(runs.map(({ scenario }) => scenario))).toEqual(
       new Set(applicable.map(({ name }) => name)),
     );
