@@ -1,5 +1,7 @@
 /** Each matcher of a known issue, on its own cause and on other causes of the same violation. */
 import { describe, expect, it } from 'vitest';
+import { type ErrorName, errors } from '../../core/api/errors.ts';
+import { missingRejection, unjustifiedRejection } from '../../sim/services/etcd/checkers/api/check.ts';
 import { encodeRaftRequest, type RaftRequest } from '../../core/api/raft_request.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { type Entry, EntryType } from '../../core/raft/entry.ts';
@@ -163,6 +165,9 @@ function slow(at: number, isSecondVoter = true, line = 'failed to get downgrade 
   sample.leader.isSecondVoter = isSecondVoter;
   return sample.report(at, 'etcd/prompt-responses', { ms: 2000 });
 }
+
+const unchecked = (message: typeof missingRejection, kind: string, error: ErrorName) =>
+  new Sample().report(1, 'api/permissions', message('n1', kind, errors[error].message).fields);
 
 const written = (options = {}) => new Sample().writes(options);
 const idle = (request = {}) => written().watch(1, { key: 'b', ...request }, 1, {}, cancel(4));

@@ -2,6 +2,7 @@
  * Recognizes the known issues that a run cannot avoid. Each matcher ties the lease, watch or member of one
  * violation to a recorded fact of the issue's cause. docs/reference/upstream-findings.md explains the causes.
  */
+import { errors } from '../../../../core/api/errors.ts';
 import { hasWritten } from '../checkers/store/writes.ts';
 import { basename } from 'node:path/posix';
 import { type RaftRequest, readRaftEntry } from '../../../../core/api/raft_request.ts';

@@ -4,7 +4,7 @@
  */
 import { type ErrorResponse, grpcCodes } from '../../../../../core/api/errors.ts';
 import { nsPerMs } from '../../../../../core/limits.ts';
-import type { Exchange } from './exchanges.ts';
+import { type Exchange, mayTakeEffect } from './exchanges.ts';
 import { allowedIf, type ApiModel, type ApiSettings, type Condition } from './model.ts';
 
 const quorumOf = (voters: number): number => (voters >> 1) + 1;
@@ -30,7 +30,12 @@ export function mayWait(at: Exchange, all: readonly Exchange[], settings: ApiSet
   // The renewal of an expired lease waits for its revocation, which a CORRUPT alarm rejects.
   if (at.request.kind === 'lease_keep_alive')
     return all.some(
-      ({ request, start }) => start < at.end && request.kind === 'alarm' && request.alarm.alarm === 'CORRUPT',
+      (each) =>
+        each.start < at.end &&
+        mayTakeEffect(each) &&
+        each.request.kind === 'alarm' &&
+        each.request.alarm.action === 'ACTIVATE' &&
+        each.request.alarm.alarm === 'CORRUPT',
     );
   // The leader drops a membership change until it has applied the one before.
   const marginNs = settings.electionMs * nsPerMs;

@@ -85,11 +85,12 @@ export function unjustifiedRejection(member: string, kind: string, error: string
 
 /** Describes the success of a request although the condition of an error holds. */
 export function missingRejection(member: string, kind: string, error: string): StructuredMessage {
-  return about('etcd:invalidRequestAccepted').msg(
+  const message = about('etcd:invalidRequestAccepted').msg(
     'etcd/invalid-request-accepted',
     '{member} accepts a {request} that it must reject with "{error}"',
     { member, request: kind.replaceAll('_', ' '), error },
   );
+  return { ...message, fields: { ...message.fields, accepted: kind } };
 }
 
 /**

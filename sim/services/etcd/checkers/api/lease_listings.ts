@@ -50,11 +50,15 @@ export class LeasesModel implements ApiModel {
   private readonly holds = new Map<bigint, Exchange[]>();
   /** A CORRUPT alarm blocks the revocation of an expired lease. */
   private mayBeBlocked = false;
+  /** Raft turns a membership change that it drops into an empty entry, at which the leader restarts all leases. */
+  private readonly restartedAt: number;
   private keyLeases: Variables<ByteString, bigint | null> | undefined;
 
   constructor(exchanges: readonly Exchange[], settings: ApiSettings) {
     this.exchanges = exchanges.filter(mayTakeEffect);
     this.settings = settings;
+    this.restartedAt =
+      this.exchanges.find((each) => changesMembers(each) && !hasSucceeded(each))?.start ?? Infinity;
     for (const by of this.exchanges) {
       const { request, response } = by;
       if (request.kind === 'lease_revoke') this.granted.set(request.lease_revoke.ID, false, by);
@@ -99,10 +103,7 @@ export class LeasesModel implements ApiModel {
   /** Whether one undisturbed leader has timed a lease since its first grant. */
   private hasOneLeader(id: bigint, at: Exchange): boolean {
     const first = this.grants.get(id)?.[0];
-    // Raft turns a membership change that it drops into an empty entry, at which the leader restarts all leases.
-    const mayRestart = (each: Exchange): boolean =>
-      changesMembers(each) && !hasSucceeded(each) && each.start < at.end;
-    return first !== undefined && isUndisturbed(first.by, at) && !this.exchanges.some(mayRestart);
+    return first !== undefined && isUndisturbed(first.by, at) && at.end < this.restartedAt;
   }
 
   /**
