@@ -119,7 +119,7 @@ describe('learners', () => {
 
   it('every member applies the limit of the member that received the request', () => {
     const { cluster, leader } = settled();
-    Object.assign(leader.member.config, { learnersMax: 2 });
+    Object.assign(leader.member['config'], { learnersMax: 2 });
     const [follower] = cluster.followers() as [LocalMember];
     expect(errorOrKind(cluster.call(follower, addMember(4, true)))).toBe('member_add');
     expect(cluster.call(follower, addMember(5, true))).toEqual(errors.tooManyLearners);
