@@ -13,6 +13,7 @@ afterEach(() => vi.restoreAllMocks());
 function start() {
   const scenario = {
     name: 'calm',
+    description: 'Nothing happens.',
     machines: { etcd: earlyEtcd() },
     clients: 1,
     durationMs: 0,
