@@ -153,7 +153,7 @@ export class DurableLogs {
     log.hasUnreportedWrite = false;
   }
 
-  /** Called when a member writes the record of a snapshot. A leader's stands for the entries that it skips. */
+  /** Called when a member writes a snapshot's record. A leader's stands for the entries that it skips. */
   onSnapshotRecord(member: number, index: number, term: number): void {
     if (index > this.log(member).appended) this.onAppend(member, index, term);
   }

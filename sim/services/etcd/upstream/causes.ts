@@ -303,8 +303,8 @@ export const writeDuringCreation = ofWatch((watch, { guarantee, revision }, run)
 });
 
 /**
- * The member had the event before it confirmed the watch, and had not yet sent this watch any `prev_kv`. So it
- * may have prepared the response before it noted that option.
+ * The member had the event before it confirmed the watch, and had not yet sent this watch any `prev_kv`.
+ * So it may have prepared the response before it noted that option.
  */
 export const eventBeforeOptions = ofWatch((watch, { guarantee, revision }, run) => {
   const [created, ...later] = watch.responses.map(({ response }) => response);

@@ -104,8 +104,8 @@ export class PeerTraffic {
   }
 
   /**
-   * Called before a member applies an entry, which it must do before it responds to the entry's client. Checks
-   * that a quorum has synced the entry. The member itself need not be among them.
+   * Called before a member applies an entry, which it must do before it responds to the entry's client.
+   * Checks that a quorum has synced the entry. The member itself need not be among them.
    */
   onApply(machine: number, memberTerm: number, index: number, voters: readonly number[]): void {
     if (index <= this.settledIndex) return;

@@ -46,7 +46,7 @@ export class Subject {
         );
   }
 
-  /** Marks a violation of the scenario's own property, which may rely on any request unless it has `needs`. */
+  /** Marks a violation of a scenario's own property. Without `needs`, that may rely on any request. */
   setAside(violation: Violation): Violation {
     const { id, atNs } = violation;
     const [name] = [...this.avoidedNs].find(([, ns]) => ns <= atNs) ?? [];
