@@ -2,7 +2,9 @@
 
 const [alone, three] = ['whole-api-alone', 'whole-api'];
 
-/** Each of these stresses another part of the server, with failpoints and preemptions that `whole-api` lacks. */
+/**
+ * Each of these stresses another part of the server, with failpoints and preemptions that `whole-api` lacks.
+ */
 const deepest = [
   'snapshot-storm',
   'cleaning-up',

@@ -1,6 +1,6 @@
 /**
- * The workload of `whole-api`. To the requests of any_calls.ts, it adds logins, alarms, membership changes and
- * edge values.
+ * The workload of `whole-api`. To the requests of any_calls.ts, it adds logins, alarms, membership changes
+ * and edge values.
  *
  * A run on upstream etcd has time for only a few hundred requests, and independent draws would mostly be
  * rejected. So a client sends bursts to one service, names what it knows to exist, and reads what it changed.
@@ -55,7 +55,7 @@ const adminMixes = [auth, auth, members, maintenance];
 const userMixes = [...[kv, watches, leases].flatMap((mix) => [mix, mix, mix, mix]), ...adminMixes.slice(1)];
 const burstMean = 12;
 /** The lease ids that a member chooses contain the time, so they are far larger than those of clients. */
-const memberChosenIdMin = 2n ** 32n;
+const memberChosenIdMin = 1n << 32n;
 
 /** The requests that show the effect of a request. One of them follows it half of the time. */
 const followUps: Partial<Record<RequestKind, readonly RequestKind[]>> = {
@@ -81,7 +81,9 @@ const fieldGroups = [
   ['limit', 'max_create_revision', 'min_mod_revision', 'ignore_lease', 'prev_kv', 'physical'],
   ['revision', 'count_only', 'lease', 'prev_kv', 'fragment', 'start_revision'],
 ].map((group) => [...group, 'range_end', 'value', 'keys', 'linearizable']);
-/** Low keys are frequent, so that most ranges have several keys. A range from `\0` starts at the first key. */
+/**
+ * Low keys are frequent, so that most ranges have several keys. A range from `\0` starts at the first key.
+ */
 const keys = Array.from('\0aaabbcdef', bytes);
 
 const root = bytes('root');

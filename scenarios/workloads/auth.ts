@@ -250,7 +250,8 @@ function* runUser(client: WorkloadClient, trespass: boolean): Script {
     if (random.chance(1, 8)) {
       const request = random.pick(rootOnlyRequests);
       const { status } = yield* etcd.call(request);
-      // A member that has not enabled auth yet serves the other requests. `api/permissions` knows which one has.
+      // A member that has not enabled auth yet serves the other requests. `api/permissions` knows which one
+      // has.
       if (status === 'ok' && changesStore(request)) client.log('overreach', { user, kind: request.kind });
     }
     if (trespass && random.chance(1, 2)) {

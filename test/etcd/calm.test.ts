@@ -58,6 +58,14 @@ it('a problem of the leader, or of the network, disturbs everyone until a round 
   expect(calmAfter(600)).toEqual([1, 2, 3]);
 });
 
+it('a membership change disturbs everyone at once', () => {
+  const { directed, nemesis, calmAfter } = start();
+  directed.sleep(6000);
+  nemesis.sendAdmin('removeMember', 1, 1);
+  directed.until(() => directed.cluster.voterCount === 2);
+  expect(calmAfter(0)).toEqual([]);
+});
+
 it('counts a peer as connected only after the health interval, and after its old connections have timed out', () => {
   const { directed, nemesis } = start();
   const connectedAfter = (ms: number): number => {

@@ -11,13 +11,28 @@
  *     n3            ---- killed ... restarted, behind ...|<- round ->|-------      (- is calm)
  */
 import { healthIntervalMs, nsPerMs } from '../../../../core/limits.ts';
+import type { FaultInjector } from '../../../run/machines/fault_injector.ts';
 import { argument, Kind } from '../../../trace/kinds.ts';
 import { defaultDiskLatency, isFaultless } from '../../../world/disk/faults.ts';
 import type { Calm, Connectivity } from '../checkers/api/exchanges.ts';
 import type { EtcdMachine } from '../state/machine.ts';
-import type { BaseCluster } from './base_cluster.ts';
+import type { World } from '../state/world.ts';
 
-/** The faults that only send requests, as any client may. */
+/** The parts of a `BaseCluster` that show its disturbances. */
+interface ObservedCluster {
+  readonly world: World;
+  readonly injector: Pick<FaultInjector, 'tcp' | 'resolver'>;
+  readonly processes: readonly EtcdMachine[];
+  readonly clients: readonly { readonly endpoint: number }[];
+  readonly copies: { isDamaged(member: number): boolean };
+  readonly voterCount: number;
+  leader(): number;
+  isHealthy(member: number): boolean;
+  commitIndex(member: number): number;
+  lastIndex(member: number): number;
+}
+
+/** The faults that only send requests, like a client. */
 const requestFaults: ReadonlySet<string> = new Set(['call', 'hostile', 'admin', 'maintain']);
 /** The trace events after which a member may have dropped requests, or restarted its leases and watches. */
 const changeKinds: ReadonlySet<number> = new Set([Kind.role, Kind.snapshotInstalled]);
@@ -27,7 +42,7 @@ const peerTimeoutMs = 5000;
 /** The disturbances of one cluster. */
 export class CalmTracker implements Calm {
   hasHadFault = false;
-  private readonly cluster: BaseCluster;
+  private readonly cluster: ObservedCluster;
   private networkNs = -Infinity;
   private changeNs = 0;
   /** By machine: its last problem of its own, which may last into the future. */
@@ -35,9 +50,10 @@ export class CalmTracker implements Calm {
   private readonly faulted = new Set<number>();
   private rows = 0;
   private nextPollNs = 0;
-  private previous = { ns: 0, lastIndex: 0, commitIndexes: [] as number[], members: '' };
+  private previous = { ns: 0, lastIndex: 0, commitIndexes: [] as number[] };
+  private voters = { list: [] as readonly number[], count: 0 };
 
-  constructor(cluster: BaseCluster) {
+  constructor(cluster: ObservedCluster) {
     const { shared, scheduler, exchanges } = cluster.world;
     this.cluster = cluster;
     this.ownNs = [0, ...cluster.processes.map(() => 0)];
@@ -48,7 +64,9 @@ export class CalmTracker implements Calm {
     });
   }
 
-  /** Without a fault, nothing is lost that must be sent again, and the members only have to hear the leader. */
+  /**
+   * Without a fault, nothing is lost that must be sent again, and the members only have to hear the leader.
+   */
   get settleNs(): number {
     const { roundMs, heartbeatMs, lagMs } = this.cluster.world.timing;
     return (this.hasHadFault ? roundMs : heartbeatMs + lagMs) * nsPerMs;
@@ -57,7 +75,7 @@ export class CalmTracker implements Calm {
   disturbedNs(member: number): number {
     const { cluster, ownNs } = this;
     const { scheduler, roster } = cluster.world;
-    this.readTrace();
+    this.catchUp();
     const of = (each: number): number => (each === 0 ? undefined : ownNs[each]) ?? scheduler.nowNs;
     const quorumNs = roster.voters.map(of).sort((a, b) => a - b)[cluster.voterCount >> 1] ?? scheduler.nowNs;
     return Math.max(this.networkNs, this.changeNs, of(member), of(cluster.leader()), quorumNs);
@@ -76,8 +94,13 @@ export class CalmTracker implements Calm {
   }
 
   /** Finds the disturbances that may have come and gone since the last poll. */
-  private readTrace(): void {
-    const { trace, scheduler } = this.cluster.world;
+  private catchUp(): void {
+    const { world, voterCount: count } = this.cluster;
+    const { trace, scheduler, roster } = world;
+    const { list } = this.voters;
+    if (count !== this.voters.count || (list !== roster.voters && list.join() !== roster.voters.join()))
+      this.changeNs = scheduler.nowNs;
+    this.voters = { list: roster.voters, count };
     for (const { kinds, length } = trace; this.rows < length; this.rows++) {
       const kind = kinds[this.rows] as number;
       if (kind === Kind.fault) this.onFault(trace.text(this.rows, argument('fault', 'text')));
@@ -101,10 +124,10 @@ export class CalmTracker implements Calm {
 
   private poll(): void {
     const { cluster, ownNs, previous } = this;
-    const { scheduler, timing, roster } = cluster.world;
+    const { scheduler, timing } = cluster.world;
     const { nowNs } = scheduler;
     this.nextPollNs = nowNs + (timing.roundMs * nsPerMs) / 4;
-    this.readTrace();
+    this.catchUp();
     const sound: number[] = [];
     for (const machine of cluster.processes) {
       const { number } = machine;
@@ -119,11 +142,9 @@ export class CalmTracker implements Calm {
       if (untilNs < nowNs) sound.push(number);
     }
     if (!this.isNetworkSound(sound)) this.networkNs = nowNs;
-    const members = `${roster.voters.join()} ${cluster.voterCount}`;
-    if (members !== previous.members) this.changeNs = nowNs;
     const leader = cluster.leader();
     const commitIndexes = ownNs.map((_, member) => cluster.commitIndex(member));
-    this.previous = { ns: nowNs, lastIndex: leader && cluster.lastIndex(leader), commitIndexes, members };
+    this.previous = { ns: nowNs, lastIndex: leader && cluster.lastIndex(leader), commitIndexes };
   }
 
   /** Returns the time until which a member's process, disk or clock is known to have a problem. */

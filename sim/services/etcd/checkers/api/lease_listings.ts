@@ -50,7 +50,10 @@ export class LeasesModel implements ApiModel {
   private readonly holds = new Map<bigint, Exchange[]>();
   /** A CORRUPT alarm blocks the revocation of an expired lease. */
   private mayBeBlocked = false;
-  /** Raft turns a membership change that it drops into an empty entry, at which the leader restarts all leases. */
+  /**
+   * Raft turns a membership change that it drops into an empty entry, at which the leader restarts all
+   * leases.
+   */
   private readonly restartedAt: number;
   private keyLeases: Variables<ByteString, bigint | null> | undefined;
 

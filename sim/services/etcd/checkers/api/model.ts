@@ -87,7 +87,9 @@ export interface ApiSettings {
   readonly rejectsLoad: boolean;
   /** Whether a compaction has smaller batches or longer pauses than by default. */
   readonly compactsSlowly: boolean;
-  /** Whether the release has a known issue. Call it only for a response that would otherwise be a violation. */
+  /**
+   * Whether the release has a known issue. Call it only for a response that would otherwise be a violation.
+   */
   readonly tolerates: (issue: ModelIssue) => boolean;
 }
 
