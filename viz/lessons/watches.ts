@@ -121,7 +121,7 @@ export const watchResume: Lesson = {
     {
       title: 'What it missed',
       waits: 'the cluster to keep writing',
-      when: event('apply'),
+      when: (_, newStream) => newStream + 1,
       camera: { beforeMs: 11_300, afterMs: 60 },
       text: 'Meanwhile c1 has written more. Members do not share the state of their watches.',
       question: {

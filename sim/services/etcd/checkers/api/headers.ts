@@ -24,6 +24,7 @@ export class HeadersModel implements ApiModel {
   readonly conditions = {};
   private readonly settings: ApiSettings;
   private clusterId: bigint | undefined;
+  private readonly joinedIds: (bigint | undefined)[] = [];
   /** By member: the first response with its highest term, and with its highest revision. */
   private readonly highest: Record<'raft_term' | 'revision', Exchange[]> = { raft_term: [], revision: [] };
   /** The responses that raised the highest revision of any member. */
@@ -37,8 +38,8 @@ export class HeadersModel implements ApiModel {
   idOf(exchange: Exchange): bigint | undefined {
     const { founders, isDamaged } = this.settings;
     // Only with a new disk can a machine join again under another id.
-    const founder = isDamaged ? undefined : founders[exchange.route.member - 1];
-    return founder ?? headerIn(exchange)?.member_id;
+    const [at, own] = [exchange.route.member - 1, headerIn(exchange)?.member_id];
+    return isDamaged ? own : (founders[at] ?? (this.joinedIds[at] ??= own));
   }
 
   check(exchange: Exchange, response: ApiResponse, expect: Expect): void {
