@@ -1,3 +1,4 @@
+import { nodeId } from '../../core/base/ids.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { subjects } from '../listing/subjects.ts';
@@ -24,10 +25,13 @@ export const calmChanges: EtcdScenario = {
   durationMs: 40_000,
   // High latency, so that a membership change takes about as long as a client request.
   links: { delayMinNs: 20 * nsPerMs, delayMeanNs: 5 * nsPerMs },
-  workload: withResponseTiming(registers({ ...mixedRegisters, pauseMeanMs: 100 })),
+  *workload(client) {
+    // A request to a member that is being removed can time out.
+    yield* client.etcd.setEndpoints(Array.from({ length: client.members }, (_, at) => nodeId(at + 1)));
+    yield* withResponseTiming(registers({ ...mixedRegisters, pauseMeanMs: 100 }))(client);
+  },
   *nemesis(nemesis) {
-    // Never remove the initial members. Clients connect to them, and a failover would delay a response and
-    // fail the check.
+    // Never remove the initial members, which the clients use.
     const initialMembers = nemesis.members;
     yield* nemesis.untilLeader();
     for (;;) {

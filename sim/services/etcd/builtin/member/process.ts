@@ -580,7 +580,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     if (frame.kind === 'closed') this.world.invariants.ordering.onStreamClosed(stream);
     if (frame.kind === 'request' && (this.member?.state?.watches.unsyncedCount ?? 0) > 0)
       this.world.onTrigger('watchFromPast', this.number);
-    const at = isProgressRequest && isServed && this.serves ? this.responseContext() : null;
+    const isDue =
+      isProgressRequest && isServed && this.watchStreams.get(stream)?.takesProgressRequests === true;
+    const at = isDue && this.serves ? this.responseContext() : null;
     if (at !== null) this.world.invariants.responses.onProgressRequest(at, this.respondedStreams.has(stream));
   }
 

@@ -153,14 +153,18 @@ export class WatchStream {
     return start <= this.revision;
   }
 
+  /** Whether the stream has a watch, and none that a compaction has ended and the client has not canceled. */
+  get takesProgressRequests(): boolean {
+    return this.active.size > 0 && this.active.size === this.taken.size;
+  }
+
   /** A watcher that is behind gets events in every sync, so after a quiet one it has caught up. */
   private get hasCaughtUp(): boolean {
     const { clock, timing } = this.log;
     const watches = [...this.active];
     return (
       this.pending.length === 0 &&
-      watches.length > 0 &&
-      watches.length === this.taken.size &&
+      this.takesProgressRequests &&
       watches.every(([id, { create }]) => !this.owed.has(`cancel ${id}`) && this.hasStarted(create)) &&
       this.busyNs + timing.watchSyncMs * nsPerMs < clock.nowNs
     );
