@@ -65,7 +65,7 @@ export class ConfirmingRunner implements Runner {
       limitMs,
     );
     await fresh.stop();
-    if (second.kind === 'lost') return second;
+    if (second.kind === 'lost' || second.result.outcome === 'internal') return second;
     if (second.result.digest === first.result.digest && failureKey(second.result) === key) {
       this.confirmed.add(key);
       if (second.bytes !== undefined) this.onConfirmed?.(first.result, decodeRunFile(second.bytes));

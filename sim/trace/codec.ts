@@ -105,7 +105,7 @@ function encodeCauses(trace: RecordedEvents): Uint8Array {
  * The largest event argument that can be encoded exactly. The file stores twice the difference of two
  * arguments (a zigzag delta), and that must not exceed 2^53.
  */
-const argumentMax = 2 ** 51;
+export const argumentMax = 2 ** 51;
 
 function encodeArguments(trace: RecordedEvents): Uint8Array[] {
   const columns = kindSchemas.map((kind) => kind.args.map(() => new VarintWriter()));

@@ -449,7 +449,9 @@ describe('the invariants detect a latent bug', () => {
         yield* client.sleep(2500);
         for (const value of 'abc') yield* client.put('a', value);
         yield* etcd.call({ kind: 'compact', compact: { revision: 4 } });
+        yield* etcd.setEndpoints([nodeId(1)]);
         for (const start_revision of [2, 4]) yield* etcd.watch({ key: fromText('a'), start_revision });
+        yield* etcd.setEndpoints([nodeId(2)]);
         yield* client.sleep(5000);
       },
     };

@@ -44,7 +44,10 @@ describe('one directed link', () => {
     expect(there.length).toBeGreaterThan(10);
     expect(Math.min(...there)).toBeGreaterThanOrEqual(60 * ms);
     expect(Math.min(...transitsNs(file, other, leader, during))).toBeLessThan(10 * ms);
-    expect(Math.max(...transitsNs(file, leader, other, [during[1], Infinity]))).toBeLessThan(20 * ms);
+    // A message waits behind those that were sent before the end.
+    expect(Math.max(...transitsNs(file, leader, other, [during[1] + 60 * ms, Infinity]))).toBeLessThan(
+      20 * ms,
+    );
     expect(dropsFor(file, 'loss').length).toBeGreaterThan(2);
     expect(dropsFor(file, 'loss').every((row) => file.trace.lanes[row] === other)).toBe(true);
   });

@@ -65,6 +65,7 @@ import {
 import type { Operation } from '../../../checkers/history/operation.ts';
 import type { KvInput, KvOperation } from '../../../checkers/history/registers.ts';
 import { finalKey } from '../../../run/workload/partial_workload.ts';
+import { argumentMax } from '../../../trace/codec.ts';
 import { Kind, operationKindNames, statusNames, type WatchedChange } from '../../../trace/kinds.ts';
 import { isGrpcRejection } from '../../../trace/served.ts';
 import { Attempts, type CallProblem } from '../invariants/response_invariants.ts';
@@ -498,7 +499,7 @@ export class CallRecorder implements ClientObserver {
   private traceReturn({ operation, invokeEvent, isText, isInjected }: PendingCall, outcome: Outcome): void {
     const { trace } = this.world;
     const status = statusNames.indexOf(outcome.status);
-    const revision = outcome.status === 'ok' ? (revisionOf(outcome.response) ?? 0) : 0;
+    const revision = outcome.status === 'ok' ? traceable(revisionOf(outcome.response) ?? 0) : 0;
     const text = returnText(outcome, isText, isInjected);
     trace.add(Kind.return, this.endpoint, invokeEvent, operation, status, revision, trace.string(text));
   }
@@ -571,8 +572,13 @@ export class CallRecorder implements ClientObserver {
   private traceWatch({ id }: RecordedWatch, revision: number, count: number, data: object, cause = -1): void {
     const { trace } = this.world;
     const text = trace.string(JSON.stringify(data));
-    trace.add(Kind.watched, this.endpoint, cause, id, revision, count, text);
+    trace.add(Kind.watched, this.endpoint, cause, id, traceable(revision), count, text);
   }
+}
+
+/** Clamps a revision to what a trace file holds. A faulty member can return any. */
+function traceable(revision: number): number {
+  return Math.max(-argumentMax, Math.min(revision, argumentMax));
 }
 
 // --- Formatting calls and watch responses for the trace

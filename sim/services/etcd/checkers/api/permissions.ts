@@ -7,7 +7,6 @@ import { errors } from '../../../../../core/api/errors.ts';
 import { isAuthRequest, isRequestOp, rpcs } from '../../../../../core/api/rpcs.ts';
 import { type ByteString, emptyByteString, fromText } from '../../../../../core/base/bytes.ts';
 import { addTo, getOrInsert } from '../../../../../core/base/maps.ts';
-import { isReadOnly } from '../../../../../core/client/calls.ts';
 import { nsPerMs, nsPerSecond } from '../../../../../core/limits.ts';
 import { addNeeds, isCovered, type Span, spanOf } from '../auth.ts';
 import { firstKeyOf, noLease } from '../history/etcd_history.ts';
@@ -68,7 +67,7 @@ export class PermissionsModel implements ApiModel {
     for (const each of changes) this.applyAddition(each);
     for (const each of changes) this.applyRemoval(each);
     for (const each of changes)
-      if (isAuthRequest(each.request) && !isReadOnly(each.request))
+      if (isAuthRequest(each.request) && !/_(?:get|list|status)$/.test(each.request.kind))
         this.revisions.set('auth', each.start, each);
     this.isUsed = this.enabled.names.length > 0;
   }
