@@ -119,7 +119,9 @@ export const authModel: Model<AuthState, AuthInput, AuthOutput> = {
     const denial = refusal(state, user, request);
     // Either error is right for a malformed request that the caller may not make.
     if (output === denial) return state;
-    const found = malformed(request) ?? denial ?? applyRequest(state, request);
+    // Since etcd 3.7, any caller may ask whether auth is enabled.
+    const required = request.kind === 'auth_status' ? null : denial;
+    const found = malformed(request) ?? required ?? applyRequest(state, request);
     if (typeof found === 'string') return output === found ? state : impossible;
     if (output === undefined) return found.state;
     // Since etcd 3.5, changing a password to the empty string locks the user out.
