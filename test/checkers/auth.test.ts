@@ -146,3 +146,15 @@ it("accepts the permissions that upstream reports for root, and no other role's"
   };
   expect(['root', 'other'].map((name) => verdictFor(name) === 'linearizable')).toEqual([true, false]);
 });
+
+it('lets any caller ask whether auth is enabled, as 3.7 does, and checks the response', () => {
+  const base = realHistory(0, 1);
+  const isAccepted = (output: unknown): boolean => {
+    const times = { callNs: 10, callSequence: 10, returnNs: 11, returnSequence: 11 };
+    const input = { user: fromText('u1'), request: { kind: 'auth_status', auth_status: {} } };
+    const last = { id: base.length, process: 1, ...times, input, outcome: { status: 'ok', output } };
+    return isInOrder([...base, last as AuthOperation], { stepsMax }).verdict === 'linearizable';
+  };
+  const statuses = [true, false].map((enabled) => ({ kind: 'auth_status', auth_status: { enabled } }));
+  expect([...statuses, 'permissionDenied'].map(isAccepted)).toEqual([true, false, true]);
+});

@@ -39,6 +39,8 @@ import { RangeTree } from '../../core/store/watch/watchable_store.ts';
 import { WatchStream } from '../../core/store/watch/watch_stream.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { Attempts, TrackedTokens } from '../../sim/services/etcd/invariants/response_invariants.ts';
+import { CallRecorder } from '../../sim/services/etcd/clients/call_history.ts';
+import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
 import { openRun, runScenario, type Run } from '../../sim/run/run.ts';
 import {
   clusterOf,
@@ -155,6 +157,22 @@ describe('the invariants detect a latent bug', () => {
       .violations.map(({ invariant, description }) => `${invariant}: ${description.message}`)
       .join('\n');
   }
+
+  it('a huge revision, whose trace can still be saved', () => {
+    const { onReturn } = CallRecorder.prototype;
+    vi.spyOn(CallRecorder.prototype, 'onReturn').mockImplementation(function (
+      this: CallRecorder,
+      id,
+      outcome,
+    ) {
+      if (outcome.status === 'ok' && outcome.response.kind === 'put')
+        Reflect.set(outcome.response.put, 'header', { revision: 2 ** 62 });
+      onReturn.call(this, id, outcome);
+    });
+    const scenario = { ...calm, machines: oneMember(), workload: writer, durationMs: 2000 };
+    const saved = decodeRunFile(encodeRunFile(runScenario({ scenario, seed: '1' })));
+    expect(saved.info.verdict.violations.length).toBeGreaterThan(0);
+  });
 
   it('a start that does not sync its log', () => {
     vi.spyOn(RaftLoop.prototype, 'start').mockImplementation(nothing);

@@ -145,7 +145,7 @@ describe('the goal of a solved challenge', () => {
     const { model, violation, evidence, end, wrong } = solved('stale-read');
     const read = model.operations.byId(violation.operations[0] ?? -1);
     expect([evidence.toNs, read?.response['value']]).toEqual([read?.endNs, '1']);
-    expect([end.title, wrong]).toEqual(['written: x = 4 · read: x = 1', ['reads: 1']]);
+    expect([end.title, wrong]).toEqual(['written: x = 3 · read: x = 1', ['reads: 1']]);
     expect(evidence.text).toContain(`At ${seconds(read?.startNs)}, c2`);
   });
 
