@@ -68,7 +68,7 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
   readonly proposer: Proposer;
   readonly reads: ReadQueue;
   readonly peers: PeerCalls;
-  readonly links = new PeerLinks(linkSilenceMs * nsPerMs);
+  readonly links: PeerLinks;
   /** Together with `peerRequests` and `watches`, handles incoming requests. */
   readonly requests: ClientRequests;
   readonly peerRequests: PeerRequests;
@@ -118,6 +118,8 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
   constructor({ booted, config, observer, ports, tokens, state }: RunningParts) {
     const { node, storage, wal, publisher, snapshotter, snapDbs, snapshot } = booted;
     this.config = config;
+    // Probes are sent only on ticks.
+    this.links = new PeerLinks(Math.max(linkSilenceMs, 2.5 * config.heartbeatIntervalMs) * nsPerMs);
     this.ports = ports;
     this.observer = observer;
     this.node = node;

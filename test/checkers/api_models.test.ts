@@ -488,6 +488,11 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       ask('compact', { revision: 2, physical: true }),
       wait(1),
     ],
+    'a compaction of many revisions takes long': [
+      [ask('txn', txn(...Array.from({ length: 10_000 }, () => putOp)), { deadlineNs: 0 }), nothing],
+      ask('compact', { revision: 2, physical: true }),
+      wait(1),
+    ],
     'a renewal can wait after a CORRUPT alarm': [
       [alarm('ACTIVATE', corrupt), alarm('ACTIVATE', noSpace)],
       ask('lease_keep_alive', { ID: 3n }),
@@ -514,6 +519,13 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       wait(1),
     ],
     'a new watch may be behind': [create(), created, [wait(0.1), wait(0.3)], send('progress', {}), wait(1)],
+    'a filter can hide that a watch is behind': [
+      [create({ start_revision: 2, filters: ['NOPUT'] }), create({ start_revision: 2 })],
+      created,
+      wait(1),
+      send('progress', {}),
+      wait(1),
+    ],
     'a watch from the future has no progress': [
       [create({ start_revision: 6 }), create({ start_revision: 5 })],
       created,

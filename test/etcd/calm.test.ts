@@ -2,7 +2,8 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { nodeId } from '../../core/base/ids.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { Member } from '../../core/server/member.ts';
-import { openRun } from '../../sim/run/run.ts';
+import { openRun, runScenario } from '../../sim/run/run.ts';
+import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { put } from '../server/requests.ts';
 import { earlyEtcd } from './early_etcd.ts';
 import { DirectedRun } from './regressions/directed_run.ts';
@@ -92,4 +93,57 @@ it('fails a run in which a member ignores a request while another one is down', 
       fields: expect.objectContaining({ request: 'put' }),
     }),
   );
+});
+
+it('a connection that catches up disturbs everyone', () => {
+  const { directed, calmAfter } = start();
+  const socket = { isRetransmitting: true, local: { machine: 9 }, remote: { machine: 9 } };
+  Object.defineProperty(directed.cluster.injector.tcp, 'live', { value: new Set([socket]) });
+  expect(calmAfter(1000)).toEqual([1, 2, 3]);
+  socket.isRetransmitting = false;
+  expect([calmAfter(300), calmAfter(1500)]).toEqual([[], [1, 2, 3]]);
+});
+
+const withoutFaults = (changes: Partial<EtcdScenario>): EtcdScenario => ({
+  name: 'calm',
+  description: 'Nothing goes wrong.',
+  machines: { etcd: earlyEtcd() },
+  clients: 6,
+  durationMs: 20_000,
+  nemesis: { faults: [] },
+  ...changes,
+});
+
+it('allows for slow links', { tags: 'slow' }, () => {
+  const scenario = withoutFaults({
+    links: { delayMeanNs: 80 * nsPerMs },
+    *workload(client) {
+      for (;;) yield* client.get('a');
+    },
+  });
+  expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+});
+
+it('followers stay connected with a long heartbeat interval', () => {
+  const flags = '--heartbeat-interval=3000 --election-timeout=15000';
+  let response: unknown;
+  const scenario = withoutFaults({
+    machines: { etcd: earlyEtcd({ spares: 1, flags }) },
+    durationMs: 70_000,
+    *nemesis(nemesis) {
+      yield* nemesis.sleep(55_000);
+      response = yield* nemesis.admin('addLearner', 'n4', nemesis.followers()[0]);
+    },
+  });
+  expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+  expect(JSON.stringify(response)).not.toContain('unhealthy');
+});
+
+it('rejects an endpoint that is no member', () => {
+  const scenario = withoutFaults({
+    *workload(client) {
+      yield* client.etcd.call(put('a', 'b'), { endpoint: nodeId(4) });
+    },
+  });
+  expect(() => runScenario({ scenario, seed: '1' })).toThrow(/`endpoint`.*1 to 3/);
 });

@@ -7,7 +7,7 @@ import * as z from 'zod';
 import { emptyByteString } from '../../../core/base/bytes.ts';
 import { bugIds, isBugId } from '../../../core/bugs.ts';
 import type { ClientSettings } from '../../../core/client/balancer.ts';
-import { keepAliveMsMin, memberLimits, membersMax, nsPerMs } from '../../../core/limits.ts';
+import { durationMsMax, keepAliveMsMin, memberLimits, membersMax, nsPerMs } from '../../../core/limits.ts';
 import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { Run } from '../../run/run.ts';
@@ -125,9 +125,9 @@ const optionsSchema = z
     database: databaseSchema,
     client: z
       .strictObject({
-        keepAliveMs: wholeNumber(keepAliveMsMin),
-        keepAliveTimeoutMs: wholeNumber(1),
-        backoffMaxMs: wholeNumber(1),
+        keepAliveMs: wholeNumber(keepAliveMsMin, durationMsMax),
+        keepAliveTimeoutMs: wholeNumber(1, durationMsMax),
+        backoffMaxMs: wholeNumber(1, durationMsMax),
         requireLeader: z.boolean(),
       })
       .partial(),

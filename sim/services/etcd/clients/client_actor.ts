@@ -299,6 +299,9 @@ export class ClientActor implements ClientPorts {
       }
       if (wait.kind === 'request') checkRequest(wait['request']);
       if (wait.kind === 'setEndpoints') checkEndpoints(wait['endpoints'], this.world.machines);
+      const { endpoint } = Object(wait['options']) as { readonly endpoint?: unknown };
+      if (endpoint !== undefined)
+        checkInput(wholeNumber(1, this.world.machines), endpoint, 'the option `endpoint`');
       this.waitsForText = wait.kind === 'call';
       this.lastWait = wait;
       this.requestedNs = this.nowNs();

@@ -48,6 +48,7 @@ export class CalmTracker implements Calm {
   /** By machine: its last problem of its own, which may last into the future. */
   private readonly ownNs: number[];
   private readonly faulted = new Set<number>();
+  private backlogged = new Set<object>();
   private rows = 0;
   private nextPollNs = 0;
   private previous = { ns: 0, lastIndex: 0, commitIndexes: [] as number[] };
@@ -141,7 +142,7 @@ export class CalmTracker implements Calm {
       ownNs[number] = Math.max(ownNs[number] as number, untilNs);
       if (untilNs < nowNs) sound.push(number);
     }
-    if (!this.isNetworkSound(sound)) this.networkNs = nowNs;
+    if (this.hasDeliveredBacklog() || !this.isNetworkSound(sound)) this.networkNs = nowNs;
     const leader = cluster.leader();
     const commitIndexes = ownNs.map((_, member) => cluster.commitIndex(member));
     this.previous = { ns: nowNs, lastIndex: leader && cluster.lastIndex(leader), commitIndexes };
@@ -170,6 +171,17 @@ export class CalmTracker implements Calm {
       preemption === null ? 0 : Math.min(nowNs, preemption.endNs) + preemption.settings.stallNs,
       databaseSize?.blockedUntilNs[number] ?? 0,
     );
+  }
+
+  /**
+   * Whether a connection has caught up since the last poll. Its old messages then arrive at once, which
+   * disturbs a sound receiver too: after a burst of ReadIndex responses, upstream's Raft loop blocks for 1 s.
+   */
+  private hasDeliveredBacklog(): boolean {
+    const live = [...this.cluster.injector.tcp.live];
+    const hasCaughtUp = live.some((socket) => !socket.isRetransmitting && this.backlogged.has(socket));
+    this.backlogged = new Set(live.filter((socket) => socket.isRetransmitting));
+    return hasCaughtUp;
   }
 
   /** TCP's backoff outlasts a partition, and a forgotten connection outlasts its healing. */

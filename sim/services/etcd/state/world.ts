@@ -163,10 +163,11 @@ export class World {
       shared.slowestLinks,
       this.databaseSize?.copyMsMax,
     );
-    const { roundMs } = this.timing;
+    const { roundMs, lagMs } = this.timing;
     this.exchanges = new ExchangeLog(this.scheduler, this.roster, {
       roundMs,
-      responseMs: roundMs / 2,
+      // A follower's read can take five round trips, and each can take far longer than the mean.
+      responseMs: roundMs / 2 + 12 * lagMs,
       watchSyncMs: this.hasChanged('watchersPerSync', 'watchChannelSlots')
         ? Infinity
         : 2 * (this.knob('watchSyncIntervalMs') + this.knob('watchVictimIntervalMs')),

@@ -24,9 +24,19 @@ function mayCostQuorum({ request: { kind }, isCalm, connectivity }: Exchange): b
 export const changesMembers = ({ request: { kind } }: Exchange): boolean =>
   kind.startsWith('member_') && kind !== 'member_list';
 
+/** A compaction pauses after each batch of 1,000 revisions. Ten pauses fit into the time for a response. */
+const promptOpsMax = 10_000;
+
+const countOps = (all: readonly Exchange[]): number =>
+  all.reduce(
+    (sum, { request }) => sum + (request.kind === 'txn' ? (request.txn.success?.length ?? 0) : 1),
+    0,
+  );
+
 /** Whether a request may wait for other work, or be dropped, although the member is calm. */
 export function mayWait(at: Exchange, all: readonly Exchange[], settings: ApiSettings): boolean {
-  if (at.request.kind === 'compact') return settings.compactsSlowly && at.request.compact.physical === true;
+  if (at.request.kind === 'compact')
+    return at.request.compact.physical === true && (settings.compactsSlowly || countOps(all) > promptOpsMax);
   // The renewal of an expired lease waits for its revocation, which a CORRUPT alarm rejects.
   if (at.request.kind === 'lease_keep_alive')
     return all.some(

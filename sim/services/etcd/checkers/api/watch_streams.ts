@@ -158,13 +158,19 @@ export class WatchStream {
     return this.active.size > 0 && this.active.size === this.taken.size;
   }
 
-  /** A watcher that is behind gets events in every sync, so after a quiet one it has caught up. */
+  /**
+   * A watcher that is behind gets events in every sync, so after a quiet one it has caught up. That does not
+   * hold if a filter may drop all events of a sync.
+   */
   private get hasCaughtUp(): boolean {
     const { clock, timing } = this.log;
     const watches = [...this.active];
     return (
       this.pending.length === 0 &&
       this.takesProgressRequests &&
+      !watches.some(
+        ([, { create }]) => (create.start_revision ?? 0) > 0 && (create.filters?.length ?? 0) > 0,
+      ) &&
       watches.every(([id, { create }]) => !this.owed.has(`cancel ${id}`) && this.hasStarted(create)) &&
       this.busyNs + timing.watchSyncMs * nsPerMs < clock.nowNs
     );
