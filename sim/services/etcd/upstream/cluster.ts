@@ -181,7 +181,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
       // bug.
       onExit: ({ machine: { number } }, code, crash) => {
         if (crash === null) this.checkFlagsAccepted(this.process(number));
-        if (!this.copies.isDamaged(number)) this.process(number).onExit(code, crash);
+        this.process(number).onExit(code, crash, this.copies.isDamaged(number));
       },
     });
     return {

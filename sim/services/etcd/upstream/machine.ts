@@ -119,18 +119,22 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     return 0;
   }
 
-  /** Called when the process is about to exit by itself, unless a disk fault excuses that. */
-  onExit(code: number, crash: GoCrash | null): void {
+  /** Called when the process is about to exit by itself. A damaged disk excuses that. */
+  onExit(code: number, crash: GoCrash | null, isDamaged: boolean): void {
     const { world, number, latest } = this;
     if (latest === null || latest.isStopping || !world.roster.members.includes(number)) return;
-    const failure = (latest.failure ??= crash?.text ?? `exit code ${code}`);
     const restartSoon = (): void =>
       world.shared.after(nsPerSecond, () => this.canStart && this.latest === latest && this.scheduleBoot());
+    // The exit for an error of the fault phase may come after the recovery phase has restarted the members
+    // that were down: the WAL allocates its next file in advance, and a goroutine can stall.
+    const { faultsEndNs } = world.shared;
+    const isLate = latest.evidence.startNs < faultsEndNs && world.scheduler.nowNs >= faultsEndNs;
+    if (isDamaged) return isLate ? restartSoon() : undefined;
+    const failure = (latest.failure ??= crash?.text ?? `exit code ${code}`);
     // etcd gives up after most errors of its storage, on purpose.
     if (failure.includes(injectedError(''))) {
       world.onTrigger('failpoint', number);
-      // A stall can delay the exit until the recovery phase has restarted the members that were down.
-      if (world.scheduler.nowNs >= world.shared.faultsEndNs) restartSoon();
+      if (isLate) restartSoon();
     }
     // A new member exits if no peer responds, or if the membership differs from its flags. It gets new ones.
     else if (!this.hasLog && /cannot fetch cluster info|error validating peerURLs/.test(failure))
