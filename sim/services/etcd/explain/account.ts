@@ -4,6 +4,7 @@ import type { Entry } from '../../../../core/raft/entry.ts';
 import { msg, type StructuredMessage, verbatim } from '../../../base/message.ts';
 import type { ServiceAccount, ServiceStep } from '../../../run/scenario/service.ts';
 import type { Figure } from '../../../trace/figure.ts';
+import { messageTypeNames } from '../../../../core/raft/message_names.ts';
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
 import { commandOf } from '../builtin/member/member_view.ts';
 import { commandText } from '../checkers/history/call_format.ts';
@@ -51,10 +52,11 @@ export class Account {
       this.steps.set(order, { lane, atNs, order, label, isMessage, isFlaw: rank === Rank.flaw, rank });
   }
 
-  /** Adds the arrow of a Raft message, by its `send` event. */
+  /** Adds the arrow of a Raft message, by its `send` event. Upstream also sends TCP segments, which get none. */
   addMessage(send: number | undefined, rank: Rank, label = (text: string) => verbatim(text)): void {
-    if (send !== undefined && send >= 0)
-      this.add(send, rank, label(describeMessage(this.past.messageOf(send))), true);
+    if (send === undefined || send < 0) return;
+    const message = this.past.messageOf(send);
+    if (messageTypeNames.includes(message.type)) this.add(send, rank, label(describeMessage(message)), true);
   }
 
   /** Adds the arrows of a client's operation. */
