@@ -21,7 +21,7 @@ import {
   type VerboseFlags,
   writeOutput,
 } from '../shared/flags.ts';
-import { prepareRuns, scenarioRequest } from '../shared/run_selection.ts';
+import { prepareRuns, scenarioRequest, withGoArgs } from '../shared/run_selection.ts';
 import { formatRow, seconds, styleFor } from '../../sim/report/format.ts';
 import { saveCodeCache } from '../../sim/runtimes/node/code_cache.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -31,7 +31,9 @@ import { reproduceCommand, showCommand } from '../../sim/report/command_lines.ts
 import { explainModuleState } from '../../sim/pool/confirm.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { clusters } from '../../sim/services/etcd/cluster/instance.ts';
-import { detailed, explained } from '../../sim/report/explained_run.ts';
+import { shellQuote } from '../../core/host/printing.ts';
+import { recordLastFailure } from '../../sim/files/run_records.ts';
+import { detailed, explained, redacted } from '../../sim/report/explained_run.ts';
 import { redactedInfo } from '../../sim/report/redaction.ts';
 import { saveAtOnce } from '../../sim/report/failure_notice.ts';
 import { StepProgress, withExplainProgress, withProgress } from '../shared/step_progress.ts';
@@ -58,16 +60,20 @@ export function historyOption(): Option {
 export function defineRun(command: CliCommand): void {
   command
     .explain(
-      'Runs one scenario from a seed, checks every property, and writes a trace and an HTML report. SCENARIO is a name from `detcd list`, or a file such as ./my-scenario.ts whose default export is a Scenario (docs/how-to/swarm.md).',
+      'Runs one scenario from a seed, checks every property, and writes a trace and an HTML report. SCENARIO is a name from `detcd list`, or a file such as ./my-scenario.ts whose default export is a Scenario (docs/how-to/swarm.md). The directory of a Go package runs its tests once, with the flags of go test after `--` (docs/how-to/find-flaky-go-tests.md).',
     )
     .argument('<SCENARIO>')
     .addOptions([...runOptions(), knownFailuresOption(), ...outputOptions('SCENARIO-SEED'), historyOption()])
     .verbose()
     .json()
     .exitCodes('0 PASSED, 1 FAILED, 2 usage error, 3 INCONCLUSIVE')
-    .runs((scenario: string, flags: SingleRunFlags) =>
-      finishRun(scenarioRequest(scenario, flags), flags, { scenario, folder: [], imported: [], json: {} }),
-    );
+    .takesGoArgs()
+    .runs((name: string, flags: SingleRunFlags) => {
+      const scenario = withGoArgs(name, flags);
+      const request = scenarioRequest(scenario, flags);
+      const isGoTest = request.scenario.origin.isGoTest === true;
+      return finishRun(request, flags, { scenario, folder: [], imported: [], json: {}, isGoTest });
+    });
 }
 
 interface RunLabels {
@@ -79,31 +85,34 @@ interface RunLabels {
   readonly scenario: string;
   /** Extra fields for the `--json` output. */
   readonly json: object;
+  /** Go's own output explains such a run, so it is printed, and the run is not repeated (default false). */
+  readonly isGoTest?: boolean;
 }
 
 /** Runs the scenario, prints the verdict, and writes the trace and report. Returns the exit code. */
 export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: RunLabels): number {
   if (wantsDebugger()) return debugRun(request, flags);
   const json = flags.json === true;
-  const { file: executed, wallMs } = execute(request, !json);
+  const { isGoTest = false } = labels;
+  const onTestOutput = isGoTest && !json ? print : undefined;
+  const { file: executed, wallMs } = execute({ ...request, onTestOutput }, !json && !isGoTest);
   const { scenario, seed, options } = executed.info;
   const name = [...labels.folder, scenario, seed, ...options.bugs];
   const reproduce = reproduceCommand(executed.info, defaultSizes(request.scenario), {
     ...labels,
     knownFailures: flags.knownFailures?.path,
   });
-  saveAtOnce(request, executed, () => directoryOfRun(executed, flags, name, labels.scenario));
-  const earned = withVacuityCheck(
-    withProgress('check', 'looking for leaks', () => withLeakWarnings(request, executed)),
-  );
-  const checked = withProgress('check', 'repeating the run', () => explainModuleState(request, earned));
-  const complete = flags.out === false ? explained : detailed;
-  const file = withExplainProgress((explaining) => complete(request, checked, { ...explaining, reproduce }));
+  if (!isGoTest) saveAtOnce(request, executed, () => directoryOfRun(executed, flags, name, labels.scenario));
+  const file = isGoTest
+    ? redacted(request, withVacuityCheck(executed))
+    : examine(request, executed, flags, reproduce);
   const { verbose } = flags;
   const footer = formatFooter(file.info.verdict.passed && verbose !== true ? null : reproduce, null);
   // The summary comes first, because writing the files can be slow, or can fail.
   if (!json) print(formatRunReport(file.info, { verbose, footer }, styleFor(process.stdout)));
   const written = saveRun(file, flags, name, labels.scenario);
+  const hasFailed = file.info.verdict.violations.length > 0;
+  if (isGoTest && hasFailed && written !== null) recordLastFailure(dirname(written.trace), request.scenario);
   if (flags.history !== undefined) writeHistory(flags.history, request);
   if (json)
     printJson({
@@ -116,13 +125,25 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
   else {
     // The programs' output would bury the verdict, so only the command for it is printed.
     const hasOutput = !file.info.verdict.passed || programOutputOf(file).length > 0;
-    if (written !== null && options.source !== undefined && hasOutput)
+    if (written !== null && hasFailed && file.info.testStalls !== undefined)
+      print(formatRow('shrink', `npx detcd shrink ${shellQuote(dirname(written.trace))}`));
+    if (written !== null && options.source !== undefined && hasOutput && !isGoTest)
       print(formatRow('debug', showCommand(dirname(written.trace))));
     if (flags.history !== undefined) print(formatRow('history', flags.history));
     for (const line of formatFooter(null, written)) print(line);
   }
   saveCodeCache();
   return runExitCode(file.info.verdict);
+}
+
+/** Adds what only replays show: leaks, source lines, and the explanation of a failure. */
+function examine(request: RunRequest, executed: RunFile, { out }: OutputFlags, reproduce: string): RunFile {
+  const earned = withVacuityCheck(
+    withProgress('check', 'looking for leaks', () => withLeakWarnings(request, executed)),
+  );
+  const checked = withProgress('check', 'repeating the run', () => explainModuleState(request, earned));
+  const complete = out === false ? explained : detailed;
+  return withExplainProgress((explaining) => complete(request, checked, { ...explaining, reproduce }));
 }
 
 /** Runs the scenario once under a debugger, and writes no file. */

@@ -1,4 +1,5 @@
 /** `detcd shrink`: its flags and its report. The search itself is in sim/search/shrink.ts. */
+import { Option } from 'commander';
 import { printError } from '../../core/host/printing.ts';
 import { activeClients } from '../../sim/search/candidates.ts';
 import type { RunCase } from '../../sim/search/replays.ts';
@@ -19,7 +20,7 @@ import {
   traceOptions,
 } from '../shared/flags.ts';
 import { writeRunFiles, type WrittenFiles } from '../../sim/files/run_files.ts';
-import { resolveRun } from '../shared/run_selection.ts';
+import { resolveRun, withGoArgs } from '../shared/run_selection.ts';
 import { formatKnobs, grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { formatRow, plural, styleFor, wrappedRow } from '../../sim/report/format.ts';
@@ -47,6 +48,7 @@ interface ShrinkFlags extends RunFlags, TraceFlags, OutputFlags {
   readonly attempts?: number;
   readonly jobs?: number;
   readonly property?: string;
+  readonly test?: string;
 }
 
 /** Defines `detcd shrink`. */
@@ -66,6 +68,7 @@ export function defineShrink(command: CliCommand): void {
       '--property <ID>',
       'keep the violation of this property (default: the failure that the run reported)',
     )
+    .addOption(new Option('--test <NAME>', 'keep the failure of this test, if several fail').conflicts('property'))
     .addOptions([
       ...outputOptions('shrunk-SCENARIO-SEED'),
       ...runOptions(),
@@ -74,14 +77,16 @@ export function defineShrink(command: CliCommand): void {
     ])
     .json()
     .exitCodes('0 a shrunk run was found, 1 the run has no such violation, 2 usage error')
+    .takesGoArgs()
     .runs(shrinkRun);
 }
 
 function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
-  const { request: selected, paths: named } = resolveRun(run, flags);
-  const { jobs, property, attempts = attemptsDefault } = flags;
+  const { request: selected, paths: named } = resolveRun(withGoArgs(run, flags), flags);
+  const { jobs, property, test, attempts = attemptsDefault } = flags;
   const keepsFailure = property === undefined || property === selected.failure?.id;
-  const request = keepsFailure ? selected : { ...selected, failure: { id: property } };
+  const ofProperty = keepsFailure ? selected : { ...selected, failure: { id: property } };
+  const request = test === undefined ? ofProperty : { ...selected, failure: { id: 'tests/pass', cause: { test } } };
   const progress = new StepProgress('shrink');
   let threads: PoolThread[] = [];
   let reproduce: string | null = null;

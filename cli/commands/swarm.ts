@@ -37,7 +37,7 @@ import {
   type VerboseFlags,
   writeOutput,
 } from '../shared/flags.ts';
-import { loader, prepareRuns, runChoice, withAllTests } from '../shared/run_selection.ts';
+import { loader, prepareRuns, runChoice, withAllTests, withGoArgs } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { formatElapsed, formatRow, plural, signOfLifeMs, styleFor } from '../../sim/report/format.ts';
 import { addCoverage, formatLcov, nodeCoverageReporter } from '../../sim/files/coverage_files.ts';
@@ -112,7 +112,7 @@ export interface SwarmFlags extends RunFlags, CrashPointFlags, VerboseFlags {
 export function defineSwarm(command: CliCommand): void {
   command
     .explain(
-      'Runs scenarios on many seeds in worker threads, checks each run, and appends every result to a file. SCENARIOS are names from `detcd list`, your own files, or test files with `simTest`s (default: all etcd scenarios). Each round runs every scenario. Without SCENARIOS, it starts with the whole API, on one member and then on three, and with --etcd that gets every second run. Without SCENARIOS and --duration, two seeds in three get a short run, with a third of the duration.',
+      'Runs scenarios on many seeds in worker threads, checks each run, and appends every result to a file. SCENARIOS are names from `detcd list`, your own files, test files with `simTest`s, or the directories of Go packages, with the flags of go test after `--` (default: all etcd scenarios). Each round runs every scenario. Without SCENARIOS, it starts with the whole API, on one member and then on three, and with --etcd that gets every second run. Without SCENARIOS and --duration, two seeds in three get a short run, with a third of the duration.',
     )
     .argument('[SCENARIOS...]')
     .addOptions([
@@ -148,6 +148,7 @@ export function defineSwarm(command: CliCommand): void {
     .exitCodes(
       '0 PASSED, 1 FAILED (a run failed, a goal was never reached, or the canary was missed), 2 usage error, 3 INCONCLUSIVE (interrupted without a failure, the code changed meanwhile, or the runs checked nothing)',
     )
+    .takesGoArgs()
     .runs((names: string[], flags: SwarmFlags) => runSwarm([swarmOptions(names, flags)], flags));
   const given = new Set<string>();
   for (const flag of ['canary', 'no-canary'])
@@ -202,6 +203,8 @@ function explainFailure(
     : options.scenarios.get(result?.scenario ?? '');
   if (result === undefined || result.digest === null || chosen === undefined) return undefined;
   const { scenario } = chosen;
+  // Its command prints Go's own output.
+  if (scenario.origin.isGoTest === true) return undefined;
   const { seed, durationMs, digest, crashPoint } = result;
   const faultSchedule = plannedSchedule(
     options.searches.flatMap(({ runs }) => runs),
@@ -353,10 +356,13 @@ function upstreamCatalogue(): CompleteScenario[] {
   return applicable;
 }
 
-function chosenScenarios(names: readonly string[], { etcd }: SwarmFlags): Map<string, ChosenScenario> {
+function chosenScenarios(names: readonly string[], flags: SwarmFlags): Map<string, ChosenScenario> {
+  const { etcd } = flags;
+  // This rejects flags of `go test` without a package.
+  withGoArgs(names[0], flags);
   const addresses =
     names.length > 0
-      ? withAllTests(names)
+      ? withAllTests(names).map((name) => withGoArgs(name, flags))
       : (etcd === undefined ? catalogue : upstreamCatalogue()).map(({ name }) => name);
   const chosen = new Map<string, ChosenScenario>();
   for (const address of addresses) {

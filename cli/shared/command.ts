@@ -79,6 +79,20 @@ export class CliCommand extends Command {
     );
   }
 
+  /** Passes the words after `--` to the handler as the flag `goArgs`. */
+  takesGoArgs(): this {
+    const parseOptions = this.parseOptions.bind(this);
+    this.parseOptions = (args) => {
+      const end = args.includes('--') ? args.indexOf('--') : args.length;
+      const misplaced = args.slice(0, end).find((word) => /^-(?:v$|[a-z]{3})/.test(word));
+      if (misplaced !== undefined)
+        throw new UsageError(`${misplaced}: put the flags of go test last, after \`--\`.`);
+      if (end + 1 < args.length) this.setOptionValue('goArgs', args.slice(end + 1));
+      return parseOptions(args.slice(0, end));
+    };
+    return this.usage(`${this.usage()} [-- GO_TEST_FLAGS...]`);
+  }
+
   /** Adds `--json`. `detail` is appended to its description. */
   json(detail = ''): this {
     return this.option('--json', `print the result as JSON ${detail}`.trimEnd());

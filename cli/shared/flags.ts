@@ -120,6 +120,8 @@ export function etcdBugNamed(name: string): BugId {
 
 /** The values of `runOptions`. */
 export interface RunFlags extends JsonFlags {
+  /** The words after `--`, in a command that calls `takesGoArgs()`. */
+  readonly goArgs?: readonly string[];
   readonly seed?: number;
   readonly members?: number;
   readonly clients?: number;

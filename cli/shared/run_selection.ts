@@ -4,9 +4,12 @@
  */
 import { existsSync } from 'node:fs';
 import { extname } from 'node:path';
-import { type LoadedRequest, namesFile, ScenarioLoader } from '../../sim/load/loader.ts';
+import { type LoadedRequest, ScenarioLoader } from '../../sim/load/loader.ts';
 import { checkRunsOnUpstream } from '../../sim/services/etcd/service.ts';
 import { builtInScenarios } from '../../scenarios/catalogue.ts';
+import { formatGoAddress, parseGoAddress } from '../../sim/base/go_address.ts';
+import { isGoPattern } from '../../sim/runtimes/go/test_suite.ts';
+import { HostPaths } from '../../sim/runtimes/node/host_paths.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { withoutCombinations } from '../../sim/run/scenario/deployment.ts';
 import { knownIssues } from '../../sim/services/etcd/upstream/known_issues.ts';
@@ -68,6 +71,21 @@ export function runChoice(
     ...(clients !== undefined && { clients }),
     ...(duration !== undefined && { durationMs: duration }),
   };
+}
+
+/** Returns the address of a scenario with the flags of `go test`, if there are any. Throws UsageError. */
+export function withGoArgs<Name extends string | undefined>(name: Name, { goArgs }: RunFlags): Name | string {
+  if (goArgs === undefined) return name;
+  if (name === undefined || !namesGoPackages(name))
+    throw new UsageError(
+      `the flags after \`--\` are those of go test, so they need the directory of a Go package${name === undefined ? '' : `, and ${name} is none`}.`,
+    );
+  return formatGoAddress({ pattern: name, goArgs });
+}
+
+function namesGoPackages(name: string): boolean {
+  const { pattern } = parseGoAddress(name);
+  return isGoPattern(new HostPaths(pattern, undefined), pattern);
 }
 
 /**
@@ -142,10 +160,11 @@ export function resolveRun(name: string | undefined, flags: RunFlags & TraceFlag
   const given = ['import', 'scenario'].find((flag) => flag in flags);
   if (given !== undefined)
     throw new UsageError(`--${given} applies only to a trace, but ${name} is a scenario. Remove the flag.`);
-  return { request: scenarioRequest(name, flags), paths: namesFile(name) ? { scenario: name } : {} };
+  return { request: scenarioRequest(name, flags), paths: loader.hasBuiltIn(name) ? {} : { scenario: name } };
 }
 
 function namesTrace(name: string): boolean {
+  if (namesGoPackages(name)) return false;
   if (loader.hasBuiltIn(name) || scenarioExtensions.includes(extname(parseTestPath(name).file))) return false;
   return /[\\/]|\.detcd$/.test(name) || existsSync(name);
 }

@@ -2,6 +2,7 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { printError } from '../../core/host/printing.ts';
+import { directoryOfPattern, parseGoAddress } from '../../sim/base/go_address.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { readLastFailure, readScenario } from '../../sim/files/run_records.ts';
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
@@ -55,9 +56,10 @@ function traceOfLastFailure(): string {
 /** Returns a recorded scenario's address. The user has to name one that is outside the working directory. */
 export function addressInProject(scenario: string | undefined): string | undefined {
   if (scenario === undefined) return undefined;
-  const { file } = parseTestPath(scenario);
+  const file = directoryOfPattern(parseTestPath(parseGoAddress(scenario).pattern).file);
   const [project, real] = [realpathSync('.'), realpathSync(file)];
-  return isWithin(real, project) ? `./${relative(project, real)}${scenario.slice(file.length)}` : undefined;
+  const path = real === project ? '.' : `./${relative(project, real)}`;
+  return isWithin(real, project) ? path + scenario.slice(file.length) : undefined;
 }
 
 /** Whether `path` is a swarm's results file, or a directory that is not a run's. */

@@ -6,7 +6,7 @@ import * as z from 'zod';
 import { durationMsMax, nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import { checkInput, wholeNumber } from '../base/input.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
-import { Preemption } from '../world/preemption.ts';
+import { Preemption, type Stall } from '../world/preemption.ts';
 import { fault, faultLabel, formatShortDuration, namesIn, type VerbHost } from './fault.ts';
 import { aMachine, type MachineRef, millisecondsBetween, nanoseconds } from './fields.ts';
 
@@ -16,7 +16,7 @@ export interface PreemptOptions {
    * The milliseconds for which goroutines keep being stalled (default 1,000). 0 ends the previous `preempt`.
    */
   readonly forMs?: number;
-  /** A goroutine stalls at one in this many points (default 30, or 1 with `lines` or `oneLineIn`). */
+  /** A goroutine stalls at one in this many points (default 30, or 1 with `lines`, `oneLineIn` or `decays`). */
   readonly oneIn?: number;
   /** The longest stall in milliseconds (default 10, at most 1,000). Each lasts at least half as long. */
   readonly stallMs?: number;
@@ -26,6 +26,12 @@ export interface PreemptOptions {
   readonly oneLineIn?: number;
   /** The milliseconds until the first stall (default 0). */
   readonly afterMs?: number;
+  /**
+   * For Go tests: the nth visit to a line in a test stalls only one time in `oneIn` * (n + 1) (default false).
+   */
+  readonly decays?: boolean;
+  /** With `decays`: the only stalls, as the shrinker lists them (default: random ones). */
+  readonly stalls?: readonly Stall[];
   /** Decides which points stall (default: drawn from the nemesis's stream). */
   readonly seed?: number;
 }
@@ -45,9 +51,18 @@ const optionsSchema = z
     lines: z.unknown(),
     oneLineIn: z.unknown(),
     afterMs: time,
+    decays: z.unknown(),
+    stalls: z.unknown(),
     seed: z.unknown(),
   })
   .partial();
+
+const stallSchema = z.strictObject({
+  test: z.string(),
+  line: z.string(),
+  visit: wholeNumber(1, Number.MAX_SAFE_INTEGER),
+  stallNs: wholeNumber(1, nsPerSecond),
+});
 
 function describeLines(lines: readonly string[] | undefined, oneLineIn = 1): StructuredMessage | string {
   if (lines === undefined)
@@ -70,6 +85,8 @@ export const preempt = fault('preempt', {
     .readonly()
     .optional(),
   oneLineIn: wholeNumber(1, 1_000_000).optional(),
+  decays: z.boolean().optional(),
+  stalls: z.array(stallSchema).readonly().optional(),
 })({
   does: "stalls goroutines of a machine's Go programs at random preemption points, for `forNs`",
   whyImpossible(world, { member, forNs }, nameOf) {
@@ -93,9 +110,15 @@ export const preempt = fault('preempt', {
       ? []
       : [{ kind: 'preempt', member: number, seed: 0, oneIn: 1, stallNs: 1, forNs: 0 }],
   repairs: ({ forNs }) => forNs === 0,
-  describe({ member, oneIn, stallNs, afterNs = 0, forNs, lines, oneLineIn }, nameOf) {
+  describe({ member, oneIn, stallNs, afterNs = 0, forNs, lines, oneLineIn, decays, stalls }, nameOf) {
     const machine = nameOf(member);
     if (forNs === 0) return msg('fault/preempt-end', 'stop preempting {machine}', { machine });
+    if (decays === true)
+      return msg('fault/preempt-tests', 'stall the tests of {machine} for up to {stall} at {where}', {
+        machine,
+        stall: formatShortDuration(stallNs),
+        where: describeLines(stalls ? [...new Set(stalls.map(({ line }) => line))] : lines, oneLineIn),
+      });
     const during = formatShortDuration(forNs);
     return msg(
       'fault/preempt',
@@ -123,7 +146,7 @@ export const preempt = fault('preempt', {
     ),
   shrink(action) {
     const { afterNs = 0, forNs } = action;
-    if (forNs < forNsMin) return [];
+    if (forNs < forNsMin || action.decays === true) return [];
     const partNs = (divisor: number): number => Math.ceil(forNs / divisor / nsPerMs) * nsPerMs;
     // Halves, and then quarters, because the stalls that matter may lie on both sides of the middle.
     return [...new Set([partNs(2), partNs(4)])].flatMap((cutNs) => [
@@ -131,11 +154,13 @@ export const preempt = fault('preempt', {
       { ...action, afterNs: afterNs + cutNs, forNs: forNs - cutNs },
     ]);
   },
-  line({ member, seed, oneIn, stallNs, afterNs, forNs, lines, oneLineIn }, literal) {
+  line({ member, seed, oneIn, stallNs, afterNs, forNs, lines, oneLineIn, decays, stalls }, literal) {
     const options = {
       ...(lines && { lines }),
       ...(oneLineIn !== undefined && { oneLineIn }),
       ...(afterNs !== undefined && { afterMs: afterNs / nsPerMs }),
+      ...(decays && { decays }),
+      ...(stalls && { stalls }),
       forMs: forNs / nsPerMs,
       oneIn,
       stallMs: stallNs / nsPerMs,
@@ -150,8 +175,10 @@ export const preempt = fault('preempt', {
         lines,
         oneLineIn,
         afterMs,
+        decays,
+        stalls,
         forMs = 1000,
-        oneIn = lines || oneLineIn ? 1 : 30,
+        oneIn = lines || oneLineIn || decays ? 1 : 30,
         stallMs = 10,
       } = options;
       this.inject({
@@ -164,6 +191,8 @@ export const preempt = fault('preempt', {
         forNs: Math.round(forMs * nsPerMs),
         ...(lines && { lines }),
         ...(oneLineIn !== undefined && { oneLineIn }),
+        ...(decays !== undefined && { decays }),
+        ...(stalls && { stalls }),
       });
     },
   },

@@ -5,6 +5,7 @@
  *     'power-failure'               the same instance   it by name
  *     './lock.ts'                   a new instance      the file's bundle
  *     './lock.test.ts#NAME'         the same instance   the test file's bundle
+ *     './server -- -run TestAdd'    the same instance   it by that address
  *     an object in a `simTest`      the same instance   the test's modules (test_modules.ts)
  *     an object passed to `run`     the same instance   nothing
  *
@@ -13,14 +14,17 @@
  * A scenario is identified by its origin, never by its name. A user's scenario may have the name of a
  * built-in one.
  */
+import { existsSync, realpathSync, statSync } from 'node:fs';
 import { basename, extname } from 'node:path';
 import thread from 'node:process';
 import { UsageError } from '../base/usage_error.ts';
+import { directoryOfPattern, formatGoAddress, parseGoAddress } from '../base/go_address.ts';
 import { hintFor } from '../base/near_name.ts';
 import { isBuiltIn, originOf, type ScenarioOrigin, withOrigin } from '../run/scenario/origin.ts';
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import type { AnyService } from '../run/scenario/service.ts';
 import type { Fingerprint } from '../trace/fingerprint.ts';
+import { goPackageTests } from '../services/tests/workload.ts';
 import { slugOf } from '../report/format.ts';
 import { baselineCacheOf, createBaselineCache } from './baseline_cache.ts';
 import { completeScenario } from './complete_scenario.ts';
@@ -53,6 +57,8 @@ export interface LoadedScenario extends CompleteScenario {
     readonly code: TestedCode;
     /** Whether its file or its address sets `seedPrefix`. */
     readonly hasOwnSeedPrefix?: boolean;
+    /** Whether its address names Go packages. */
+    readonly isGoTest?: boolean;
     /** See `ScenarioFile.parameters`. */
     readonly parameters?: object | undefined;
   };
@@ -95,6 +101,12 @@ export function namesFile(name: string): boolean {
   return /[\\/]/.test(name) || scenarioExtensions.includes(extname(parseTestPath(name).file));
 }
 
+/** Whether an address names a directory, which can only be one of Go packages. */
+function namesDirectory(address: string): boolean {
+  const directory = directoryOfPattern(parseGoAddress(address).pattern);
+  return directory !== address || (existsSync(directory) && statSync(directory).isDirectory());
+}
+
 function loaded(scenario: CompleteScenario, origin: LoadedScenario['origin']): LoadedScenario {
   return withOrigin(scenario, {
     baselines: createBaselineCache(),
@@ -116,8 +128,12 @@ export class ScenarioLoader {
     return this.options.builtIn.some((each) => each.name === name);
   }
 
-  /** Loads a built-in scenario by its name, the default export of a file, or a `simTest` as `FILE[#NAME]`. */
+  /**
+   * Loads a built-in scenario by its name, the default export of a file, a `simTest` as `FILE[#NAME]`, or the
+   * tests of Go packages.
+   */
   load(address: string): LoadedScenario {
+    if (!this.hasBuiltIn(address) && namesDirectory(address)) return this.fromGoPackages(address);
     if (!namesFile(address)) return this.fromBuiltIn(this.builtInNamed(address));
     if (!namesTestFile(address)) return this.fromFile(address, evaluateFile(address));
     const sources = readSources(parseTestPath(address).file);
@@ -181,6 +197,25 @@ export class ScenarioLoader {
       ...(reload && { reload: () => this.extended(reload()) }),
       reference: () => ({ address: scenario.name }),
       code: new TestedCode(thread.cwd()),
+    });
+  }
+
+  private fromGoPackages(address: string): LoadedScenario {
+    const { pattern, goArgs } = parseGoAddress(address);
+    const workload = goPackageTests({ pattern, goArgs });
+    const directory = realpathSync(directoryOfPattern(pattern));
+    const scenario = {
+      ...completeScenario({ workload }, pattern),
+      name: slugOf(basename(directory)),
+      description: 'The tests of Go packages.',
+    };
+    const file = basename(directory) + pattern.slice(directoryOfPattern(pattern).length);
+    return loaded(scenario, {
+      source: { file: formatGoAddress({ pattern: file, goArgs }) },
+      address,
+      isGoTest: true,
+      reference: () => ({ address }),
+      code: new TestedCode(directory, { scenario, sources: [] }),
     });
   }
 

@@ -1,6 +1,7 @@
 /** The shell commands that reproduce a run. */
 import { shellQuote } from '../../core/host/printing.ts';
 import { checkoutOf, type RunInfo } from '../trace/run_info.ts';
+import { parseGoAddress } from '../base/go_address.ts';
 import { durationText } from '../base/format_values.ts';
 import type { CrashPointLabel } from '../search/crash_points.ts';
 import type { ScenarioSizes } from '../run/scenario/layout.ts';
@@ -29,7 +30,8 @@ export function reproduceCommand(
   paths: CommandPaths = {},
 ): string {
   const { members, clients, durationMs, bugs, etcd, imported } = run.options;
-  const words = [`npx detcd ${commandWithSeed(run, paths)}`];
+  const { pattern, goArgs } = parseGoAddress(paths.scenario ?? run.scenario);
+  const words = [`npx detcd ${commandWithSeed(run, { ...paths, scenario: pattern })}`];
   // An import has one member for each directory.
   if (!imported && members !== defaults.members) words.push(`--members ${members}`);
   if (clients > 0 && clients !== defaults.clients) words.push(`--clients ${clients}`);
@@ -37,6 +39,7 @@ export function reproduceCommand(
   if (bugs.length > 0) words.push(`--bug ${shellQuote(bugs.join(','))}`);
   if (etcd !== undefined) words.push(`--etcd ${shellQuote(etcd)}`);
   if (paths.knownFailures !== undefined) words.push(`--known-failures ${shellQuote(paths.knownFailures)}`);
+  if (goArgs.length > 0) words.push('--', ...goArgs.map(shellQuote));
   return words.join(' ');
 }
 

@@ -21,6 +21,8 @@ import type { ClusterRestore, RunInfo } from '../trace/run_info.ts';
 import { countFaults, faultRows, formatMetric, metricLabel } from '../trace/service_text.ts';
 import { type FailureSummary, summaryOf } from '../trace/summary.ts';
 import type { CheckResult, ViolationDetail } from '../trace/violation.ts';
+import { isSuiteRun } from '../trace/activity.ts';
+import { countTests, suiteLines } from './suite_text.ts';
 import { stepLines } from './explanation_text.ts';
 import { alignColumns, formatRow, formatStatement, hanging, plural, wrappedRow } from './format.ts';
 import { abridge, runNoteLines, serviceLines } from './verdict.ts';
@@ -39,16 +41,29 @@ export function formatSummary(info: RunInfo, verbose = false): SummaryText {
   const { outcome, failure } = summaryOf(info);
   const notes = [...failureObstacleLines(info), ...runNoteLines(info, verbose)];
   const restores = (info.summary.restores ?? []).flatMap((restore) => restoreRows(restore, verbose));
-  if (failure !== undefined)
+  const isSuite = isSuiteRun(info.activity);
+  if (failure !== undefined && (!isSuite || info.explanation !== undefined))
     return {
       sentence: failureSentence(failure),
-      body: [...failureLines(failure, info, verbose), ...restores, ...indented(notes)],
+      body: [
+        ...failureLines(isSuite ? { ...failure, others: [] } : failure, info, verbose),
+        ...(isSuite ? [formatRow('tests', countTests(info)), ...suiteLines(info, failure.others)] : []),
+        ...restores,
+        ...indented(notes),
+      ],
     };
   const [first, ...others] = checksWith(info, 'unknown', 'violated').map(
     ({ id, detail }) => `${detail?.message ?? 'a check could not decide'} (${id})`,
   );
   // Some reasons are also notes.
   const isNew = (line: string): boolean => first === undefined || !first.includes(line.replace(/^.*?: /, ''));
+  if (isSuite) {
+    const reasons = [first ?? [], others].flat();
+    return {
+      sentence: countTests(info),
+      body: [...indented(reasons), ...suiteLines(info, info.verdict.violations), ...indented(notes.filter(isNew))],
+    };
+  }
   return {
     sentence: outcome === 'passed' ? passSentence(info) : (first ?? 'a check could not decide'),
     body: [...indented(others), ...figureLines(info), ...restores, ...indented(notes.filter(isNew))],

@@ -2,7 +2,7 @@
 import { printable } from '../../core/base/bytes.ts';
 import { grouped } from '../base/format_values.ts';
 import { groupBy } from '../base/group_by.ts';
-import type { Exercised } from '../trace/activity.ts';
+import { type Exercised, isSuiteRun } from '../trace/activity.ts';
 import { factsOf, type Note, notesOf, type RunName, type VerdictNotes } from '../trace/notes.ts';
 import type { Outcome, Reason } from '../trace/outcome.ts';
 import { type RunInfo, type ServiceSummary, type Verdict, verdictNameOf } from '../trace/run_info.ts';
@@ -55,7 +55,8 @@ export const kindsOfFailure: readonly Note['kind'][] = ['warning', 'stale', 'lef
 /** Formats the notes of a single run, whose summary states its checks, operations and obstacles itself. */
 export function runNoteLines(info: RunInfo, verbose = false): string[] {
   const { checks: _checks, service: _service, ...facts } = factsOf(info);
-  const all = notesOf({ ...facts, warnings: warningsBesidesObstacles(info) });
+  const { tests, ...own } = notesOf({ ...facts, warnings: warningsBesidesObstacles(info) });
+  const all = { ...own, ...(tests && (verbose || !isSuiteRun(info.activity)) && { tests }) };
   if (verbose || info.verdict.violations.length === 0) return noteLines(all, verbose);
   const notes = all.notes.filter(({ kind }) => kindsOfFailure.includes(kind));
   return noteLines({ runs: 1, notes, knownFailures: all.knownFailures.filter(({ runs }) => runs > 0) });

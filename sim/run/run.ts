@@ -126,6 +126,8 @@ export interface RunRequest extends RunParameters {
   readonly draftRecoveryMs?: number;
   /** The console to which the scenario's own code prints (default: none). It does not change the run. */
   readonly console?: object | undefined;
+  /** Gets the lines that `go test` would print (default: none). It does not change the run. */
+  readonly onTestOutput?: ((line: string) => void) | undefined;
 }
 
 /** Runs a scenario to its end. `onProgress` is called now and then with the virtual time. */
@@ -148,7 +150,9 @@ export function openRun(request: RunRequest): Run {
   const { scenario, faultSchedule, failure, capture, console } = request;
   const baselineFor = (user?: World): Baseline | undefined => baselineOf(request, user);
   // The baseline comes first, because it may reset the variables of the scenario's closures.
-  const hasFaults = faultSchedule === undefined ? injectsFaults(scenario) : faultSchedule.length > 0;
+  // The stalls of tests are no faults.
+  const hasFaults =
+    faultSchedule?.some((each) => each.kind !== 'preempt' || each.decays !== true) ?? injectsFaults(scenario);
   const baseline = hasFaults ? baselineFor() : undefined;
   if (baseline?.passed !== false || faultSchedule !== undefined) return startRun(request, baselineFor);
   const shown = { failure: failure ?? baseline.failure, console, ...(capture && { capture }) };
@@ -319,7 +323,9 @@ export class Run {
       this.services.find(({ providesClients }) => providesClients)?.instance.clients ??
       new ScriptClients(world, primary.members, scenario.consistency === 'sequential');
     const settings = { durationMs: scenario.durationMs, injectsFaults: injectsFaults(scenario) };
-    const context = { world, recovery: this.recovery, settings, baseline: () => this.baseline };
+    const { seed, onTestOutput } = request;
+    const { recovery } = this;
+    const context = { world, seed, recovery, settings, onTestOutput, baseline: () => this.baseline };
     const program = typeof scenario.workload === 'object' ? scenario.workload.create(context) : undefined;
     this.program = program;
     this.phases = new WorkloadPhases(world, this.clients, {
@@ -916,6 +922,7 @@ export class Run {
     } = this;
     const warnings = warningsOf(world);
     const unscriptedOperations = [...(this.clients.unscriptedOperations ?? []), ...this.phases.operations];
+    const testStalls = world.testStalls.summarize();
     const info: RunInfo = {
       build: version,
       scenario: scenario.name,
@@ -951,12 +958,14 @@ export class Run {
       ...(world.errors.size > 0 && { errors: [...world.errors.values()] }),
       ...(world.obstacles.size > 0 && { obstacles: [...world.obstacles.values()] }),
       ...(world.stalledLines.size > 0 && { stalledLines: [...world.stalledLines] }),
+      ...(testStalls && { testStalls }),
       digest: world.trace.digestText,
     };
     const [file, { faults }] = [{ trace: world.trace, info }, this.injector];
     const figures = measureRun(file, faultGroupsOf(file, faults), faults, {
       faultsEndNs: world.faultsEndNs,
-      selectWorkload: (events) => this.objectives.workloadEvents(events),
+      selectWorkload: (events) =>
+        this.objectives.workloadEvents(this.program?.isSuite === true ? { ...events, attempts: [] } : events),
     });
     return { ...info, summary: { ...info.summary, ...figures } };
   }

@@ -89,7 +89,9 @@ export function findViolation({ verdict }: Pick<Outcome, 'verdict'>, target: str
   const found = violations.find((violation) => violationKey(violation) === target);
   if (found === undefined) return undefined;
   // Without a source line, it is enough that a replay of the shrunk run would select this violation.
-  const selector = found.location === undefined ? selectorOf(found) : { id: found.id };
+  const { id, location, cause = {} } = found;
+  // The tests of a suite fail independently.
+  const selector = location === undefined || 'test' in cause ? selectorOf(found) : { id };
   return found === selectFailure(violations, selector) ? found : undefined;
 }
 

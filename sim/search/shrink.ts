@@ -48,6 +48,8 @@ import {
   type SearchOptions,
   withOperations,
 } from './candidates.ts';
+import { isSuiteRun } from '../trace/activity.ts';
+import { shrinkTestStalls } from './shrink_stalls.ts';
 import { mayDependOnOutcomes } from './outcomes.ts';
 import { type Replay, Replays, type RunCase } from './replays.ts';
 import { isForbiddenLine, isSameBehaviour, mayBeLackOfProgress } from './recovery.ts';
@@ -138,7 +140,8 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   const search = new Search(replays, failureToKeep(request, original), options);
   options.onStart?.(search.best);
   const before = search.current;
-  const { didConverge, kept } = shrinkWithDrafts(search, request);
+  const isSuite = isSuiteRun(original.info.activity);
+  const { didConverge, kept } = isSuite ? shrinkSuite(search) : shrinkWithDrafts(search, request);
   const areFaultsMinimal = confirmFaults(search, request, kept);
   checkDeterminism(search, options);
   const { best, current: after, violation, tried, accepted } = search;
@@ -177,6 +180,14 @@ function partsToKeep({ violation, file, current }: Search, { scenario }: RunRequ
   // A shorter run would leave the system less time to recover.
   if (mayBeLackOfProgress(violation, scenario, faultPhaseEndMs(current))) kept.push('time');
   return kept;
+}
+
+/** A suite runs to its end whatever its duration, and has no operations to remove. Only its stalls can go. */
+function shrinkSuite(search: Search): PassesResult {
+  search.spendOn('removingFaults');
+  search.pass = 'stalls';
+  if (!search.attempt({ ...search.current, faultSchedule: [] })) shrinkTestStalls(search);
+  return { didConverge: !search.isOutOfBudget, kept: [] };
 }
 
 /** The recovery time of a draft whose violation does not need more. */
@@ -296,6 +307,10 @@ function failureToKeep({ failure }: RunRequest, { info }: RunFile): Violation {
   const violation = selectFailure(violations, failure);
   if (violation !== undefined) return violation;
   const names = [...new Set(violations.map((each) => each.id))].join(', ');
+  if (failure?.template === undefined && failure?.cause?.['test'] !== undefined)
+    throw new ShrinkError(
+      `the test ${failure.cause['test']} does not fail in the run; these do: ${violations.flatMap(({ cause }) => cause?.['test'] ?? []).join(', ')}`,
+    );
   throw new ShrinkError(
     failure?.template === undefined
       ? `the run has no violation of "${failure?.id}"; it has: ${names}`

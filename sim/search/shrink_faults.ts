@@ -413,7 +413,7 @@ export function simplifyFaults(search: Search, registry: FaultRegistry, selects:
 }
 
 /** Tries another fault at the time and trigger of the one at `index`. Returns whether that is accepted. */
-function attemptReplacement(search: Search, index: number, action: FaultAction): boolean {
+export function attemptReplacement(search: Search, index: number, action: FaultAction): boolean {
   const faultSchedule = search.current.faultSchedule.map((each, i): ScheduledFault =>
     i === index ? { ...action, atNs: each.atNs, ...(each.trigger && { trigger: each.trigger }) } : each,
   );

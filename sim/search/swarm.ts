@@ -5,7 +5,7 @@
  */
 import { assert } from '../../core/base/assert.ts';
 import { compareStrings } from '../../core/base/bytes.ts';
-import type { Activity } from '../trace/activity.ts';
+import { type Activity, isSuiteRun } from '../trace/activity.ts';
 import { headlineOf } from '../trace/headline.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { Fingerprint } from '../trace/fingerprint.ts';
@@ -268,9 +268,9 @@ function sortedRecord(counts: ReadonlyMap<string, number>): Record<string, numbe
 }
 
 /** Returns the first few reasons why a run did not pass: its violations, or else its undecided checks. */
-function failuresOf({ scenario, verdict }: RunInfo): Failure[] {
+function failuresOf({ scenario, verdict, activity }: RunInfo): Failure[] {
   if (verdict.violations.length > 0)
-    return verdict.violations.slice(0, failuresMax).map((each) => {
+    return verdict.violations.slice(0, isSuiteRun(activity) ? Infinity : failuresMax).map((each) => {
       // The pattern lets the user list this violation as a known failure.
       const pattern = patternOf(each);
       const headline = headlineOf(each, verdict.violations);
@@ -511,12 +511,14 @@ export function tallyGoals(runs: readonly SwarmResult[]): GoalTally[] {
   });
 }
 
-/** Groups failed runs by signature, largest group first. */
+/** Groups failed runs by signature, largest group first. The run of a suite is in the group of each failure. */
 export function groupFailures(runs: readonly SwarmResult[]): FailureGroup[] {
-  const failed = runs.filter(({ failures }) => failures.length > 0);
-  const bySignature = groupBy(failed, ({ failures }) => (failures[0] as Failure).signature);
-  return [...bySignature]
-    .map(([signature, own]) => ({ signature, example: own[0]?.failures[0] as Failure, runs: own }))
+  const failed = runs.flatMap((run) => {
+    const counted = isSuiteRun(run.activity) ? run.failures : run.failures.slice(0, 1);
+    return [...groupBy(counted, ({ signature }) => signature).values()].map((failures) => ({ ...run, failures }));
+  });
+  return [...groupBy(failed, ({ failures }) => failures[0].signature)]
+    .map(([signature, own]) => ({ signature, example: own[0].failures[0], runs: own }))
     .sort((a, b) => b.runs.length - a.runs.length || compareStrings(a.signature, b.signature));
 }
 

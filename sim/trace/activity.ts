@@ -40,6 +40,11 @@ export interface Activity {
   readonly tests?: readonly TestFileActivity[];
 }
 
+/** Whether a run executed a project's tests once, without faults. Their results are then its subject. */
+export function isSuiteRun(activity: Activity | undefined): boolean {
+  return activity?.tests !== undefined && !activity.expectsFaults;
+}
+
 /** The use that a run made of one test file. */
 export interface TestFileActivity {
   readonly file: string;
@@ -55,6 +60,10 @@ export interface TestOutcomes {
   readonly name: string;
   readonly passed: number;
   readonly failed: number;
+  /** Absent instead of 0, like `unfinished`. */
+  readonly skipped?: number;
+  /** It was given up when it had used its budget of events. */
+  readonly unfinished?: number;
   /** The summary of its failure before the first fault, if it had one. */
   readonly failure?: string;
 }

@@ -4,7 +4,7 @@
  */
 import { groupBy } from '../base/group_by.ts';
 import { type StructuredMessage, templateKey, verbatim } from '../base/message.ts';
-import { type Exercised, sumExercised, type TestFileActivity } from './activity.ts';
+import { type Exercised, isSuiteRun, sumExercised, type TestFileActivity } from './activity.ts';
 import { type KnownFailureCount, sumKnownFailures, type WithKnownFailures } from './known_failure.ts';
 import type { LongestOutage, RunInfo, RunSummary, RunWarning, ServiceSummary } from './run_info.ts';
 import type { CheckResult } from './violation.ts';
@@ -113,7 +113,7 @@ export function notesOf(run: RunFacts): VerdictNotes {
     runs: 1,
     notes: joinEqual(notes).map((note) => ({ ...note, runs: 1 })),
     knownFailures,
-    ...(run.activity?.exercised && { exercised: run.activity.exercised }),
+    ...(run.activity?.exercised && !isSuiteRun(run.activity) && { exercised: run.activity.exercised }),
     ...sumTests((run.activity?.tests ?? []).map(totalsOf)),
     ...sumServices(service ? [{ ...service, longestOutage: outage && { ...outage, scenario, seed } }] : []),
   };

@@ -4,6 +4,7 @@
  * Validate a header from a file with `parseRunInfo`. A replay allocates memory according to the numbers in
  * the header, such as the number of machines.
  */
+import type { TestStalls } from '../world/preemption.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { LinkParameters } from '../world/network.ts';
 import type { Activity } from './activity.ts';
@@ -144,6 +145,8 @@ export interface RunInfo {
    * The source lines at which `preempt` faults stalled a goroutine, as `file:line`. Absent if there are none.
    */
   readonly stalledLines?: readonly string[];
+  /** The stalls of Go tests. Absent if there are none. */
+  readonly testStalls?: TestStalls;
   /**
    * The explanation of the run's failure. Absent if it passed, or if it was saved without being explained.
    */

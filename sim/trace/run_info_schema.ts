@@ -119,6 +119,8 @@ export const activitySchema = z.object({
             name: text,
             passed: count,
             failed: count,
+            skipped: count.optional(),
+            unfinished: count.optional(),
             failure: text.optional(),
           }),
         ),
@@ -359,6 +361,14 @@ const runInfo = z.object({
   listeners: z.optional(arrayOf(z.object({ machine: text, port: integer, isLocal: z.boolean() }))),
   strategies: z.optional(arrayOf(text)),
   stalledLines: z.optional(arrayOf(text)),
+  testStalls: z.optional(
+    z.object({
+      count,
+      totalNs: count,
+      longestNs: count,
+      list: z.optional(arrayOf(z.object({ test: text, line: text, visit: count, stallNs: count }))),
+    }),
+  ),
   warnings: z.optional(arrayOf(warningSchema)),
   errors: errorsSchema.optional(),
   obstacles: z.optional(

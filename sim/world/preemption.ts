@@ -5,6 +5,10 @@
  *
  * Each source line draws from a random stream of its own. So when the shrinker takes away other lines or a
  * part of the time, the nth visit to a line still stalls as it did.
+ *
+ * A test passes most of its lines once or twice, and a few of them a million times. No fixed rate suits both.
+ * With `decays`, the nth visit stalls with a probability of 1 / (n + 1), so the stalls at a line grow only
+ * with the logarithm of its visits. Each test counts from 1 again.
  */
 import { getOrInsert } from '../../core/base/maps.ts';
 import { RandomStream } from './random.ts';
@@ -23,6 +27,21 @@ export interface PreemptionSettings {
   readonly lines?: readonly string[];
   /** Only one line in this many stalls, chosen by `seed` (default 1). */
   readonly oneLineIn?: number;
+  /** Whether the nth visit to a line in a test stalls only one time in `oneIn` * (n + 1) (default false). */
+  readonly decays?: boolean;
+  /** With `decays`: the only stalls, instead of random ones. */
+  readonly stalls?: readonly Stall[];
+}
+
+/** One stall of a fault with `decays`. */
+export interface Stall {
+  /** The last test that had started, or ''. A repetition has a suffix, as in `TestAdd#2`. */
+  readonly test: string;
+  /** `file:line`. */
+  readonly line: string;
+  /** Counts the visits to the line since the start of that test, from 1. */
+  readonly visit: number;
+  readonly stallNs: number;
 }
 
 /** Whether a fault with these settings can stall a thread at a line. */
@@ -46,6 +65,14 @@ export function lineIdOf(name: string): number {
   return getOrInsert(lineIds, name, () => lineIds.size);
 }
 
+/** The visits to one line. */
+interface LineState {
+  /** Null if it never stalls at random. */
+  readonly random: RandomStream | null;
+  readonly listed: readonly Stall[];
+  visits: number;
+}
+
 /** One `preempt` fault in effect. */
 export class Preemption {
   readonly settings: PreemptionSettings;
@@ -54,8 +81,10 @@ export class Preemption {
   /** The number of stalls so far. */
   stalls = 0;
   private readonly startNs: number;
-  /** By line id. Null for a line that never stalls. */
-  private readonly streams: (RandomStream | null | undefined)[] = [];
+  /** By line id. */
+  private lines: (LineState | undefined)[] = [];
+  private test = '';
+  private readonly testStarts = new Map<string, number>();
 
   constructor(settings: PreemptionSettings, nowNs: number) {
     this.settings = settings;
@@ -63,20 +92,70 @@ export class Preemption {
     this.endNs = this.startNs + settings.forNs;
   }
 
-  /** Returns how long a thread stalls that reaches `line` now, before `endNs`. It is usually 0. */
-  drawStallNs({ name: line, id }: PreemptionLine, nowNs: number): number {
-    const { seed, oneIn, stallNs } = this.settings;
+  onTestStart(name: string): void {
+    if (this.settings.decays !== true) return;
+    const starts = (this.testStarts.get(name) ?? 0) + 1;
+    this.testStarts.set(name, starts);
+    this.test = starts === 1 ? name : `${name}#${starts}`;
+    this.lines = [];
+  }
+
+  /** Returns the stall of a thread that reaches `line` now, before `endNs`. It is usually null. */
+  drawStall({ name: line, id }: PreemptionLine, nowNs: number): Stall | null {
     // V8 turns an array with large gaps into a hash table.
-    while (this.streams.length <= id) this.streams.push(undefined);
-    let random = this.streams[id];
-    if (random === undefined) {
-      random = stallsAt(this.settings, line) ? new RandomStream(`preempt/${seed}/${line}`) : null;
-      this.streams[id] = random;
-    }
-    if (random === null || !random.chance(1, oneIn)) return 0;
-    const ns = random.between(Math.ceil(stallNs / 2), stallNs);
-    if (nowNs < this.startNs) return 0;
+    while (this.lines.length <= id) this.lines.push(undefined);
+    const state = (this.lines[id] ??= this.createState(line));
+    state.visits++;
+    const stallNs = this.drawStallNs(state);
+    if (stallNs === 0 || nowNs < this.startNs) return null;
     this.stalls++;
-    return ns;
+    return { test: this.test, line, visit: state.visits, stallNs };
+  }
+
+  private createState(line: string): LineState {
+    const { settings, test } = this;
+    const isRandom = settings.stalls === undefined && stallsAt(settings, line);
+    return {
+      random: isRandom ? new RandomStream(`preempt/${settings.seed}/${line}${test}`) : null,
+      listed: (settings.stalls ?? []).filter((each) => each.line === line && each.test === test),
+      visits: 0,
+    };
+  }
+
+  private drawStallNs({ random, listed, visits }: LineState): number {
+    if (random === null) return listed.find(({ visit }) => visit === visits)?.stallNs ?? 0;
+    const { oneIn, stallNs, decays = false } = this.settings;
+    if (!random.chance(1, decays ? Math.min(oneIn * (visits + 1), 2 ** 32) : oneIn)) return 0;
+    return random.between(Math.ceil(stallNs / 2), stallNs);
+  }
+}
+
+/** The stalls of a run's tests. */
+export interface TestStalls {
+  readonly count: number;
+  readonly totalNs: number;
+  readonly longestNs: number;
+  /** All of them in order. Absent if there are more than 500. */
+  readonly list?: readonly Stall[];
+}
+
+const listedMax = 500;
+
+/** Adds up the stalls of one run. */
+export class StallLog {
+  private readonly sums = { count: 0, totalNs: 0, longestNs: 0 };
+  private readonly list: Stall[] = [];
+
+  add(stall: Stall): void {
+    const { sums } = this;
+    if (++sums.count <= listedMax) this.list.push(stall);
+    sums.totalNs += stall.stallNs;
+    sums.longestNs = Math.max(sums.longestNs, stall.stallNs);
+  }
+
+  /** Returns undefined if there is none. */
+  summarize(): TestStalls | undefined {
+    const { sums, list } = this;
+    return sums.count === 0 ? undefined : { ...sums, ...(sums.count <= listedMax && { list: [...list] }) };
   }
 }

@@ -280,6 +280,11 @@ export class ProcessHost {
    */
   callObserver: CallObserver | undefined;
   /**
+   * Likewise. If it is set, it gets the calls that are not simulated, which are then no obstacles of the run.
+   * @internal
+   */
+  onUnsupported: ((feature: string) => void) | null = null;
+  /**
    * Runs as a part of each of its callbacks, at the end.
    * @internal
    */

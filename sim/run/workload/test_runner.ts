@@ -14,19 +14,27 @@ export interface TestSuite {
   /** See `Service.prepare`. */
   prepare?(): void;
   /** Returns the strategies that vary the scheduling of its processes. */
-  strategies?(nemesis: Nemesis, injectsFaults: boolean): readonly Strategy[];
+  strategies?(nemesis: Nemesis, context: WorkloadContext): readonly Strategy[];
   /** Prepares one run. */
   createRunner(context: WorkloadContext): TestRunner;
+}
+
+/** A file to execute. */
+export interface FileRequest {
+  readonly file: string;
+  /** The time between its tests, if the runner can wait. */
+  readonly pauseMs: number;
+  /** The tests to leave out, because they have ended in a process that was then cut short (default: none). */
+  readonly finished?: readonly string[];
 }
 
 /** Executes test files in one run. */
 export interface TestRunner {
   /**
    * Runs one file in `host`, which is a new child process of a client, and exits it afterwards. A failure of
-   * the process must go to the listener, and is no violation by itself. If the runner can, it waits for
-   * `pauseMs` between tests.
+   * the process must go to the listener, and is no violation by itself.
    */
-  start(host: ProcessHost, file: string, listener: TestListener, pauseMs: number): void;
+  start(host: ProcessHost, request: FileRequest, listener: TestListener): void;
   /** Describes where the tests of a process wait, just before it is killed because they hang. */
   describeHang?(host: ProcessHost): TestFailure;
   /** Reports the violations that show only at the end of the run. */
@@ -37,6 +45,8 @@ export interface TestRunner {
 /** Receives the progress of one file. Tests may overlap. */
 export interface TestListener {
   onTestStart(name: string): void;
+  /** The test waits for its turn, and then starts again. */
+  onTestPause(name: string): void;
   /** `skipReason` is the test's own explanation of a skip, if it gives one. */
   onTestEnd(name: string, result: 'passed' | 'skipped' | TestFailure, skipReason?: string): void;
   /** Reports a failure outside any test, as in an import or a hook. */
@@ -52,4 +62,8 @@ export interface TestFailure {
   readonly unsupported?: string;
   /** An option of the runner's configuration that was not applied, and so may be the cause. */
   readonly ignoredOption?: string;
+  /** Whether it is only the failure of one of its subtests. */
+  readonly isInherited?: boolean;
+  /** Whether the process ends with it, before the remaining tests. */
+  readonly endsProcess?: boolean;
 }

@@ -63,6 +63,9 @@ export interface WorkloadProgram {
 /** The parts of a run that a workload program uses. */
 export interface WorkloadContext {
   readonly world: World;
+  readonly seed: string;
+  /** See `RunRequest.onTestOutput`. */
+  readonly onTestOutput: ((line: string) => void) | undefined;
   readonly recovery: RecoveryGoals;
   /** The scenario's own settings, whatever the shrinker or a flag has changed in this run. */
   readonly settings: { readonly durationMs: number; readonly injectsFaults: boolean };
@@ -74,6 +77,8 @@ export interface WorkloadContext {
 export interface WorkloadRuntime {
   /** Whether it ends its setup and its final reads in time, and reports their failures (default false). */
   readonly checksOwnPhases?: boolean;
+  /** Whether it executes tests once, without faults. Such a run has no availability (default false). */
+  readonly isSuite?: boolean;
   /**
    * Runs a phase in the host's process, and starts the program first if necessary. Returns a function that
    * tells the program that the phase is over. Both are called from a callback of the host.

@@ -37,6 +37,7 @@ import {
   wakeDelayNs,
 } from '../../world/script.ts';
 import { Scheduler } from '../../world/time.ts';
+import { StallLog } from '../../world/preemption.ts';
 import { Timeouts } from '../../world/timeouts.ts';
 import type { GroupConsensus } from './consensus.ts';
 import { Logs } from './logs.ts';
@@ -262,6 +263,11 @@ export class World implements Topology {
    * @internal
    */
   readonly stalledLines = new Set<string>();
+  /**
+   * See `RunInfo.testStalls`.
+   * @internal
+   */
+  readonly testStalls = new StallLog();
   /** When the fault phase ends. */
   faultsEndNs = Infinity;
   /**

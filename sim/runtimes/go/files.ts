@@ -197,6 +197,10 @@ export class Files {
     if (kernelFolder !== undefined && !this.exists(path)) this.kernel.unsupported(kernelFolder);
     // A resolver with its own name server reads it. Most runs are spared the file.
     if (path === hostsPath && !this.exists(path)) this.kernel.host.files.install(path, Buffer.from(hosts));
+    return this.absolute(path, directory);
+  }
+
+  absolute(path: string, directory: number = At.workingDirectory): string {
     if (path.startsWith('/')) return path;
     const base = (directory | 0) === At.workingDirectory ? this.workingDirectory : this.get(directory).path;
     return `${base}/${path}`;

@@ -1,6 +1,8 @@
 /** The strategies that inject `preempt` faults by default. They run alongside the scenario's nemesis. */
+import { durationMsMax } from '../../../core/limits.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { Strategy } from '../../faults/strategy.ts';
+import type { WorkloadContext } from '../../run/workload/workload_program.ts';
 import type { Script } from '../../world/script.ts';
 
 /**
@@ -32,25 +34,35 @@ function* preemptRepeatedly(nemesis: Nemesis, machine: number): Script {
   }
 }
 
-/** A test may pass a line only a few times. Computing takes no time, so even the shortest stall reorders. */
-const reorderings = [2, 4, 16].map((oneIn) => ({ oneIn, stallMs: 0.05 }));
-/** These also fail a test that waits for a goroutine with a short sleep. */
-const delays = [
-  { oneIn: 4, stallMs: 2 },
-  { oneIn: 3, stallMs: 20 },
-  { oneIn: 16, stallMs: 40 },
-  { oneIn: 100, stallMs: 40 },
+/** Computing takes no time, so even the shortest stall reorders goroutines. */
+const reordering = { oneIn: 1, stallMs: 0.05 };
+/**
+ * The stalls of the seeds from 1 on, which then repeat. They grow, so that a test's first failing seed is
+ * likely to have the mildest stalls that fail it. A large test would time out if all its lines stalled for
+ * long, and a small one would rarely stall if only a few did.
+ */
+const testIntensities = [
+  null,
+  reordering,
+  { oneIn: 1, stallMs: 2 },
+  { oneIn: 100, stallMs: 150 },
+  { oneIn: 10, stallMs: 20 },
+  { oneIn: 1, stallMs: 20 },
+  { oneIn: 10, stallMs: 150 },
+  { oneIn: 1, stallMs: 150 },
 ];
-const hourMs = 3_600_000;
 
 /**
  * Preempts the Go tests on all clients from their start. It has no family, so it also applies without faults.
  * Only then are flaky tests the subject, and stalls may be long.
  */
-export function testPreemptionStrategies(nemesis: Nemesis, injectsFaults: boolean): Strategy[] {
+export function testPreemptionStrategies(nemesis: Nemesis, { seed, settings }: WorkloadContext): Strategy[] {
   function* run(): Script {
-    const intensity = nemesis.random.pick(injectsFaults ? reorderings : [...reorderings, ...delays]);
-    for (const client of nemesis.clientMachines) nemesis.preempt(client, { ...intensity, forMs: hourMs });
+    const rung = testIntensities[(Number(seed) - 1) % testIntensities.length];
+    const own = rung === undefined ? nemesis.random.pick(testIntensities) : rung;
+    const intensity = settings.injectsFaults ? reordering : own;
+    for (const client of nemesis.clientMachines)
+      if (intensity !== null) nemesis.preempt(client, { ...intensity, decays: true, forMs: durationMsMax });
     yield* [];
   }
   return [{ name: 'preemption', isDrawn: true, run }];

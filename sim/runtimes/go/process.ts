@@ -54,11 +54,6 @@ export interface ProcessObserver {
   textToLog(line: string): string;
   /** Receives a line of output, with the functions on the stack of the goroutine that wrote it. */
   onLine(line: string, callers: readonly string[]): void;
-  /** Called for each call that is not simulated. */
-  onUnsupported(feature: string): void;
-  onStall(stallNs: number): void;
-  /** Whether a `preempt` fault applies now. Only `onLine` may turn it on. */
-  readonly mayPreempt: boolean;
 }
 
 /** The way in which a process ends by itself. */
@@ -121,8 +116,7 @@ export class GoProcess implements Process, Kernel {
       memory,
       this.symbols,
       () => this.resume(),
-      (stallNs) => (start.observer ?? this.unsupportedCalls).onStall(stallNs),
-      () => start.observer?.mayPreempt ?? true,
+      (stallNs) => this.unsupportedCalls.onStall(stallNs),
     );
     for (let i = 0; i < 3; i++) descriptors.add(new StandardStream(memory, (line) => this.onLine(line)));
     const files = new Files(this, start.env['PWD'] ?? '/');
@@ -132,7 +126,7 @@ export class GoProcess implements Process, Kernel {
       ...this.processCalls(),
       ...this.descriptorCalls(),
       add_memory: (address: number, bytes: number) => this.mappings.addMemory(address >>> 0, bytes >>> 0),
-      ...socketCalls(this, start.blockedIps, start.onAttempt),
+      ...socketCalls(files, start.blockedIps, start.onAttempt),
       ...udpCalls(this),
       ...start.imports(memory),
     };
@@ -197,8 +191,9 @@ export class GoProcess implements Process, Kernel {
   }
 
   unsupported(feature: string): number {
-    this.start.observer?.onUnsupported(feature);
-    if (!this.start.optionalFeatures.includes(feature))
+    const { onUnsupported } = this.host.root;
+    if (onUnsupported !== null) onUnsupported(feature);
+    else if (!this.start.optionalFeatures.includes(feature))
       this.scheduler.locateCall((site) => this.unsupportedCalls.add(feature, site));
     return Errno.ENOSYS;
   }
@@ -206,7 +201,7 @@ export class GoProcess implements Process, Kernel {
   /** Returns the import through which Go makes Linux's system calls (see overlay/syscall.go). */
   private dispatching(calls: SystemCalls): Imports[string] {
     const { memory } = this;
-    return catchingFileErrors((number: number, frameAt: number) => {
+    const dispatch = catchingFileErrors((number: number, frameAt: number) => {
       const name = this.start.build.systemCallNames.get(number) ?? String(number);
       const call = calls[name];
       if (call === undefined) return this.unsupported(`the system call ${name}`);
@@ -214,6 +209,7 @@ export class GoProcess implements Process, Kernel {
       this.setResult(0);
       return call(...[0, 8, 16, 24, 32, 40].map((offset) => memory.int64(frameAt + offset)));
     });
+    return (...args) => this.scheduler.finishCall(dispatch(...args) as number);
   }
 
   private resume(): void {
@@ -235,7 +231,10 @@ export class GoProcess implements Process, Kernel {
       if (!(error instanceof wasm.RuntimeError || error instanceof RangeError)) throw error;
       const site = this.siteInTrace(error.stack ?? '');
       const location = site && { location: { file: site.file, line: site.line } };
-      if (error.message.includes('call stack size')) {
+      const isTooDeep = error.message.includes('call stack size');
+      const { onUnsupported } = this.host.root;
+      if (isTooDeep && onUnsupported !== null) onUnsupported('a recursion deeper than the stack of V8');
+      else if (isTooDeep) {
         const { world, name: machine } = this.host;
         const message = msg(
           'go/too-deep',
@@ -268,11 +267,14 @@ export class GoProcess implements Process, Kernel {
     const { observer } = this.start;
     if (observer === undefined) return this.log(line);
     this.writtenLines.push(line);
-    this.scheduler.locateCall((_site, sp) => {
-      const callers = this.symbols.activationsOnStack(sp).map(({ name }) => name);
-      for (const each of this.writtenLines.splice(0)) observer.onLine(each, callers);
-    });
+    this.scheduler.locateCall((_site, sp) =>
+      this.passOnLines(this.symbols.activationsOnStack(sp).map(({ name }) => name)),
+    );
     this.log(observer.textToLog(line));
+  }
+
+  private passOnLines(callers: readonly string[]): void {
+    for (const line of this.writtenLines.splice(0)) this.start.observer?.onLine(line, callers);
   }
 
   private log(line: string): void {
@@ -303,6 +305,8 @@ export class GoProcess implements Process, Kernel {
 
   private exit(code: number, crash: GoCrash | null = null): void {
     for (const stream of [1, 2]) this.descriptors.close(stream);
+    // The runtime prints a panic without passing a preemption point.
+    this.passOnLines([]);
     const needsReason = code !== 0 && !this.host.isTerminating && this.start.observer === undefined;
     const isUnsupported = needsReason && this.unsupportedCalls.explain(code, crash);
     this.start.onExit({ code, crash, isUnsupported });

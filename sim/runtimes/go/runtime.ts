@@ -53,8 +53,9 @@ export function releaseGoProcesses(world: World): void {
 }
 
 /** Shows the files of a local program's module at /app. Those that it reads become inputs of the run. */
-export function mountModule(host: ProcessHost, { ownModule }: GoBuild, mounts = new Mounts()): void {
+export function mountModule(host: ProcessHost, { ownModule }: GoBuild): void {
   if (ownModule?.Dir === undefined) return;
+  const mounts = new Mounts();
   mounts.add('/app', ownModule.Dir);
   host.files.mount(mounts.recordedIn(inputsOf(host.world)));
 }

@@ -8,6 +8,8 @@
  * A turn lasts from one pause to the next, and takes no virtual time. So the clocks are set once per turn,
  * and Go asks at preemption points only in a turn that needs it (see shared_state.ts). The seed decides which
  * runnable goroutine is next.
+ *
+ * A system call moves Go's clock ahead of the machine's. Once that lead is large, the caller waits it out.
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { msg } from '../../base/message.ts';
@@ -43,6 +45,10 @@ const pointsPerSlice = 100_000;
 const sliceNsMin = nsPerMs;
 const sliceNsMax = 128 * nsPerMs;
 
+/** The least time that Linux needs for a call on a file. */
+const systemCallNs = 2000;
+const leadNsMax = 500_000;
+
 /** The scheduler and the clocks of one process. */
 export class GoScheduler {
   private readonly host: ProcessHost;
@@ -51,7 +57,6 @@ export class GoScheduler {
   /** Continues the process until it pauses again. */
   private readonly runTurn: () => void;
   private readonly onStall: (stallNs: number) => void;
-  private readonly mayPreempt: () => boolean;
   private readonly lateness: RandomStream;
   /** The queue of events that `poll` has yet to return. */
   private readonly events: number[] = [];
@@ -85,14 +90,12 @@ export class GoScheduler {
     symbols: Symbols,
     runTurn: () => void,
     onStall: (stallNs: number) => void,
-    mayPreempt: () => boolean,
   ) {
     this.host = host;
     this.memory = memory;
     this.symbols = symbols;
     this.runTurn = runTurn;
     this.onStall = onStall;
-    this.mayPreempt = mayPreempt;
     host.machine.isPreemptible = true;
     this.nextEvent = host.world.trace.length;
     this.lateness = host.forkRandom().fork('timers');
@@ -122,8 +125,7 @@ export class GoScheduler {
   }
 
   private updateQuietPoints(): void {
-    const mayStall = this.preemption !== null && this.mayPreempt();
-    const needsPoints = mayStall || this.goroutines !== null || this.onNextPoint !== null;
+    const needsPoints = this.preemption !== null || this.goroutines !== null || this.onNextPoint !== null;
     this.shared.setQuietPoints(needsPoints ? 0 : pointsPerSlice);
   }
 
@@ -135,6 +137,13 @@ export class GoScheduler {
       this.deliver(operation.goroutine);
     });
     return pending;
+  }
+
+  /** Charges the time of a system call whose result is `errno`. The call must return what this returns. */
+  finishCall(errno: number): number {
+    const leadNs = (this.shared.clockNs += systemCallNs) - this.host.nowNs();
+    if (errno !== 0 || leadNs < leadNsMax) return errno;
+    return this.block((finish) => this.host.post(() => finish(0), Math.min(leadNs, 2 * leadNsMax)));
   }
 
   /** See `Kernel.notify`. */
@@ -301,13 +310,15 @@ export class GoScheduler {
     const { world, machine } = this.host;
     const { preemption } = this;
     const { nowNs } = world.scheduler;
-    if (preemption === null || !this.mayPreempt()) return 0;
-    const stallNs = site === null ? 0 : preemption.drawStallNs(site, nowNs);
-    if (site === null || stallNs === 0) return 0;
-    const line = site.name;
+    if (preemption === null || site === null) return 0;
+    const stall = preemption.drawStall(site, nowNs);
+    if (stall === null) return 0;
+    const { line, stallNs } = stall;
+    const { lines, stalls, decays } = preemption.settings;
     world.stalledLines.add(line);
-    // Without `lines` there can be thousands.
-    if (preemption.settings.lines !== undefined && world.recorder !== null) {
+    if (decays === true) world.testStalls.add(stall);
+    // Without a list there can be thousands.
+    if ((lines ?? stalls) !== undefined && world.recorder !== null) {
       const time = formatShortDuration(stallNs);
       world.recorder.addStall(
         machine,

@@ -8,6 +8,7 @@ import { isLoopback, isWildcard, type SocketAddress } from '../../world/ports.ts
 import type { TcpListener } from '../../world/tcp.ts';
 import { defaultKeepAlive, type TcpSocket } from '../../world/tcp_socket.ts';
 import { destinationIp, formatAddress, isOwnIp, parseAddress } from './addresses.ts';
+import { catchingFileErrors, type Files } from './files.ts';
 import { type Descriptor, FileTypes, type Kernel } from './kernel.ts';
 import { DatagramSocket } from './udp.ts';
 import { Errno, type Imports } from './wasm.ts';
@@ -24,6 +25,11 @@ const Option = {
 /** IP_ADD_MEMBERSHIP, IPV6_JOIN_GROUP and MCAST_JOIN_GROUP. Package net joins groups without them. */
 const membershipOptions = ['0/35', '0/42', '41/20', '41/42'];
 const Shutdown = { read: 1, write: 2 } as const;
+/** The size of `sun_path`, with its final null byte. */
+const unixPathBytes = 108;
+
+/** A Unix socket in the abstract namespace has no file (unix(7)). */
+const isAbstract = (name: string): boolean => /^(?:[@\0]|$)/.test(name);
 
 /** A socket that is new, listening or connected. */
 class Socket implements Descriptor {
@@ -37,6 +43,8 @@ class Socket implements Descriptor {
   /** The connections that wait for `accept`. */
   readonly backlog: TcpSocket[] = [];
   isReadShut = false;
+  /** The name with which a Unix listener was bound. Linux reports that, and not its real path. */
+  unixName: string | undefined;
   /** The bytes that `peek` has taken from the connection. */
   private peeked = Buffer.alloc(0);
   private readonly kernel: Kernel;
@@ -117,10 +125,11 @@ class Socket implements Descriptor {
 
 /** Creates the calls. `onAttempt` learns of each connection, and of each name that does not exist. */
 export function socketCalls(
-  kernel: Kernel,
+  files: Files,
   blockedIps: readonly string[],
   onAttempt: (attempt: ConnectionAttempt) => void,
 ): Imports {
+  const { kernel } = files;
   const { host, memory, descriptors } = kernel;
   const { world } = host;
   const machine = host.machine.number;
@@ -141,6 +150,9 @@ export function socketCalls(
   /** By address: the names that lookups have resolved to it. Go connects by address alone. */
   const namesByIp = new Map<string, Set<string>>();
 
+  /** By port: the last Unix socket that listened on it. */
+  const unixListeners = new Map<string, Socket>();
+
   function listen(socket: Socket, address: SocketAddress): number {
     const accept = (connection: TcpSocket): void => {
       socket.backlog.push(connection);
@@ -151,6 +163,34 @@ export function socketCalls(
     if (listener === null) return Errno.EADDRINUSE;
     socket.listener = { ...listener, address: { ...address, port: listener.port } };
     return 0;
+  }
+
+  /** Returns the port of a Unix socket. Unless its name is abstract, that is the real path of its file. */
+  function unixPortOf(name: string): string {
+    if (isAbstract(name)) return `\0${name.slice(1)}`;
+    return host.files.realpath(files.absolute(name));
+  }
+
+  /** The world's filesystem has no socket type, so an empty file takes the name. Go removes it on `Close`. */
+  function listenUnix(socket: Socket, name: string): number {
+    if (Buffer.byteLength(name) >= unixPathBytes) return Errno.EINVAL;
+    if (!isAbstract(name)) {
+      const path = files.absolute(name);
+      if (host.files.peek(path) !== null) return Errno.EADDRINUSE;
+      host.files.close(host.files.open(path, { write: true, create: true, mode: 0o777 & ~files.umask }));
+    }
+    const port = unixPortOf(name);
+    // A listener whose file was removed can no longer be reached, and its name is free.
+    if (!isAbstract(name)) unixListeners.get(port)?.listener?.close();
+    unixListeners.set(port, socket);
+    socket.unixName = name;
+    return listen(socket, { machine, port });
+  }
+
+  function connectUnix(socket: Socket, name: string): number {
+    if (Buffer.byteLength(name) >= unixPathBytes) return Errno.EINVAL;
+    socket.attach(host.tcp.connect({ machine, port: unixPortOf(name) }));
+    return Errno.EINPROGRESS;
   }
 
   function connectTcp(socket: Socket, from: string, to: string): number {
@@ -176,7 +216,7 @@ export function socketCalls(
       host.descriptors.admits() ? new Socket(kernel, memory.text(at, length)).number : -Errno.EMFILE,
     listen: onSocket((socket, at: number, length: number) => {
       const text = memory.text(at, length);
-      if (socket.network === 'unix') return listen(socket, { machine, port: text });
+      if (socket.network === 'unix') return catchingFileErrors(() => listenUnix(socket, text))() as number;
       const { ip, port } = parseAddress(text);
       if (ip !== '' && !isOwnIp(host, ip)) return Errno.EADDRNOTAVAIL;
       // For any wildcard, Go listens on both protocols unless the network is `tcp4`.
@@ -186,8 +226,7 @@ export function socketCalls(
     connect: onSocket((socket, fromAt: number, fromLength: number, toAt: number, toLength: number) => {
       const to = memory.text(toAt, toLength);
       if (socket.network !== 'unix') return connectTcp(socket, memory.text(fromAt, fromLength), to);
-      socket.attach(host.tcp.connect({ machine, port: to }));
-      return Errno.EINPROGRESS;
+      return catchingFileErrors(() => connectUnix(socket, to))() as number;
     }),
     connect_result: onSocket(({ connection }) => {
       if (connection === null) return Errno.ENOTCONN;
@@ -213,7 +252,9 @@ export function socketCalls(
     }),
     socket_address: onAnySocket(({ local, remote }, isRemote: number, into: number, room: number) => {
       const address = isRemote === 0 ? local : remote;
-      return address === undefined ? 0 : memory.setText(into, room, formatAddress(address));
+      if (address === undefined) return 0;
+      const text = formatAddress(address);
+      return memory.setText(into, room, unixListeners.get(text)?.unixName ?? text);
     }),
     set_socket_option: onAnySocket((socket, level: number, option: number, value: number) => {
       const name = `${level}/${option}`;

@@ -9,7 +9,6 @@
  * The text does not tell `t.Error` from `t.Log`, or a failed test from one that is about to panic. The stack
  * of the writing goroutine does.
  */
-import { nsPerMs } from '../../../core/limits.ts';
 import { noFailure, type ProcessHost } from '../../run/machines/process.ts';
 import type { TestFailure, TestListener } from '../../run/workload/test_runner.ts';
 import type { SourceLine } from '../../trace/violation.ts';
@@ -18,6 +17,7 @@ import type { GoCrash } from './output.ts';
 import type { ProcessObserver } from './process.ts';
 import { describeCrash } from './runtime.ts';
 import { withoutVersion } from './symbols.ts';
+import type { TestOutput } from './test_output.ts';
 
 /** A test or a subtest that has started and not ended. */
 interface OpenTest {
@@ -30,7 +30,6 @@ interface OpenTest {
   isPaused: boolean;
   /** The failure of its first subtest that failed. */
   inherited?: TestFailure;
-  unsupported?: string;
   /** The first line of `t.Skip`. */
   skipReason?: string | undefined;
 }
@@ -39,13 +38,12 @@ const frameMarker = '\x16';
 /** Matches the file, the line number and the text of a test's message. */
 const locatedLine = /^ +(\S+):(\d+): (.*)/;
 const linesMax = 20;
-/** Without a limit, the stalls in a hot loop would add up and exceed any timeout that the test sets. */
-const stallNsPerTest = 50 * nsPerMs;
 
 /** Reports the tests of one process to a listener. */
 export class TestProcess implements ProcessObserver {
   private readonly host: ProcessHost;
   private readonly listener: TestListener;
+  private readonly output: TestOutput | undefined;
   private readonly open = new Map<string, OpenTest>();
   /** Collects what happens outside any test, as in `TestMain`. */
   private readonly outside = openTest('');
@@ -54,10 +52,10 @@ export class TestProcess implements ProcessObserver {
   private panicking: OpenTest | undefined;
   /** Whether `testing` has printed the last line of a run in which a test failed. */
   private hasEndedWithFailure = false;
-  private stalledNs = 0;
 
-  constructor(host: ProcessHost, listener: TestListener) {
+  constructor(host: ProcessHost, listener: TestListener, output: TestOutput | undefined) {
     this.host = host;
+    this.output = output;
     this.listener = listener;
   }
 
@@ -69,24 +67,14 @@ export class TestProcess implements ProcessObserver {
     // A frame may follow output that lacks a line break.
     const [text = '', frame] = line.split(frameMarker);
     const { errors, output } = this.current;
+    const isLogged = callers.some((name) => name.startsWith('testing.(*common).'));
+    if (text !== '' || frame === undefined) this.output?.addText(text, isLogged ? this.current.name : '');
     if (callers.some((name) => /^testing\.\(\*common\)\.(?:Error|Fatal)f?$/.test(name))) {
       if (text !== '' && errors.length < linesMax) errors.push(text);
     } else if (text !== '' && output.push(text) > linesMax) output.shift();
     if (callers.some((name) => /^testing\.\(\*common\)\.Skipf?$/.test(name)))
       this.current.skipReason ??= locatedLine.exec(text)?.[3];
     if (frame !== undefined) this.onFrame(frame, endsInPanic(callers));
-  }
-
-  onUnsupported(feature: string): void {
-    this.current.unsupported ??= feature;
-  }
-
-  onStall(stallNs: number): void {
-    this.stalledNs += stallNs;
-  }
-
-  get mayPreempt(): boolean {
-    return this.stalledNs < stallNsPerTest;
   }
 
   /** Reports an exit that the tests' verdicts do not explain. */
@@ -96,39 +84,42 @@ export class TestProcess implements ProcessObserver {
     const innermost = running.filter((test) => !running.some((each) => isSubtestOf(test, each)));
     const culprit = this.panicking ?? (innermost.length === 1 ? innermost[0] : undefined);
     const test = culprit ?? this.outside;
-    const failure = withHint(
-      test,
-      crash === null ? { lines: [`exit status ${code}`, ...test.output] } : this.describeCrash(crash),
-    );
+    const reason =
+      crash === null ? { lines: [`exit status ${code}`, ...test.output] } : this.describeCrash(crash);
+    const failure = { ...reason, endsProcess: running.length > 0 || this.panicking !== undefined };
     // A test's own panic only fails that test, as when it has ignored an error.
-    if (crash !== null && crash.isMain !== true && this.panicking === undefined && !isHang(crash)) {
+    const isCrash = crash !== null && crash.isMain !== true && this.panicking === undefined && !isHang(crash);
+    // Before the first fault, the failed test is a violation.
+    if (isCrash && this.host.world.hasHadFault) {
       const { message, context } = describeCrash(this.host.root, crash);
       this.host.world.report(noFailure, message, context);
     }
-    if (culprit === undefined) return this.listener.onFileFailure(failure);
-    this.listener.onTestEnd(culprit.name, failure);
-    // If that test is a known failure, the report must still say that it takes others with it.
-    this.listener.onFileFailure({
-      lines: [`${culprit.name} ends the process, so no later test runs: add it to -skip in \`goArgs\``],
-    });
+    // Nothing tells which of several parallel tests has ended the process.
+    const culprits = culprit === undefined ? innermost : [culprit];
+    if (culprits.length === 0) this.listener.onFileFailure(failure);
+    for (const each of culprits) this.end(each, failure);
+    for (const parent of [...this.open.values()].toReversed())
+      if (parent.inherited !== undefined) this.end(parent, failureOf(parent));
   }
 
   private onFrame(frame: string, isPanicking: boolean): void {
     const [, action, name = ''] = /^\s*(?:===|---) (\w+):? +(\S*)/.exec(frame) ?? [];
     this.hasEndedWithFailure ||= frame === 'FAIL';
+    this.output?.addFrame(frame, action, name);
     if (action === 'RUN') {
       this.open.set(name, openTest(name));
-      this.listener.onTestStart(name);
+      this.host.machine.preemption?.onTestStart(name);
     }
     const test = this.open.get(name);
     this.current = test ?? this.outside;
     if (test === undefined) return;
-    if (action === 'RUN' || action === 'CONT') this.stalledNs = 0;
+    if (action === 'RUN' || action === 'CONT') this.listener.onTestStart(name);
+    if (action === 'PAUSE') this.listener.onTestPause(name);
     if (action === 'PAUSE' || action === 'CONT') test.isPaused = action === 'PAUSE';
     else if (action === 'PASS') this.end(test, 'passed');
     else if (action === 'SKIP') this.end(test, 'skipped');
     else if (action === 'FAIL' && isPanicking) this.panicking ??= test;
-    else if (action === 'FAIL') this.end(test, withHint(test, failureOf(test)));
+    else if (action === 'FAIL') this.end(test, failureOf(test));
   }
 
   private end(test: OpenTest, result: 'passed' | 'skipped' | TestFailure): void {
@@ -152,12 +143,6 @@ export class TestProcess implements ProcessObserver {
 function isHang({ text, stack }: GoCrash): boolean {
   const isTimeout = stack.some((call) => call.startsWith('testing.(*M).startAlarm'));
   return isTimeout || text.includes('all goroutines are asleep');
-}
-
-/** A call that is not simulated may be the cause of a failure, or only a probe. */
-function withHint({ unsupported }: OpenTest, failure: TestFailure): TestFailure {
-  if (unsupported === undefined) return failure;
-  return { ...failure, lines: [...failure.lines, `It tried to use ${unsupported}, which is not simulated.`] };
 }
 
 /** Lists the lines at which goroutines wait. The location is that of the newest test. */
@@ -185,7 +170,7 @@ const openTest = (name: string): OpenTest => ({ name, errors: [], output: [], is
 const isSubtestOf = (parent: OpenTest, test: OpenTest): boolean => test.name.startsWith(`${parent.name}/`);
 
 function failureOf({ errors, output, inherited }: OpenTest): TestFailure {
-  if (errors.length === 0 && inherited !== undefined) return inherited;
+  if (errors.length === 0 && inherited !== undefined) return { ...inherited, isInherited: true };
   const [first = 'FAIL', ...rest] = errors.length > 0 ? errors : output;
   const [, file, line, summary = first] = locatedLine.exec(first) ?? [];
   const lines = [summary, ...rest].map((each) => each.replaceAll(/ *\t\s*/g, ' ').trim());

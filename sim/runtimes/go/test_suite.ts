@@ -4,23 +4,21 @@ import { dirname, join, posix, relative, sep } from 'node:path';
 import { UsageError } from '../../base/input.ts';
 import { tapHttp } from '../../run/machines/http_tap.ts';
 import type { TestRunner, TestSuite } from '../../run/workload/test_runner.ts';
-import type { World } from '../../run/world/world.ts';
+import type { WorkloadContext } from '../../run/workload/workload_program.ts';
 import { defaultOpenFilesMax } from '../../world/descriptors.ts';
 import { HostCache, hostFiles, inputsOf, lookAgain, recordIn } from '../node/host/inputs.ts';
 import { Mounts } from '../node/host/mounts.ts';
 import type { HostPaths } from '../node/host_paths.ts';
-import { splitFlags, valuesOf } from '../node/launch/flags.ts';
 import { buildGoTests, type GoBuild, listPackages } from './build.ts';
 import { describeSubstitutions } from './go.ts';
 import { testPreemptionStrategies } from './preemption.ts';
-import { GoRuntime, mountModule, releaseGoProcesses } from './runtime.ts';
+import { GoRuntime, releaseGoProcesses } from './runtime.ts';
+import { binaryArgs, parseTestFlags, type TestFlags } from './test_flags.ts';
+import { TestOutput } from './test_output.ts';
 import { describeWaits, TestProcess } from './test_process.ts';
 
-/** The flags that `go test` passes to the binary with the prefix `test.`. All but `-short` have a value. */
-const valueFlags = ['-run', '-skip', '-timeout', '-parallel', '-shuffle'];
-const testFlags = [...valueFlags, '-short'];
-/** A process has one CPU, so by default the tests that call `t.Parallel` would not overlap. */
-const fixedArgs = ['-test.v=test2json', '-test.fullpath', '-test.paniconexit0', '-test.parallel=8'];
+/** Where tests see their module. The names are fixed, so that a run is the same in every checkout. */
+const modulePath = '/src/1/2/3/app';
 const wildcard = /[\\/]\.\.\.$/;
 const skippedFolder = /^[._]|^(?:testdata|vendor|node_modules)$/;
 const listings = new HostCache<readonly string[]>();
@@ -42,10 +40,13 @@ export function goSuite(
   patterns: readonly string[],
   { env = {}, goArgs = [] }: { readonly env?: TestSuite['env']; readonly goArgs?: readonly string[] },
 ): TestSuite {
-  const { args, tags } = parseGoArgs(call, goArgs);
+  const flags = parseTestFlags(call, goArgs);
+  const { tags } = flags;
   const folders = [...new Set(patterns.flatMap((pattern) => findTestFolders(call, paths, pattern)))];
   const [root, ...otherRoots] = new Set(folders.map(findModuleRoot));
-  if (root === undefined || otherRoots.length > 0)
+  if (root === undefined)
+    throw new UsageError(`${call}: there is no go.mod in that directory or above it. Run \`go mod init\`.`);
+  if (otherRoots.length > 0)
     throw new UsageError(`${call}: the packages must share one go.mod. Write a test for each Go module.`);
   const nameOf = (folder: string): string => `./${relative(root, folder).replaceAll(sep, '/')}`;
   const build = (): Map<string, GoBuild> => {
@@ -58,23 +59,7 @@ export function goSuite(
     env,
     prepare: build,
     strategies: testPreemptionStrategies,
-    createRunner: ({ world }) => createRunner(world, recordIn(inputsOf(world), build), args, env),
-  };
-}
-
-function parseGoArgs(call: string, words: readonly string[]): { args: string[]; tags: string[] } {
-  const end = words.includes('-args') ? words.indexOf('-args') : words.length;
-  const { flags, rest } = splitFlags(words.slice(0, end), [...valueFlags, '-tags']);
-  const passed = flags.filter(({ name }) => name !== '-tags');
-  const unknown = passed.find(({ name }) => !testFlags.includes(name))?.name ?? rest[0];
-  if (unknown !== undefined)
-    throw new UsageError(
-      `${call}: \`goArgs\` has "${unknown}". Use ${testFlags.join(', ')} or -tags, as in ['-run', 'TestAdd']. The tests' own flags come after -args.`,
-    );
-  const prefixed = passed.map((flag) => `-test.${flag.words.join('=').slice(1)}`);
-  return {
-    args: [...fixedArgs, ...prefixed, ...words.slice(end + 1)],
-    tags: valuesOf(flags, '-tags').flatMap((list) => list.split(/[ ,]/)),
+    createRunner: (context) => createRunner(context, recordIn(inputsOf(context.world), build), flags, env),
   };
 }
 
@@ -86,7 +71,7 @@ function findTestFolders(call: string, paths: HostPaths, pattern: string): strin
   const tested = folders.filter((folder) => readdirSync(folder).some(isTestFile));
   if (tested.length > 0) return tested;
   throw new UsageError(
-    `${call}: ${pattern} has no _test.go file. Name a package with tests, or add /... to the directory of go.mod.`,
+    `${call === pattern ? '' : `${call}: `}${pattern} has no _test.go file. Name a package with tests, or add /... to the directory of go.mod.`,
   );
 }
 
@@ -112,33 +97,38 @@ function selectByTags(call: string, folders: readonly string[], tags: readonly s
   const tested = listPackages(folders, tags).filter((each) => each.TestGoFiles ?? each.XTestGoFiles);
   if (tested.length > 0) return tested.flatMap(({ Dir }) => Dir ?? []);
   throw new UsageError(
-    `${call}: build constraints exclude every test file. Add their tag: \`goArgs: ['-tags=NAME']\`.`,
+    `${call}: build constraints exclude every test file. Add their tag with the flag -tags=NAME.`,
   );
 }
 
 function createRunner(
-  world: World,
+  { world, onTestOutput }: WorkloadContext,
   builds: ReadonlyMap<string, GoBuild>,
-  args: readonly string[],
+  flags: TestFlags,
   env: TestSuite['env'],
 ): TestRunner {
   for (const [name, { substitutions }] of builds)
     for (const warning of describeSubstitutions(name, substitutions)) world.warn(warning);
   return {
-    start(host, name, listener) {
+    start(host, { file: name, finished }, listener) {
       const build = builds.get(name);
-      if (build === undefined) return host.exit(0);
-      const observer = new TestProcess(host, listener);
-      const folder = posix.resolve('/app', name);
+      if (build === undefined || (finished !== undefined && flags.failsFast)) return host.exit(0);
+      const { Dir = '', Path = '' } = build.ownModule ?? {};
+      const output = onTestOutput && new TestOutput(posix.join(Path, name), flags, onTestOutput);
+      const observer = new TestProcess(host, listener, output);
+      const startNs = world.scheduler.nowNs;
+      let exitCode: number | undefined;
+      const folder = posix.resolve(modulePath, name);
       host.defaultTap = tapHttp;
       host.descriptors.limit = defaultOpenFilesMax;
-      mountModule(host, build, callerMounts(build, name));
+      host.files.mount(mountsOf(Dir, Path, name).recordedIn(inputsOf(world)));
+      host.onEnd(() => output?.end(exitCode, world.scheduler.nowNs - startNs));
       new GoRuntime(world, {
         build,
-        args,
+        args: binaryArgs(flags, finished),
         env: { ...env, PWD: folder },
         observer,
-        onExit: (_host, code, crash) => observer.onExit(code, crash),
+        onExit: (_host, code, crash) => observer.onExit((exitCode = code), crash),
       }).start(host);
     },
     describeHang: describeWaits,
@@ -149,12 +139,20 @@ function createRunner(
 }
 
 /**
+ * Shows a module at `modulePath`, and the real directories above it at that path's parents.
+ *
  * Tests often find their files from `runtime.Caller`. With -trimpath, that gives a relative path which starts
- * with the module's name. So the module is also mounted under that name in the package's directory.
+ * with the module's name. So the same directories are also mounted under that name in the package's directory.
  */
-function callerMounts({ ownModule }: GoBuild, name: string): Mounts {
+function mountsOf(directory: string, moduleName: string, name: string): Mounts {
   const mounts = new Mounts();
-  const { Dir = '', Path = '' } = ownModule ?? {};
-  if (!existsSync(join(Dir, name, Path))) mounts.add(posix.resolve('/app', name, Path), Dir);
+  const addWithParents = (base: string, path: string): void => {
+    for (let [own, real] = [path, directory]; own !== '.'; [own, real] = [posix.dirname(own), dirname(real)])
+      mounts.add(posix.join(base, own), real);
+  };
+  const [firstName = ''] = moduleName.split('/');
+  // The first mount that contains a path has it.
+  if (!existsSync(join(directory, name, firstName))) addWithParents(posix.join(modulePath, name), moduleName);
+  addWithParents('/', modulePath.slice(1));
   return mounts;
 }

@@ -111,7 +111,9 @@ export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log'
     /** Adds a warning to the run. Equal warnings are listed once. */
     warn: (message: StructuredMessage, where: Located = {}): void => host.world.warn(message, where),
     reportObstacle: (obstacle: Omit<Obstacle, 'machine'>, where: Located = {}): void =>
-      reportObstacle(host.world, { ...obstacle, machine: host.name }, where),
+      host.root.onUnsupported === null
+        ? reportObstacle(host.world, { ...obstacle, machine: host.name }, where)
+        : host.root.onUnsupported(obstacle.name),
   };
 }
 

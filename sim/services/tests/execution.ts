@@ -4,7 +4,7 @@ import { ChildProcess } from '../../run/machines/child_process.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import { lastResponsesOf } from '../../run/machines/thrown.ts';
 import type { PendingOperation } from '../../run/workload/clients.ts';
-import type { TestFailure, TestRunner } from '../../run/workload/test_runner.ts';
+import type { FileRequest, TestFailure, TestRunner } from '../../run/workload/test_runner.ts';
 import type { ProgramClient } from '../../run/workload/workload_program.ts';
 import { Traffic } from './traffic.ts';
 
@@ -12,10 +12,12 @@ import { Traffic } from './traffic.ts';
 export const outsideTests = '';
 
 /** A file to execute, and how. */
-export interface Step {
-  readonly file: string;
-  /** The time between its tests. */
-  readonly pauseMs: number;
+export interface Step extends FileRequest {
+  /**
+   * The budget of events of each test, in a run without faults. A call that is not simulated is then only a
+   * hint. By default, the run's budget and its rules for such calls apply.
+   */
+  readonly eventsPerTest?: number;
   /** The time before it starts (default 1). */
   readonly delayMs?: number;
   /** Whether all clients execute it at once (default: only the first does). */
@@ -31,9 +33,22 @@ export interface Step {
 /** The result of one test in one execution. */
 export interface TestResult {
   readonly name: string;
+  readonly status: 'passed' | 'failed' | 'skipped' | 'unfinished';
   readonly failure: TestFailure | undefined;
+  /** The features that are not simulated, and that the process tried to use while the test ran. */
+  readonly unsupported: readonly string[];
   /** The trace events that lead up to a failure. */
   readonly evidence: readonly number[];
+}
+
+type Outcome = Exclude<TestResult['status'], 'failed'> | TestFailure;
+
+/** A test that has started and not ended. */
+interface RunningTest {
+  /** Ends its operation. */
+  readonly complete: PendingOperation['complete'] | undefined;
+  readonly unsupported: Set<string>;
+  isPaused: boolean;
 }
 
 /** The limit of a test whose runner sets none. It is that of `go test`. */
@@ -52,8 +67,12 @@ export class Execution {
   readonly results: TestResult[] = [];
   /** The reason of each test that skipped itself and gave one. */
   readonly skipReasons: string[] = [];
-  /** The tests in progress, each with the function that ends its operation. */
-  private readonly running = new Map<string, PendingOperation['complete'] | undefined>();
+  /** Whether the process has ended before its remaining tests could start. */
+  isCutShort = false;
+  private readonly running = new Map<string, RunningTest>();
+  /** All features that are not simulated, and that the process has tried to use. */
+  private readonly unsupported = new Set<string>();
+  private kill = (): void => undefined;
   /** The longest time in which no test started or ended. */
   longestSilenceNs = 0;
   private readonly client: ProgramClient;
@@ -87,15 +106,16 @@ export class Execution {
     let exitCode: number | undefined;
     const child = new ChildProcess(host, (code) => (exitCode = code));
     // The processes that the tests have started must not keep their ports.
-    const killAll = (): void => machine.children.forEach((each) => each.kill(machine.cause));
+    this.kill = () => machine.children.forEach((each) => each.kill(machine.cause));
     // An application in the test's own process has no network whose latency would vary with the seed.
     const random = child.host.forkRandom().fork('timing');
     const meanNs = random.pick(loopbackMeansNs);
     child.host.drawLoopbackDelayNs = () => random.exponential(meanNs);
     host.callObserver = traffic;
+    if (step.eventsPerTest !== undefined) host.onUnsupported = (feature) => this.onUnsupported(feature);
     child.host.onEnd(() =>
       world.after(0, () => {
-        killAll();
+        this.kill();
         this.onExit(exitCode);
         world.after(0, onEnd);
       }),
@@ -109,39 +129,61 @@ export class Execution {
         ...waits,
         lines: [`it did not end within ${Math.round(limitNs / nsPerSecond)} s`, ...(waits?.lines ?? [])],
       });
-      killAll();
+      this.kill();
     };
     watch();
     const listener = {
       onTestStart: this.onTestStart.bind(this),
+      onTestPause: (name: string) => this.onTestPause(name),
       onTestEnd: this.onTestEnd.bind(this),
       onFileFailure: this.onTestEnd.bind(this, outsideTests),
     };
     child.host.post(
-      () => runner.start(child.host, step.file, listener, step.pauseMs),
+      () => runner.start(child.host, step, listener),
       random.between(0, nsPerMs),
       -1,
     );
   }
 
+  /** Gives up the running tests if they have used their budget. Call it between two events. */
+  checkBudget(): void {
+    const { world } = this.host;
+    if (this.step.eventsPerTest === undefined || !world.isOverBudget) return;
+    this.abort('unfinished');
+    this.kill();
+  }
+
   private onTestStart(name: string): void {
     const { file, recordsTests = false } = this.step;
-    this.host.log(`test ${JSON.stringify({ file, name })}`);
-    if (!this.running.has(name)) this.running.set(name, recordsTests ? this.client.observe(name) : undefined);
+    const known = this.running.get(name);
+    if (known?.isPaused !== true) this.host.log(`test ${JSON.stringify({ file, name })}`);
+    const complete = known?.complete ?? (recordsTests ? this.client.observe(name) : undefined);
+    this.running.set(name, { complete, unsupported: known?.unsupported ?? new Set(), isPaused: false });
     this.noteProgress();
   }
 
-  private onTestEnd(name: string, outcome: 'passed' | 'skipped' | TestFailure, skipReason = ''): void {
+  private onTestPause(name: string): void {
+    const test = this.running.get(name);
+    if (test !== undefined) test.isPaused = true;
+  }
+
+  private onUnsupported(feature: string): void {
+    this.unsupported.add(feature);
+    for (const { unsupported, isPaused } of this.running.values()) if (!isPaused) unsupported.add(feature);
+  }
+
+  private onTestEnd(name: string, outcome: Outcome, skipReason = ''): void {
     const { world, machine } = this.host;
-    const failure = typeof outcome === 'string' ? undefined : outcome;
-    const complete = this.running.get(name);
-    complete?.({ status: 'ok', response: failure === undefined ? 'passed' : { error: failure.lines[0] } });
+    if (outcome === 'skipped' && this.step.finished?.includes(name) === true) return;
+    const [status, failure] = typeof outcome === 'string' ? [outcome] : ['failed' as const, outcome];
+    const { complete, unsupported = this.unsupported } = this.running.get(name) ?? {};
+    complete?.({ status: 'ok', response: failure === undefined ? status : { error: failure.lines[0] } });
     this.running.delete(name);
     if (skipReason !== '') this.skipReasons.push(skipReason);
+    this.isCutShort ||= failure?.endsProcess === true;
     this.noteProgress();
-    if (outcome === 'skipped') return;
     const evidence = failure === undefined ? [] : lastResponsesOf(world, machine.number);
-    const result = { name, failure, evidence };
+    const result = { name, status, failure, unsupported: [...unsupported], evidence };
     this.results.push(result);
     world.after(0, () => this.step.onResult(result, this));
   }
@@ -150,21 +192,26 @@ export class Execution {
   private onExit(code: number | undefined): void {
     const { world, name } = this.host;
     const isExplained = this.running.size === 0 && (code === 0 || this.failures.length > 0);
-    if (isExplained) return;
-    const lastLine = world.logs.lastLineOf(name, world.scheduler.nowNs / nsPerMs);
-    this.abort({ lines: [`its process exited with code ${code ?? 'unknown'}: ${lastLine}`] });
+    if (!isExplained && !this.isCutShort) {
+      const lastLine = world.logs.lastLineOf(name, world.scheduler.nowNs / nsPerMs);
+      this.abort({ lines: [`its process exited with code ${code ?? 'unknown'}: ${lastLine}`] });
+    }
+    for (const { complete } of this.running.values()) complete?.({ status: 'ok', response: 'not run' });
   }
 
-  /** Fails the running tests, or else the file. */
-  private abort(failure: TestFailure): void {
-    const names = this.running.size === 0 ? [outsideTests] : [...this.running.keys()];
-    for (const name of names.toReversed()) this.onTestEnd(name, failure);
+  /** Ends the tests that are running and not paused, or else the file. */
+  private abort(outcome: TestFailure | 'unfinished'): void {
+    const names = [...this.running].flatMap(([name, { isPaused }]) => (isPaused ? [] : name));
+    for (const name of names.length === 0 ? [outsideTests] : names.toReversed()) this.onTestEnd(name, outcome);
+    this.isCutShort = true;
   }
 
   private noteProgress(): void {
-    const { nowNs } = this.host.world.scheduler;
+    const { world } = this.host;
+    const { nowNs } = world.scheduler;
+    if (this.step.eventsPerTest !== undefined) world.eventsMax = world.events + this.step.eventsPerTest;
     this.longestSilenceNs = Math.max(this.longestSilenceNs, nowNs - this.progressNs);
     this.progressNs = nowNs;
-    this.timeline.push({ fromEvent: this.host.world.trace.length, test: [...this.running.keys()].at(-1) });
+    this.timeline.push({ fromEvent: world.trace.length, test: [...this.running.keys()].at(-1) });
   }
 }

@@ -33,6 +33,7 @@ export class Executor {
     this.context = context;
     this.runner = suite.createRunner(context);
     this.plan = plan;
+    context.world.observe(() => this.running.forEach((each) => each.checkBudget()));
   }
 
   run(host: ProcessHost, phase: WorkloadPhase, client: ProgramClient): () => void {
@@ -77,7 +78,8 @@ export class Executor {
 
   private execute(step: Step): void {
     const { world } = this.context;
-    const isRepetition = this.executions.some((each) => each.step.file === step.file);
+    const isRepetition =
+      step.finished === undefined && this.executions.some((each) => each.step.file === step.file);
     const [first, ...others] = [...this.clients.values()]
       .filter(({ host }) => !host.hasEnded)
       .sort((a, b) => a.client.number - b.client.number)

@@ -29,7 +29,7 @@ export interface NodeTestOptions extends Pick<
   readonly config?: string | false;
 }
 
-interface TestFile extends Omit<TestSettings, 'pauseMs' | 'env'> {
+interface TestFile extends Omit<TestSettings, 'pauseMs' | 'finished' | 'env'> {
   readonly start: ProgramStart;
 }
 
@@ -86,10 +86,10 @@ function createRunner(
   const runtime = new NodeRuntime(world, [], { mayFail: true, functions: 'tests()' });
   world.declare(fullySimulated);
   return {
-    start(host, name, listener, pauseMs) {
-      const { runner, config, start } = files.get(name) as TestFile;
+    start(host, { file, pauseMs, finished = [] }, listener) {
+      const { runner, config, start } = files.get(file) as TestFile;
       for (const { executable } of start.stepsIn(world)) {
-        const test = { runner, config, pauseMs, env: executable.env };
+        const test = { runner, config, pauseMs, finished, env: executable.env };
         const env = { ...runnerVariables[runner], ...executable.env };
         const onCrash: TestCalls['onCrash'] = (thrown) => {
           const { message, context } = describeError(host.root, thrown);

@@ -8,7 +8,7 @@ import type { RequestOrigin } from '../../run/machines/data_access.ts';
 import type { TestFailure } from '../../run/workload/test_runner.ts';
 import type { WorkloadContext } from '../../run/workload/workload_program.ts';
 import type { TestFileActivity } from '../../trace/activity.ts';
-import { createViolation, type Property, type ViolationContext } from '../../trace/violation.ts';
+import { createViolation, hintDetail, type Property, type ViolationContext } from '../../trace/violation.ts';
 import { type Execution, outsideTests, type TestResult } from './execution.ts';
 
 const testsPass: Property = {
@@ -31,7 +31,7 @@ const testsRun: Property = {
 const linesMax = 40;
 const skipReasonsMax = 3;
 
-type Counts = { passed: number; failed: number; failure?: string };
+type Counts = { passed: number; failed: number; skipped?: number; unfinished?: number; failure?: string };
 
 /** Collects the results of one run. */
 export class TestReport {
@@ -49,18 +49,20 @@ export class TestReport {
 
   /** The number of different tests so far. */
   get testCount(): number {
-    return [...this.counts.values()].reduce((sum, { size }) => sum + size, 0);
+    const all = [...this.counts.values()].flatMap((ofFile) => [...ofFile.values()]);
+    return all.filter(({ passed, failed }) => passed + failed > 0).length;
   }
 
   /** Counts a result, and reports a failure that no fault precedes. */
   add(execution: Execution, result: TestResult): void {
-    const { world, baseline } = this.context;
+    const { world, baseline, settings } = this.context;
     const { file } = execution.step;
-    const { name, failure } = result;
+    const { name, status, failure } = result;
     const ofFile = getOrInsert(this.counts, file, () => new Map<string, Counts>());
     const counts = getOrInsert(ofFile, name, (): Counts => ({ passed: 0, failed: 0 }));
-    counts[failure === undefined ? 'passed' : 'failed']++;
-    if (failure === undefined) return;
+    counts[status] = (counts[status] ?? 0) + 1;
+    if (status === 'unfinished') this.addUnfinished(execution, name);
+    if (failure === undefined || failure.isInherited === true) return;
     if (!world.hasHadFault) counts.failure ??= failure.lines[0] ?? '';
     const message = failedMessage(file, result);
     if (this.isKnown(execution, result)) return world.report(testsPass, message, contextOf(file, result));
@@ -69,7 +71,7 @@ export class TestReport {
     const fields = { ...fieldsOf(file, result), line: exclusionOf(name) };
     // A test that the baseline has repeated does not depend on its own earlier executions.
     const cannotRepeat = execution.isRepetition && baseline()?.passed !== true;
-    if (failure.unsupported !== undefined)
+    if (failure.unsupported !== undefined && settings.injectsFaults)
       this.leaveUndecided(
         msg(
           'tests/unsupported',
@@ -91,8 +93,21 @@ export class TestReport {
     else world.report(testsPass, message, contextOf(file, result));
   }
 
+  private addUnfinished({ step: { file, eventsPerTest = 0 } }: Execution, name: string): void {
+    const message = msg(
+      'tests/over-budget',
+      '{test} was stopped after {eventsPerTest} events: skip it, or raise `eventsMax`',
+      { test: describeTest(file, name), eventsPerTest },
+    );
+    // A failure of another test hides the reason, but not the warning.
+    this.context.world.warn(message, { kind: 'leftOut' });
+    this.leaveUndecided(message);
+  }
+
   /** Whether the user has excluded this failure, which then counts against no rule. */
   isKnown({ step: { file } }: Execution, result: TestResult): boolean {
+    // That of its subtest counts.
+    if (result.failure?.isInherited === true) return true;
     const violation = createViolation(testsPass, failedMessage(file, result), 0, contextOf(file, result));
     return !this.context.world.isNew(violation);
   }
@@ -124,12 +139,15 @@ export class TestReport {
 
   /** Notes the tests that skip themselves, and makes the run inconclusive if it has tested nothing. */
   conclude(executions: readonly Execution[]): void {
-    const { world } = this.context;
-    for (const [file, [{ skipReasons }]] of groupBy(executions, ({ step }) => step.file))
-      if (skipReasons.length > 0) world.warn(describeSkips(file, skipReasons), { kind: 'leftOut' });
-    if (this.isDecided) return;
+    const { world, settings } = this.context;
     const files = this.activity(executions);
-    if (files.every(({ tests }) => tests.every(({ passed }) => passed === 0)) && !world.hasHadFault)
+    const hasNoPass = files.every(({ tests }) => tests.every(({ passed }) => passed === 0));
+    // Without faults, the summary counts the skipped tests.
+    for (const [file, [{ skipReasons }]] of groupBy(executions, ({ step }) => step.file))
+      if (skipReasons.length > 0 && (settings.injectsFaults || hasNoPass))
+        world.warn(describeSkips(file, skipReasons), { kind: 'leftOut' });
+    if (this.isDecided) return;
+    if (hasNoPass && !world.hasHadFault)
       this.leaveUndecided(msg('tests/none-passed', 'no test ran and passed'));
     else if (world.hasHadFault && files.every(({ services }) => services.length === 0))
       this.leaveUndecided(
@@ -163,14 +181,16 @@ function exclusionOf(test: string): string {
   return `knownFailures: ${literal([{ id: testsPass.id, cause: { test }, reason: 'WHY' }])}`;
 }
 
-function contextOf(file: string, { name, failure, evidence }: TestResult): ViolationContext {
-  const { lines, location, ignoredOption } = failure as TestFailure;
+function contextOf(file: string, { name, failure, unsupported, evidence }: TestResult): ViolationContext {
+  const { lines, location, ignoredOption, unsupported: refused = [] } = failure as TestFailure;
+  const features = [refused, unsupported].flat();
   return {
     ...(location && { location }),
     cause: { file, test: name },
     details: [
       ...lines.slice(1, linesMax).map(verbatim),
-      ...(ignoredOption === undefined ? [] : [describeIgnored(ignoredOption)]),
+      ...(ignoredOption === undefined ? [] : [hintDetail(describeIgnored(ignoredOption))]),
+      ...(features.length === 0 ? [] : [hintDetail(describeUnsupported(features))]),
     ],
     evidence,
   };
@@ -200,6 +220,11 @@ function describeTest(file: string, name: string): StructuredMessage {
 
 function fieldsOf(file: string, { name, failure }: TestResult) {
   return { test: describeTest(file, name), text: failure?.lines[0]?.replace(/:$/, '') ?? '' };
+}
+
+/** Such a call may be the cause of a failure, or only a probe. */
+function describeUnsupported(features: readonly string[]): StructuredMessage {
+  return msg('tests/tried-unsupported', 'It tried to use what is not simulated: {features}.', { features });
 }
 
 function describeIgnored(option: string): StructuredMessage {

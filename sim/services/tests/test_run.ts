@@ -6,12 +6,13 @@
  *     a failure  violates rule 1 |  is only counted  | restarts the file's goal of rule 3
  *                           first fault           healed
  *
- * A scenario without faults has one round.
+ * A scenario without faults has one round, in which every test gets a result. If a test ends its process or
+ * uses up its budget, a new process runs the file's remaining tests.
  */
 import { nsPerSecond } from '../../../core/limits.ts';
 import type { LastingGoal } from '../../run/recovery/goals.ts';
 import type { WorkloadContext } from '../../run/workload/workload_program.ts';
-import type { Execution, Step, TestResult } from './execution.ts';
+import { type Execution, outsideTests, type Step, type TestResult } from './execution.ts';
 import type { Plan } from './executor.ts';
 import type { TestReport } from './test_report.ts';
 
@@ -64,6 +65,11 @@ export class TestRun {
   /** Returns the steps of the run. */
   *plan(): Plan {
     const { world } = this.context;
+    if (!this.context.settings.injectsFaults) {
+      const eventsPerTest = world.eventsMax;
+      for (const { file } of this.files) yield* this.executeOnce(file, eventsPerTest);
+      return;
+    }
     for (const state of this.files) yield* this.execute(state, 0);
     const mayEnd = (round: number): boolean =>
       this.report.isDecided || (this.isOver && (world.hasHadFault || round >= roundsMin));
@@ -82,6 +88,22 @@ export class TestRun {
         report.addNoRecovery(execution, result);
       },
     }));
+  }
+
+  private *executeOnce(file: string, eventsPerTest: number): Plan {
+    let step: Step = { ...this.commonStep(file), eventsPerTest, recordsTests: true, pauseMs: 1 };
+    for (;;) {
+      const [{ isCutShort, results }] = yield step;
+      const { finished = [] } = step;
+      const ended = results.map(({ name }) => name).filter((name) => name !== outsideTests);
+      if (!isCutShort || ended.every((name) => finished.includes(name))) return;
+      step = { ...step, finished: [...finished, ...ended] };
+    }
+  }
+
+  private commonStep(file: string): Omit<Step, 'pauseMs'> {
+    const onResult: Step['onResult'] = (result, execution) => this.report.add(execution, result);
+    return { file, isSideBySide: this.isSideBySide, onResult };
   }
 
   private *execute(state: FileState, round: number): Plan {
@@ -108,15 +130,9 @@ export class TestRun {
   private stepOf(state: FileState, round: number): Step {
     const { settings, baseline } = this.context;
     const { file, passed } = state;
-    const step = {
-      file,
-      isSideBySide: this.isSideBySide,
-      onResult: (result: TestResult, execution: Execution) => this.report.add(execution, result),
-    };
-    if (!settings.injectsFaults) return { ...step, recordsTests: true, pauseMs: 1 };
     const sharedPauseMs = Math.ceil(settings.durationMs / roundsMin / this.report.testCount);
     return {
-      ...step,
+      ...this.commonStep(file),
       recordsTests: passed?.traffic.requests === 0,
       pauseMs: Math.min(round === 0 ? firstTestPauseMs : testPauseMsMax, sharedPauseMs),
       delayMs: round === 0 ? 1 : Math.ceil(roundPauseMs / this.repeated.size),

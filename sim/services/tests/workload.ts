@@ -1,7 +1,9 @@
 /** `tests()`: a project's own tests as the workload. */
 import * as z from 'zod';
+import type { GoAddress } from '../../base/go_address.ts';
 import { checkInput } from '../../base/input.ts';
 import type { Machines } from '../../run/scenario/scenario.ts';
+import type { TestSuite } from '../../run/workload/test_runner.ts';
 import type { WorkloadProgram } from '../../run/workload/workload_program.ts';
 import { goSuite, isGoPattern } from '../../runtimes/go/test_suite.ts';
 import { recordIn } from '../../runtimes/node/host/inputs.ts';
@@ -20,8 +22,8 @@ export interface TestsOptions extends NodeTestOptions {
    */
   readonly sideBySide?: boolean;
   /**
-   * Flags of `go test`, such as `['-run', 'TestAdd']` (default: none). It may have `-run`, `-skip`, `-short`,
-   * `-tags`, `-timeout`, `-parallel`, `-shuffle` and `-args`. Go takes only this, `env` and `sideBySide`.
+   * Flags of `go test`, such as `['-run', 'TestAdd']` (default: none). docs/how-to/find-flaky-go-tests.md
+   * lists those that work. Go takes only this, `env` and `sideBySide`.
    */
   readonly goArgs?: readonly string[];
 }
@@ -86,7 +88,20 @@ export function tests(patterns: string | readonly string[], options: TestsOption
   const paths = new HostPaths(call, new Error().stack);
   const isGo = list.some((pattern) => isGoPattern(paths, pattern));
   checkInput<unknown>(isGo ? goOptionsSchema : optionsSchema, options, call);
-  const suite = recordIn(null, () => (isGo ? goSuite : nodeSuite)(call, paths, list, options));
+  return workloadOf(
+    recordIn(null, () => (isGo ? goSuite : nodeSuite)(call, paths, list, options)),
+    options,
+  );
+}
+
+/** Returns the workload of a command that names Go packages. Throws UsageError. */
+export function goPackageTests({ pattern, goArgs }: GoAddress): WorkloadProgram {
+  const paths = new HostPaths(pattern, undefined);
+  const suite = recordIn(null, () => goSuite(pattern, paths, [pattern], { goArgs }));
+  return workloadOf(suite, { goArgs });
+}
+
+function workloadOf(suite: TestSuite, options: TestsOptions): WorkloadProgram {
   return {
     runtime: 'tests',
     env: suite.env,
@@ -100,9 +115,10 @@ export function tests(patterns: string | readonly string[], options: TestsOption
       context.world.describeWorkload = (origin) => describeRunning(executor.executions, origin);
       return {
         checksOwnPhases: true,
+        isSuite: !context.settings.injectsFaults,
         run: (...args) => executor.run(...args),
         strategies: (nemesis) => [
-          ...(suite.strategies?.(nemesis, context.settings.injectsFaults) ?? []),
+          ...(suite.strategies?.(nemesis, context) ?? []),
           resetAtWriteStrategy(context.world, nemesis),
         ],
         recoveryGoals: () => run.recoveryGoals(),

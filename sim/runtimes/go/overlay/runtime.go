@@ -63,6 +63,10 @@ func simSleepNs(ns int64) int64 {
 		simPoint()
 		return ns
 	}
+	// The clock of package synctest is exact.
+	if getg().bubble != nil {
+		return ns
+	}
 	return max(ns, 50_000)
 }
 

@@ -40,6 +40,8 @@ export interface TestSettings {
   readonly env: ProgramOptions['env'];
   /** The time between two tests. */
   readonly pauseMs: number;
+  /** The names of the tests to skip, because an earlier process has run them. */
+  readonly finished: readonly string[];
 }
 
 /**

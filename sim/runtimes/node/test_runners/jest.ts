@@ -156,7 +156,9 @@ async function onEvent(
   state: { readonly unhandledErrors: readonly unknown[] },
 ): Promise<void> {
   const { listener } = test;
-  if (event.name === 'test_start') await test.pause();
+  if (event.name === 'test_start' && test.settings.finished.includes(nameOf(event.test)))
+    Object.assign(event.test, { mode: 'skip' });
+  else if (event.name === 'test_start') await test.pause();
   else if (event.name === 'error') test.onUncaught(event.error);
   else if (event.name === 'test_started') listener.onTestStart(nameOf(event.test));
   else if (event.name === 'test_done') {

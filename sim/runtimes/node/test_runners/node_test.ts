@@ -115,6 +115,8 @@ class NodeTest {
   private async run(task: Task, run: () => unknown): Promise<unknown> {
     const { parent } = task;
     if (task === this.root) return (this.lastHooks = run());
+    if (task.hookType === undefined && this.test.settings.finished.includes(nameOf(task)))
+      Object.assign(task, { skipped: true, fn: () => undefined });
     if (parent === null || task.hookType !== undefined || task.skipped) return run();
     if (this.mayPauseIn(parent)) {
       // The test keeps its slot, so that the next one does not start meanwhile.

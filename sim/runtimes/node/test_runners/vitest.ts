@@ -155,6 +155,7 @@ async function createRunner(test: TestProcess, vitest: Vitest, config: object): 
   };
   before('onBeforeRunTask', async (task) => {
     endSkipped();
+    if (test.settings.finished.includes(nameOf(task))) Object.assign(task, { mode: 'skip' });
     if (task.mode !== 'run' && task.mode !== 'queued') return;
     await test.pause();
     running.add(task);
