@@ -39,6 +39,11 @@ const benchmarks = {
     targets: ['modules', 'program'],
     entry: 'dist/test/bench/outages/main.js',
   },
+  'go-tests': {
+    purpose: 'the results of public Go suites, natively and simulated, test by test',
+    targets: ['program'],
+    entry: 'tools/go_compatibility/suites.mjs',
+  },
   page: {
     purpose: 'loading and frame times of the viewer in a browser',
     targets: compiled,

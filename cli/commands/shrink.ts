@@ -32,6 +32,7 @@ import { type CommandPaths, replayCommand } from '../../sim/report/command_lines
 import { ShrinkThreads } from '../../sim/pool/shrink_pool.ts';
 import { usableCores } from '../../sim/pool/core_share.ts';
 import { PoolThread } from '../../sim/pool/worker_pool.ts';
+import { isSuiteRun } from '../../sim/trace/activity.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { countFaultGroups } from '../../sim/search/fault_edits.ts';
 import { faultsOf } from '../../sim/faults/registry.ts';
@@ -57,7 +58,7 @@ export function defineShrink(command: CliCommand): void {
     .explain(
       'Shrinks a failing run. It removes faults, operations, clients, members and time, and simplifies parameters, as long as the same property is violated at the same source location. It writes the smallest run as a trace and describes it.',
     )
-    .argument('[RUN]', `${runHelp}, or a scenario with the flags of \`detcd run\``)
+    .argument('[RUN]', `${runHelp}, or a scenario or a Go package with the flags of \`detcd run\``)
     .option(
       '--attempts <N>',
       `try at most N candidate runs, then write the best result so far (default: ${attemptsDefault})`,
@@ -68,7 +69,9 @@ export function defineShrink(command: CliCommand): void {
       '--property <ID>',
       'keep the violation of this property (default: the failure that the run reported)',
     )
-    .addOption(new Option('--test <NAME>', 'keep the failure of this test, if several fail').conflicts('property'))
+    .addOption(
+      new Option('--test <NAME>', 'keep the failure of this test, if several fail').conflicts('property'),
+    )
     .addOptions([
       ...outputOptions('shrunk-SCENARIO-SEED'),
       ...runOptions(),
@@ -86,7 +89,8 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
   const { jobs, property, test, attempts = attemptsDefault } = flags;
   const keepsFailure = property === undefined || property === selected.failure?.id;
   const ofProperty = keepsFailure ? selected : { ...selected, failure: { id: property } };
-  const request = test === undefined ? ofProperty : { ...selected, failure: { id: 'tests/pass', cause: { test } } };
+  const request =
+    test === undefined ? ofProperty : { ...selected, failure: { id: 'tests/pass', cause: { test } } };
   const progress = new StepProgress('shrink');
   let threads: PoolThread[] = [];
   let reproduce: string | null = null;
@@ -173,10 +177,13 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, f
     return exitCodes.passed;
   }
   const knobs = formatKnobs(file.info.options.knobs);
+  const [sizeBefore, sizeAfter] = isSuiteRun(file.info.activity)
+    ? [shrunk.replays.original, file].map(({ info }) => plural(info.testStalls?.count ?? 0, 'stall'))
+    : [before, after].map((each) => sizeText(each, facts.scenario));
   const footer = [
     ...(knobs === '' ? [] : wrappedRow('knobs', knobs)),
-    formatRow('before', sizeText(before, facts.scenario)),
-    formatRow('after', `${sizeText(after, facts.scenario)}. ${outcomeText(shrunk)}`),
+    formatRow('before', `${sizeBefore}`),
+    formatRow('after', `${sizeAfter}. ${outcomeText(shrunk)}`),
     ...kept.flatMap((part) => wrappedRow('', keptReasons[part])),
     ...formatFooter(written && replayCommand(written.trace, file.info, named), written),
   ];

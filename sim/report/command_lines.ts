@@ -39,7 +39,8 @@ export function reproduceCommand(
   if (bugs.length > 0) words.push(`--bug ${shellQuote(bugs.join(','))}`);
   if (etcd !== undefined) words.push(`--etcd ${shellQuote(etcd)}`);
   if (paths.knownFailures !== undefined) words.push(`--known-failures ${shellQuote(paths.knownFailures)}`);
-  if (goArgs.length > 0) words.push('--', ...goArgs.map(shellQuote));
+  if (goArgs.length > 0)
+    words.push('--', ...goArgs.map((word) => word.replace(/(?<=^-*)[^-].*|^$/s, shellQuote)));
   return words.join(' ');
 }
 

@@ -24,7 +24,11 @@ export function countTests({ activity }: RunInfo): string {
 export function suiteLines({ testStalls }: RunInfo, failures: readonly Violation[]): string[] {
   return [
     ...failures.flatMap(({ message, location, details }) => [
-      ...hanging('  ', location ? `${message} (${shortLine(`${location.file}:${location.line}`)})` : message, 4),
+      ...hanging(
+        '  ',
+        location ? `${message} (${shortLine(`${location.file}:${location.line}`)})` : message,
+        4,
+      ),
       ...details.filter(({ role }) => role === 'hint').flatMap((hint) => hanging('    ', hint.message, 6)),
     ]),
     ...(testStalls === undefined ? [] : stallRows(testStalls)),

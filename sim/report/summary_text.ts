@@ -58,10 +58,14 @@ export function formatSummary(info: RunInfo, verbose = false): SummaryText {
   // Some reasons are also notes.
   const isNew = (line: string): boolean => first === undefined || !first.includes(line.replace(/^.*?: /, ''));
   if (isSuite) {
-    const reasons = [first ?? [], others].flat();
+    const reasons = failure === undefined ? [first ?? [], others].flat() : [];
     return {
       sentence: countTests(info),
-      body: [...indented(reasons), ...suiteLines(info, info.verdict.violations), ...indented(notes.filter(isNew))],
+      body: [
+        ...indented(reasons),
+        ...suiteLines(info, info.verdict.violations),
+        ...indented(notes.filter(isNew)),
+      ],
     };
   }
   return {

@@ -35,7 +35,8 @@ export function shrinkTestStalls(search: Search): void {
   shorten(search, () => true);
   const stalls = listed() ?? [];
   if (stalls.length > 1 && stalls.length <= shortenedMax)
-    for (const { line, visit } of stalls) shorten(search, (each) => each.line === line && each.visit === visit);
+    for (const { line, visit } of stalls)
+      shorten(search, (each) => each.line === line && each.visit === visit);
 }
 
 /** Finds the least limit on the length of the selected stalls. */

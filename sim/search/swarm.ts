@@ -515,7 +515,10 @@ export function tallyGoals(runs: readonly SwarmResult[]): GoalTally[] {
 export function groupFailures(runs: readonly SwarmResult[]): FailureGroup[] {
   const failed = runs.flatMap((run) => {
     const counted = isSuiteRun(run.activity) ? run.failures : run.failures.slice(0, 1);
-    return [...groupBy(counted, ({ signature }) => signature).values()].map((failures) => ({ ...run, failures }));
+    return [...groupBy(counted, ({ signature }) => signature).values()].map((failures) => ({
+      ...run,
+      failures,
+    }));
   });
   return [...groupBy(failed, ({ failures }) => failures[0].signature)]
     .map(([signature, own]) => ({ signature, example: own[0].failures[0], runs: own }))

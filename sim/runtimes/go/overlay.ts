@@ -43,7 +43,10 @@ const prologues: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     Gosched: 'simPoint()',
     getGodebugEarly: 'return "", false',
   },
-  'runtime/time.go': { modify: 'if !t.isFake { simTimer(float64(when), period > 0) }', timeSleep: 'ns = simSleepNs(ns)' },
+  'runtime/time.go': {
+    modify: 'if !t.isFake { simTimer(float64(when), period > 0) }',
+    timeSleep: 'ns = simSleepNs(ns)',
+  },
   'runtime/select.go': { selectgo: 'simPoint()' },
   'runtime/chan.go': Object.fromEntries(
     ['chansend1', 'chanrecv1', 'chanrecv2', 'selectnbsend', 'selectnbrecv', 'closechan'].map((name) => [

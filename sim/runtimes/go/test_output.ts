@@ -60,7 +60,9 @@ export class TestOutput {
   end(code: number | undefined, elapsedNs: number): void {
     if (code !== 0) for (const line of [this.held, ...this.below.values()].flat()) this.print(line);
     if (code === undefined) this.print('signal: killed');
-    this.print(`${code === 0 ? 'ok  ' : 'FAIL'}\t${this.importPath}\t${(elapsedNs / nsPerSecond).toFixed(3)}s`);
+    this.print(
+      `${code === 0 ? 'ok  ' : 'FAIL'}\t${this.importPath}\t${(elapsedNs / nsPerSecond).toFixed(3)}s`,
+    );
   }
 
   private write(line: string): void {

@@ -138,11 +138,7 @@ export class Execution {
       onTestEnd: this.onTestEnd.bind(this),
       onFileFailure: this.onTestEnd.bind(this, outsideTests),
     };
-    child.host.post(
-      () => runner.start(child.host, step, listener),
-      random.between(0, nsPerMs),
-      -1,
-    );
+    child.host.post(() => runner.start(child.host, step, listener), random.between(0, nsPerMs), -1);
   }
 
   /** Gives up the running tests if they have used their budget. Call it between two events. */
@@ -202,7 +198,8 @@ export class Execution {
   /** Ends the tests that are running and not paused, or else the file. */
   private abort(outcome: TestFailure | 'unfinished'): void {
     const names = [...this.running].flatMap(([name, { isPaused }]) => (isPaused ? [] : name));
-    for (const name of names.length === 0 ? [outsideTests] : names.toReversed()) this.onTestEnd(name, outcome);
+    for (const name of names.length === 0 ? [outsideTests] : names.toReversed())
+      this.onTestEnd(name, outcome);
     this.isCutShort = true;
   }
 

@@ -34,8 +34,9 @@ it.each<[string[], TestsOptions, RegExp]>([
   [['.'], {}, /add \/\.\.\. to/],
   [['a/*_test.go'], {}, /name a directory/],
   [['a', 'other'], {}, /share one go\.mod/],
-  [['a'], { goArgs: ['-race'] }, /`goArgs` has "-race"/],
-  [['a'], { goArgs: ['-run TestA'] }, /`goArgs` has "-run TestA"/],
+  [['a'], { goArgs: ['-race'] }, /-race does not work/],
+  [['a'], { goArgs: ['-run TestA'] }, /"-run TestA" is not one of the supported flags/],
+  [['a'], { goArgs: ['-run'] }, /-run needs a value/],
   [['a'], { runner: 'jest' }, /runner/],
 ])('rejects %j with %j', (patterns, options, message) => {
   expect(() => select(patterns, options)).toThrow(message);

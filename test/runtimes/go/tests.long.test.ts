@@ -1,4 +1,5 @@
 /** `tests()` on the Go packages in testdata/suites. */
+import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { assert, describe, expect, it } from 'vitest';
@@ -97,9 +98,38 @@ describe.runIf(hasGo)('the preemption of tests', () => {
     expect(JSON.stringify(explanation)).toContain(`:${fault.atNs + fault.afterNs + fault.forNs}`);
   });
 
-  it('does not add up in a hot loop', () => {
-    const info = infoOf('counter', ['-run=HotLoop'], everywhere);
-    expect([passedIn(info), info.stalledLines]).toEqual([['TestHotLoop'], expect.any(Array)]);
+  it('becomes rarer in a hot loop, and starts over in each test', () => {
+    const { testStalls } = runScenario({
+      scenario: suite('counter', ['-run=HotLoop', '-count=4']),
+      seed: '2',
+    }).info;
+    // The sum of 1 / (n + 1) up to 10,000 is 8.8.
+    const inLoop = (testStalls?.list ?? []).filter(({ line }) => line.includes('counter.go'));
+    expect(inLoop.length).toBeGreaterThan(20);
+    expect(inLoop.length).toBeLessThan(55);
+    expect(Math.max(...inLoop.map(({ visit }) => visit))).toBeGreaterThan(1000);
+    expect(inLoop.some(({ test, visit }) => test === 'TestHotLoop#4' && visit < 100)).toBe(true);
+  });
+
+  it('starts with none at seed 1', () => {
+    expect(infoOf('counter', ['-run=HotLoop']).testStalls).toBeUndefined();
+  });
+
+  it.each([
+    {
+      name: 'counter',
+      test: 'TestFlaky',
+      line: lineOf('counter/counter.go', 'second step'),
+      stallNs: 50_000,
+    },
+    { name: 'usual', test: 'TestLateFlake', line: lineOf('usual/usual_test.go', 'late'), stallNs: 5_000_000 },
+  ])('of $test shrinks to one stall, of its least length', ({ name, test, line, stallNs }) => {
+    const scenario = suite(name, ['-run', `^${test}$`]);
+    const fails = (seed: string): boolean => !runScenario({ scenario, seed }).info.verdict.passed;
+    // These have the longest stalls.
+    const seed = seeds.map((each) => String(8 * Number(each))).find(fails) ?? '';
+    const { file } = shrink({ scenario, seed }, { attempts: 100 });
+    expect(file.info.testStalls?.list).toMatchObject([{ test, line: `${line.file}:${line.line}`, stallNs }]);
   });
 
   it('outlasts the fault phase', () => {
@@ -129,15 +159,14 @@ describe.runIf(hasGo)("a package's tests", () => {
       'FuzzSeeds/seed#0',
       'TestFiles',
       'TestHTTP',
+      'TestLateFlake',
       'TestOutput',
       'TestParallel',
       'TestParallel/receives',
       'TestParallel/sends',
       'TestSynctest',
     ]);
-    expect(info.warnings?.filter(({ messageId }) => messageId === 'tests/skipped')).toMatchObject([
-      { fields: { file: './usual', count: 1, reasons: ['"not today"'] } },
-    ]);
+    expect(info.activity?.tests?.[0]?.tests.filter(({ skipped }) => skipped === 1)).toHaveLength(1);
   });
 
   it.each([
@@ -145,6 +174,7 @@ describe.runIf(hasGo)("a package's tests", () => {
     ['TestTestify', 'TestTestify', 'Not equal', []],
     ['TestPanic', 'TestPanic/bad', 'panic: broken', []],
     ['TestRecovered', 'TestRecovered/bad', 'caught broken', []],
+    ['TestGoroutine', 'TestGoroutine', 'panic: broken', []],
     ['TestDeadlock', 'TestDeadlock', 'deadlock', []],
     ['TestHang', 'TestHang', 'did not end', []],
     ['TestHang', 'TestHang', 'timed out after 3s', ['-timeout=3s']],
@@ -166,23 +196,37 @@ describe.runIf(hasGo)("a package's tests", () => {
     expect(JSON.stringify(violations[0]?.details)).toContain(text);
   });
 
-  it('crash if a goroutine panics', () => {
-    expect(infoOf('failing', ['-run=Goroutine']).verdict.violations.slice(0, 2)).toMatchObject([
-      { id: 'process/no-failure', location: lineOf('failing/failing_test.go', 'TestGoroutine') },
-      { id: 'tests/pass', cause: { test: 'TestGoroutine' } },
-    ]);
-  });
-
   it('name a call that is not simulated when they fail', () => {
     const { violations } = infoOf('failing', ['-run=Passes|Pipe']).verdict;
     expect(violations).toMatchObject([{ cause: { test: 'TestPipe' } }]);
     expect(violations[0]?.details.at(-1)?.message).toContain('pipes');
   });
 
-  it('report that an excluded one keeps the later ones from running', () => {
-    const knownFailures = [{ id: 'tests/pass', cause: { test: 'TestExit' }, reason: 'it exits' }];
-    const { violations } = infoOf('failing', ['-run=Passes|Exit'], { knownFailures }).verdict;
-    expect(violations[0]?.message).toContain('TestExit ends the process');
+  it('all get a result, whatever an earlier one does to the process', () => {
+    const info = infoOf('failing', ['-skip=Testify'], { eventsMax: 3000 });
+    const results = (info.activity?.tests?.[0]?.tests ?? []).filter(({ name }) => !name.includes('/'));
+    const namesWith = (status: 'passed' | 'failed' | 'unfinished'): string =>
+      results.flatMap((each) => (each[status] === 1 ? each.name.slice('Test'.length) : [])).join(' ');
+    expect((['passed', 'failed', 'unfinished'] as const).map(namesWith)).toEqual([
+      'Passes Waits',
+      'Error Panic Recovered Goroutine Exit Deadlock Hang Pipe',
+      'Endless',
+    ]);
+    expect(info.verdict.violations).toHaveLength(8);
+    expect(info.warnings).toMatchObject([{ fields: { test: { fields: { name: 'TestEndless' } } } }]);
+  });
+
+  it('are inconclusive if one uses up its budget, but not if all of them together do', () => {
+    expect(undecidedChecks(infoOf('failing', ['-run=Passes|Endless'], { eventsMax: 3000 }))).toEqual([
+      'tests/usable',
+    ]);
+    expect(infoOf('failing', ['-run=Passes', '-count=1000'], { eventsMax: 3000 }).verdict.passed).toBe(true);
+  });
+
+  it('see what they see on Linux', () => {
+    expect(spawnSync('go', ['test', './linux/...'], { cwd: suitesFolder }).status).toBe(0);
+    const info = infoOf('linux');
+    expect([info.verdict.violations, passedIn(info).length]).toEqual([[], 4]);
   });
 
   it('are inconclusive if none runs', () => {

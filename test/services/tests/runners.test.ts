@@ -7,7 +7,7 @@ import { project } from '../../runtimes/node/project.ts';
 import { infoOf, nodeTest, outcomesOf, server, suiteOf } from './suites.ts';
 
 const unsupportedIn = ({ verdict }: RunInfo) =>
-  verdict.checks.find(({ status }) => status === 'unknown')?.detail?.fields['feature'];
+  verdict.violations.map(({ details }) => details.find(({ role }) => role === 'hint')?.fields['features']);
 
 describe('the runners of tests()', { tags: 'slow' }, () => {
   it('runs node:test with hooks, subtests and mocks, and without any machine', () => {
@@ -23,10 +23,10 @@ describe('the runners of tests()', { tags: 'slow' }, () => {
         it('module', () => mock.module('fs'));`),
       }),
     );
-    expect(info.verdict.violations).toEqual([]);
-    expect(unsupportedIn(info)).toBe('mock.module()');
+    expect(unsupportedIn(info)).toEqual([['mock.module()']]);
     expect(outcomesOf(info)).toMatchObject([
       { name: 'suite > mocks', passed: 1 },
+      { name: 'suite > skipped', skipped: 1 },
       { name: 'parent > child', passed: 1 },
       { name: 'parent', passed: 1 },
       { name: 'module', passed: 0, failed: 1 },
@@ -42,6 +42,33 @@ describe('the runners of tests()', { tags: 'slow' }, () => {
   ])('reports %s without faults', (_, body, test) => {
     const { verdict } = infoOf(suiteOf({ 'a.test.mjs': nodeTest(body) }));
     expect(verdict.violations).toMatchObject([{ id: 'tests/pass', cause: { file: 'a.test.mjs', test } }]);
+  });
+
+  it.each(['node:test', 'vitest'])('gives every test of %s a result without faults', (runner) => {
+    const file = `import { it } from '${runner}'; import * as v8 from 'node:v8';
+      it('first', () => {});
+      it('loops', { timeout: 1e9 }, () => new Promise(() => setInterval(() => console.log('.'), 1)));
+      it('probes', () => { try { v8.writeHeapSnapshot(); } catch {} throw new Error('wrong'); });
+      it('hangs', { timeout: 1e9 }, () => new Promise(() => {}));
+      it('last', () => {});`;
+    const info = infoOf(suiteOf({ 'a.test.mjs': file }, { eventsMax: 2000 }));
+    expect(outcomesOf(info)).toMatchObject([
+      { name: 'first', passed: 1 },
+      { name: 'loops', unfinished: 1 },
+      { name: 'probes', failed: 1 },
+      { name: 'hangs', failed: 1 },
+      { name: 'last', passed: 1 },
+    ]);
+    expect(unsupportedIn(info)).toEqual([['v8.writeHeapSnapshot'], undefined]);
+    expect(info.warnings).toMatchObject([{ messageId: 'tests/over-budget' }]);
+  });
+
+  it('is inconclusive under faults if a test needs a feature that is not supported', () => {
+    const files = { 'api.mjs': server(''), 'a.test.mjs': nodeTest(`it('t', () => mock.module('fs'));`) };
+    const { checks } = infoOf(suiteOf(files)).verdict;
+    expect(checks.find(({ status }) => status === 'unknown')?.detail?.fields['feature']).toBe(
+      'mock.module()',
+    );
   });
 
   it('reports a stray rejection as a crash', () => {
@@ -71,17 +98,17 @@ describe('the runners of tests()', { tags: 'slow' }, () => {
         { env: { B: 'b' } },
       ),
     );
-    expect(info.verdict.violations).toEqual([]);
     expect(info.activity?.tests).toMatchObject([
       {
         tests: [
           { name: 'env', passed: 1 },
+          { name: 'skips', skipped: 1 },
           { name: 'spies', passed: 1 },
         ],
       },
       { file: 'b.test.ts', tests: [{ failed: 1 }] },
     ]);
-    expect(unsupportedIn(info)).toBe('vi.mock()');
+    expect(unsupportedIn(info)).toEqual([['vi.mock()']]);
   });
 
   it("loads a setup file and a module from the root of a package's workspace", () => {

@@ -161,6 +161,8 @@ async function onEvent(
   else if (event.name === 'test_start') await test.pause();
   else if (event.name === 'error') test.onUncaught(event.error);
   else if (event.name === 'test_started') listener.onTestStart(nameOf(event.test));
+  else if (event.name === 'test_skip' || event.name === 'test_todo')
+    listener.onTestEnd(nameOf(event.test), 'skipped');
   else if (event.name === 'test_done') {
     const { errors } = event.test;
     listener.onTestEnd(nameOf(event.test), errors.length === 0 ? 'passed' : failureOf(test, errors[0]));

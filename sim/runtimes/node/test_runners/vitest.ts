@@ -156,7 +156,7 @@ async function createRunner(test: TestProcess, vitest: Vitest, config: object): 
   before('onBeforeRunTask', async (task) => {
     endSkipped();
     if (test.settings.finished.includes(nameOf(task))) Object.assign(task, { mode: 'skip' });
-    if (task.mode !== 'run' && task.mode !== 'queued') return;
+    if (task.mode !== 'run' && task.mode !== 'queued') return listener.onTestEnd(nameOf(task), 'skipped');
     await test.pause();
     running.add(task);
     listener.onTestStart(nameOf(task));

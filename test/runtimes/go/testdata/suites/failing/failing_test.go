@@ -23,6 +23,15 @@ func TestMain(m *testing.M) {
 
 func TestPasses(t *testing.T) {}
 
+// It is paused while the others end their processes.
+func TestWaits(t *testing.T) { t.Parallel() }
+
+func TestEndless(t *testing.T) {
+	for {
+		time.Sleep(time.Millisecond)
+	}
+}
+
 func TestError(t *testing.T) {
 	t.Run("bad", func(t *testing.T) {
 		t.Parallel()

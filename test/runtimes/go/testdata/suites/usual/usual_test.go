@@ -69,3 +69,18 @@ func FuzzSeeds(f *testing.F) {
 	f.Add(1)
 	f.Fuzz(func(*testing.T, int) {})
 }
+
+// The work before the flake stands for the boot of a server.
+func TestLateFlake(t *testing.T) {
+	for range 1000 {
+		time.Now()
+	}
+	done := make(chan struct{})
+	go func() { close(done) }() // late
+	time.Sleep(3 * time.Millisecond)
+	select {
+	case <-done:
+	default:
+		t.Fatal("the worker has not finished")
+	}
+}

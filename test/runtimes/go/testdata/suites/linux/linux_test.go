@@ -1,0 +1,95 @@
+// These tests pass natively too.
+package linux
+
+import (
+	"net"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestSystemCallsTakeTime(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	expired := time.After(time.Millisecond)
+	start := time.Now()
+	for range 1000 {
+		assert.NoError(t, os.WriteFile(path, []byte("data"), 0o644))
+	}
+	assert.Greater(t, time.Since(start), time.Millisecond)
+	assert.Len(t, ready(expired), 1)
+}
+
+func ready(channel <-chan time.Time) (values []time.Time) {
+	select {
+	case value := <-channel:
+		return append(values, value)
+	default:
+		return nil
+	}
+}
+
+func TestFilesOutsideTheModule(t *testing.T) {
+	_, file, _, _ := runtime.Caller(0)
+	for _, base := range []string{".", filepath.Dir(file)} {
+		assert.FileExists(t, filepath.Join(base, "../../probe/go.mod"))
+	}
+	assert.FileExists(t, "../../../testdata/suites/go.mod")
+}
+
+func TestBubbleIsExact(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		time.Sleep(time.Microsecond)
+		assert.Equal(t, time.Microsecond, time.Since(start))
+	})
+}
+
+func TestUnixSocketsAreFiles(t *testing.T) {
+	listen := func(name string) net.Listener {
+		listener, err := net.Listen("unix", name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { listener.Close() })
+		return listener
+	}
+	dial := func(name string) error {
+		connection, err := net.Dial("unix", name)
+		if err == nil {
+			connection.Close()
+		}
+		return err
+	}
+	first := t.TempDir()
+	t.Chdir(first)
+	assert.Equal(t, "peer", listen("peer").Addr().String())
+	t.Chdir(t.TempDir())
+	assert.ErrorIs(t, dial("peer"), syscall.ENOENT)
+	assert.NoError(t, dial(filepath.Join(first, "peer")))
+
+	second := listen("peer")
+	_, err := net.Listen("unix", "peer")
+	assert.ErrorIs(t, err, syscall.EADDRINUSE)
+	second.Close()
+	assert.NoFileExists(t, "peer")
+
+	stale := listen("stale").(*net.UnixListener)
+	stale.SetUnlinkOnClose(false)
+	stale.Close()
+	assert.ErrorIs(t, dial("stale"), syscall.ECONNREFUSED)
+
+	listen("replaced")
+	assert.NoError(t, os.Remove("replaced"))
+	listen("replaced")
+	assert.NoError(t, dial("replaced"))
+
+	_, err = net.Listen("unix", strings.Repeat("a", 120))
+	assert.ErrorIs(t, err, syscall.EINVAL)
+}
