@@ -15,6 +15,8 @@ import { causes, suites } from './suite_cases.mjs';
 const folder = join(tmpdir(), 'detcd-go-tests');
 /** A native test counts as failing only if it fails this many times in a row. */
 const nativeTries = 3;
+/** A simulated process is not root, for whom no permission is denied. */
+const ordinaryUser = process.getuid?.() === 0 ? { uid: 1000, gid: 1000 } : {};
 const statusOfAction = { pass: 'passed', fail: 'failed', skip: 'skipped' };
 
 /**
@@ -28,7 +30,7 @@ function checkOut(module) {
     execFileSync('go', ['mod', 'download', '-json', module], { cwd: folder }).toString(),
   );
   cpSync(Dir, directory, { recursive: true });
-  execFileSync('chmod', ['-R', 'u+w', directory]);
+  execFileSync('chmod', ['-R', 'a+w', directory]);
   const manifest = join(directory, 'go.mod');
   writeFileSync(manifest, readFileSync(manifest, 'utf8').replaceAll(/^.* => \.\.\/.*\n/gm, ''));
   execFileSync('go', ['list', '-mod=mod', '-test', '-deps', '-e', './...'], {
@@ -42,10 +44,11 @@ function checkOut(module) {
  * Runs a command, and returns its output with the CPU time of all its processes.
  * @param {string[]} words
  * @param {string} cwd
+ * @param {{ uid?: number, gid?: number }} [user]
  */
-function timed(words, cwd) {
+function timed(words, cwd, user = {}) {
   const script = 'TIMEFORMAT="%U %S"; time "$@"';
-  const options = { cwd, encoding: /** @type {const} */ ('utf8'), maxBuffer: Infinity };
+  const options = { ...user, cwd, encoding: /** @type {const} */ ('utf8'), maxBuffer: Infinity };
   const { stdout, stderr } = spawnSync('bash', ['-c', script, '-', ...words], options);
   const times = stderr.trimEnd().split('\n').at(-1)?.split(' ') ?? [];
   return { stdout, stderr, cpuSeconds: Number(times[0]) + Number(times[1]) };
@@ -57,12 +60,12 @@ function timed(words, cwd) {
  * @returns {Outcome}
  */
 function runNatively(directory, flags) {
-  const binary = join(folder, 'native.test');
+  const binary = join(directory, "native.test");
   execFileSync('go', ['test', '-c', '-vet=off', '-o', binary], { cwd: directory, stdio: 'inherit' });
   /** @param {string[]} args */
   const once = (args) => {
     const prefixed = args.map((each) => each.replace(/^-/, '-test.'));
-    const { stdout, cpuSeconds } = timed([binary, '-test.v=test2json', ...prefixed], directory);
+    const { stdout, cpuSeconds } = timed([binary, '-test.v=test2json', ...prefixed], directory, ordinaryUser);
     const json = execFileSync('go', ['tool', 'test2json'], { input: stdout, maxBuffer: Infinity }).toString();
     const ends = json
       .trimEnd()
@@ -89,7 +92,7 @@ function simulate(directory, flags) {
   // This builds the tests.
   timed([...command, '-run=^$'], directory);
   const { stdout, stderr, cpuSeconds } = timed([...command, ...flags], directory);
-  if (!stdout.startsWith('{')) fail(`${directory}: ${stderr}`);
+  if (!stdout.startsWith("{")) fail(`${directory}: ${stderr}`);
   writeFileSync(join(directory, 'simulated.json'), stdout);
   /** @type {Record<string, any>[]} */
   const tests = JSON.parse(stdout).activity.tests[0].tests;

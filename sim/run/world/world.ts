@@ -322,6 +322,11 @@ export class World implements Topology {
    * @internal
    */
   runningMachine = 0;
+  /**
+   * The work of computing that has no events of its own, as a number of them.
+   * @internal
+   */
+  computingEvents = 0;
   private nemesisEvents = 0;
   private readonly observers: (() => void)[] = [];
   private readonly bootRandom: RandomStream;
@@ -378,7 +383,7 @@ export class World implements Topology {
    * @internal
    */
   get events(): number {
-    return this.scheduler.processed - this.nemesisEvents + this.trace.length;
+    return this.scheduler.processed - this.nemesisEvents + this.trace.length + Math.floor(this.computingEvents);
   }
 
   /** @internal */

@@ -43,6 +43,7 @@ import {
   sdkModule,
   SdkTag,
 } from './antithesis_sdk.ts';
+import { withCallCounter } from './call_counter.ts';
 import {
   type GoPackage,
   hasCgoFile,
@@ -121,7 +122,7 @@ type ListedTarget = Target & {
 };
 
 /** Increase it when a change in this file or in linux_files.ts changes the module. */
-const recipeVersion = 3;
+const recipeVersion = 4;
 /** `-s` leaves out the names of WebAssembly functions. Go's own tables have them. */
 const buildFlags = ['-trimpath', '-buildvcs=false', '-ldflags=-s -buildid='];
 /**
@@ -263,7 +264,8 @@ function findOrCompile(
       hooks,
       ...(target.hasSdk && { assertions: findAssertions(target.files.selected()) }),
     };
-    const bytes = readFileSync(part);
+    const bytes = target.tests === undefined ? readFileSync(part) : withCallCounter(readFileSync(part));
+    if (target.tests !== undefined) writeFileSync(part, bytes);
     writeFileSync(`${part}.json`, JSON.stringify(notes));
     const destination = bytes.includes(sdkModule) ? fileWithSdk(file) : file;
     renameSync(`${part}.json`, `${destination}.json`);

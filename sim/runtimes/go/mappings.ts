@@ -207,7 +207,9 @@ export class Mappings {
   private open({ number, path }: OpenFile, offset: number, window: Window, length: number): Mapping {
     const { host, memory } = this.kernel;
     const onOverflow = (): void => {
-      host.world.report(
+      const { onUnsupported } = host.root;
+      if (onUnsupported !== null) onUnsupported(`a mapping above ${windowBytesMax / 2 ** 20} MiB`);
+      else host.world.report(
         fullySimulated,
         msg(
           'go/mapping-full',

@@ -34,7 +34,7 @@ function* preemptRepeatedly(nemesis: Nemesis, machine: number): Script {
   }
 }
 
-/** Computing takes no time, so even the shortest stall reorders goroutines. */
+/** This is enough to reorder goroutines. */
 const reordering = { oneIn: 1, stallMs: 0.05 };
 /**
  * The stalls of the seeds from 1 on, which then repeat. They grow, so that a test's first failing seed is

@@ -149,6 +149,7 @@ export class GoProcess implements Process, Kernel {
     );
     this.instance = instance;
     memory.source = instance.memory;
+    if (instance.callCounter !== undefined) this.scheduler.chargeCalls(instance.callCounter);
     host.onEnd(() => this.release());
     const goroutines = new Goroutines(this.memory, this.symbols);
     goroutines.register(this.host);

@@ -9,7 +9,8 @@
  * and Go asks at preemption points only in a turn that needs it (see shared_state.ts). The seed decides which
  * runnable goroutine is next.
  *
- * A system call moves Go's clock ahead of the machine's. Once that lead is large, the caller waits it out.
+ * A system call moves Go's clock ahead of the machine's. Once that lead is large, the caller waits it out. In a
+ * test, so do function calls, because a test may compute until a deadline.
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { msg } from '../../base/message.ts';
@@ -45,9 +46,17 @@ const pointsPerSlice = 100_000;
 const sliceNsMin = nsPerMs;
 const sliceNsMax = 128 * nsPerMs;
 
-/** The least time that Linux needs for a call on a file. */
-const systemCallNs = 2000;
+/** The time of a system call. On ext4, a small write takes 6 µs, a new file 12 µs, and a rename 30 µs. */
+const systemCallNs = 20_000;
 const leadNsMax = 500_000;
+/** The time of a function call with its body, on a fast computer. */
+const callNs = 4;
+/** Calls are charged at every this many points. */
+const pointsPerCharge = 8;
+/** After this much computing, a goroutine waits, so that the others, the network and the disk get their turn. */
+const quantumNs = nsPerMs;
+/** This many calls count as one event of the run's budget. */
+const callsPerEvent = 1000;
 
 /** The scheduler and the clocks of one process. */
 export class GoScheduler {
@@ -76,6 +85,10 @@ export class GoScheduler {
   /** The first trace event that `attributeEvents` has not seen. */
   private nextEvent = 0;
   private onNextPoint: ((site: Site | null, sp: number) => void) | null = null;
+  /** Null unless calls take time. `charged` is the counter's value up to which they have. */
+  private callCount: { readonly counter: { readonly value: number }; charged: number } | null = null;
+  /** Since a goroutine last waited for its computing. */
+  private computedNs = 0;
   private slice = { ns: 0, endNs: -Infinity };
   /** Null unless a recorder captures source lines. */
   private readonly goroutines: Goroutines | null = null;
@@ -106,6 +119,11 @@ export class GoScheduler {
     });
   }
 
+  /** Makes the calls that a counter counts from now on take time. */
+  chargeCalls(counter: { readonly value: number }): void {
+    this.callCount = { counter, charged: counter.value };
+  }
+
   /** Takes the address of the shared variables, and begins the first turn. */
   locate(address: number): void {
     this.shared = new SharedState(this.memory, address, this.host.forkRandom().fork('goroutines'));
@@ -126,7 +144,9 @@ export class GoScheduler {
 
   private updateQuietPoints(): void {
     const needsPoints = this.preemption !== null || this.goroutines !== null || this.onNextPoint !== null;
-    this.shared.setQuietPoints(needsPoints ? 0 : pointsPerSlice);
+    const beforeCharge = this.shared.points | (pointsPerCharge - 1);
+    const quiet = this.callCount === null ? pointsPerSlice : Math.min(pointsPerSlice, beforeCharge);
+    this.shared.setQuietPoints(needsPoints ? 0 : quiet);
   }
 
   /** See `Kernel.block`. */
@@ -201,6 +221,7 @@ export class GoScheduler {
     this.nextEvent = this.host.world.trace.length;
     if (event !== undefined) return event;
     shared.points = 0;
+    this.computedNs = 0;
     this.deadlineNs = delayNs < 0 ? Infinity : shared.clockNs + delayNs;
     this.arm();
     return mustPause;
@@ -238,6 +259,7 @@ export class GoScheduler {
 
   private preempt(sp: number): boolean {
     const site = this.symbols.siteOnStack(sp);
+    const computedNs = this.chargeComputing();
     // Production builds lack the SDK's locks, and a crash during a stall would lose the assertion.
     if (site !== null && isInSdk(site.file)) return false;
     if (this.onNextPoint !== null) {
@@ -247,10 +269,34 @@ export class GoScheduler {
     }
     this.attributeEvents(sp);
     if (this.goroutines !== null) this.recordPoint(this.goroutines, sp);
-    const stallNs = this.shared.points > pointsPerSlice ? this.endSlice(sp) : this.drawStallNs(site);
+    const stallNs = Math.max(
+      computedNs,
+      this.shared.points > pointsPerSlice ? this.endSlice(sp) : this.drawStallNs(site),
+    );
     if (stallNs <= 0) return false;
     this.block((finish) => this.waitForCpu(stallNs, () => finish(0)));
     return true;
+  }
+
+  /**
+   * Moves Go's clock by the calls since the last charge, and returns how long the goroutine must wait. Neither
+   * may depend on the points at which Go asks only for a recorder.
+   */
+  private chargeComputing(): number {
+    const { callCount: count, shared, host } = this;
+    if (count === null) return 0;
+    // Asking is a call too.
+    count.charged++;
+    if (shared.points % pointsPerCharge !== 0) return 0;
+    const calls = (count.counter.value - count.charged) >>> 0;
+    count.charged = count.counter.value;
+    host.world.computingEvents += calls / callsPerEvent;
+    this.updateQuietPoints();
+    shared.clockNs += calls * callNs;
+    this.computedNs += calls * callNs;
+    if (this.computedNs < quantumNs) return 0;
+    this.computedNs = 0;
+    return shared.clockNs - host.nowNs();
   }
 
   /**
@@ -330,10 +376,11 @@ export class GoScheduler {
     return stallNs;
   }
 
-  /** Returns how long the last `pointsPerSlice` points took. */
+  /** Returns how long the last `pointsPerSlice` points took. Every goroutine of this turn waits that long. */
   private endSlice(sp: number): number {
     const { world, name: machine } = this.host;
     const { nowNs } = world.scheduler;
+    if (nowNs < this.slice.endNs) return this.slice.endNs - nowNs;
     const ns = nowNs > this.slice.endNs ? sliceNsMin : Math.min(2 * this.slice.ns, sliceNsMax);
     const site = this.symbols.siteOnStack(sp);
     if (ns === sliceNsMax && this.slice.ns < ns && site !== null)
@@ -345,7 +392,6 @@ export class GoScheduler {
         ),
         { location: { file: site.file, line: site.line } },
       );
-    this.shared.points = 0;
     this.slice = { ns, endNs: nowNs + ns };
     return ns;
   }

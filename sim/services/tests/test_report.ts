@@ -37,6 +37,8 @@ type Counts = { passed: number; failed: number; skipped?: number; unfinished?: n
 export class TestReport {
   /** Whether a test has kept the run from passing. */
   isDecided = false;
+  /** Whether it is reporting the failure of a test. */
+  isReporting = false;
   private readonly context: WorkloadContext;
   /** By file, and then by test. */
   private readonly counts = new Map<string, Map<string, Counts>>();
@@ -64,8 +66,7 @@ export class TestReport {
     if (status === 'unfinished') this.addUnfinished(execution, name);
     if (failure === undefined || failure.isInherited === true) return;
     if (!world.hasHadFault) counts.failure ??= failure.lines[0] ?? '';
-    const message = failedMessage(file, result);
-    if (this.isKnown(execution, result)) return world.report(testsPass, message, contextOf(file, result));
+    if (this.isKnown(execution, result)) return this.reportFailure(file, result);
     if (world.hasHadFault) return;
     this.isDecided = true;
     const fields = { ...fieldsOf(file, result), line: exclusionOf(name) };
@@ -90,7 +91,13 @@ export class TestReport {
           fields,
         ),
       );
-    else world.report(testsPass, message, contextOf(file, result));
+    else this.reportFailure(file, result);
+  }
+
+  private reportFailure(file: string, result: TestResult): void {
+    this.isReporting = true;
+    this.context.world.report(testsPass, failedMessage(file, result), contextOf(file, result));
+    this.isReporting = false;
   }
 
   private addUnfinished({ step: { file, eventsPerTest = 0 } }: Execution, name: string): void {

@@ -112,7 +112,9 @@ function workloadOf(suite: TestSuite, options: TestsOptions): WorkloadProgram {
       const report = new TestReport(context);
       const run = new TestRun(context, suite.files, report, options.sideBySide ?? false);
       const executor = new Executor(context, suite, run.plan());
-      context.world.describeWorkload = (origin) => describeRunning(executor.executions, origin);
+      // A test's own failure is reported when the next test may already run.
+      context.world.describeWorkload = (origin) =>
+        report.isReporting ? [] : describeRunning(executor.executions, origin);
       return {
         checksOwnPhases: true,
         isSuite: !context.settings.injectsFaults,

@@ -226,7 +226,9 @@ describe.runIf(hasGo)("a package's tests", () => {
   it('see what they see on Linux', () => {
     expect(spawnSync('go', ['test', './linux/...'], { cwd: suitesFolder }).status).toBe(0);
     const info = infoOf('linux');
-    expect([info.verdict.violations, passedIn(info).length]).toEqual([[], 4]);
+    expect([info.verdict.violations, passedIn(info).length]).toEqual([[], 5]);
+    const recorded = runScenario({ scenario: suite('linux'), seed: '1', capture: 'sources' });
+    expect(recorded.info.digest).toBe(info.digest);
   });
 
   it('are inconclusive if none runs', () => {

@@ -26,6 +26,21 @@ func TestSystemCallsTakeTime(t *testing.T) {
 	assert.Len(t, ready(expired), 1)
 }
 
+func fibonacci(n int) int {
+	if n < 2 {
+		return n
+	}
+	return fibonacci(n-1) + fibonacci(n-2)
+}
+
+func TestComputingTakesTime(t *testing.T) {
+	rounds := 0
+	for expired := time.After(100 * time.Millisecond); ready(expired) == nil; rounds++ {
+		fibonacci(25)
+	}
+	assert.Less(t, rounds, 2000)
+}
+
 func ready(channel <-chan time.Time) (values []time.Time) {
 	select {
 	case value := <-channel:
