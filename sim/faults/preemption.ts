@@ -27,7 +27,7 @@ export interface PreemptOptions {
   /** The milliseconds until the first stall (default 0). */
   readonly afterMs?: number;
   /**
-   * For Go tests: the nth visit to a line in a test stalls only one time in `oneIn` * (n + 1) (default false).
+   * For Go tests, from the first one on: the nth visit to a line in a test stalls only one time in `oneIn` * (n + 1) (default false).
    */
   readonly decays?: boolean;
   /** With `decays`: the only stalls, as the shrinker lists them (default: random ones). */

@@ -41,7 +41,7 @@ function stallRows({ count, totalNs, longestNs, list = [] }: TestStalls): string
   return list.map(({ test, line, visit, stallNs }, at) =>
     formatRow(
       at === 0 ? 'stalls' : '',
-      `${formatShortDuration(stallNs)} at ${shortLine(line)}, visit ${visit}${test && ` in ${test}`}`,
+      `${formatShortDuration(stallNs)} at ${shortLine(line)}, visit ${visit} in ${test}`,
     ),
   );
 }

@@ -54,8 +54,8 @@ function compilePatterns() {
     /(\/api\/webhooks\/\d+\/)([\w-]{20,})/g,
     /(\/bot)(\d{1,16}:[\w-]{20,})/g,
     /()(?<![\w-])(sk-[\w-]{20,})/g,
-    // Logs and source excerpts split a PEM key into lines.
-    /()(^(?=.*[a-z])(?=.*[A-Z])[A-Za-z\d+/]{64}$)/g,
+    // Logs and source excerpts split a PEM key into lines. A path such as tmp/TestAdd1/001 can look like one.
+    /()(^(?!\/?[a-z]{3,}\/)(?=.*[a-z])(?=.*[A-Z])[A-Za-z\d+/]{64}$)/g,
     // DSNs: a URL with a password or with only a key, Go's MySQL driver, and Oracle.
     /(:\/\/[^\s/:@"']*:)([^\s/"']+)(?=@)/g,
     /(:\/\/)(\w{20,})(?=@)/g,

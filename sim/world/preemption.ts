@@ -35,7 +35,7 @@ export interface PreemptionSettings {
 
 /** One stall of a fault with `decays`. */
 export interface Stall {
-  /** The last test that had started, or ''. A repetition has a suffix, as in `TestAdd#2`. */
+  /** The last test that had started. A repetition has a suffix, as in `TestAdd#2`. */
   readonly test: string;
   /** `file:line`. */
   readonly line: string;
@@ -92,6 +92,11 @@ export class Preemption {
     this.endNs = this.startNs + settings.forNs;
   }
 
+  /** With `decays`, nothing stalls from now until a test starts. */
+  onTestProcessStart(): void {
+    this.test = '';
+  }
+
   onTestStart(name: string): void {
     if (this.settings.decays !== true) return;
     const starts = (this.testStarts.get(name) ?? 0) + 1;
@@ -102,6 +107,7 @@ export class Preemption {
 
   /** Returns the stall of a thread that reaches `line` now, before `endNs`. It is usually null. */
   drawStall({ name: line, id }: PreemptionLine, nowNs: number): Stall | null {
+    if (this.settings.decays === true && this.test === '') return null;
     // V8 turns an array with large gaps into a hash table.
     while (this.lines.length <= id) this.lines.push(undefined);
     const state = (this.lines[id] ??= this.createState(line));

@@ -151,3 +151,8 @@ it.for([
     `using ${isSecret ? '[redacted]' : value}`,
   );
 });
+
+it('keeps a path that is as long as a line of a PEM key', () => {
+  const [path, line] = ['tmp/TestAdd1/', 'MIIEvQIBADAN'].map((start) => start.padEnd(64, 'a'));
+  expect([path, line].map((each = '') => redactText(each))).toEqual([path, '[redacted]']);
+});

@@ -60,7 +60,7 @@ function timed(words, cwd, user = {}) {
  * @returns {Outcome}
  */
 function runNatively(directory, flags) {
-  const binary = join(directory, "native.test");
+  const binary = join(directory, 'native.test');
   execFileSync('go', ['test', '-c', '-vet=off', '-o', binary], { cwd: directory, stdio: 'inherit' });
   /** @param {string[]} args */
   const once = (args) => {
@@ -92,7 +92,7 @@ function simulate(directory, flags) {
   // This builds the tests.
   timed([...command, '-run=^$'], directory);
   const { stdout, stderr, cpuSeconds } = timed([...command, ...flags], directory);
-  if (!stdout.startsWith("{")) fail(`${directory}: ${stderr}`);
+  if (!stdout.startsWith('{')) fail(`${directory}: ${stderr}`);
   writeFileSync(join(directory, 'simulated.json'), stdout);
   /** @type {Record<string, any>[]} */
   const tests = JSON.parse(stdout).activity.tests[0].tests;

@@ -383,7 +383,9 @@ export class World implements Topology {
    * @internal
    */
   get events(): number {
-    return this.scheduler.processed - this.nemesisEvents + this.trace.length + Math.floor(this.computingEvents);
+    return (
+      this.scheduler.processed - this.nemesisEvents + this.trace.length + Math.floor(this.computingEvents)
+    );
   }
 
   /** @internal */

@@ -10,7 +10,8 @@ const headerBytes = 8;
 const exportName = Buffer.from('calls');
 
 /** Encodes an unsigned integer as LEB128. */
-const encode = (value: number): number[] => (value < 128 ? [value] : [128 | (value & 127), ...encode(value >>> 7)]);
+const encode = (value: number): number[] =>
+  value < 128 ? [value] : [128 | (value & 127), ...encode(value >>> 7)];
 
 /** Returns the LEB128 integer at an offset, and the offset after it. */
 function decode(bytes: Buffer, at: number): [value: number, end: number] {
@@ -46,16 +47,20 @@ function prepend(code: Buffer, instructions: Buffer): Buffer {
 export function withCallCounter(module: Buffer): Buffer {
   const parts = [module.subarray(0, headerBytes)];
   let index: number[] = [];
-  for (let at = headerBytes; at < module.length; ) {
+  for (let at = headerBytes; at < module.length;) {
     const id = module.readUint8(at);
     const [size, start] = decode(module, at + 1);
     let body = module.subarray(start, (at = start + size));
     if (id === Section.global) {
       index = encode(decode(body, 0)[0]);
       body = append(body, [i32Type, mutable, Op.i32Const, 0, Op.end]);
-    } else if (id === Section.export) body = append(body, [exportName.length, ...exportName, globalKind, ...index]);
+    } else if (id === Section.export)
+      body = append(body, [exportName.length, ...exportName, globalKind, ...index]);
     else if (id === Section.code)
-      body = prepend(body, Buffer.from([Op.globalGet, ...index, Op.i32Const, 1, Op.i32Add, Op.globalSet, ...index]));
+      body = prepend(
+        body,
+        Buffer.from([Op.globalGet, ...index, Op.i32Const, 1, Op.i32Add, Op.globalSet, ...index]),
+      );
     parts.push(Buffer.from([id, ...encode(body.length)]), body);
   }
   return Buffer.concat(parts);

@@ -209,15 +209,16 @@ export class Mappings {
     const onOverflow = (): void => {
       const { onUnsupported } = host.root;
       if (onUnsupported !== null) onUnsupported(`a mapping above ${windowBytesMax / 2 ** 20} MiB`);
-      else host.world.report(
-        fullySimulated,
-        msg(
-          'go/mapping-full',
-          '{machine} has mapped {path}, which has outgrown the {mebibytes} MiB that a mapping can show: store less data',
-          { machine: host.name, path, mebibytes: windowBytesMax / 2 ** 20 },
-        ),
-        { subject: { kind: 'unsupportedCall' } },
-      );
+      else
+        host.world.report(
+          fullySimulated,
+          msg(
+            'go/mapping-full',
+            '{machine} has mapped {path}, which has outgrown the {mebibytes} MiB that a mapping can show: store less data',
+            { machine: host.name, path, mebibytes: windowBytesMax / 2 ** 20 },
+          ),
+          { subject: { kind: 'unsupportedCall' } },
+        );
       if (!host.hasEnded) host.exit(1);
     };
     const mapping = new Mapping(

@@ -57,6 +57,7 @@ export class TestProcess implements ProcessObserver {
     this.host = host;
     this.output = output;
     this.listener = listener;
+    host.machine.preemption?.onTestProcessStart();
   }
 
   textToLog(line: string): string {
@@ -176,8 +177,11 @@ function failureOf({ errors, output, inherited }: OpenTest): TestFailure {
   const lines = [summary, ...rest].map((each) => each.replaceAll(/ *\t\s*/g, ' ').trim());
   // testify starts with an empty line and a stack.
   const start = summary === '' ? lines.findIndex((each) => each.startsWith('Error:')) : 0;
+  const [head = '', next = '', ...others] = lines.slice(Math.max(0, start)).filter((each) => each !== '');
+  // The summary must not end where its reason begins, as in `Received unexpected error:`.
+  const all = head.endsWith('error:') ? [`${head} ${next}`, ...others] : [head, next, ...others];
   return {
-    lines: lines.slice(Math.max(0, start)).filter((each) => each !== ''),
+    lines: all.filter((each) => each !== ''),
     ...(file !== undefined && { location: { file: withoutVersion(file), line: Number(line) } }),
   };
 }

@@ -107,8 +107,11 @@ function createRunner(
   flags: TestFlags,
   env: TestSuite['env'],
 ): TestRunner {
-  for (const [name, { substitutions }] of builds)
-    for (const warning of describeSubstitutions(name, substitutions)) world.warn(warning);
+  for (const [name, { substitutions }] of builds) {
+    // Portable code computes the same results, and nearly every project has some.
+    const notable = substitutions.filter(({ kind }) => kind !== 'portable');
+    for (const warning of describeSubstitutions(name, notable)) world.warn(warning);
+  }
   return {
     start(host, { file: name, finished }, listener) {
       const build = builds.get(name);
