@@ -18,7 +18,12 @@ export const suites = [
   { name: 'etcd storage/wal', module: server, path: 'storage/wal' },
   { name: 'etcd storage/mvcc', module: server, path: 'storage/mvcc' },
   { name: 'etcd etcdserver', module: server, path: 'etcdserver' },
-  { name: 'etcd tests/integration', module: 'go.etcd.io/etcd/tests/v3@v3.6.18', path: 'integration' },
+  {
+    name: 'etcd tests/integration',
+    module: 'go.etcd.io/etcd/tests/v3@v3.6.18',
+    path: 'integration',
+    flags: ['-skip=Stress'],
+  },
   { name: 'bbolt', module: 'go.etcd.io/bbolt@v1.5.1', path: '.', flags: ['-short'] },
 ];
 

@@ -1,6 +1,6 @@
 // `npm run bench -- go-tests [PATTERN]`: runs public suites with `go test` and with `detcd run --seed 1`, which
 // has no stalls, and compares the results of their top-level tests. The modules come from Go's proxy. They and
-// their native results are kept in the temporary directory, so delete that to measure those again.
+// their results are kept in the temporary directory, so delete that to measure those again.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,6 +13,8 @@ import { causes, suites } from './suite_cases.mjs';
 /** @typedef {{ results: Record<string, string>, cpuSeconds: number }} Outcome */
 
 const folder = join(tmpdir(), 'detcd-go-tests');
+/** Simulated results are kept until a commit changes the simulator, so that adding a cause repeats nothing. */
+const version = execFileSync('git', ['rev-parse', 'HEAD:sim'], { cwd: root }).toString().trim();
 /** A native test counts as failing only if it fails this many times in a row. */
 const nativeTries = 3;
 /** A simulated process is not root, for whom no permission is denied. */
@@ -102,16 +104,23 @@ function simulate(directory, flags) {
 }
 
 /**
+ * @param {string} path
+ * @param {() => Outcome} measure
+ * @returns {Outcome}
+ */
+function measureOnce(path, measure) {
+  if (!existsSync(path)) writeFileSync(path, JSON.stringify(measure()));
+  return JSON.parse(readFileSync(path, 'utf8'));
+}
+
+/**
  * Prints the suite's row and its differences. Returns whether each of those has a known cause.
  * @param {Suite} suite
  */
 function compare({ name, module, path, flags = [] }) {
   const directory = join(checkOut(module), path);
-  const saved = join(directory, 'native.json');
-  if (!existsSync(saved)) writeFileSync(saved, JSON.stringify(runNatively(directory, flags)));
-  /** @type {Outcome} */
-  const native = JSON.parse(readFileSync(saved, 'utf8'));
-  const simulated = simulate(directory, flags);
+  const native = measureOnce(join(directory, 'native.json'), () => runNatively(directory, flags));
+  const simulated = measureOnce(join(directory, `${version}.json`), () => simulate(directory, flags));
   const tests = [...new Set([native, simulated].flatMap(({ results }) => Object.keys(results)))];
   const different = tests.filter((test) => native.results[test] !== simulated.results[test]);
   const seconds = [native, simulated].map(({ cpuSeconds }) => cpuSeconds.toFixed(1));

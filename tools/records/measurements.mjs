@@ -67,6 +67,15 @@ export const measurements = {
     },
     usesGo: true,
   },
+  'go-tests': {
+    command: 'npm run bench -- go-tests',
+    table: {
+      columns: ['Suite', 'Tests', 'Same result', 'Native CPU seconds', 'Simulated'],
+      row: /^suite {2}(.+?) {2}(\d+) {2}(\d+) {2}(\S+) {2}(\S+)$/gm,
+    },
+    lines: [/^.+ natively, and .+$/gm],
+    usesGo: true,
+  },
   turmoil: {
     command: 'npm run bench -- verdict ring',
     table: {
