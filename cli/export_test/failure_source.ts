@@ -42,6 +42,10 @@ export function findFailure(
       : undefined;
   if (stored !== undefined) return stored;
   const { request, paths } = resolveRun(name, flags);
+  if (request.scenario.origin.isGoTest === true)
+    throw new UsageError(
+      `${name ?? 'the last failure'} is a run of Go tests, which are their own regression test. To search in CI, run \`detcd swarm\` there.`,
+    );
   const address = paths.scenario;
   return {
     ...(address !== undefined && { address }),

@@ -204,12 +204,14 @@ export class ScenarioLoader {
     const { pattern, goArgs } = parseGoAddress(address);
     const workload = goPackageTests({ pattern, goArgs });
     const directory = realpathSync(directoryOfPattern(pattern));
+    const file = basename(directory) + pattern.slice(directoryOfPattern(pattern).length);
     const scenario = {
       ...completeScenario({ workload }, pattern),
       name: slugOf(basename(directory)),
-      description: 'The tests of Go packages.',
+      description: `go test ${[file, ...goArgs].join(' ')}`,
+      // The run lasts until its tests have ended.
+      durationMs: 500,
     };
-    const file = basename(directory) + pattern.slice(directoryOfPattern(pattern).length);
     return loaded(scenario, {
       source: { file: formatGoAddress({ pattern: file, goArgs }) },
       address,

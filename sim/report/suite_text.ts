@@ -35,9 +35,9 @@ export function suiteLines({ testStalls }: RunInfo, failures: readonly Violation
   ];
 }
 
-function stallRows({ count, totalNs, longestNs, list = [] }: TestStalls): string[] {
-  const lengths = `, ${formatShortDuration(totalNs)} in all, the longest ${formatShortDuration(longestNs)}`;
-  if (count > stallsShown) return [formatRow('stalls', grouped(count) + lengths)];
+function stallRows({ count, longestNs, list = [] }: TestStalls): string[] {
+  if (count > stallsShown)
+    return [formatRow('stalls', `${grouped(count)}, of up to ${formatShortDuration(longestNs)}`)];
   return list.map(({ test, line, visit, stallNs }, at) =>
     formatRow(
       at === 0 ? 'stalls' : '',

@@ -299,6 +299,8 @@ function nemesisAllows(
   const { nemesis = {} } = scenario;
   // A script that injects any fault at all might inject this one.
   if (typeof nemesis === 'function') return injectsFaults(scenario);
+  // The stalls of tests belong to no family.
+  if (fault.kind === 'preempt' && fault.decays === true) return true;
   // Without a list of fault families, the scenario rules out none.
   const isEnabled = nemesis.faults === undefined || nemesis.faults.some((each) => each === familyOf(fault));
   if (!isEnabled) return false;

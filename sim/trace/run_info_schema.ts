@@ -364,7 +364,6 @@ const runInfo = z.object({
   testStalls: z.optional(
     z.object({
       count,
-      totalNs: count,
       longestNs: count,
       list: z.optional(arrayOf(z.object({ test: text, line: text, visit: count, stallNs: count }))),
     }),

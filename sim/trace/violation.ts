@@ -188,9 +188,6 @@ function keyOf({ id, location, cause = {} }: Violation, otherPlace: string): str
  * write in the next.
  */
 export function failureSignature(scenario: string, violation: Violation): string {
-  // A test is one failure, at whichever line it fails.
-  if (violation.cause?.['test'] !== undefined)
-    return `${scenario} ${violation.id} ${JSON.stringify(violation.cause)}`;
   const isOfHistory = violation.operations.length > 0;
   return `${scenario} ${isOfHistory ? keyOf(violation, 'history') : violationKey(violation)}`;
 }

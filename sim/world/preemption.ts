@@ -139,7 +139,6 @@ export class Preemption {
 /** The stalls of a run's tests. */
 export interface TestStalls {
   readonly count: number;
-  readonly totalNs: number;
   readonly longestNs: number;
   /** All of them in order. Absent if there are more than 500. */
   readonly list?: readonly Stall[];
@@ -149,13 +148,12 @@ const listedMax = 500;
 
 /** Adds up the stalls of one run. */
 export class StallLog {
-  private readonly sums = { count: 0, totalNs: 0, longestNs: 0 };
+  private readonly sums = { count: 0, longestNs: 0 };
   private readonly list: Stall[] = [];
 
   add(stall: Stall): void {
     const { sums } = this;
     if (++sums.count <= listedMax) this.list.push(stall);
-    sums.totalNs += stall.stallNs;
     sums.longestNs = Math.max(sums.longestNs, stall.stallNs);
   }
 

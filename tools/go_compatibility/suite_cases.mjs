@@ -22,7 +22,7 @@ export const suites = [
     name: 'etcd tests/integration',
     module: 'go.etcd.io/etcd/tests/v3@v3.6.18',
     path: 'integration',
-    flags: ['-skip=Stress'],
+    flags: ['-skip=Stress', '-timeout=30m'],
   },
   { name: 'bbolt', module: 'go.etcd.io/bbolt@v1.5.1', path: '.', flags: ['-short'] },
 ];
@@ -31,4 +31,6 @@ export const suites = [
  * By test.
  * @type {Record<string, string>}
  */
-export const causes = {};
+export const causes = {
+  TestDB_HugeValue: 'it stores 256 MiB, which is more than a simulated mapping can show',
+};

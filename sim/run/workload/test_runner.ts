@@ -35,6 +35,8 @@ export interface TestRunner {
    * the process must go to the listener, and is no violation by itself.
    */
   start(host: ProcessHost, request: FileRequest, listener: TestListener): void;
+  /** Whether a timeout of its own ends a test that hangs (default false). */
+  readonly hasTimeout?: boolean;
   /** Describes where the tests of a process wait, just before it is killed because they hang. */
   describeHang?(host: ProcessHost): TestFailure;
   /** Reports the violations that show only at the end of the run. */

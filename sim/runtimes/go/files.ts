@@ -9,7 +9,7 @@ import type { FileStatus } from '../../world/disk/filesystem.ts';
 import type { RecordLock, RecordLocks } from '../../world/disk/record_locks.ts';
 import { type Descriptor, FileTypes, type Kernel, type SystemCalls, userId } from './kernel.ts';
 import { StandardStream } from './output.ts';
-import { type SharedFile, sharedFileOf } from './shared_files.ts';
+import { isSocketFile, type SharedFile, sharedFileOf } from './shared_files.ts';
 import { Errno, type Imports } from './wasm.ts';
 
 /** The flags of open(2). O_SYNC includes `dataSync`. */
@@ -86,6 +86,10 @@ export class OpenFile implements Descriptor {
       mode,
     });
     const { type, ino } = this.status;
+    if (isSocketFile(host, ino)) {
+      host.files.close(this.number);
+      throw new FileError('ENXIO', 'open', path);
+    }
     this.type = FileTypes[type];
     this.shared = sharedFileOf(host, ino);
   }
@@ -371,8 +375,9 @@ function spaceCalls(files: Files): SystemCalls {
 }
 
 /** Writes a `struct stat`. */
-function writeStatus({ memory }: Kernel, at: number, status: FileStatus): 0 {
-  const { ino, type, links, size, atimeNs, mtimeNs, ctimeNs, mode } = status;
+function writeStatus({ host, memory }: Kernel, at: number, status: FileStatus): 0 {
+  const type = isSocketFile(host, status.ino) ? 'socket' : status.type;
+  const { ino, links, size, atimeNs, mtimeNs, ctimeNs, mode } = status;
   const times = [atimeNs, mtimeNs, ctimeNs].flatMap((ns) => [ns / billion, ns % billion]);
   const modeAndUser = 4096 * entryTypes[type] + mode + userId * 2 ** 32;
   const sectors = 8 * Math.ceil(size / blockBytes);

@@ -152,6 +152,7 @@ export function standardOverlay({ root, version }: Toolchain, reportsPanics = tr
   edit('net/fd_fake.go', /"fd_(?:read|write)"/g, (name) => name.replace('fd_', ''));
   // Programs see Linux. SimGOOS is the compiler's target.
   edit('runtime/extern.go', /(?<=^const GOOS string = ).*/m, () => '"linux"; const SimGOOS = goos.GOOS');
+  edit('runtime/extern.go', /(?<=return frame\.PC, )frame\.File/, (file) => `simCallerFile(${file})`);
   edit('runtime/proc.go', /fn := main_main/, (line) => `simMain(); ${line}`);
   if (reportsPanics) {
     edit('runtime/panic.go', /p\.recovered = true/, (line) => `simReportPanic(false); ${line}`);

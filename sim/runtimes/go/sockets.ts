@@ -10,6 +10,7 @@ import { defaultKeepAlive, type TcpSocket } from '../../world/tcp_socket.ts';
 import { destinationIp, formatAddress, isOwnIp, parseAddress } from './addresses.ts';
 import { catchingFileErrors, type Files } from './files.ts';
 import { type Descriptor, FileTypes, type Kernel } from './kernel.ts';
+import { sharedFileOf } from './shared_files.ts';
 import { DatagramSocket } from './udp.ts';
 import { Errno, type Imports } from './wasm.ts';
 
@@ -29,7 +30,7 @@ const Shutdown = { read: 1, write: 2 } as const;
 const unixPathBytes = 108;
 
 /** A Unix socket in the abstract namespace has no file (unix(7)). */
-const isAbstract = (name: string): boolean => /^(?:[@\0]|$)/.test(name);
+const isAbstract = (name: string): boolean => name.startsWith('@') || name.startsWith('\0');
 
 /** A socket that is new, listening or connected. */
 class Socket implements Descriptor {
@@ -165,31 +166,34 @@ export function socketCalls(
     return 0;
   }
 
-  /** Returns the port of a Unix socket. Unless its name is abstract, that is the real path of its file. */
-  function unixPortOf(name: string): string {
-    if (isAbstract(name)) return `\0${name.slice(1)}`;
-    return host.files.realpath(files.absolute(name));
-  }
-
   /** The world's filesystem has no socket type, so an empty file takes the name. Go removes it on `Close`. */
-  function listenUnix(socket: Socket, name: string): number {
+  function listenUnix(socket: Socket, given: string): number {
+    const name = given === '' ? `@${socket.number}` : given;
     if (Buffer.byteLength(name) >= unixPathBytes) return Errno.EINVAL;
+    let port = `\0${name.slice(1)}`;
     if (!isAbstract(name)) {
       const path = files.absolute(name);
       if (host.files.peek(path) !== null) return Errno.EADDRINUSE;
       host.files.close(host.files.open(path, { write: true, create: true, mode: 0o777 & ~files.umask }));
+      // The other runtimes connect by the real path. An earlier listener has lost its file, and so its name.
+      port = sharedFileOf(host, host.files.stat(path).ino).socketPort = host.files.realpath(path);
+      unixListeners.get(port)?.listener?.close();
     }
-    const port = unixPortOf(name);
-    // A listener whose file was removed can no longer be reached, and its name is free.
-    if (!isAbstract(name)) unixListeners.get(port)?.listener?.close();
-    unixListeners.set(port, socket);
-    socket.unixName = name;
-    return listen(socket, { machine, port });
+    const errno = listen(socket, { machine, port });
+    if (errno === 0) unixListeners.set(port, Object.assign(socket, { unixName: name }));
+    return errno;
   }
 
   function connectUnix(socket: Socket, name: string): number {
     if (Buffer.byteLength(name) >= unixPathBytes) return Errno.EINVAL;
-    socket.attach(host.tcp.connect({ machine, port: unixPortOf(name) }));
+    let port = `\0${name.slice(1)}`;
+    if (!isAbstract(name)) {
+      const path = host.files.realpath(files.absolute(name));
+      const { socketPort } = sharedFileOf(host, host.files.stat(path).ino);
+      if (socketPort === undefined && unixListeners.has(path)) return Errno.ECONNREFUSED;
+      port = socketPort ?? path;
+    }
+    socket.attach(host.tcp.connect({ machine, port }));
     return Errno.EINPROGRESS;
   }
 

@@ -39,7 +39,8 @@ export function parseTestFlags(call: string, words: readonly string[]): TestFlag
     );
   const empty = flags.find(({ name, value }) => valueFlags.includes(name) && value === undefined);
   if (empty !== undefined) throw new UsageError(`${call}: ${empty.name} needs a value.`);
-  const isOn = (name: string): boolean => flags.some((each) => each.name === name && each.value !== 'false');
+  const isOn = (name: string): boolean =>
+    flags.some((each) => each.name === name && !/^(?:0|f|false)$/i.test(each.value ?? ''));
   const passed = flags.filter(({ name }) => !ownFlags.includes(name));
   return {
     tags: valuesOf(flags, '-tags').flatMap((list) => list.split(/[ ,]/)),
@@ -50,6 +51,9 @@ export function parseTestFlags(call: string, words: readonly string[]): TestFlag
     args: [...passed.map((flag) => `-test.${flag.words.join('=').slice(1)}`), ...words.slice(end + 1)],
   };
 }
+
+/** The default of `go test`. With faults, its timer would count among the program's timeouts. */
+export const defaultTimeout = '-test.timeout=10m0s';
 
 /** Returns the arguments of a process that leaves out the `finished` tests. */
 export function binaryArgs({ skip, args }: TestFlags, finished: readonly string[] = []): string[] {

@@ -20,15 +20,18 @@ const indent = (line: string): string => `    ${line}`;
 export class TestOutput {
   private readonly importPath: string;
   private readonly flags: TestFlags;
+  private readonly isContinuation: boolean;
   private readonly print: (line: string) => void;
   /** By test: the lines that follow its verdict. */
   private readonly below = new Map<string, string[]>();
   /** Without -v: the lines to print if the process fails. */
   private readonly held: string[] = [];
 
-  constructor(importPath: string, flags: TestFlags, print: (line: string) => void) {
+  /** `isContinuation` is true if it runs the tests that remain after its package has failed. */
+  constructor(importPath: string, flags: TestFlags, isContinuation: boolean, print: (line: string) => void) {
     this.importPath = importPath.replace(/\/$/, '');
     this.flags = flags;
+    this.isContinuation = isContinuation;
     this.print = print;
   }
 
@@ -43,7 +46,7 @@ export class TestOutput {
   /** Adds a line of package `testing`, such as `=== RUN   TestAdd`. */
   addFrame(frame: string, action: string | undefined, test: string): void {
     const { isVerbose } = this.flags;
-    if (action === undefined) return this.write(frame);
+    if (action === undefined) return this.isContinuation && frame === 'PASS' ? undefined : this.write(frame);
     if (action === 'RUN') this.below.set(test, []);
     if (frame.startsWith('===')) return isVerbose && action !== 'NAME' ? this.write(frame) : undefined;
     const lines = [frame.trimStart(), ...(this.below.get(test) ?? [])];
@@ -58,6 +61,7 @@ export class TestOutput {
 
   /** Prints the package's result. `code` is undefined if the process was killed. */
   end(code: number | undefined, elapsedNs: number): void {
+    if (code === 0 && this.isContinuation) return;
     if (code !== 0) for (const line of [this.held, ...this.below.values()].flat()) this.print(line);
     if (code === undefined) this.print('signal: killed');
     this.print(

@@ -34,7 +34,9 @@ interface OpenTest {
   skipReason?: string | undefined;
 }
 
-const frameMarker = '\x16';
+/** Matches a line of `testing`, which may follow output that lacks a line break. */
+// oxlint-disable-next-line no-control-regex
+const framePattern = /\x16((?:=== [A-Z]+ | *--- [A-Z]+: )[^\x16]*|PASS|FAIL)$/;
 /** Matches the file, the line number and the text of a test's message. */
 const locatedLine = /^ +(\S+):(\d+): (.*)/;
 const linesMax = 20;
@@ -50,8 +52,8 @@ export class TestProcess implements ProcessObserver {
   /** The test to which output belongs. */
   private current = this.outside;
   private panicking: OpenTest | undefined;
-  /** Whether `testing` has printed the last line of a run in which a test failed. */
-  private hasEndedWithFailure = false;
+  /** The last line of `testing`, once all tests have run. */
+  private lastFrame: 'PASS' | 'FAIL' | undefined;
 
   constructor(host: ProcessHost, listener: TestListener, output: TestOutput | undefined) {
     this.host = host;
@@ -61,12 +63,11 @@ export class TestProcess implements ProcessObserver {
   }
 
   textToLog(line: string): string {
-    return line.split(frameMarker, 1)[0] ?? '';
+    return line.replace(framePattern, '');
   }
 
   onLine(line: string, callers: readonly string[]): void {
-    // A frame may follow output that lacks a line break.
-    const [text = '', frame] = line.split(frameMarker);
+    const [text = '', frame] = line.split(framePattern);
     const { errors, output } = this.current;
     const isLogged = callers.some((name) => name.startsWith('testing.(*common).'));
     if (text !== '' || frame === undefined) this.output?.addText(text, isLogged ? this.current.name : '');
@@ -80,14 +81,14 @@ export class TestProcess implements ProcessObserver {
 
   /** Reports an exit that the tests' verdicts do not explain. */
   onExit(code: number, crash: GoCrash | null): void {
-    if (crash === null && (code === 0 || this.hasEndedWithFailure)) return;
+    if (crash === null && (code === 0 ? this.open.size === 0 : this.lastFrame === 'FAIL')) return;
     const running = [...this.open.values()].filter(({ isPaused }) => !isPaused);
     const innermost = running.filter((test) => !running.some((each) => isSubtestOf(test, each)));
     const culprit = this.panicking ?? (innermost.length === 1 ? innermost[0] : undefined);
     const test = culprit ?? this.outside;
     const reason =
       crash === null ? { lines: [`exit status ${code}`, ...test.output] } : this.describeCrash(crash);
-    const failure = { ...reason, endsProcess: running.length > 0 || this.panicking !== undefined };
+    const failure = { ...reason, endsProcess: this.lastFrame === undefined };
     // A test's own panic only fails that test, as when it has ignored an error.
     const isCrash = crash !== null && crash.isMain !== true && this.panicking === undefined && !isHang(crash);
     // Before the first fault, the failed test is a violation.
@@ -105,7 +106,7 @@ export class TestProcess implements ProcessObserver {
 
   private onFrame(frame: string, isPanicking: boolean): void {
     const [, action, name = ''] = /^\s*(?:===|---) (\w+):? +(\S*)/.exec(frame) ?? [];
-    this.hasEndedWithFailure ||= frame === 'FAIL';
+    if (frame === 'PASS' || frame === 'FAIL') this.lastFrame = frame;
     this.output?.addFrame(frame, action, name);
     if (action === 'RUN') {
       this.open.set(name, openTest(name));

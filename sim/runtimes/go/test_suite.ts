@@ -13,7 +13,7 @@ import { buildGoTests, type GoBuild, listPackages } from './build.ts';
 import { describeSubstitutions } from './go.ts';
 import { testPreemptionStrategies } from './preemption.ts';
 import { GoRuntime, releaseGoProcesses } from './runtime.ts';
-import { binaryArgs, parseTestFlags, type TestFlags } from './test_flags.ts';
+import { binaryArgs, defaultTimeout, parseTestFlags, type TestFlags } from './test_flags.ts';
 import { TestOutput } from './test_output.ts';
 import { describeWaits, TestProcess } from './test_process.ts';
 
@@ -102,7 +102,7 @@ function selectByTags(call: string, folders: readonly string[], tags: readonly s
 }
 
 function createRunner(
-  { world, onTestOutput }: WorkloadContext,
+  { world, settings, onTestOutput }: WorkloadContext,
   builds: ReadonlyMap<string, GoBuild>,
   flags: TestFlags,
   env: TestSuite['env'],
@@ -117,23 +117,26 @@ function createRunner(
       const build = builds.get(name);
       if (build === undefined || (finished !== undefined && flags.failsFast)) return host.exit(0);
       const { Dir = '', Path = '' } = build.ownModule ?? {};
-      const output = onTestOutput && new TestOutput(posix.join(Path, name), flags, onTestOutput);
+      const output =
+        onTestOutput && new TestOutput(posix.join(Path, name), flags, finished !== undefined, onTestOutput);
       const observer = new TestProcess(host, listener, output);
       const startNs = world.scheduler.nowNs;
       let exitCode: number | undefined;
       const folder = posix.resolve(modulePath, name);
       host.defaultTap = tapHttp;
       host.descriptors.limit = defaultOpenFilesMax;
-      host.files.mount(mountsOf(Dir, Path, name).recordedIn(inputsOf(world)));
+      host.files.mount(mountsOf(Dir).recordedIn(inputsOf(world)));
       host.onEnd(() => output?.end(exitCode, world.scheduler.nowNs - startNs));
       new GoRuntime(world, {
         build,
-        args: binaryArgs(flags, finished),
-        env: { ...env, PWD: folder },
+        args: [...(settings.injectsFaults ? [] : [defaultTimeout]), ...binaryArgs(flags, finished)],
+        // overlay/runtime.go reads the last two.
+        env: { ...env, PWD: folder, DETCD_MODULE: Path, DETCD_MODULE_DIR: modulePath },
         observer,
         onExit: (_host, code, crash) => observer.onExit((exitCode = code), crash),
       }).start(host);
     },
+    hasTimeout: !settings.injectsFaults,
     describeHang: describeWaits,
     // Tests call closed ports on purpose, so an address without a listener is no violation.
     report: () => undefined,
@@ -141,21 +144,15 @@ function createRunner(
   };
 }
 
-/**
- * Shows a module at `modulePath`, and the real directories above it at that path's parents.
- *
- * Tests often find their files from `runtime.Caller`. With -trimpath, that gives a relative path which starts
- * with the module's name. So the same directories are also mounted under that name in the package's directory.
- */
-function mountsOf(directory: string, moduleName: string, name: string): Mounts {
+/** Shows a module at `modulePath`, and the real directories above it at that path's parents. */
+function mountsOf(directory: string): Mounts {
   const mounts = new Mounts();
-  const addWithParents = (base: string, path: string): void => {
-    for (let [own, real] = [path, directory]; own !== '.'; [own, real] = [posix.dirname(own), dirname(real)])
-      mounts.add(posix.join(base, own), real);
-  };
-  const [firstName = ''] = moduleName.split('/');
   // The first mount that contains a path has it.
-  if (!existsSync(join(directory, name, firstName))) addWithParents(posix.join(modulePath, name), moduleName);
-  addWithParents('/', modulePath.slice(1));
+  for (
+    let [own, real] = [modulePath, directory];
+    own !== '/';
+    [own, real] = [posix.dirname(own), dirname(real)]
+  )
+    mounts.add(own, real);
   return mounts;
 }

@@ -131,7 +131,7 @@ export class Execution {
       });
       this.kill();
     };
-    watch();
+    if (runner.hasTimeout !== true) watch();
     const listener = {
       onTestStart: this.onTestStart.bind(this),
       onTestPause: (name: string) => this.onTestPause(name),

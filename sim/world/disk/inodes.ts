@@ -32,6 +32,7 @@ export type FileErrorCode =
   | 'ENAMETOOLONG'
   | 'ENOTDIR'
   | 'ENOTEMPTY'
+  | 'ENXIO'
   | 'EPERM';
 
 /** The error that a failed filesystem call throws. */

@@ -52,6 +52,7 @@ describe.runIf(hasGo)('a Go package', () => {
     detcdIn(cwd, 'run', './mixed', '--', '-skip', 'D');
     expect(detcdIn(cwd, 'show').out).toContain('2 passed, 2 failed, 1 skipped');
     expect(detcdIn(cwd, 'replay').out).toContain('identical');
+    expect(detcdIn(cwd, 'export').err).toContain('is a run of Go tests');
   });
 
   it('lists each failing test of a swarm with a command, and shrinks the chosen one', () => {

@@ -9,6 +9,7 @@ import { recordedRequest } from '../../../sim/load/recorded_run.ts';
 import { explained } from '../../../sim/report/explained_run.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { Scenario } from '../../../sim/run/scenario/scenario.ts';
+import { findObstacle } from '../../../sim/search/neighbourhood.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
 import { tests } from '../../../sim/services/tests/workload.ts';
 import type { RunInfo } from '../../../sim/trace/run_info.ts';
@@ -128,7 +129,12 @@ describe.runIf(hasGo)('the preemption of tests', () => {
     const fails = (seed: string): boolean => !runScenario({ scenario, seed }).info.verdict.passed;
     // These have the longest stalls.
     const seed = seeds.map((each) => String(8 * Number(each))).find(fails) ?? '';
-    const { file } = shrink({ scenario, seed }, { attempts: 100 });
+    const { file, after } = shrink({ scenario, seed }, { attempts: 100 });
+    // A test can store it.
+    const steps = after.faultSchedule.map(({ atNs: _, ...fault }) => ({
+      inject: { ...fault, member: 'c1' },
+    }));
+    expect(findObstacle({ scenario, seed }, { steps } as never)).toBeUndefined();
     expect(file.info.testStalls?.list).toMatchObject([{ test, line: `${line.file}:${line.line}`, stallNs }]);
   });
 
@@ -175,8 +181,8 @@ describe.runIf(hasGo)("a package's tests", () => {
     ['TestPanic', 'TestPanic/bad', 'panic: broken', []],
     ['TestRecovered', 'TestRecovered/bad', 'caught broken', []],
     ['TestGoroutine', 'TestGoroutine', 'panic: broken', []],
-    ['TestDeadlock', 'TestDeadlock', 'deadlock', []],
-    ['TestHang', 'TestHang', 'did not end', []],
+    ['TestDeadlock', 'TestDeadlock', 'timed out after 10m', []],
+    ['TestHang', 'TestHang', 'timed out after 30m', ['-timeout=30m']],
     ['TestHang', 'TestHang', 'timed out after 3s', ['-timeout=3s']],
   ])('%s fails as %s with "%s", at its line', (run, test, text, flags) => {
     expect(infoOf('failing', ['-run', run, ...flags]).verdict.violations[0]).toMatchObject({
@@ -209,10 +215,10 @@ describe.runIf(hasGo)("a package's tests", () => {
       results.flatMap((each) => (each[status] === 1 ? each.name.slice('Test'.length) : [])).join(' ');
     expect((['passed', 'failed', 'unfinished'] as const).map(namesWith)).toEqual([
       'Passes Waits',
-      'Error Panic Recovered Goroutine Exit Deadlock Hang Pipe',
+      'Error Panic Recovered Goroutine Goexit Exit Deadlock Hang Pipe',
       'Endless',
     ]);
-    expect(info.verdict.violations).toHaveLength(8);
+    expect(info.verdict.violations.filter(({ cause }) => cause?.['test'] !== '')).toHaveLength(9);
     expect(info.warnings).toMatchObject([{ fields: { test: { fields: { name: 'TestEndless' } } } }]);
   });
 
@@ -226,7 +232,7 @@ describe.runIf(hasGo)("a package's tests", () => {
   it('see what they see on Linux', () => {
     expect(spawnSync('go', ['test', './linux/...'], { cwd: suitesFolder }).status).toBe(0);
     const info = infoOf('linux');
-    expect([info.verdict.violations, passedIn(info).length]).toEqual([[], 5]);
+    expect([info.verdict.violations, passedIn(info).length]).toEqual([[], 6]);
     const recorded = runScenario({ scenario: suite('linux'), seed: '1', capture: 'sources' });
     expect(recorded.info.digest).toBe(info.digest);
   });

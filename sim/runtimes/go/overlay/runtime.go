@@ -5,6 +5,7 @@ package runtime
 
 import (
 	"internal/runtime/sys"
+	"internal/stringslite"
 	"unsafe"
 )
 
@@ -68,6 +69,14 @@ func simSleepNs(ns int64) int64 {
 		return ns
 	}
 	return max(ns, 50_000)
+}
+
+// simCallerFile undoes -trimpath for the module under test, whose tests often find their files from runtime.Caller.
+func simCallerFile(file string) string {
+	if module := gogetenv("DETCD_MODULE"); module != "" && stringslite.HasPrefix(file, module+"/") {
+		return gogetenv("DETCD_MODULE_DIR") + file[len(module):]
+	}
+	return file
 }
 
 func simStart() {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"runtime"
 	"testing"
 	"time"
 
@@ -74,6 +75,10 @@ func TestRecovered(t *testing.T) {
 func TestGoroutine(t *testing.T) {
 	go func() { panic("broken") }() // TestGoroutine
 	time.Sleep(time.Second)
+}
+
+func TestGoexit(t *testing.T) {
+	runtime.Goexit()
 }
 
 func TestExit(t *testing.T) {

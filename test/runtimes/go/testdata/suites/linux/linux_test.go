@@ -56,6 +56,17 @@ func TestFilesOutsideTheModule(t *testing.T) {
 		assert.FileExists(t, filepath.Join(base, "../../probe/go.mod"))
 	}
 	assert.FileExists(t, "../../../testdata/suites/go.mod")
+	entries, _ := os.ReadDir(".")
+	assert.Len(t, entries, 1)
+	t.Chdir(t.TempDir())
+	assert.FileExists(t, file)
+}
+
+func TestDefaultTimeout(t *testing.T) {
+	deadline, _ := t.Deadline()
+	assert.InDelta(t, 10, time.Until(deadline).Minutes(), 1)
+	// A TLS record starts with the byte that marks the lines of package testing.
+	os.Stdout.WriteString("a\x16b")
 }
 
 func TestBubbleIsExact(t *testing.T) {
@@ -101,10 +112,19 @@ func TestUnixSocketsAreFiles(t *testing.T) {
 	assert.ErrorIs(t, dial("stale"), syscall.ECONNREFUSED)
 
 	listen("replaced")
+	status, _ := os.Stat("replaced")
+	assert.Equal(t, os.ModeSocket, status.Mode().Type())
+	_, err = os.ReadFile("replaced")
+	assert.ErrorIs(t, err, syscall.ENXIO)
+	assert.NoError(t, os.Rename("replaced", "renamed"))
+	assert.NoError(t, dial("renamed"))
+	assert.NoError(t, os.WriteFile("replaced", nil, 0o644))
+	assert.ErrorIs(t, dial("replaced"), syscall.ECONNREFUSED)
 	assert.NoError(t, os.Remove("replaced"))
 	listen("replaced")
 	assert.NoError(t, dial("replaced"))
 
+	assert.NoError(t, dial(listen("").Addr().String()))
 	_, err = net.Listen("unix", strings.Repeat("a", 120))
 	assert.ErrorIs(t, err, syscall.EINVAL)
 }
