@@ -36,6 +36,7 @@ export const WasiErrno = {
   ENOTEMPTY: 55,
   ENOTSOCK: 57,
   ENOTTY: 59,
+  ENXIO: 60,
   EPERM: 63,
   EPIPE: 64,
   ERANGE: 68,

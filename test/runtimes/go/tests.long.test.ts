@@ -210,7 +210,7 @@ describe.runIf(hasGo)("a package's tests", () => {
 
   it('all get a result, whatever an earlier one does to the process', () => {
     const info = infoOf('failing', ['-skip=Testify'], { eventsMax: 3000 });
-    const results = (info.activity?.tests?.[0]?.tests ?? []).filter(({ name }) => !name.includes('/'));
+    const results = (info.activity?.tests?.[0]?.tests ?? []).filter(({ name }) => /^\w+$/.test(name));
     const namesWith = (status: 'passed' | 'failed' | 'unfinished'): string =>
       results.flatMap((each) => (each[status] === 1 ? each.name.slice('Test'.length) : [])).join(' ');
     expect((['passed', 'failed', 'unfinished'] as const).map(namesWith)).toEqual([
