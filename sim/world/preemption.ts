@@ -41,6 +41,7 @@ export interface Stall {
   readonly line: string;
   /** Counts the visits to the line since the start of that test, from 1. */
   readonly visit: number;
+  /** The length of the stall. */
   readonly stallNs: number;
 }
 
