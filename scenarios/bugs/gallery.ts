@@ -88,7 +88,7 @@ export function galleryTotals(entries: readonly GalleryEntry[]): StructuredMessa
       firstTry: msg(
         'gallery/first-try',
         'The search was tuned on these bugs. In a blind trial on upstream etcd, it found {found} of {searched} others at the first try.',
-        { found: 2, searched: 10 },
+        { found: 10, searched: 16 },
       ),
     },
   );

@@ -16,7 +16,9 @@ export interface PreemptOptions {
    * The milliseconds for which goroutines keep being stalled (default 1,000). 0 ends the previous `preempt`.
    */
   readonly forMs?: number;
-  /** A goroutine stalls at one in this many points (default 30, or 1 with `lines`, `oneLineIn` or `decays`). */
+  /**
+   * A goroutine stalls at one in this many points (default 30, or 1 with `lines`, `oneLineIn` or `decays`).
+   */
   readonly oneIn?: number;
   /** The longest stall in milliseconds (default 10, at most 1,000). Each lasts at least half as long. */
   readonly stallMs?: number;
@@ -27,7 +29,8 @@ export interface PreemptOptions {
   /** The milliseconds until the first stall (default 0). */
   readonly afterMs?: number;
   /**
-   * For Go tests, from the first one on: the nth visit to a line in a test stalls only one time in `oneIn` * (n + 1) (default false).
+   * For Go tests, from the first one on: the nth visit to a line in a test stalls only one time in
+   * `oneIn` * (n + 1) (default false).
    */
   readonly decays?: boolean;
   /** With `decays`: the only stalls, as the shrinker lists them (default: random ones). */

@@ -511,17 +511,16 @@ export function tallyGoals(runs: readonly SwarmResult[]): GoalTally[] {
   });
 }
 
-/** Groups failed runs by signature, largest group first. The run of a suite is in the group of each failure. */
+/** Groups failed runs by signature, largest group first. A suite's run is in the group of each failure. */
 export function groupFailures(runs: readonly SwarmResult[]): FailureGroup[] {
   const failed = runs.flatMap((run) => {
-    const counted = isSuiteRun(run.activity) ? run.failures : run.failures.slice(0, 1);
-    return [...groupBy(counted, ({ signature }) => signature).values()].map((failures) => ({
-      ...run,
-      failures,
-    }));
+    if (!isSuiteRun(run.activity) || run.failures.length < 2) return run.failures.length > 0 ? [run] : [];
+    const bySignature = groupBy(run.failures, ({ signature }) => signature);
+    return [...bySignature.values()].map((failures) => ({ ...run, failures }));
   });
-  return [...groupBy(failed, ({ failures }) => failures[0].signature)]
-    .map(([signature, own]) => ({ signature, example: own[0].failures[0], runs: own }))
+  const bySignature = groupBy(failed, ({ failures }) => (failures[0] as Failure).signature);
+  return [...bySignature]
+    .map(([signature, own]) => ({ signature, example: own[0]?.failures[0] as Failure, runs: own }))
     .sort((a, b) => b.runs.length - a.runs.length || compareStrings(a.signature, b.signature));
 }
 

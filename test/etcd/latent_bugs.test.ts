@@ -460,25 +460,23 @@ describe('the invariants detect a latent bug', () => {
     const late: Partial<EtcdScenario> = {
       *nemesis(nemesis) {
         yield* nemesis.sleep(3500);
-        nemesis.stop(1);
+        yield* nemesis.bounce(1, 10);
       },
       *workload(client) {
         const { etcd } = client;
         yield* client.sleep(2500);
         for (const value of 'abc') yield* client.put('a', value);
         yield* etcd.call({ kind: 'compact', compact: { revision: 4 } });
-        yield* etcd.setEndpoints([nodeId(1)]);
         for (const start_revision of [2, 4]) yield* etcd.watch({ key: fromText('a'), start_revision });
-        yield* etcd.setEndpoints([nodeId(2)]);
         yield* client.sleep(5000);
       },
     };
-    expect(found(4, late)).toBe('');
+    expect(found(7, late)).toBe('');
     const watches = Watches.prototype as unknown as { live(): unknown[] };
     vi.spyOn(watches, 'live').mockImplementation(function (this: { watches: Map<number, unknown> }) {
       return [...this.watches.values()];
     });
-    expect(found(4, late)).toMatch(/^resumedWatches: c1 resumes a canceled watch/);
+    expect(found(7, late)).toMatch(/^resumedWatches: c1 resumes a canceled watch/);
   });
 
   it('a leader that drops a membership change without reason', () => {

@@ -3,7 +3,7 @@ import { variables } from '../../tools/reference/variables.mjs';
 import { sources } from './sources.ts';
 
 /** detcd sets these for its own child processes. */
-const internal = ['DETCD_JSON_PARENT', 'DETCD_MUTANT'];
+const internal = ['DETCD_JSON_PARENT', 'DETCD_MODULE', 'DETCD_MODULE_DIR', 'DETCD_MUTANT'];
 
 it('the reference has exactly the DETCD_ variables that the product names', () => {
   const named = sources(/^(?!test\/|tools\/).*\.(?:ts|mjs)$/).flatMap(

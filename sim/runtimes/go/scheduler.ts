@@ -9,8 +9,8 @@
  * and Go asks at preemption points only in a turn that needs it (see shared_state.ts). The seed decides which
  * runnable goroutine is next.
  *
- * A system call moves Go's clock ahead of the machine's. Once that lead is large, the caller waits it out. In a
- * test, so do function calls, because a test may compute until a deadline.
+ * A system call moves Go's clock ahead of the machine's. Once that lead is large, the caller waits it out. In
+ * a test, so do function calls, because a test may compute until a deadline.
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { msg } from '../../base/message.ts';
@@ -53,7 +53,7 @@ const leadNsMax = 500_000;
 const callNs = 4;
 /** Calls are charged at every this many points. */
 const pointsPerCharge = 8;
-/** After this much computing, a goroutine waits, so that the others, the network and the disk get their turn. */
+/** After this much computing, a goroutine waits, so that the others and the I/O get their turn. */
 const quantumNs = nsPerMs;
 /** This many calls count as one event of the run's budget. */
 const callsPerEvent = 1000;
@@ -279,8 +279,8 @@ export class GoScheduler {
   }
 
   /**
-   * Moves Go's clock by the calls since the last charge, and returns how long the goroutine must wait. Neither
-   * may depend on the points at which Go asks only for a recorder.
+   * Moves Go's clock by the calls since the last charge, and returns how long the goroutine must wait.
+   * Neither may depend on the points at which Go asks only for a recorder.
    */
   private chargeComputing(): number {
     const { callCount: count, shared, host } = this;

@@ -7,8 +7,8 @@
  *         add_test.go:16: got 4              add_test.go:16: got 4
  *     --- FAIL: TestAdd (0.00s)
  *
- * In both, the verdicts of subtests follow that of their parent. Without -v, a process that passes prints only
- * its last line.
+ * In both, the verdicts of subtests follow that of their parent. Without -v, a process that passes prints
+ * only its last line.
  */
 import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerSecond } from '../../../core/limits.ts';

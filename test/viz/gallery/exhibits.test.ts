@@ -23,7 +23,8 @@ describe('the gallery', () => {
       new URL('../../../docs/reference/upstream-scoreboard.md', import.meta.url),
       'utf8',
     );
-    const rate = `${page.match(/\| Found /g)?.length} of ${page.match(/\| (?:Found|Missed) /g)?.length}`;
+    const found = page.match(/`, seed \d+ +\|/g)?.length ?? 0;
+    const rate = `${found} of ${found + (page.match(/\| Missed /g)?.length ?? 0)}`;
     expect(totals.message).toContain(rate);
   });
 

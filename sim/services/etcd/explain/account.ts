@@ -52,7 +52,7 @@ export class Account {
       this.steps.set(order, { lane, atNs, order, label, isMessage, isFlaw: rank === Rank.flaw, rank });
   }
 
-  /** Adds the arrow of a Raft message, by its `send` event. Upstream also sends TCP segments, which get none. */
+  /** Adds the arrow of a Raft message, by its `send` event. A TCP segment of upstream gets none. */
   addMessage(send: number | undefined, rank: Rank, label = (text: string) => verbatim(text)): void {
     if (send === undefined || send < 0) return;
     const message = this.past.messageOf(send);
