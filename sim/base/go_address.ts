@@ -20,7 +20,8 @@ export function formatGoAddress({ pattern, goArgs }: GoAddress): string {
 /** Splits any address. One without flags is its own pattern. */
 export function parseGoAddress(address: string): GoAddress {
   const at = address.indexOf(separator);
-  if (at < 0) return { pattern: address, goArgs: [] };
+  // The name of a `simTest` may contain the separator.
+  if (at < 0 || /\.[cm]?[jt]sx?[#?]/.test(address.slice(0, at))) return { pattern: address, goArgs: [] };
   const words = address.slice(at + separator.length).split(' ');
   return {
     pattern: address.slice(0, at),
