@@ -31,7 +31,7 @@ const settings = {
   requestTimeoutMs: 7000,
   rejectsLoad: false,
   compactsSlowly: false,
-  tolerates: (_: string): boolean => false,
+  tolerates: (() => false) as (issue: string) => boolean,
 };
 const timing = { roundMs: 1000, responseMs: 500, watchSyncMs: 220, notificationMs: 5000 };
 const header = { cluster_id: 9n, member_id: 1n, revision: 5, raft_term: 2 };

@@ -159,7 +159,7 @@ describe('the invariants detect a latent bug', () => {
   }
 
   it('a huge revision, whose trace can still be saved', () => {
-    const { onReturn } = CallRecorder.prototype;
+    const onReturn = Reflect.get(CallRecorder.prototype, 'onReturn');
     vi.spyOn(CallRecorder.prototype, 'onReturn').mockImplementation(function (
       this: CallRecorder,
       id,
@@ -187,7 +187,7 @@ describe('the invariants detect a latent bug', () => {
     ['votes in term', (ready: Ready) => ready.entries.length === 0],
     ['acknowledges entry', (ready: Ready) => (ready.entries[0]?.term ?? 0) > 1],
   ])('a member that %s without a sync', (action, skipsSync) => {
-    const { ready } = RawNode.prototype;
+    const ready = Reflect.get(RawNode.prototype, 'ready');
     vi.spyOn(RawNode.prototype, 'ready').mockImplementation(function (this: RawNode) {
       const result = ready.call(this);
       return skipsSync(result) ? Object.assign(result, { mustSync: false }) : result;

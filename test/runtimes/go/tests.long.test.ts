@@ -131,7 +131,7 @@ describe.runIf(hasGo)('the preemption of tests', () => {
     const seed = seeds.map((each) => String(8 * Number(each))).find(fails) ?? '';
     const { file, after } = shrink({ scenario, seed }, { attempts: 100 });
     // A test can store it.
-    const steps = after.faultSchedule.map(({ atNs: _, ...fault }) => ({
+    const steps = after.faultSchedule.map((fault) => ({
       inject: { ...fault, member: 'c1' },
     }));
     expect(findObstacle({ scenario, seed }, { steps } as never)).toBeUndefined();

@@ -110,7 +110,7 @@ export function checkApi(
   for (const { subject, description, atNs } of streamProblems)
     checker.report(
       subject,
-      templateKey(description) + String(description.fields['field']),
+      templateKey(description) + JSON.stringify(description.fields['field']),
       description,
       atNs,
     );
