@@ -143,7 +143,18 @@ describe.runIf(hasGo)('upstream etcd', () => {
 
   it('is recorded in the trace, so that a replay needs no flag', () => {
     const folder = project({});
-    const ran = detcdIn(folder, 'run', 'all-alone', '--seed', '2', '--duration', '3s', '--etcd', '3.6');
+    const ran = detcdIn(
+      folder,
+      'run',
+      'all-alone',
+      '--seed',
+      '2',
+      '--duration',
+      '3s',
+      '--etcd',
+      '3.6',
+      '--verbose',
+    );
     expect([ran.code, ran.out]).toEqual([0, expect.stringContaining('--etcd 3.6')]);
     expect(detcdIn(folder, 'replay', 'runs/all-alone-2-3.6/trace.detcd').code).toBe(0);
     const typo = JSON.stringify({ kind: 'failpoint', member: 1, site: 'defragOpenFileErro', skip: 0 });
