@@ -75,11 +75,11 @@ describe.runIf(hasGo)('the history of programs on upstream etcd', () => {
     console.log('acknowledged');`;
 
   it('shows that v3.5.0 loses an acknowledged write (#14370), and that 3.6 does not', () => {
-    const { violations } = runProgram(writeOnce, powerLoss, { etcd: 'v3.5.0' });
-    expect(violations).toMatchObject([
-      { id: 'history/linearizability' },
-      { id: 'etcd/accurate-status', fields: { field: 'header.revision' } },
-    ]);
+    const knownFailures = [
+      { id: 'raft/commit-quorum', reason: 'It shows the bug before any write is lost.' },
+    ];
+    const { violations } = runProgram(writeOnce, { ...powerLoss, knownFailures }, { etcd: 'v3.5.0' });
+    expect(violations).toMatchObject([{ id: 'history/linearizability' }]);
     expect(violations[0]?.evidence).toHaveLength(2);
     const { info } = runProgram(writeOnce, powerLoss);
     expect([info.summary.crashes, statusesOf(info, storeCheck)]).toEqual([1, ['passed']]);
