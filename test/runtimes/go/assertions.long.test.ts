@@ -140,7 +140,7 @@ describe.runIf(hasGo)('a goal that no seed reaches', () => {
         `${folderWith({})}/app.test.ts`,
       );
     expect((await test({ machines: machinesOf('correct') })).summary).toContain(
-      'never reached: "library branch", "library condition"',
+      'never reached: "library condition", "library branch"',
     );
     await expect(test({ machines: machinesOf('idle') })).rejects.toThrow(/this goal: always; .*; reachable$/);
     await expect(
