@@ -8,7 +8,13 @@ export { anyOf, impossible, type Model } from '../checkers/linearizability/model
 export { defaultNemesis, type FaultFamily, type NemesisOptions } from '../faults/default_nemesis.ts';
 export type { ScheduledFault } from '../faults/schedule.ts';
 export { type Nemesis, usualDisk } from '../faults/nemesis.ts';
-export type { RequestResult, RequestOptions, Client, FetchOptions } from '../run/workload/clients.ts';
+export type {
+  RequestResult,
+  RequestOptions,
+  Client,
+  FetchOptions,
+  OutcomeOptions,
+} from '../run/workload/clients.ts';
 export { refused } from '../run/machines/process.ts';
 export type { NodeStatus } from '../run/machines/status.ts';
 export type { LogEntry } from '../checkers/consensus/published_log.ts';

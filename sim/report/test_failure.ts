@@ -21,7 +21,8 @@ export interface FailureOptions {
   readonly reproduce: string;
   /** The command that shrinks it further (default: `detcd shrink` of the directory). */
   readonly shrinkFurther?: string;
-  readonly shrinking: ShrinkOptions;
+  /** Null to explain the run as it is. */
+  readonly shrinking: ShrinkOptions | null;
   readonly explaining: ExplainOptions;
 }
 
@@ -59,6 +60,8 @@ function shrinkFailure(
   original: RunFile,
   { directory, reproduce, shrinking, explaining, shrinkFurther }: FailureOptions,
 ): { file: RunFile; shrunk?: ShrinkResult; rows: string[] } {
+  const explainOriginal = (): RunFile => explained(request, original, { ...explaining, reproduce });
+  if (shrinking === null) return { file: explainOriginal(), rows: [] };
   try {
     const shrunk = shrink(request, {
       ...shrinking,
@@ -75,7 +78,7 @@ function shrinkFailure(
     // The violation matters more than what went wrong with a smaller run.
     if (!(error instanceof ShrinkError || error instanceof UsageError)) throw error;
     return {
-      file: explained(request, original, { ...explaining, reproduce }),
+      file: explainOriginal(),
       rows: wrappedRow('not shrunk', redactorOf(request.scenario, original)(error.message)),
     };
   }

@@ -17,12 +17,15 @@ import { nsPerMs } from '../../core/limits.ts';
 import { version } from '../../core/version.ts';
 import { checkInput, UsageError } from '../base/input.ts';
 import { hintFor } from '../base/near_name.ts';
-import { firstBootStrategy, playStrategies } from '../faults/default_nemesis.ts';
+import { firstBootStrategy, playStrategies, targetsOf } from '../faults/default_nemesis.ts';
 import type { ImpossibleFault } from '../faults/fault.ts';
 import { checkStrategies } from '../faults/strategy.ts';
 import type { Nemesis } from '../faults/nemesis.ts';
 import { graceMsMax } from '../faults/process.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
+import { resetAtWriteStrategy } from '../faults/write_faults.ts';
+import { withBaselineAdvice } from './verdict/baseline_advice.ts';
+import { dataAccessOf } from './machines/data_access.ts';
 import type { Activity, KindOutcomes } from '../trace/activity.ts';
 import { measureRun } from '../trace/run_figures.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -83,6 +86,7 @@ import {
   baselineInputsOf,
   checkBaseline,
   findBaseline,
+  isBaselineRun,
   replacedByBaseline,
 } from './verdict/works_without_faults.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -147,18 +151,26 @@ export function runScenario(
  * Throws UsageError if the request does not fit the scenario.
  */
 export function openRun(request: RunRequest): Run {
-  const { scenario, faultSchedule, failure, capture, console } = request;
+  const { scenario, failure, capture, console } = request;
   const baselineFor = (user?: World): Baseline | undefined => baselineOf(request, user);
-  // The baseline comes first, because it may reset the variables of the scenario's closures.
-  // The stalls of tests are no faults.
-  const hasFaults =
-    faultSchedule?.some((each) => each.kind !== 'preempt' || each.decays !== true) ?? injectsFaults(scenario);
-  const baseline = hasFaults ? baselineFor() : undefined;
-  if (baseline?.passed !== false || faultSchedule !== undefined) return startRun(request, baselineFor);
+  const baseline = replacementOf(request);
+  if (baseline === undefined) return startRun(request, baselineFor);
   const shown = { failure: failure ?? baseline.failure, console, ...(capture && { capture }) };
   const run = startRun({ scenario, ...baselineInputsOf(request), ...shown }, baselineFor);
   run.world.warn(replacedByBaseline, { kind: 'leftOut' });
   return run;
+}
+
+/** Returns the baseline that has not passed, if it takes the place of this run. */
+export function replacementOf(request: RunRequest): Baseline | undefined {
+  const { scenario, faultSchedule } = request;
+  // The stalls of tests are no faults.
+  const hasFaults =
+    faultSchedule?.some((each) => each.kind !== 'preempt' || each.decays !== true) ?? injectsFaults(scenario);
+  // The baseline comes before any run with faults, because it may reset the variables of the scenario's
+  // closures.
+  const baseline = hasFaults ? baselineOf(request) : undefined;
+  return baseline?.passed === false && faultSchedule === undefined ? baseline : undefined;
 }
 
 /** Returns the baseline of a run, if its scenario has one. See `findBaseline`. */
@@ -521,8 +533,12 @@ export class Run {
       injector.strategies.add(rows);
     }
     if (typeof nemesis === 'function') return;
-    for (const { name } of services.filter(({ isPrimary }) => isPrimary))
+    for (const { name } of services.filter(({ isPrimary }) => isPrimary)) {
       injector.strategies.add(this.program?.strategies?.(injector.createNemesis(name, 'tests')) ?? []);
+      if (dataAccessOf(world).databases.size === 0) continue;
+      const atWrites = injector.createNemesis(name, 'writes');
+      injector.strategies.add([resetAtWriteStrategy(atWrites, targetsOf(atWrites, nemesis).generic)]);
+    }
   }
 
   private *trackScript(script: Script): Script {
@@ -789,7 +805,10 @@ export class Run {
       ...(this.bootOutlastedFaults && injectsFaults(scenario) ? [noFaultPhase] : []),
     );
     const checks = reports.flatMap((report) => report.checks);
-    const found = this.violationsOf(reports).map((each) => withEvidence(world, each));
+    const isBaseline = isBaselineRun(this.request, world) && injectsFaults(scenario);
+    const found = this.violationsOf(reports)
+      .map((each) => withEvidence(world, each))
+      .map((each) => (isBaseline ? withBaselineAdvice(world, each, this.clients.ended ?? []) : each));
     // `metrics` may rely on a step that a violation has prevented, or that the shrinker has removed.
     if (metricsError && found.length === 0 && this.request.faultSchedule === undefined) throw metricsError;
     const verdict = {

@@ -20,6 +20,11 @@ export const forwardSchema = z.record(
     ),
 );
 
+/** Makes a database service available on localhost at its usual port. See `TcpNetwork.publish`. */
+export function publishPort({ world, name }: Pick<ServiceContext, 'world' | 'name'>, port: number): void {
+  tcpOf(world).publish(port, name, () => world.resolver.machinesOf(name)[0] ?? 0);
+}
+
 /** Forwards these ports of a service's machines. Throws UsageError if a target is no machine. */
 export function forwardPorts(
   { world, machines, name }: Pick<ServiceContext, 'world' | 'machines' | 'name'>,

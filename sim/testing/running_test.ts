@@ -14,6 +14,7 @@ import { type FailedSeed, LocalRunner } from '../pool/local_runner.ts';
 import type { LoadedRequest, LoadedScenario, ScenarioLoader } from '../load/loader.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { fullySimulated } from '../run/machines/process.ts';
+import { replacementOf } from '../run/run.ts';
 import type { ShrinkOptions } from '../search/shrink.ts';
 import { resultOf, settingsOf, type SwarmResult } from '../search/swarm.ts';
 import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
@@ -415,8 +416,10 @@ class RunningTest {
   private reportFailure(failure: FailedSeed, reproduce: string): SimTestError {
     const { seed, request, search, file, problem } = failure;
     const { name, scenario, stored, context } = this;
-    // A mistake in the test, such as a missing package, is not a regression to guard against.
-    const isStored = search === null && !('isUsageError' in failure);
+    // A mistake in the test, such as a missing package, is not a regression to guard against. Every test
+    // starts with its baseline anyway, and the user waits for that failure in order to edit the test.
+    const isBaseline = file !== null && replacementOf(request) !== undefined;
+    const isStored = search === null && !('isUsageError' in failure) && !isBaseline;
     if (isStored) stored.addUnshrunk(seed, request, file);
     const storedPath = relative('.', stored.path);
     const rows = [
@@ -443,8 +446,9 @@ class RunningTest {
     const reported = reportFailure(request, file, {
       directory,
       reproduce,
-      shrinking: { ...this.shrinkOptions(request), replays: failure.replays },
+      shrinking: isBaseline ? null : { ...this.shrinkOptions(request), replays: failure.replays },
       explaining: {
+        ...(isBaseline && { earlier: failure.replays }),
         test: context.fullName,
         onReplay: (number) => this.progress.startStep(`explaining seed ${seed}, replay ${number}`),
       },

@@ -81,6 +81,8 @@ export class TcpNetwork {
   /** The number of segments that a connection's `fault` has stopped. */
   readonly pathDrops = new WeakMap<TcpPath, number>();
   private readonly forwards = new Map<string, () => SocketAddress | undefined>();
+  /** By port, and then by name: the databases that use it, each as a function that returns its machine. */
+  private readonly published = new Map<SocketAddress['port'], Map<string, () => number>>();
   private readonly transits = new Set<Transit>();
   private readonly unpowered = new Set<number>();
   private readonly readStreams = new Map<number, RandomStream>();
@@ -107,9 +109,27 @@ export class TcpNetwork {
     return this.forwards.size === 0 ? undefined : this.forwards.get(keyOf(address))?.();
   }
 
+  /**
+   * Makes a database available at this port on every machine's localhost, as Docker does on a developer's
+   * computer. That holds unless another database uses the port too, or the machine itself does.
+   */
+  publish(port: number, name: string, machineOf: () => number): void {
+    getOrInsert(this.published, port, () => new Map()).set(name, machineOf);
+  }
+
+  /** Returns the address to which a connection from the machine `from` is sent instead, if any. */
+  redirectOf(address: SocketAddress, from: number): SocketAddress | undefined {
+    const forwarded = this.forwardOf(address);
+    if (forwarded !== undefined || address.machine !== from) return forwarded;
+    const [machineOf, other] = this.published.get(address.port)?.values() ?? [];
+    if (machineOf === undefined || other !== undefined || this.everBound.has(keyOf(address)))
+      return undefined;
+    return { machine: machineOf(), port: address.port };
+  }
+
   /** Whether the address has had a listener that the machine `from` could connect to. */
   wasReachable(address: SocketAddress, from: number): boolean {
-    const target = this.forwardOf(address);
+    const target = this.redirectOf(address, from);
     const bound = this.everBound.get(keyOf(target ?? address));
     return bound !== undefined && (!bound.isLocal || from === address.machine || target?.ip !== undefined);
   }
@@ -380,8 +400,8 @@ export class TcpSockets {
    * local end has an ephemeral port, and a loopback address if the remote end has one.
    */
   connect(remote: SocketAddress, from: Partial<Pick<SocketAddress, 'ip' | 'port'>> = {}): TcpSocket {
-    const target = this.tcp.forwardOf(remote) ?? remote;
     const machine = this.owner.machine.number;
+    const target = this.tcp.redirectOf(remote, machine) ?? remote;
     const local = { ...sourceFor(target, machine, from.port ?? this.tcp.ports.allocate(machine)), ...from };
     const socket = new TcpSocket(this.tcp, this, local, target);
     socket.tap = this.owner.onConnect?.(local, target);

@@ -147,4 +147,6 @@ export interface ConnectionTap {
   onRead(bytes: Uint8Array): void;
   /** The process has closed the socket, or has ended. */
   onClose(): void;
+  /** Names the write to a database that the process has just sent, if any. Its values are left out. */
+  nameWrite?(): string | undefined;
 }

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { parse } from 'shell-quote';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { wordsOf } from '../../cli/init/command_line.ts';
 import { shellQuote } from '../../core/host/printing.ts';
 import { installIn, writeJavaScript } from '../search/swarm/my_scenario.ts';
 import { detcdHere } from './run_here.ts';
@@ -22,7 +22,7 @@ it("the replay command for a user's scenario names its file, and works", { tags:
   const { out } = detcdHere('replay', file, ...short, '--at', '500ms', '--out', join(folder, 'fork'));
   const line = /npx detcd (replay .*)/.exec(out)?.[1] ?? '';
   expect(line).toContain(`--scenario ${shellQuote(file)}`);
-  expect(detcdHere(...wordsOf(line))).toMatchObject({ code: 0, err: '' });
+  expect(detcdHere(...(parse(line) as string[]))).toMatchObject({ code: 0, err: '' });
 });
 
 it('a fork reports the injected faults that had no effect', () => {

@@ -24,8 +24,8 @@ npx detcd replay --inspect  # until ws://
 echo '{ "name": "billing", "version": "1.0.0", "type": "module" }' > package.json
 npx detcd fleet submit ./billing.test.ts --forever`,
   'docs/reference/init.md': `
-mkdir shop && echo {} > shop/package.json && echo "require('http').createServer((_, it) => it.end()).listen(80)" > shop/server.js
-npx detcd init shop`,
+mkdir -p packages/api && echo {} > packages/api/package.json
+npx detcd init packages/api`,
   'docs/reference/trace.md': `
 npx detcd run power-failure --duration 3s --out mine
 npx detcd export mine/trace.detcd --out mine.jsonl`,

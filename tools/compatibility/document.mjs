@@ -1,10 +1,8 @@
 /** Formats docs/reference/compatibility.md and go-compatibility.md. */
 import { format, resolveConfig } from 'prettier';
-import { applications, applicationsNodeMajor, seedCount } from './applications.mjs';
 
 /** @typedef {{ outcome: keyof typeof cells, reason?: string | undefined, commit?: string }} Result */
 /** @typedef {Record<string, Record<string, Result>>} Results */
-/** @typedef {Record<string, import('./applications.mjs').ApplicationResult & { commit?: string }>} ApplicationResults */
 
 const introduction = `# Package compatibility
 
@@ -34,43 +32,14 @@ const cells = { works: 'works', fails: '**fails**', unsupported: '-' };
 /** @param {string[]} columns */
 const row = (...columns) => `| ${columns.join(' | ')} |`;
 
-/** @param {ApplicationResults} results */
-function formatApplications(results) {
-  const rows = applications.map(({ name, version, store, edit }) => {
-    const { boots, verdict = '-' } = results[name] ?? {};
-    return row(
-      `\`${name}\` ${version}`,
-      store,
-      boots === undefined
-        ? 'not run'
-        : boots
-          ? 'yes'
-          : `**no**${edit ? `: it needs \`${Object.keys(edit.options).join()}\`` : ''}`,
-      verdict,
-    );
-  });
-  const findings = applications.flatMap(({ name, finding }) => (finding ? `- \`${name}\`: ${finding}.` : []));
-  return `## Applications
-
-[\`detcd init\`](init.md) runs in the published package of each application, on Node ${applicationsNodeMajor}. The first ${seedCount} seeds of
-its test then run with faults. The workload has no credentials, so it reaches only a few routes. A test
-that reaches no data is inconclusive. A test that does not boot gets the option in the table and the right port.
-The findings below were not reproduced without detcd.
-
-${[row('Application', 'Store', 'Boots unedited', 'Verdict'), row('-', '-', '-', '-'), ...rows].join('\n')}
-
-${findings.join('\n')}`;
-}
-
 /**
  * `results` has the outcomes by major version of Node and by package. `path` selects the formatter's options.
  * @param {typeof import('./cases.mjs').groups} groups
  * @param {Results} results
- * @param {ApplicationResults} applicationResults
  * @param {(name: string) => string} versionOf
  * @param {string} path
  */
-export function formatDocument(groups, results, applicationResults, versionOf, path) {
+export function formatDocument(groups, results, versionOf, path) {
   const majors = Object.keys(results);
   const sections = Object.entries(groups).map(([heading, cases]) => {
     const header = ['Package', 'What is tested', ...majors.map((major) => `Node ${major}`)];
@@ -91,11 +60,8 @@ export function formatDocument(groups, results, applicationResults, versionOf, p
     });
     return formatSection(heading, header, rows, failures);
   });
-  const all = [...Object.values(results), applicationResults].flatMap((each) => Object.values(each));
-  return formatPage(
-    [introduction, provenance(all), ...sections, formatApplications(applicationResults)],
-    path,
-  );
+  const all = Object.values(results).flatMap((each) => Object.values(each));
+  return formatPage([introduction, provenance(all), ...sections], path);
 }
 
 /**

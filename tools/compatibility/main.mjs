@@ -1,20 +1,17 @@
 // `npm run compatibility [-- PATTERN]`: runs each case of cases.mjs under detcd, and compares the outcome with
 // results.json, which has the outcomes for each major version of Node. With DETCD_UPDATE=1 it records them
 // instead, and regenerates docs/reference/compatibility.md. A failing run is saved in runs/compatibility.
-// The same goes for applications.mjs and applications.json.
 // Once detcd is built, you can run this file directly.
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { isDeepStrictEqual } from 'node:util';
 import { measuredCommit } from '../records/commit.mjs';
 import { fail, install, root } from '../setup.mjs';
-import { applications, applicationsNodeMajor, testApplication } from './applications.mjs';
 
 /** @import { Client, HttpResponse, Scenario } from 'detcd' */
 /** @import { App, Case } from './cases.mjs' */
-/** @import { ApplicationResults, Result, Results } from './document.mjs' */
+/** @import { Result, Results } from './document.mjs' */
 
 const here = dirname(fileURLToPath(import.meta.url));
 install(here);
@@ -109,9 +106,7 @@ const pattern = new RegExp(process.argv.slice(2).join('|'));
 const cases = Object.values(groups)
   .flat()
   .filter(({ packages }) => pattern.test(packages[0]));
-const chosen = applications.filter(({ name }) => pattern.test(name));
-if (cases.length + chosen.length === 0)
-  fail(`no package matches "${pattern.source}": see cases.mjs and applications.mjs in tools/compatibility.`);
+if (cases.length === 0) fail(`no package matches "${pattern.source}": see tools/compatibility/cases.mjs.`);
 
 const updates = process.env.DETCD_UPDATE === '1';
 const commit = updates ? measuredCommit() : '';
@@ -139,34 +134,15 @@ for (const each of cases) {
   if (updates) recorded[name] = { ...result, commit };
 }
 
-const applicationsPath = join(here, 'applications.json');
-/** @type {ApplicationResults} */
-const applicationResults = readJson(applicationsPath);
-for (const application of chosen) {
-  const { name } = application;
-  if (major !== applicationsNodeMajor) {
-    print(`${name.padEnd(26)}skipped: the applications run on Node ${applicationsNodeMajor}`);
-    continue;
-  }
-  const result = testApplication(application);
-  const isAsRecorded = isDeepStrictEqual({ ...applicationResults[name], commit }, { ...result, commit });
-  if (!isAsRecorded) differences++;
-  const note = isAsRecorded ? '' : `  (recorded: ${applicationResults[name]?.verdict ?? 'nothing'})`;
-  print(`${name.padEnd(26)}${result.verdict ?? 'does not boot'}${note}`);
-  if (updates) applicationResults[name] = { ...result, commit };
-}
-
 const { packages: locked } = readJson(join(here, 'package-lock.json'));
 const document = await formatDocument(
   groups,
   results,
-  applicationResults,
   (name) => locked[`node_modules/${name}`].version,
   documentPath,
 );
 if (updates) {
   writeFileSync(resultsPath, `${JSON.stringify(results, null, 2)}\n`);
-  writeFileSync(applicationsPath, `${JSON.stringify(applicationResults, null, 2)}\n`);
   writeFileSync(documentPath, document);
 } else if (differences > 0 || document !== readFileSync(documentPath, 'utf8')) {
   print(

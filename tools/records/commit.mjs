@@ -9,7 +9,6 @@ const notCode = [
   'scenarios/bugs/hunted.ts',
   'test/testdata/fault_schedules.jsonl',
   'tools/*/results.json',
-  'tools/compatibility/applications.json',
 ];
 
 /**

@@ -145,7 +145,7 @@ export const suites = {
   },
   go: {
     cpuMinutes: 13,
-    tests: below('test', 'runtimes/go/ faults/every_runtime etcd/fault_replay cli/init/boot'),
+    tests: below('test', 'runtimes/go/ faults/every_runtime etcd/fault_replay'),
     inputs: [...usual, 'go'],
   },
   idioms: {

@@ -4,6 +4,8 @@
  * summary of a pass read it at the end of a run.
  */
 import { getOrInsert } from '../../../core/base/maps.ts';
+import type { StructuredMessage } from '../../base/message.ts';
+import { Kind } from '../../trace/kinds.ts';
 import type { SqlFacts } from '../../trace/sql.ts';
 import type { ProcessHost } from './process.ts';
 
@@ -89,11 +91,27 @@ export function isInService({ root, isTerminating }: ProcessHost): boolean {
   return root.readiness?.holds !== false && !isTerminating;
 }
 
+/** Finds the trace events of the request that a process is reading. */
+function locateRequest({ world, machine }: ProcessHost): Pick<ServedRequest, 'event' | 'origin'> {
+  const { trace } = world;
+  const { number: lane, cause } = machine;
+  if (!machine.isClient) {
+    const send = trace.causes[cause] ?? -1;
+    return { event: cause, origin: { lane: trace.lanes[send] ?? -1, event: send } };
+  }
+  // No event delivers a request within a test's process, so the client's latest operation stands for it.
+  let event = trace.length - 1;
+  while (event >= 0 && (trace.kinds[event] !== Kind.invoke || trace.lanes[event] !== lane)) event--;
+  return { event, origin: { lane, event: trace.length } };
+}
+
 /** The data that the programs of one run have used. */
 export class DataAccess {
   readonly requests: ServedRequest[] = [];
   readonly connections: SqlConnection[] = [];
   readonly oracles: CommitOracle[] = [];
+  /** Each returns the options of a database that its errors point to, for a failure of the baseline. */
+  readonly advisers: (() => StructuredMessage[])[] = [];
   /** The names of the services that report their use here. */
   readonly databases = new Set<string>();
   /** By pattern, such as `session:*`: the last time of each kind of access. */
@@ -106,6 +124,13 @@ export class DataAccess {
 
   constructor(clock: Clock) {
     this.clock = clock;
+  }
+
+  /** Records the request that a process is reading. `target` is its path with any query string. */
+  addRequest(host: ProcessHost, method: string, target: string): ServedRequest {
+    const request = { host, method, path: target.replace(/\?.*/, ''), ...locateRequest(host), unsent: 0 };
+    this.requests.push(request);
+    return request;
   }
 
   /** `isInService` for a server that knows its client's machine, but not the process. */

@@ -19,7 +19,7 @@ type Port = SocketAddress['port'];
 const earlyBytesMax = 1024;
 const switchingProtocols = 101;
 /** Whether a response, such as 100 Continue, precedes the real one. */
-const isInterim = (status: number): boolean => status < 200 && status !== switchingProtocols;
+export const isInterim = (status: number): boolean => status < 200 && status !== switchingProtocols;
 
 /** Observes the connection from a process's local `port`. Its first write decides the protocol. */
 export function tapHttp(host: ProcessHost, port: Port): ConnectionTap {

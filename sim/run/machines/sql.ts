@@ -48,7 +48,8 @@ export class SqlSession implements SqlConnection {
   begin(text: string, more: Pick<SqlFacts, 'request' | 'isSetup'> = {}): PendingStatement {
     const facts = { ...more, text, transaction: this.transaction };
     const link = this.port === undefined ? {} : { port: this.port };
-    const { host, request } = this;
+    const { host } = this;
+    const request = host.findRequest?.() ?? this.request;
     const call = new TracedCall(host, describe(text), { sql: facts, ...link });
     const [atNs, order] = [host.world.scheduler.nowNs, dataAccessOf(host.world).statementCount++];
     const statement = {

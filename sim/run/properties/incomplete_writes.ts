@@ -50,7 +50,7 @@ interface Finding {
 
 const untraced = msg(
   'writes/no-requests',
-  'requests were not compared with their writes, because `incompleteWrites` needs a Node server with HTTP/1, and pg or SQLite outside any bundle. Write a `check` of the data instead',
+  "requests were not compared with their writes, because `incompleteWrites` needs a server with HTTP/1. In Node it needs pg or SQLite outside any bundle, and in Go a write in the handler's goroutine. Write a `check` of the data instead",
 );
 
 /** This status says that the work is yet to be done. */
@@ -68,7 +68,9 @@ export function checkIncompleteWrites(
   const requests = dataAccessOf(world).requests.map((each) => summarize(each, byRequest.get(each) ?? []));
   const entries = Object.entries(typeof policies === 'string' ? { '*': policies } : policies);
   const canFail = entries.some(([, policy]) => policy === 'fail');
-  const isBlind = requests.length === 0 && transactions.some(({ writes }) => writes.length > 0);
+  const writes = transactions.flatMap((each) => each.writes);
+  const isBlind =
+    writes.length > 0 && (requests.length === 0 || writes.every(({ request }) => request === undefined));
   if (canFail) declareProperties(world, isBlind);
   else if (isBlind && hasRoutes && policies !== 'accept') world.warn(untraced, { kind: 'unchecked' });
   for (const [route, own] of groupBy(requests, routeNamer(requests))) {

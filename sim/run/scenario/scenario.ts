@@ -279,7 +279,7 @@ export interface RunState<Of extends Machines = Machines, Input = unknown>
   readonly services: { readonly [Name in keyof Of]: StateOf<Of[Name]> };
   /**
    * A file of a machine as UTF-8, or null if it does not exist. The path starts at the disk's root, and a
-   * Node or Go program runs in /app.
+   * Node or Go program's project is at /app.
    */
   readonly file: (machine: string, path: string) => string | null;
   /**

@@ -48,7 +48,7 @@ type SharedInputs = Pick<RunParameters, 'etcd' | 'imported' | 'knownFailures'>;
 /** The note of a run that has taken the place of a seed. */
 export const replacedByBaseline = msg(
   'baseline/replaces',
-  'all faults, because seed 1 does not pass without any. That run takes the place of every seed',
+  'all faults and further seeds, because the run without faults must pass first',
 );
 
 const baselineSeed = '1';
@@ -59,6 +59,14 @@ const unloaded = new WeakMap<CompleteScenario, Map<string, Baseline>>();
 function hasBaseline({ rejectsVacuousPass, workload, machines }: CompleteScenario): boolean {
   if (rejectsVacuousPass !== true) return false;
   return typeof workload === 'object' || Object.values(machines).some((each) => each.hasOwnCheckers !== true);
+}
+
+/** Whether a finished run is its scenario's baseline, or a replay of that. */
+export function isBaselineRun(
+  { scenario, seed }: { readonly scenario: CompleteScenario; readonly seed: string },
+  world: World,
+): boolean {
+  return hasBaseline(scenario) && seed === baselineSeed && !world.hasHadFault;
 }
 
 /** Returns the inputs of the baseline that belongs to a run. */

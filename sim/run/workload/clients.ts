@@ -8,7 +8,7 @@
  */
 import * as z from 'zod';
 import { nsPerMs } from '../../../core/limits.ts';
-import { checkInput } from '../../base/input.ts';
+import { checkInput, syncFunction } from '../../base/input.ts';
 import type { Operation } from '../../checkers/history/operation.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
 import { dropReasons, Kind, operationKindNames, statusNames } from '../../trace/kinds.ts';
@@ -47,7 +47,7 @@ export interface Client {
   readonly request: (
     to: number | string,
     request: unknown,
-    options?: RequestOptions,
+    options?: RequestOptions & OutcomeOptions<unknown>,
   ) => Script<RequestResult>;
   /**
    * Sends an HTTP request (default GET). A model gets an `HttpRequest` as input and an `HttpResponse` as
@@ -71,12 +71,23 @@ export interface RequestOptions {
   readonly inHistory?: boolean;
 }
 
+/** The option of `client.request` and `client.fetch` that interprets a response. */
+export interface OutcomeOptions<Response> {
+  /**
+   * Returns what a response shows about the operation's effect (default: `ok` for every response). A model
+   * gets only the responses that are `ok`. A 500 may follow a commit, so use
+   * `({ status }) => (status >= 500 ? 'unknown' : 'ok')` for a service that sends such errors.
+   */
+  readonly outcomeOf?: (response: Response) => RequestResult['status'];
+}
+
 /** Options of `client.fetch`. */
-export interface FetchOptions extends RequestOptions, Partial<Omit<HttpRequest, 'url'>> {}
+export interface FetchOptions
+  extends RequestOptions, OutcomeOptions<HttpResponse>, Partial<Omit<HttpRequest, 'url'>> {}
 
 /**
- * The outcome of a request. `refused` means that it certainly had no effect. `unknown` means that it timed
- * out, and may have taken effect or may still do so.
+ * The outcome of a request. `refused` means that it certainly had no effect. `unknown` means that it may
+ * have taken effect or may still do so, as after a timeout.
  */
 export type RequestResult<Value = unknown> =
   | { readonly status: 'ok'; readonly response: Value }
@@ -114,7 +125,8 @@ export const requestOptions = z.strictObject({
   timeoutMs: z.number().min(0).optional(),
   inHistory: z.boolean().optional(),
 });
-const fetchOptions = requestOptions
+const scriptOptions = requestOptions.extend({ outcomeOf: syncFunction.optional() });
+const fetchOptions = scriptOptions
   .extend({ method: z.string(), headers: z.record(z.string(), z.string()), body: z.string() })
   .partial();
 
@@ -130,7 +142,7 @@ export interface PendingOperation {
 export interface OperationWait {
   readonly kind: 'operation';
   readonly input: unknown;
-  readonly options: RequestOptions;
+  readonly options: RequestOptions & OutcomeOptions<never>;
   /** The machine that it goes to (default: the one that the client has last used when it ends). */
   readonly server?: number;
   readonly route?: RouteFacts;
@@ -285,7 +297,7 @@ export class ScriptClients implements ClientPool<Client> {
         return isOver();
       },
       request: (to, request, options = {}) => {
-        checkInput(requestOptions, options, 'client.request()');
+        checkInput(scriptOptions, options, 'client.request()');
         const [server, input] = [this.serverAt(to), copyData(request, 'a request')];
         return perform({
           kind: 'operation',
@@ -372,7 +384,7 @@ export class ScriptClients implements ClientPool<Client> {
       input,
       route,
       isObserved = false,
-      options: { inHistory = true, timeoutMs = 1000 },
+      options: { inHistory = true, timeoutMs = 1000, outcomeOf },
     } = wait;
     const { number: lane, cause } = host.machine;
     const isScripted = this.phase === 'workload';
@@ -418,23 +430,24 @@ export class ScriptClients implements ClientPool<Client> {
       disposition: 'pending',
     };
     this.pending.add(attempt);
-    const complete: PendingOperation['complete'] = (result, reason, status) => {
+    const complete: PendingOperation['complete'] = (received, reason, status) => {
       if (!this.pending.delete(attempt)) return;
       state.pending--;
-      const response = result.status === 'ok' ? result.response : undefined;
+      const response = received.status === 'ok' ? received.response : undefined;
       attempt.server ||= host.lastPeer;
       attempt.endNs = scheduler.nowNs;
       attempt.status = httpStatusOf(response) ?? (status || undefined);
       // A workload may throw on a status that it does not expect, or catch a connection's error.
-      const isAnswered = result.status === 'ok' ? status !== 0 : (status ?? 0) >= 400;
+      const isAnswered = received.status === 'ok' ? status !== 0 : (status ?? 0) >= 400;
       attempt.disposition = isAnswered ? dispositionOf(response, attempt.status) : 'unanswered';
       const isError = !isServed(attempt.disposition);
-      const refusal = result.status === 'refused' ? 'refused' : undefined;
-      attempt.outcome = result.status === 'ok' ? dataText(response) : (reason ?? refusal);
+      const refusal = received.status === 'refused' ? 'refused' : undefined;
+      attempt.outcome = received.status === 'ok' ? dataText(response) : (reason ?? refusal);
       this.ended.push(attempt);
       this.onEnd?.(attempt);
       cleanUp?.();
       host.enter(trace.length - 1, () => {
+        const result = interpret(received, outcomeOf);
         // To a model, undefined means that the response is unknown, which would excuse anything.
         const outcome =
           result.status === 'ok'
@@ -444,7 +457,7 @@ export class ScriptClients implements ClientPool<Client> {
         if (inHistory) this.operations[index] = returned;
         counts.operations[outcome.status]++;
         const failure = reason === undefined ? result.status : `${result.status}: ${reason}`;
-        const description = result.status === 'ok' ? attempt.outcome : failure;
+        const description = received.status === 'ok' ? attempt.outcome : failure;
         // What the script does next follows from this outcome.
         host.machine.cause = trace.add(
           Kind.return,
@@ -468,6 +481,15 @@ export class ScriptClients implements ClientPool<Client> {
     if (!isObserved) host.setTimer(timeoutMs * nsPerMs, () => complete({ status: 'unknown' }));
     const cleanUp = wait.send(host, { id, event, complete });
   }
+}
+
+/** Applies the user's `outcomeOf` to a response. Throws ProgramError if that returns anything else. */
+function interpret(received: RequestResult, outcomeOf: OperationWait['options']['outcomeOf']): RequestResult {
+  if (received.status !== 'ok' || outcomeOf === undefined) return received;
+  const status: unknown = outcomeOf(copyData(received.response) as never);
+  if (status === 'ok') return received;
+  if (status === 'refused' || status === 'unknown') return { status };
+  throw new ProgramError(`\`outcomeOf\` returned ${dataText(status)}: return 'ok', 'refused' or 'unknown'`);
 }
 
 function isOperationWait(wait: { readonly kind: string }): wait is OperationWait {

@@ -89,8 +89,9 @@ export interface GoOptions {
   readonly absent?: readonly string[];
   /**
    * Sends the TCP connections to a port of the machine on to `host` or `host:port` (default: none). With
-   * `{ 5432: 'db' }`, the program reaches `db` at `localhost:5432`. With `{ 3000: 'localhost' }`, other
-   * machines reach a server that listens only on localhost.
+   * `{ 5433: 'db:5432' }`, the program reaches `db` at `localhost:5433`. The scenario's only Postgres, Redis
+   * or etcd is on localhost at its usual port anyway. With `{ 3000: 'localhost' }`, other machines reach a
+   * server that listens only on localhost.
    */
   readonly forward?: Readonly<Record<number, string>>;
 }

@@ -165,6 +165,12 @@ export class Goroutines {
     return ownLineOf([sp, ...this.parentStack()].flatMap((each) => this.symbols.sitesOnStack(each)));
   }
 
+  /** Returns the ids of the running goroutine and of the one that started it. */
+  runningIds(): number[] {
+    const g = this.running();
+    return g === undefined ? [] : [this.memory.uint64(g + G.id), this.memory.uint64(g + G.parentId)];
+  }
+
   /** Returns the stack pointer of the goroutine that started the running one, or none unless it waits. */
   parentStack(): number[] {
     const { memory } = this;

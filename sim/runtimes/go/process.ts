@@ -11,6 +11,7 @@ import { handleSdkOutput } from './assertions.ts';
 import type { GoBuild } from './build.ts';
 import { catchingFileErrors, fileCalls, Files } from './files.ts';
 import { Goroutines } from './goroutines.ts';
+import { followRequests } from './served_requests.ts';
 import { Instance } from './instances.ts';
 import { Descriptors, type Kernel, type SystemCalls } from './kernel.ts';
 import { Mappings } from './mappings.ts';
@@ -153,6 +154,7 @@ export class GoProcess implements Process, Kernel {
     host.onEnd(() => this.release());
     const goroutines = new Goroutines(this.memory, this.symbols);
     goroutines.register(this.host);
+    followRequests(this.host, goroutines);
     if (start.watchesLeaks) this.watchResources(goroutines);
     this.runTurn(instance);
   }

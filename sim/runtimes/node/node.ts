@@ -53,8 +53,8 @@ export interface NodeOptions {
    */
   readonly nodeArgs?: readonly string[];
   /**
-   * Files to add to each disk, as text by path (default: none). A relative path starts at /app, the program's
-   * project.
+   * Files to add to each disk, as text by path (default: none). A relative path starts at the program's
+   * package. That is /app, or a directory below it if /app shows the package's whole workspace.
    */
   readonly files?: Readonly<Record<string, string>>;
   /**
@@ -94,8 +94,9 @@ export interface NodeOptions {
   readonly absent?: readonly string[];
   /**
    * Sends the TCP connections to a port of the machine on to `host` or `host:port` (default: none). With
-   * `{ 5432: 'db' }`, the program reaches `db` at `localhost:5432`. With `{ 3000: 'localhost' }`, other
-   * machines reach a server that listens only on localhost.
+   * `{ 5433: 'db:5432' }`, the program reaches `db` at `localhost:5433`. The scenario's only Postgres, Redis
+   * or etcd is on localhost at its usual port anyway. With `{ 3000: 'localhost' }`, other machines reach a
+   * server that listens only on localhost.
    */
   readonly forward?: Readonly<Record<number, string>>;
 }
@@ -176,7 +177,7 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
         openFilesMax,
         ready: options.ready,
       }))
-        writeFiles('node', new ProcessHost(world, machine, () => undefined), files);
+        writeFiles('node', new ProcessHost(world, machine, () => undefined), files, start.home);
       return {
         finalReads: () => runtime.supervision.reportUnreachable(absent),
         dispose: () => session.close(),
@@ -195,15 +196,16 @@ export function findProgram(api: string, program: string, stack: string | undefi
   return new HostPaths(`${api}('${program}')`, stack).find(program);
 }
 
-/** Puts the `files` option of `api` on a machine's disk. Throws UsageError if two of them conflict. */
+/** Puts the `files` option of `api` on a machine's disk, relative to `home`. Throws UsageError on a conflict. */
 export function writeFiles(
   api: string,
   { files }: ProcessHost,
   contents: Readonly<Record<string, string>>,
+  home = '/app',
 ): void {
   for (const [name, text] of Object.entries(contents)) {
     try {
-      files.install(posix.resolve('/app', name), new TextEncoder().encode(text));
+      files.install(posix.resolve(home, name), new TextEncoder().encode(text));
     } catch (error) {
       if (!(error instanceof FileError)) throw error;
       throw new UsageError(

@@ -326,6 +326,7 @@ function copyOf(original: object): object {
 export function populateProcessApi(
   process: NodeProcess,
   { program, args, env, launch }: ProgramOptions,
+  cwd: string,
 ): void {
   const { api, spec } = process;
   const { child } = spec;
@@ -368,7 +369,7 @@ export function populateProcessApi(
   defineLazily(api, 'allowedNodeEnvironmentFlags', () => thread.allowedNodeEnvironmentFlags);
   addMethods(process, variables);
   addExiting(process);
-  addProcessState(process, child?.cwd ?? launch?.cwd ?? '/app');
+  addProcessState(process, child?.cwd ?? cwd);
   addWarnings(process);
   for (const hook of startHooks) hook(process);
 }

@@ -1,10 +1,13 @@
 /** Connects the options of `node` to the translation of scripts (script.ts). */
 import { statSync } from 'node:fs';
+import { join } from 'node:path';
 import { msg } from '../../base/message.ts';
 import { UsageError } from '../../base/usage_error.ts';
 import type { World } from '../../run/world/world.ts';
 import { withoutGuard } from '../../world/guard.ts';
 import { type InputLog, inputsOf, recordIn } from './host/inputs.ts';
+import { packageOf } from './host/mounts.ts';
+import { placeOfPackage } from './host/workspace.ts';
 import type { ProgramOptions } from './launch/executable.ts';
 import { planScript, type ScriptOptions, type ScriptPlan, type ScriptProblem } from './launch/script.ts';
 import type { ChainStep } from './launch/chain.ts';
@@ -15,6 +18,8 @@ import { warnIfStale } from './stale_build.ts';
 export class ProgramStart {
   /** The variables of its commands, for redaction. */
   env: Variables;
+  /** The simulated directory of its package. */
+  readonly home: string;
   private readonly call: string;
   private readonly path: string;
   private readonly options: ScriptOptions;
@@ -30,6 +35,7 @@ export class ProgramStart {
         `${call}: \`script\` needs the directory of a package.json, but this is a file. Write node('.', { script: '${script}' }), or remove \`script\`.`,
       );
     [this.call, this.path, this.options, this.env] = [call, path, options, env];
+    this.home = placeOfPackage(packageOf(isModule ? path : join(path, 'package.json'))).home;
     this.isPlain = isModule && envFile.length + nodeArgs.length === 0;
     if (!this.isPlain) this.plan(null);
   }

@@ -61,7 +61,7 @@ export function installServedRequests(): void {
 function begin(requests: ServedRequests, request: IncomingMessage, response: ServerResponse): number {
   const { send } = current().system;
   const key = ++requests.lastKey;
-  send.beginRequest(key, request.method ?? '', (request.url ?? '').replace(/\?.*/, ''));
+  send.beginRequest(key, request.method ?? '', request.url ?? '');
   // The events of the body come from the connection.
   replace(request, 'emit', (emit) => requests.bind(emit, key));
   // A fault at the response's write would prevent any later report. Frameworks exchange the prototype.

@@ -10,25 +10,10 @@ import { getOrInsert } from '../../../core/base/maps.ts';
 import { dataAccessOf, type ServedRequest } from '../../run/machines/data_access.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import { type PendingStatement, SqlSession } from '../../run/machines/sql.ts';
-import { Kind } from '../../trace/kinds.ts';
 import type { SqlResult } from '../../trace/sql.ts';
 
 /** By machine, inode number and offset. */
 const pages = new WeakMap<object, Map<number, Map<number, SharedArrayBuffer>>>();
-
-/** Finds the trace events of the request that a process is reading. */
-function locateRequest({ world, machine }: ProcessHost): Pick<ServedRequest, 'event' | 'origin'> {
-  const { trace } = world;
-  const { number: lane, cause } = machine;
-  if (!machine.isClient) {
-    const send = trace.causes[cause] ?? -1;
-    return { event: cause, origin: { lane: trace.lanes[send] ?? -1, event: send } };
-  }
-  // No event delivers a request within a test's process, so the client's latest operation stands for it.
-  let event = trace.length - 1;
-  while (event >= 0 && (trace.kinds[event] !== Kind.invoke || trace.lanes[event] !== lane)) event--;
-  return { event, origin: { lane, event: trace.length } };
-}
 
 /** Creates the calls. The process picks the keys of its requests, connections and statements. */
 export function sqlCalls(host: ProcessHost) {
@@ -40,10 +25,8 @@ export function sqlCalls(host: ProcessHost) {
   const running = new Map<number, readonly [SqlSession, PendingStatement]>();
   host.onEnd(() => running.forEach(([session, statement]) => session.end(statement, undefined)));
   return {
-    beginRequest(key: number, method: string, path: string): void {
-      const request = { host, method, path, ...locateRequest(host), unsent: 0 };
-      requests.set(key, request);
-      record.requests.push(request);
+    beginRequest(key: number, method: string, target: string): void {
+      requests.set(key, record.addRequest(host, method, target));
     },
     endRequest(key: number, status: number): void {
       const request = requests.get(key);

@@ -32,6 +32,9 @@ import { type DatabaseOptions, databaseSchema } from './state/database_size.ts';
 
 export type { EtcdInstance, EtcdState };
 
+/** The port on which members serve programs. */
+export const clientPort = 2379;
+
 /** Options of `etcd`. A setting that is absent has etcd's default. */
 export interface EtcdOptions extends MemberSettings {
   /** The number of members `n1`, `n2`, ... (default 3, or more if `--initial-cluster` names more). */

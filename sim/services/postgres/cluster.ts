@@ -39,6 +39,7 @@ import {
   type ServerOptions,
   type ServerStart,
 } from './server.ts';
+import { publishPort } from '../../runtimes/forwarded_ports.ts';
 import { StatementTap } from './statement_tap.ts';
 import type { RecoveryScript } from '../../run/recovery/goals.ts';
 import { type RecoveryStep, waitedSeconds } from '../../run/recovery/steps.ts';
@@ -90,6 +91,7 @@ export class Cluster {
   failovers = 0;
   private readonly name: string;
   private readonly runtime: PosixRuntime;
+  private readonly clientSessions: SqlSession[] = [];
 
   constructor({ world, name, spawn }: ServiceContext, options: ClusterOptions) {
     this.world = world;
@@ -118,6 +120,7 @@ export class Cluster {
     }));
     this.primary = this.servers[0] as Server;
     world.declare(recovers);
+    publishPort({ world, name }, postgresPort);
     for (const server of this.servers) this.traceClients(server);
     if (this.servers.length === 1) return;
     if (!world.dns.register(`${name}-replica`, numbersOf(this.replicas)))
@@ -264,12 +267,19 @@ export class Cluster {
 
   // --- Observing the servers
 
+  /** Returns the SQLSTATE of each error that a program has got. */
+  errorCodes(): string[] {
+    const statements = this.clientSessions.flatMap((session) => session.statements);
+    return statements.flatMap(({ facts }) => facts.result?.error?.code ?? []);
+  }
+
   private traceClients({ spawned, sessions }: Server): void {
     tapConnections(this.world, { machine: spawned.number, port: postgresPort }, (client, port) => {
       // Replication and the queries of a check are not traced.
       if (this.world.isOver || this.servers.some((each) => each.spawned.host === client)) return undefined;
       const session = new SqlSession(client, port);
       this.commits.add(session);
+      this.clientSessions.push(session);
       return new StatementTap(session, (pid) => sessions.set(pid, session));
     });
   }

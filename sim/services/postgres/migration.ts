@@ -51,7 +51,7 @@ const dayNs = 86_400 * nsPerSecond;
 const imagesMax = 4;
 const migrated = new Map<string, Migrated>();
 
-/** Returns the image after `program` has run against it. Throws SetupError unless it exits with code 0. */
+/** Returns the image after `program` has run against it. Throws UsageError unless it exits with code 0. */
 export function migrate(
   name: string,
   options: ServerOptions,

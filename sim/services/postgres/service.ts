@@ -10,6 +10,7 @@
 import * as z from 'zod';
 import { membersMax } from '../../../core/limits.ts';
 import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { Service } from '../../run/scenario/service.ts';
 import { dataAccessOf } from '../../run/machines/data_access.ts';
 import { reportObstacle } from '../../run/machines/obstacles.ts';
@@ -130,8 +131,9 @@ export function postgres(
       const runSettings = { track_commit_timestamp: true, ...settings };
       const cluster = new Cluster(context, { ...serverOptions, settings: runSettings, image, lagMs });
       const queries = new Queries(name, cluster);
-      const { databases, oracles } = dataAccessOf(world);
+      const { databases, oracles, advisers } = dataAccessOf(world);
       databases.add(name);
+      advisers.push(() => adviseOnOptions(name, cluster.errorCodes()));
       oracles.push((attempts) => cluster.commits.find(attempts, (sql) => queries.answer(sql, undefined)));
       return {
         state: {
@@ -151,6 +153,27 @@ export function postgres(
       };
     },
   };
+}
+
+/** By SQLSTATE: the option that provides what a statement or a connection has lacked. */
+const optionByErrorCode: Readonly<Record<string, keyof PostgresOptions>> = {
+  '28000': 'user',
+  '28P01': 'password',
+  '3D000': 'database',
+  '3F000': 'setup',
+  '42703': 'setup',
+  '42704': 'setup',
+  '42883': 'setup',
+  '42P01': 'setup',
+};
+
+function adviseOnOptions(name: string, errorCodes: readonly string[]): StructuredMessage[] {
+  return [...new Set(errorCodes.flatMap((code) => optionByErrorCode[code] ?? []))].map((option) =>
+    msg('postgres/edit-option', 'To provide what {name} lacks, edit `{option}` in `machines.{name}`.', {
+      name,
+      option,
+    }),
+  );
 }
 
 function checkOptions(options: PostgresOptions): void {

@@ -81,7 +81,11 @@ export function prepareImage(
         typeof step === 'string' ? readScripts(step) : [{ name: `setup[${at}].sql`, text: step.sql }];
       const texts = scripts.map(({ text }) => text);
       // A script's SET must not reach the next one. A dump, for example, empties the search path.
-      const sessions = scripts.map((each) => (client: Client) => runScript(client, each));
+      const sessions = scripts.map((each, index) => (client: Client) => {
+        const problem = runScript(client, each);
+        if (problem !== undefined)
+          throw new UsageError([problem, ...listEarlier(scripts.slice(0, index))].join('\n'));
+      });
       return next(before, texts, () => withSessions(before.load(), { user, database }, sessions));
     }, first);
     return { image: last.load(), obstacles: last.obstacles };
@@ -149,13 +153,18 @@ function readScripts(path: string): Script[] {
   return paths.map(readScript);
 }
 
-/** A name such as `3_add_thumbs_down.sql` may also belong to a migration that undoes nothing. */
+/**
+ * Whether a file undoes a migration, by the conventions of the migration tools:
+ *
+ *     down/1.sql   1/down.sql   1.undo.users.sql   1_rollback.sql   U1__users.sql
+ *
+ * `3_add_thumbs_down.sql` undoes nothing, so the last word of a title counts only beside its counterpart.
+ */
 function isRollback(path: string, all: readonly string[]): boolean {
-  if (/(?:^|[./\\]|\d[\W_])down\.sql$/.test(path)) return true;
-  if (!/[\W_]down\.sql$/.test(path)) return false;
-  return [path.replace(/down\.sql$/, 'up.sql'), path.replace(/.down\.sql$/, '.sql')].some((up) =>
-    all.includes(up),
-  );
+  if (/(?:^|[./\\]|\d[\W_])(?:down|undo|rollback|revert)s?[./\\]/i.test(path)) return true;
+  if (/(?:^|[/\\])U\d[\d._]*__/.test(path)) return true;
+  const [, title] = /^(.*)[\W_](?:down|undo|rollback|revert)\.sql$/i.exec(path) ?? [];
+  return all.some((each) => each.replace(/(?:[\W_](?:up|do))?\.sql$/i, '') === title);
 }
 
 const isDirectory = (path: string): boolean => hostFiles.entry(path)?.isDirectory === true;
@@ -186,23 +195,29 @@ function compareNumbered(a: string, b: string): number {
   return padded(a) < padded(b) ? -1 : 1;
 }
 
-function runScript(client: Client, { name, text }: Script): void {
+/** Returns the problem that has stopped the script, if any. */
+function runScript(client: Client, { name, text }: Script): string | undefined {
   for (const statement of splitScript(text)) {
     // pg_dump writes these to guard psql against the commands of a malicious server.
     if (/^\\(?:un)?restrict /.test(statement.text)) continue;
     if (statement.text.startsWith('\\'))
-      throw new UsageError(
-        `${name}:${statement.line}: ${statement.text.split(/\s/, 1)[0]} is a command of psql, and \`setup\` runs only SQL: remove it.`,
-      );
+      return `${name}:${statement.line}: ${statement.text.split(/\s/, 1)[0]} is a command of psql, and \`setup\` runs only SQL: remove it.`;
     try {
       client.execute(statement.text, statement.copyData);
     } catch (error) {
       if (!(error instanceof StatementError)) throw error;
-      throw new UsageError(`${name}:${lineOf(statement, error)}: ${error.message}`);
+      return `${name}:${lineOf(statement, error)}: ${error.message}`;
     }
   }
-  if (client.isInTransaction)
-    throw new UsageError(`${name}: a transaction is still open at its end: add COMMIT.`);
+  return client.isInTransaction ? `${name}: a transaction is still open at its end: add COMMIT.` : undefined;
+}
+
+function listEarlier(scripts: readonly Script[]): string[] {
+  if (scripts.length === 0) return [];
+  return [
+    'These files ran before it. To change the order, list the files in `setup`:',
+    ...scripts.map(({ name }) => `  ${name}`),
+  ];
 }
 
 /** The server counts characters, and reports no position for an error that arises during execution. */

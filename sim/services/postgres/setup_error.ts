@@ -13,20 +13,6 @@ import { Redactor } from '../../trace/redact.ts';
 
 const linesShown = 12;
 
-/** A setup program has failed. The message has all that the fields have. */
-export class SetupError extends UsageError {
-  /** The obstacles that the program met. */
-  readonly obstacles: readonly Obstacle[];
-  /** The file with all output of the program and the server. Null if it could not be written. */
-  readonly logPath: string | null;
-
-  constructor(message: string, obstacles: readonly Obstacle[], logPath: string | null) {
-    super(message);
-    this.obstacles = obstacles;
-    this.logPath = logPath;
-  }
-}
-
 /** The run of a setup program, which is on `machine`. */
 interface SetupRun {
   readonly world: World;
@@ -36,7 +22,7 @@ interface SetupRun {
 }
 
 /** Writes the log of a failed setup, and returns its error. Credentials are redacted in both. */
-export function createSetupError(headline: string, run: SetupRun): SetupError {
+export function createSetupError(headline: string, run: SetupRun): UsageError {
   const { world, machine, program } = run;
   const found = {
     log: world.logs.lines.map(
@@ -49,7 +35,7 @@ export function createSetupError(headline: string, run: SetupRun): SetupError {
     process.env['DETCD_REDACT'] === '0' ? found : new Redactor([program.env ?? {}]).redact(found);
   const logPath = writeLog(machine, log.join(''));
   const lines = [...reasons, ...obstacleLines(obstacles), ...(logPath === null ? [] : [`log: ${logPath}`])];
-  return new SetupError([headline, ...lines.map((line) => `  ${line}`)].join('\n'), obstacles, logPath);
+  return new UsageError([headline, ...lines.map((line) => `  ${line}`)].join('\n'));
 }
 
 /** Returns the program's uncaught error or else its last output, and the server's last error. */

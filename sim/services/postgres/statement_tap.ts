@@ -14,7 +14,7 @@
  */
 import { PostgresDecoder } from '../../protocols/postgres.ts';
 import type { PendingStatement, SqlSession } from '../../run/machines/sql.ts';
-import { type ByteRange, type SqlError, sqlRowsMax } from '../../trace/sql.ts';
+import { type ByteRange, type SqlError, sqlRowsMax, tablesWrittenBy, templateOf } from '../../trace/sql.ts';
 import type { ConnectionTap } from '../../world/tcp_segment.ts';
 import { type Column, Message, protocolVersion, TypeOid } from './protocol.ts';
 import { withParameters } from './sql_text.ts';
@@ -56,6 +56,8 @@ interface Batch {
 const binaryFormat = 1;
 const cancelRequestCode = (1234 << 16) | 5678;
 const valueLengthMax = 1000;
+
+const isWrite = (template: string): boolean => tablesWrittenBy(template).length > 0;
 
 const portalOf = (text: string): Portal => ({
   prepared: { text, parameterTypes: [] },
@@ -102,6 +104,22 @@ export class StatementTap implements ConnectionTap {
       for (const each of batch.executions)
         if (each.error === undefined) this.session.end(each.statement, undefined);
         else this.finish(each);
+  }
+
+  /** A commit is named after the last write before it, so that each kind of transaction has its own. */
+  nameWrite(): string | undefined {
+    const unanswered = this.batches.flatMap(({ executions }) => executions);
+    const templates = unanswered.map(({ portal }) => templateOf(portal.text));
+    const write = templates.find(isWrite);
+    if (write !== undefined || !templates.some((each) => /^(?:commit|end)\b/i.test(each))) return write;
+    const { transaction } = (unanswered[0] as Execution).statement.facts;
+    const { statements } = this.session;
+    const start = 1 + statements.findLastIndex(({ facts }) => facts.transaction !== transaction);
+    const last = statements
+      .slice(start)
+      .map(({ facts }) => templateOf(facts.text))
+      .findLast(isWrite);
+    return last && `commit ${last}`;
   }
 
   private decode(decoder: PostgresDecoder, bytes: Uint8Array, onMessage: (message: Message) => void): void {

@@ -33,6 +33,8 @@ export class CommandTap implements ConnectionTap {
   private readonly replies = new RespDecoder();
   /** A `command` is kept only if its keys count as exercised. */
   private readonly pairing = new RespPairing<{ readonly command?: RespValue; readonly call?: TracedCall }>();
+  /** The commands that the last write has completed. */
+  private lastSent: RespValue[] = [];
 
   constructor(client: ProcessHost, port: SocketAddress['port']) {
     this.client = client;
@@ -42,7 +44,8 @@ export class CommandTap implements ConnectionTap {
   onWrite(bytes: Uint8Array): void {
     const { client, port } = this;
     const isTraced = !client.machine.isClient;
-    for (const { value: command } of this.commands.push(bytes)) {
+    this.lastSent = Array.from(this.commands.push(bytes), ({ value }) => value);
+    for (const command of this.lastSent) {
       const description = abridge(describeCommand(command), descriptionLengthMax);
       this.pairing.add(command, {
         ...(isInService(client) && { command }),
@@ -64,15 +67,27 @@ export class CommandTap implements ConnectionTap {
     for (const { call } of this.pairing.takePending()) call?.end('unknown', 'connection closed');
   }
 
-  private noteKey(command: readonly RespValue[], hasFailed: boolean): void {
-    const verb = verbOf(command);
-    if (!exists(verb)) return;
-    const args = command.slice(1).filter((each) => typeof each === 'string');
-    // `getKeyIndexes` allocates as many keys as a command claims to have. Only the first is needed.
-    const bounded = args.map((each) => (Number(each) > 1 ? 1 : each));
-    const key = keylessVerbs.has(verb) ? '*' : args[getKeyIndexes(verb, bounded)[0] ?? -1];
-    if (key === undefined) return;
-    const isWrite = hasFlag(verb, 'write') || scriptVerbs.has(verb);
-    dataAccessOf(this.client.world).noteKey(key, { isWrite, hasFailed });
+  /** A key's first word tells the writes of one command apart. */
+  nameWrite(): string | undefined {
+    const write = this.lastSent.filter(isRespList).find((command) => isWriteVerb(verbOf(command)));
+    return write && `${verbOf(write)} ${/^[a-z]*/i.exec(firstKeyOf(write) ?? '')?.[0]}`;
   }
+
+  private noteKey(command: readonly RespValue[], hasFailed: boolean): void {
+    const key = firstKeyOf(command);
+    if (key === undefined) return;
+    dataAccessOf(this.client.world).noteKey(key, { isWrite: isWriteVerb(verbOf(command)), hasFailed });
+  }
+}
+
+const isWriteVerb = (verb: string): boolean =>
+  exists(verb) && (hasFlag(verb, 'write') || scriptVerbs.has(verb));
+
+function firstKeyOf(command: readonly RespValue[]): string | undefined {
+  const verb = verbOf(command);
+  if (!exists(verb)) return undefined;
+  const args = command.slice(1).filter((each) => typeof each === 'string');
+  // `getKeyIndexes` allocates as many keys as a command claims to have. Only the first is needed.
+  const bounded = args.map((each) => (Number(each) > 1 ? 1 : each));
+  return keylessVerbs.has(verb) ? '*' : args[getKeyIndexes(verb, bounded)[0] ?? -1];
 }

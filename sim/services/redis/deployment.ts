@@ -14,6 +14,7 @@
 import { UsageError } from '../../base/input.ts';
 import { msg, verbatim } from '../../base/message.ts';
 import { type ProcessHost, tapConnections } from '../../run/machines/process.ts';
+import { publishPort } from '../../runtimes/forwarded_ports.ts';
 import { ProcessMachine, type SpawnedProcess } from '../../run/machines/process_machine.ts';
 import type { ServiceContext } from '../../run/scenario/service.ts';
 import { dataAccessOf } from '../../run/machines/data_access.ts';
@@ -97,6 +98,7 @@ export class Deployment {
       sentinelConfig(settings, servers, sentinels, machine),
     );
     world.declare(recovers);
+    publishPort(context, serverPort);
   }
 
   /** The running primary that was promoted last. */

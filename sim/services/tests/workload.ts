@@ -12,7 +12,6 @@ import { Executor } from './executor.ts';
 import { nodeSuite, type NodeTestOptions } from './node_suite.ts';
 import { describeRunning, TestReport } from './test_report.ts';
 import { TestRun } from './test_run.ts';
-import { resetAtWriteStrategy } from './write_faults.ts';
 
 /** Options of `tests`. */
 export interface TestsOptions extends NodeTestOptions {
@@ -119,10 +118,7 @@ function workloadOf(suite: TestSuite, options: TestsOptions): WorkloadProgram {
         checksOwnPhases: true,
         isSuite: !context.settings.injectsFaults,
         run: (...args) => executor.run(...args),
-        strategies: (nemesis) => [
-          ...(suite.strategies?.(nemesis, context) ?? []),
-          resetAtWriteStrategy(context.world, nemesis),
-        ],
+        strategies: (nemesis) => suite.strategies?.(nemesis, context) ?? [],
         recoveryGoals: () => run.recoveryGoals(),
         finish() {
           run.isOver = true;

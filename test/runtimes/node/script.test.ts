@@ -140,7 +140,7 @@ it.for([
   [undefined, { kind: 'no-program' }],
   ['tsc', { kind: 'no-program' }],
   ['npm start', { kind: 'no-program', part: 'npm start' }],
-  ['node dist/main.js', { kind: 'not-built', buildScript: 'build' }],
+  ['node dist/main.js', { kind: 'not-built', message: expect.stringContaining('npm run build') }],
   ['node -r ./dist/trace.js a.js', { kind: 'not-built' }],
   ['node none.js', { kind: 'missing-file' }],
   ['node --env-file=none a.js', { kind: 'missing-env-file' }],

@@ -9,7 +9,6 @@ import { runScenario } from '../../../sim/run/run.ts';
 import { node } from '../../../sim/runtimes/node/node.ts';
 import type { PostgresState } from '../../../sim/services/postgres/queries.ts';
 import { postgres, type PostgresOptions } from '../../../sim/services/postgres/service.ts';
-import type { SetupError } from '../../../sim/services/postgres/setup_error.ts';
 import { redis } from '../../../sim/services/redis/service.ts';
 import { eventsOfKind } from '../../../sim/trace/trace.ts';
 import { canUseEngine } from '../../engines.ts';
@@ -180,14 +179,13 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
         process.dlopen({ exports: {} }, '/fast.node');
         await fetch('https://schemas.example').catch(() => console.error('no schema'));
         process.exit(2);`);
-      let error: SetupError | undefined;
+      let message = '';
       try {
         firstRow({ setup }, 'select');
       } catch (thrown) {
-        error = thrown as SetupError;
+        ({ message } = thrown as Error);
       }
-      const { message = '', obstacles, logPath } = error ?? {};
-      expect(obstacles).toMatchObject([{ kind: 'add-on' }, { kind: 'host', name: 'schemas.example' }]);
+      const [, logPath] = /log: (.*)/.exec(message) ?? [];
       expect(message).toMatch(/code 2[^]*no schema[^]*fast\.node[^]*schemas\.example[^]*log: /);
       expect(readFileSync(logPath ?? '', 'utf8')).toContain('step 0\n');
       rmSync(dirname(logPath ?? ''), { recursive: true });

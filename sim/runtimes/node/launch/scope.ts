@@ -24,8 +24,6 @@ export interface ScriptProblem extends ScriptPart {
     | 'several-programs'
     | 'shell-syntax'
     | 'no-program';
-  /** The name of the script that builds the missing file, for `not-built`. */
-  readonly buildScript?: string;
   /** The problem and its fix, in whole sentences. */
   readonly message: string;
 }
@@ -56,9 +54,9 @@ export interface Shell {
 export class Rejection extends Error {
   readonly problem: Omit<ScriptProblem, keyof ScriptPart>;
 
-  constructor(kind: ScriptProblem['kind'], message: string, buildScript?: string) {
+  constructor(kind: ScriptProblem['kind'], message: string) {
     super(message);
-    this.problem = { kind, message, ...(buildScript !== undefined && { buildScript }) };
+    this.problem = { kind, message };
   }
 }
 

@@ -15,6 +15,7 @@ import { join, posix, relative, resolve, sep } from 'node:path';
 import { parseEnv } from 'node:util';
 import { hintFor } from '../../../base/near_name.ts';
 import { Mounts, packageOf } from '../host/mounts.ts';
+import { placeOfPackage } from '../host/workspace.ts';
 import { hostFiles } from '../host/inputs.ts';
 import { hostNameMark, type Launch } from './executable.ts';
 import {
@@ -124,7 +125,7 @@ class Planner implements Translator {
   constructor(root: string, options: ScriptOptions) {
     this.root = root;
     this.options = options;
-    this.mounts.add('/app', root);
+    this.mounts.add('/app', placeOfPackage(root).root);
     this.givenFlags = splitFlags(options.nodeArgs ?? [], nodeValueFlags).flags.map((flag) => {
       const isOnHost = [...envFileFlags, ...moduleFlags].includes(flag.name);
       if (!isOnHost || flag.value === undefined || resolve(flag.value) !== flag.value) return flag;
@@ -213,7 +214,8 @@ class Planner implements Translator {
 
   /** Returns the text that the `files` option gives a real path. */
   private givenText(path: string): string | undefined {
-    const isAt = (name: string): boolean => this.mounts.realPathOf(posix.resolve('/app', name)) === path;
+    const { home } = placeOfPackage(this.root);
+    const isAt = (name: string): boolean => this.mounts.realPathOf(posix.resolve(home, name)) === path;
     return Object.entries(this.options.files ?? {}).find(([name]) => isAt(name))?.[1];
   }
 
@@ -262,11 +264,7 @@ class Planner implements Translator {
     const isOutput =
       step !== undefined || outputDirectory.test(shown) || isFile(join(folder, 'tsconfig.json'));
     return command !== undefined && isOutput && !/\.[cm]?tsx?$/.test(path)
-      ? new Rejection(
-          'not-built',
-          `${problem} Run \`${command}\` in ${folder} first: detcd does not build.`,
-          name,
-        )
+      ? new Rejection('not-built', `${problem} Run \`${command}\` in ${folder} first: detcd does not build.`)
       : new Rejection('missing-file', `${problem} Correct the path, or create it.`);
   }
 

@@ -11,6 +11,7 @@ import { UsageError } from '../../../base/usage_error.ts';
 import { withAbortTracing } from '../calls.ts';
 import { builtinOf, defineBuiltin, isBuiltin, reachBuiltin } from '../builtins.ts';
 import { Mounts, packageOf } from '../host/mounts.ts';
+import { placeOfPackage } from '../host/workspace.ts';
 import { defineGlobal } from '../globals.ts';
 import { closeProcessRoutes } from '../host_access.ts';
 import { HostCache } from '../host/inputs.ts';
@@ -97,7 +98,11 @@ export function startProgram(
   reachLanguageCore(process);
   // `process` and its standard streams lead to these.
   reachBuiltin(process, 'stream');
-  populateProcessApi(process, { ...start, ...(launch && withHostName(start, process.name)), program: entry });
+  populateProcessApi(
+    process,
+    { ...start, ...(launch && withHostName(start, process.name)), program: entry },
+    launch?.cwd ?? placeOfPackage(packageOf(program)).home,
+  );
   closeProcessRoutes(process, (filename) => loader.addOns.load(filename));
   applyFlags(loader, flags);
   const started = runEntry(loader, entry, place?.source, flags, main);
@@ -137,7 +142,7 @@ function mountsOf(
   onAdd?: (path: string, folder: string) => void,
 ): Mounts {
   const mounts = new Mounts(onAdd);
-  for (const [path, folder] of place?.mounts ?? [['/app', packageOf(program)] as const])
+  for (const [path, folder] of place?.mounts ?? [['/app', placeOfPackage(packageOf(program)).root] as const])
     mounts.add(path, folder);
   return mounts;
 }
@@ -220,8 +225,9 @@ function compileImports(
   program: string,
   { replace, files, conditions }: { replace: Strings; files: Strings; conditions: readonly string[] },
 ): void {
+  const { home } = placeOfPackage(packageOf(program));
   const given = new Map(
-    Object.entries(files).map(([name, text]) => [posix.resolve('/app', name), Buffer.from(text)]),
+    Object.entries(files).map(([name, text]) => [posix.resolve(home, name), Buffer.from(text)]),
   );
   const isFolder = (path: string): boolean => [...given.keys()].some((each) => each.startsWith(`${path}/`));
   const peek = (path: string): PeekResult => given.get(path) ?? (isFolder(path) ? 'directory' : 'lower');

@@ -417,7 +417,7 @@ export class Resolver implements FileView {
   }
 
   private realTargetOf(path: string): string | null {
-    // Like a relative request, `/app/../../setup.js` leads from a package to a module of its workspace.
+    // Like a relative request, `/app/../setup.js` leads to a module outside the project.
     const real = this.mounts.realPathOf(posix.normalize(path)) ?? this.mounts.realPathOf(path);
     // The host's other files do not exist on the machine, but an installed package may be named by its path.
     return real ?? (isInstalled(path) ? path : null);

@@ -89,7 +89,7 @@ export async function runJestFile(test: TestProcess): Promise<void> {
 
 async function loadConfig(test: TestProcess): Promise<JestConfig> {
   const { config: path } = test.settings;
-  if (path === undefined) return { ...defaults, rootDir: '/app', transform: [] };
+  if (path === undefined) return { ...defaults, rootDir: test.loader.absolute('.'), transform: [] };
   // Loading ts-jest would load the TypeScript compiler. The loader applies tsconfig's `paths` by itself.
   const tsJest = new Proxy({}, { get: () => () => ({}) });
   test.loader.stubOf = (request) => (/^ts-jest(?:\/|$)/.test(request) ? tsJest : undefined);

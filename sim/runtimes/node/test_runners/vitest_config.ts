@@ -35,7 +35,7 @@ const pluginPackage = /^(?:@vitejs\/|(?:@[^/]+\/)?(?:vite-|unplugin-|rollup-plug
 /** Returns the `test` options, and applies the aliases to the process's loader. */
 export async function loadVitestConfig(test: TestProcess): Promise<VitestConfig> {
   const { loader, settings } = test;
-  if (settings.config === undefined) return { root: '/app' };
+  if (settings.config === undefined) return { root: loader.absolute('.') };
   const helpers = createHelpers(test);
   loader.stubOf = (request) => {
     if (request === 'vite' || request === 'vitest/config') return helpers;
@@ -50,7 +50,7 @@ export async function loadVitestConfig(test: TestProcess): Promise<VitestConfig>
   Reflect.deleteProperty(globalThis, '__dirname');
   loader.stubOf = undefined;
   test.ignoredOption = ['projects', 'workspace'].find((option) => option in (config.test ?? {}));
-  const root = posix.resolve('/app', config.test?.root ?? config.root ?? '.');
+  const root = loader.absolute(config.test?.root ?? config.root ?? '.');
   const aliases = [config.test?.alias, config.resolve?.alias].flatMap(listOf);
   loader.resolver.aliasesOf = (request) => {
     const alias = aliases.find(({ find }) =>

@@ -6,12 +6,13 @@
  *                                                        +--> ProgramRecorder --> the cluster's history
  */
 import { ProcessHost } from '../../../run/machines/process.ts';
+import { publishPort } from '../../../runtimes/forwarded_ports.ts';
 import { sessionOf } from '../../../runtimes/node/session.ts';
 import { startBuiltIn } from '../../../runtimes/node/system_calls.ts';
 import type { Cluster } from '../builtin/cluster.ts';
 import type { MemberProcess } from '../builtin/member/process.ts';
 import { ProgramRecorder } from '../clients/program_recorder.ts';
-import { type EtcdInstance, type EtcdService, findCluster } from '../service.ts';
+import { clientPort, type EtcdInstance, type EtcdService, findCluster } from '../service.ts';
 import { createMemberCalls } from './member_calls.ts';
 import { describeCall } from './describe.ts';
 
@@ -25,11 +26,11 @@ export function withGateway(service: EtcdService): EtcdService {
     create(context) {
       const instance = service.create(context);
       const cluster = findCluster(context);
+      const isAlone = context.world.sizes.machines === context.machines.length && context.providesClients;
+      if (!isAlone) publishPort(context, clientPort);
       // Upstream etcd serves the port itself.
       if (cluster === null) return { ...instance, describeCall };
-      return context.world.sizes.machines === context.machines.length && context.providesClients
-        ? instance
-        : addGateways(instance, cluster);
+      return isAlone ? instance : addGateways(instance, cluster);
     },
   };
 }

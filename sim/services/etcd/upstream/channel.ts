@@ -30,9 +30,7 @@ import type { KeepAlive, TcpPath } from '../../../world/tcp_segment.ts';
 import type { CallTraffic } from './call_traffic.ts';
 import { type CallEnd, type CallHandler, type GrpcCall, GrpcConnection } from './grpc_connection.ts';
 import { lagMsOf } from '../invariants/timing.ts';
-
-/** The port on which members serve clients. */
-export const clientPort = 2379;
+import { clientPort } from '../service.ts';
 
 /**
  * How long a call waits for its connection before it counts as refused. A starting member accepts connections

@@ -7,7 +7,7 @@ import { settingFlags } from '../state/flag_table.ts';
 import type { GivenFlag } from '../state/flags.ts';
 import { memberSettingsOf } from '../state/knobs.ts';
 import type { MemberSettings } from '../workload/scenario.ts';
-import { clientPort } from './channel.ts';
+import { clientPort } from '../service.ts';
 import { type HookKind, limitVariable } from './hooks.ts';
 
 /** A build of etcd. Its source decides which flags it has, so that a checkout needs no table. */

@@ -31,7 +31,8 @@ import type { ExchangeLog } from '../checkers/api/exchanges.ts';
 import { WatchStream } from '../checkers/api/watch_streams.ts';
 import { ProgramRecorder, WatchRecorder } from '../clients/program_recorder.ts';
 import type { BaseCluster } from '../cluster/base_cluster.ts';
-import { clientPort, errorOf, isOfChannel } from './channel.ts';
+import { clientPort } from '../service.ts';
+import { errorOf, isOfChannel } from './channel.ts';
 import { statusOf } from './grpc_connection.ts';
 import { type CallObserver, type ConnectionObserver, type GrpcHeaders, GrpcTap } from './grpc_tap.ts';
 

@@ -1,0 +1,52 @@
+/**
+ * Follows each HTTP/1 request that a Go process serves to the SQL statements that it causes. Go's servers
+ * read a request and run its handler in one goroutine, and its drivers send a statement in the caller's. So
+ * a statement belongs to the request that its goroutine, or that one's parent, has read and not yet answered.
+ */
+import { HttpDecoder } from '../../protocols/http1.ts';
+import { dataAccessOf, type ServedRequest } from '../../run/machines/data_access.ts';
+import { isInterim } from '../../run/machines/http_tap.ts';
+import type { ProcessHost } from '../../run/machines/process.ts';
+import type { ConnectionTap } from '../../world/tcp_segment.ts';
+import type { Goroutines } from './goroutines.ts';
+
+/** Starts to follow the requests of a process, if the scenario has a SQL server. */
+export function followRequests(host: ProcessHost, goroutines: Goroutines): void {
+  const record = dataAccessOf(host.world);
+  /** By goroutine id. */
+  const unanswered = new Map<number, ServedRequest>();
+  const tap = (): ConnectionTap => {
+    const [requests, responses] = [new HttpDecoder('request'), new HttpDecoder('response')];
+    let current: { readonly request: ServedRequest; readonly goroutine: number } | undefined;
+    const release = (): void => {
+      if (current !== undefined) unanswered.delete(current.goroutine);
+      current = undefined;
+    };
+    return {
+      onRead(bytes) {
+        for (const part of requests.push(bytes)) {
+          if (part.kind !== 'head') continue;
+          const [method = '', target = ''] = part.title.split(' ');
+          const [goroutine = 0] = goroutines.runningIds();
+          current = { request: record.addRequest(host, method, target), goroutine };
+          unanswered.set(goroutine, current.request);
+        }
+      },
+      onWrite(bytes) {
+        responses.isResponseToHead = current?.request.method === 'HEAD';
+        for (const part of responses.push(bytes)) {
+          if (part.kind !== 'head' || isInterim(part.status) || current === undefined) continue;
+          current.request.status = part.status;
+          release();
+        }
+      },
+      onClose: release,
+    };
+  };
+  host.tcp.tapAccepted = () => (record.oracles.length > 0 ? tap() : undefined);
+  host.findRequest = () =>
+    goroutines
+      .runningIds()
+      .map((id) => unanswered.get(id))
+      .find((request) => request !== undefined);
+}
