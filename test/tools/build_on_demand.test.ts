@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { directoryWith } from '../cli/init/projects.ts';
+import { directoryWith } from '../cli/directory_with.ts';
 import { root } from '../tidy/sources.ts';
 import { copyClone } from './fresh_clone.ts';
 

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { httpStub, type Nemesis } from '../../../sim/api/library.ts';
+import { etcd, httpStub, type Machines, type Nemesis } from '../../../sim/api/library.ts';
 import { simulated } from './project.ts';
 import { undecidedIn } from '../../run/support.ts';
 
@@ -150,6 +150,27 @@ describe('UDP', () => {
       { nemesis: after(100, (nemesis) => nemesis.links(change)) },
     );
     expect(lines).toHaveLength(count);
+  });
+});
+
+describe("a database's usual port on localhost", () => {
+  const get = `fetch('http://localhost:2379/version').then((it) => it.text(), () => 'refused').then(console.log)`;
+  const outputWith = (source: string, databases: Machines) => {
+    const { lines, violations } = simulated({ 'app.js': source }, (program) => ({
+      machines: { ...databases, app: program('app.js') },
+      durationMs: 1000,
+    }));
+    return [...lines, ...violations.map(({ id }) => id)];
+  };
+
+  it('reaches the only such database', () => {
+    expect(outputWith(get, { store: etcd() })).toEqual([expect.stringContaining('etcdserver')]);
+    expect(outputWith(get, {})).toEqual(['refused', 'process/fully-simulated']);
+  });
+
+  it("reaches the machine's own listener first", () => {
+    const own = `require('http').createServer((_, it) => it.end('own')).listen(2379, () => ${get})`;
+    expect(outputWith(own, { store: etcd() })).toEqual(['own']);
   });
 });
 

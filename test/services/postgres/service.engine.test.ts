@@ -14,6 +14,7 @@ import { eventsOfKind } from '../../../sim/trace/trace.ts';
 import { canUseEngine } from '../../engines.ts';
 import { explain, outline } from '../../explain/support.ts';
 import { project } from '../../runtimes/node/project.ts';
+import type { Machines } from '../../../sim/run/scenario/scenario.ts';
 import { complete, inlineProgram, second } from './support.ts';
 
 const counter = { sql: 'create table counter (n integer); insert into counter values (52)' };
@@ -85,6 +86,33 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
     expect(() => runScenario({ scenario: complete({ machines: { box } }), seed: '1' })).toThrow(UsageError);
   });
 
+  it('is on localhost, also for a setup program, unless there are two', () => {
+    const program = () => inlineProgram(`await (await open({ host: 'localhost' })).end()`);
+    const idsWith = (machines: Machines) =>
+      runScenario({ scenario: complete({ machines }), seed: '1' }).info.verdict.violations.map(
+        ({ id }) => id,
+      );
+    expect(idsWith({ db: postgres({ setup: program() }), app: program() })).toEqual([]);
+    expect(idsWith({ db: postgres(), other: postgres(), app: program() })).toContain(
+      'process/fully-simulated',
+    );
+  });
+
+  it.each([
+    [`await (await open()).query('table users')`, 'relation "users" does not exist', 'setup'],
+    [`await open({ database: 'shop' })`, 'database "shop" does not exist', 'database'],
+    [`await open({ user: 'ann' })`, 'role "ann" does not exist', 'user'],
+  ])('has its error quoted if the baseline fails: %s', (body, error, option) => {
+    const app = inlineProgram(`try { ${body} } catch { process.exit(1) }`);
+    const scenario = complete({ machines: { db: postgres(), app }, nemesis: {} });
+    const [violation] = runScenario({ scenario, seed: '5' }).info.verdict.violations;
+    expect(violation?.details).toMatchObject([
+      { fields: { machine: 'db', text: expect.stringContaining(error) } },
+      { role: 'hint', fields: { name: 'db', option } },
+      { role: 'hint', messageId: 'baseline/edit-machine' },
+    ]);
+  });
+
   describe('setup', () => {
     it('runs the files of a directory in order, and again when one changes', () => {
       const folder = project({
@@ -113,6 +141,36 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
         'sql/2_add_thumbs_down.sql': 'alter table t add thumbs_down int default 0;',
       });
       expect(firstRow({ setup: join(folder, 'sql') }, 'select * from t')).toEqual({ n: 1, thumbs_down: 0 });
+    });
+
+    it('never runs a rollback', () => {
+      const rollbacks = [
+        'down/1.sql',
+        'x/Revert/1.sql',
+        '1/down.sql',
+        '1.undo.t.sql',
+        '1_t.rollback.sql',
+        'U1__t.sql',
+        '1_t-undo.sql',
+      ];
+      const folder = project({
+        'sql/1_t.sql': 'create table t as select 1 as n;',
+        'sql/2_markdown.sql': 'update t set n = 2;',
+        ...Object.fromEntries(rollbacks.map((name) => [`sql/${name}`, 'select 1 / 0;'])),
+      });
+      expect(firstRow({ setup: join(folder, 'sql') }, 'select * from t')).toEqual({ n: 2 });
+    });
+
+    it('lists the files that ran before an error', () => {
+      const folder = project({
+        'sql/1.sql': 'select',
+        'sql/2.sql': 'select',
+        'sql/3.sql': 'table t',
+        'sql/4.sql': 'select',
+      });
+      expect(() => firstRow({ setup: join(folder, 'sql') }, 'select')).toThrow(
+        /3\.sql:1: .*\n.*ran before.*\n.*1\.sql\n.*2\.sql$/,
+      );
     });
 
     it('rejects the path of a program', () => {

@@ -64,6 +64,19 @@ function simulate<Result>(
 }
 
 describe.runIf(canUseEngine('valkey'))('redis()', () => {
+  it('is on localhost, and has a connection reset once at each kind of write', () => {
+    const body = `await sleep(200); process.on('uncaughtException', () => {});
+      for (;; await sleep(50)) for (const words of [['SET', 'a:' + Date.now(), 1], ['GET', 'b'], ['INCR', 'c']])
+        await connect('localhost')(...words).catch(() => console.log(words[0]));`;
+    const nemesis = { strategies: ['reset-at-write'] };
+    const failed = ['1', '2', '3', '4', '5', '6'].map((seed) =>
+      simulate({}, body, () => null, { nemesis }, seed)
+        .said.sort()
+        .join(),
+    );
+    expect(new Set(failed)).toEqual(new Set(['', 'INCR,SET']));
+  });
+
   it('lists the patterns of the keys that a program has used', () => {
     const body = `await sleep(200); const send = connect('cache');
       await send('PING', 'x'); await send('SET', 'session:secret', 'a'); await send('GET', 'user7');
