@@ -59,8 +59,14 @@ function perform(task: SeedTask | CandidateTask): void {
       };
       let output = '';
       const console = consoleOfSeed(scenario, task.run.seed, (text) => (output += text));
-      const { settings, limitMs } = task;
-      const result = runOne(task.run, scenario, settings, { onFile, coverage, limitMs, console });
+      const { settings, limitMs, isSingleRun } = task;
+      const result = runOne(task.run, scenario, settings, {
+        onFile,
+        coverage,
+        limitMs,
+        console,
+        isSingleRun,
+      });
       return {
         result,
         ...(bytes && { bytes }),

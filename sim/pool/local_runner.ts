@@ -1,4 +1,9 @@
-/** Runs the seeds of a `simTest` in the test's own thread, and confirms each failure by repeating it. */
+/**
+ * Runs the seeds of a `simTest` in the test's own thread, and confirms the one failure that it reports.
+ *
+ * The scenario's closures cannot be copied, so state may leak through them from one run to the next. To
+ * detect that, the first seed runs twice. To confirm a later failure, both its seed and the first run again.
+ */
 import { saveCodeCache } from '../runtimes/node/code_cache.ts';
 import { type Coverage, withCoverage } from '../runtimes/node/code_coverage/counts.ts';
 import { UsageError } from '../base/usage_error.ts';
@@ -6,7 +11,14 @@ import { verbatim } from '../base/message.ts';
 import type { LoadedRequest, LoadedScenario } from '../load/loader.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import { type CrashPointOptions, type CrashPointPlan, planCrashPoints } from '../search/crash_points.ts';
-import { brokenResult, plannedSchedule, resultOf, type SwarmResult, tally } from '../search/swarm.ts';
+import {
+  brokenResult,
+  plannedSchedule,
+  resultOf,
+  type SwarmResult,
+  tally,
+  type Timing,
+} from '../search/swarm.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { Verdict } from '../trace/run_info.ts';
 import { createViolation } from '../trace/violation.ts';
@@ -19,7 +31,6 @@ import type { Runner, RunSettings } from './worker_pool.ts';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { FingerprintUnion } from '../trace/fingerprint.ts';
 import { runCampaign } from './campaign.ts';
-import { withLeakWarnings } from '../search/leaks.ts';
 import { Replays } from '../search/replays.ts';
 
 export interface LocalRunnerOptions {
@@ -37,8 +48,6 @@ export interface LocalRunnerOptions {
   readonly output?: SeedOutput;
   /** Called with the run that decides a seed, unless it threw. */
   readonly onFile?: (request: LoadedRequest, file: RunFile) => void;
-  /** The wall time after which the test fails (default: none). */
-  readonly timeoutMs?: number;
   /** Called with a description of each step that starts, such as `confirming seed 7`. */
   readonly onStep: (step: string) => void;
   /** Called with the wall time of each run. */
@@ -72,13 +81,14 @@ export class LocalRunner {
   /** The crash point search of each seed so far. */
   readonly searches: CrashPointSearch[] = [];
   private readonly options: LocalRunnerOptions;
-  private readonly runChecked: ReturnType<typeof checkedRunner>;
+  /** The first run that has passed. */
+  private first: readonly [RunRequest, RunFile] | undefined;
 
   constructor(options: LocalRunnerOptions) {
     this.options = options;
-    this.runChecked = checkedRunner(options);
   }
 
+  /** Runs a seed. Its failure is not confirmed yet, because an earlier seed may still fail in a worker. */
   async run(seed: string): Promise<SeedOutcome> {
     const { scenario, settings, replayStored, crashPoints, output, onFile } = this.options;
     const startMs = performance.now();
@@ -102,23 +112,63 @@ export class LocalRunner {
       run = this.runChecked(request, consoleOfSeed(scenario, `${seed}, stored failure`, print));
     }
     if (run.file !== null) onFile?.(request, run.file);
-    const failure = { ...run, seed, request, search };
-    const timing = { wallMs: Math.round(performance.now() - startMs), endedMs: 0 };
     saveCodeCache();
+    const timing = { wallMs: Math.round(performance.now() - startMs), endedMs: 0 };
+    const attempt = { ...run, seed, request, search };
+    const result = this.resultOf(attempt, timing);
+    return result.passed ? { result } : { result, failure: { ...attempt, result } };
+  }
+
+  /** Repeats a failure in a new thread, and returns it with its replays, or with the problem that it shows. */
+  confirm(failure: FailedSeed): FailedSeed {
+    if (failure.problem !== null) return failure;
+    const { seed, request, search, file, result } = failure;
+    const { verdict } = file.info;
+    this.options.onStep(`repeating seed ${request.seed}, to confirm that it fails`);
+    const isExplained = verdict.violations.length > 0 && !this.options.isSought(verdict);
+    const replays = isExplained ? new Replays(request, file) : undefined;
+    const run = catchingErrors(request, () => {
+      const problem = findDivergence(request, file, replays) ?? (this.first && findDivergence(...this.first));
+      return problem ? { file, problem } : { file, problem: null, ...(replays && { replays }) };
+    });
+    const attempt = { ...run, seed, request, search };
+    const timing = { wallMs: result.wallMs, endedMs: 0 };
+    return { ...attempt, result: run.problem === null ? result : this.resultOf(attempt, timing) };
+  }
+
+  /** `console` and `coverage` get the run's output and code coverage, but not those of its repetition. */
+  private runChecked(request: RunRequest, console: object, coverage?: Coverage): CheckedRun {
+    const timed = <Result>(run: () => Result): Result => {
+      const startMs = performance.now();
+      const result = run();
+      this.options.onRun(performance.now() - startMs);
+      return result;
+    };
+    return catchingErrors(request, () => {
+      const file = timed(() => withCoverage(coverage, () => runScenario({ ...request, console })));
+      if (this.first !== undefined || !file.info.verdict.passed) return { file, problem: null };
+      this.options.onStep(`repeating seed ${request.seed}, to confirm that runs are deterministic`);
+      this.first = [request, file];
+      const problem = timed(() => findDivergence(request, file));
+      return problem === null ? { file, problem: null } : { file, problem };
+    });
+  }
+
+  private resultOf(run: CheckedRun & Pick<FailedSeed, 'seed' | 'search'>, timing: Timing): SwarmResult {
+    const { scenario, settings } = this.options;
+    const { seed, search } = run;
     if (run.problem !== null) {
       const broken = { scenario: scenario.name, seed, canary: false };
       const id = run.file === null ? 'run/no-exception' : 'run/deterministic';
       const violation = createViolation({ id }, verbatim(run.problem[0] ?? ''), 0);
-      const result = brokenResult(broken, optionsFor(broken, scenario, settings), violation, timing);
-      return { result, failure: { ...failure, result } };
+      return brokenResult(broken, optionsFor(broken, scenario, settings), violation, timing);
     }
     const info = { ...redactedInfo(scenario, run.file), seed };
     search?.tested.add(run.file.info.fingerprint);
-    const result = {
+    return {
       ...resultOf({ ...run.file, info }, timing),
       ...(search && { fingerprint: search.tested.fingerprint }),
     };
-    return result.passed ? { result } : { result, failure: { ...failure, result } };
   }
 
   /** Runs the campaign of a seed's crash points in this thread. An edit to the tested code ends it. */
@@ -173,50 +223,15 @@ type CheckedRun =
   | { readonly file: RunFile; readonly problem: null; readonly replays?: Replays }
   | { readonly file: RunFile | null; readonly problem: readonly string[]; readonly isUsageError?: true };
 
-/**
- * Returns a function that runs one seed of a test. The scenario's closures cannot be copied, so state may
- * leak through them from one run to the next. To detect that, the function runs the first seed twice. When a
- * later seed fails, it repeats both that seed and the first one. `onRun` gets the wall time of the runs.
- * `console` and `coverage` get the seed's output and code coverage, without these repetitions.
- */
-function checkedRunner({
-  onRun,
-  onStep,
-  isSought,
-  timeoutMs = Infinity,
-}: LocalRunnerOptions): (request: RunRequest, console: object, coverage?: Coverage) => CheckedRun {
-  const leakReplaysEndMs = performance.now() + timeoutMs / 3;
-  let first: readonly [RunRequest, RunFile] | undefined;
-  const timed = <Result>(run: () => Result): Result => {
-    const startMs = performance.now();
-    const result = run();
-    onRun(performance.now() - startMs);
-    return result;
-  };
-  return (request, console, coverage) => {
-    try {
-      const finished = timed(() => withCoverage(coverage, () => runScenario({ ...request, console })));
-      const file = withLeakWarnings(request, finished, () => performance.now() < leakReplaysEndMs);
-      if (first !== undefined && file.info.verdict.passed) return { file, problem: null };
-      const { verdict } = file.info;
-      onStep(
-        `repeating seed ${request.seed}, to confirm that ${verdict.passed ? 'runs are deterministic' : 'it fails'}`,
-      );
-      const isExplained = verdict.violations.length > 0 && !isSought(verdict);
-      const replays = isExplained ? new Replays(request, file) : undefined;
-      const repeat = (): string[] | null => findDivergence(request, file, replays);
-      // A failure is repeated in a new thread, so its time says nothing about later runs.
-      const problem =
-        (verdict.passed ? timed(repeat) : repeat()) ??
-        (first === undefined ? null : findDivergence(...first));
-      first ??= [request, file];
-      return problem === null ? { file, problem: null, ...(replays && { replays }) } : { file, problem };
-    } catch (error) {
-      const redact = redactorOf(request.scenario);
-      if (error instanceof UsageError)
-        return { file: null, problem: [redact(error.message)], isUsageError: true };
-      const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      return { file: null, problem: ['the run threw', ...redact(stack).split('\n')] };
-    }
-  };
+/** Turns an exception into the run's `problem`. */
+function catchingErrors({ scenario }: RunRequest, run: () => CheckedRun): CheckedRun {
+  try {
+    return run();
+  } catch (error) {
+    const redact = redactorOf(scenario);
+    if (error instanceof UsageError)
+      return { file: null, problem: [redact(error.message)], isUsageError: true };
+    const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
+    return { file: null, problem: ['the run threw', ...redact(stack).split('\n')] };
+  }
 }

@@ -91,7 +91,7 @@ export function failureKey({ scenario, failures }: SwarmResult): string {
   return `${scenario} ${failures[0]?.signature ?? ''}`;
 }
 
-interface RunOneOptions extends Pick<RunRequest, 'console'> {
+interface RunOneOptions extends Pick<RunRequest, 'console'>, Pick<SeedJob, 'isSingleRun'> {
   /** Called with the run if it finishes. */
   readonly onFile?: (file: RunFile) => void;
   /** Gets the run's code coverage. */
@@ -105,7 +105,7 @@ export function runOne(
   run: SwarmRun,
   scenario: CompleteScenario,
   settings: RunSettings,
-  { onFile, coverage, limitMs = Infinity, console }: RunOneOptions = {},
+  { onFile, coverage, limitMs = Infinity, console, isSingleRun = false }: RunOneOptions = {},
 ): SwarmResult {
   const request = requestFor(run, scenario, settings);
   const startMs = performance.now();
@@ -113,7 +113,9 @@ export function runOne(
   try {
     const finished = withCoverage(coverage, () => runScenario({ ...request, console }));
     const hasTime = (): boolean => timing().wallMs < limitMs / 3;
-    const file = explainModuleState(request, withLeakWarnings(request, finished, hasTime));
+    const file = isSingleRun
+      ? finished
+      : explainModuleState(request, withLeakWarnings(request, finished, hasTime));
     onFile?.(file);
     return summarizeRun(run, scenario, file, timing());
   } catch (error) {

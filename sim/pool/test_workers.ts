@@ -178,6 +178,7 @@ export class TestWorkers {
       settings,
       run: { scenario: scenario.name, seed, canary: false },
       hasCoverage: coverage !== undefined,
+      isSingleRun: true,
     });
     job.open--;
     // Outside its runner, a test's scenario may have a longer name.

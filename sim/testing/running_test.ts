@@ -231,7 +231,6 @@ class RunningTest {
       onStep: (step) => this.progress.startStep(step),
       crashPoints: crashPoints === true ? {} : crashPoints || null,
       isSought: (verdict) => findSought(verdict, options) !== undefined,
-      timeoutMs: this.context.timeoutMs,
       onRun: (wallMs) => this.workers.noteRun(wallMs),
     });
   }
@@ -247,7 +246,12 @@ class RunningTest {
       printOut(`SKIPPED ${name}: other shards have all of its seeds\n`);
       return { status: 'passed', summary: 'Other shards have all of its seeds.' };
     }
-    const { passes, failure, isTimedOut, changed } = await searchSeeds({
+    const {
+      passes,
+      failure: found,
+      isTimedOut,
+      changed,
+    } = await searchSeeds({
       ...seeds,
       timeMs: options.timeMs ?? Infinity,
       workers,
@@ -261,6 +265,11 @@ class RunningTest {
       },
       onDecided: (seed) => this.coverage?.count(seed),
     });
+    const failure = found && this.local.confirm(found);
+    if (failure !== undefined && failure.result !== found?.result) {
+      this.results?.remove(new Set([failure.seed]));
+      this.onResult(failure.result);
+    }
     const { searches } = this.local;
     this.decided =
       searches.length > 0

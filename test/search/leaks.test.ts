@@ -2,8 +2,6 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { loader } from '../../cli/shared/run_selection.ts';
 import { run } from '../../sim/api/library.ts';
-import type { LoadedScenario } from '../../sim/load/loader.ts';
-import { LocalRunner } from '../../sim/pool/local_runner.ts';
 import { runOne } from '../../sim/pool/swarm_runs.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { CompleteScenario, Scenario } from '../../sim/run/scenario/scenario.ts';
@@ -89,7 +87,7 @@ describe('a Node program', { tags: 'slow' }, () => {
       });
   });
 
-  it('gives up the replay before a limit on wall time fails the run', async () => {
+  it('gives up the replay before a limit on wall time fails the run', () => {
     const leaking = () => reconnecting(`fs.openSync('/tmp/a', 'a')`);
     const request = { scenario: leaking(), seed: '1' };
     let looks = 0;
@@ -98,29 +96,21 @@ describe('a Node program', { tags: 'slow' }, () => {
     const settings = { bugs: [] };
     const planned = { scenario: 'leaks', seed: '1', canary: false };
     const inSwarm = runOne(planned, leaking(), settings, { limitMs: 1 });
-    const { result: inTest } = await new LocalRunner({
-      scenario: leaking() as LoadedScenario,
-      settings,
-      replayStored: () => undefined,
-      crashPoints: null,
-      isSought: () => true,
-      timeoutMs: 1,
-      onRun: () => undefined,
-      onStep: () => undefined,
-    }).run('1');
-    for (const { passed, warnings } of [inSwarm, inTest])
-      expect([passed, warnings]).toEqual([true, undefined]);
+    expect([inSwarm.passed, inSwarm.warnings]).toEqual([true, undefined]);
   });
 
-  it('is warned by `run` and by `simTest`', async () => {
+  it('is warned by `run`, but costs `simTest` and its workers no replay', async () => {
     const { machines } = reconnecting(`fs.openSync('/tmp/a', 'a')`);
     const scenario = { ...resets, machines, check: () => true };
     expect(run(scenario).warnings).toMatchObject([{ leaked: 'file', location: { line: 3 } }]);
     const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
     onTestFinished(() => write.mockRestore());
     const path = join(folderWith({}), 'leaks.test.ts');
-    const { summary } = await runSimTest(loader, 'leaks', { jobs: 1, seeds: 2 }, scenario, path);
-    expect([summary, ...write.mock.calls.flat()].join('')).toContain('app.cjs:3: app leaks file descriptors');
+    await runSimTest(loader, 'leaks', { jobs: 1, seeds: 2 }, scenario, path);
+    expect(write.mock.calls.flat().join('')).toMatch(/^PASSED(?![^]*descriptors)/);
+    const planned = { scenario: 'leaks', seed: '1', canary: false };
+    const leaking = reconnecting(`fs.openSync('/tmp/a', 'a')`);
+    expect(runOne(planned, leaking, { bugs: [] }, { isSingleRun: true }).warnings).toBeUndefined();
   });
 
   it.each([
