@@ -2,11 +2,12 @@
  * Reads what a project's manifest, package.json or go.mod, states about its service. Everything else, such as
  * the port, the variables and the schema, is left to the user.
  */
-import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { failureReason } from '../../sim/files/errors.ts';
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
+import { readOpened } from '../../sim/files/opened_file.ts';
 import { findInstalled, type Manifest, readJson, stringsOf } from '../../sim/runtimes/node/launch/project.ts';
 
 /** The services that detcd has. */
@@ -52,7 +53,7 @@ export function readProject(path: string): Project {
     module !== undefined && (module === directory || !('start' in stringsOf(manifest?.['scripts'])));
   const mainPackages = isGo ? findMainPackages(directory) : [];
   if (isGo && mainPackages.length > 0) {
-    const required = readFileSync(join(module, 'go.mod'), 'utf8').match(
+    const required = readOpened(join(module, 'go.mod'), String).match(
       /(?<=^(?:require)?\s+)\S+(?= v\S+\s*$)/gm,
     );
     const databases = databasesOf(required ?? []);
@@ -141,7 +142,7 @@ function findMainPackages(root: string): string[] {
 /** All files of a package declare the same name, unless a build constraint excludes them. */
 function isMainPackage(directory: string): boolean {
   for (const name of namesIn(directory).filter((each) => /(?<!_test)\.go$/.test(each))) {
-    const source = ignoringErrors(() => readFileSync(join(directory, name), 'utf8')) ?? '';
+    const source = ignoringErrors(() => readOpened(join(directory, name), String)) ?? '';
     if (!/^\/\/go:build (?:ignore|tools)\b/m.test(source)) return /^package main\b/m.test(source);
   }
   return false;

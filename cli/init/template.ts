@@ -125,7 +125,7 @@ test('what is written can be read', async () => {
   assert.equal(found.body.name, name);
 });
 
-/** Sends \`json\`, if any, and returns the response's \`headers\` and \`body\`. Throws unless it has succeeded. */
+/** Sends a request, and returns the response's headers and body. Throws unless it has succeeded. */
 async function call(method, path, json, headers = {}) {
   const response = await fetch(origin + path, {
     method,

@@ -119,7 +119,7 @@ export class LocalRunner {
     return result.passed ? { result } : { result, failure: { ...attempt, result } };
   }
 
-  /** Repeats a failure in a new thread, and returns it with its replays, or with the problem that it shows. */
+  /** Repeats a failure in a new thread. Returns it with its replays, or with the problem that it shows. */
   confirm(failure: FailedSeed): FailedSeed {
     if (failure.problem !== null) return failure;
     const { seed, request, search, file, result } = failure;

@@ -20,10 +20,13 @@ describe('repository hygiene', () => {
 
   it('there are no unfinished markers, focused tests or suppressed type errors', () => {
     const pattern = /\bTODO\b|\bFIXME\b|\bXXX\b|\.only\(|@ts-ignore|@ts-nocheck|\bas any\b/;
+    // The template of `detcd init` marks the user's part with this word.
+    const withoutMarks = ({ path, text }: { path: string; text: string }): string =>
+      /^(?:test\/)?cli\/(?:commands\/)?init\b/.test(path) ? text.replaceAll('TODO', '') : text;
     const found = sources(/\.(ts|mjs)$/)
       .filter((source) => source.path !== 'test/tidy/hygiene.test.ts')
       .flatMap((source) =>
-        source.text
+        withoutMarks(source)
           .split('\n')
           .map((line, index) => [line, index] as const)
           .filter(([line]) => pattern.test(line))

@@ -110,6 +110,8 @@ export class DataAccess {
   readonly requests: ServedRequest[] = [];
   readonly connections: SqlConnection[] = [];
   readonly oracles: CommitOracle[] = [];
+  /** By process: returns the request on whose behalf it makes a system call, if its runtime knows. */
+  readonly requestFinders = new WeakMap<ProcessHost, () => ServedRequest | undefined>();
   /** Each returns the options of a database that its errors point to, for a failure of the baseline. */
   readonly advisers: (() => StructuredMessage[])[] = [];
   /** The names of the services that report their use here. */

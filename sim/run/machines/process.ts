@@ -26,7 +26,6 @@ import type { RandomStream } from '../../world/random.ts';
 import type { SocketAddress } from '../../world/ports.ts';
 import { TcpSockets } from '../../world/tcp.ts';
 import type { ConnectionTap, KeepAlive, TcpOwner } from '../../world/tcp_segment.ts';
-import type { ServedRequest } from './data_access.ts';
 import { copyData, ProgramError, sendMessage, typeNameOf } from './datagrams.ts';
 import { framesAfterMessage, formatUserFrames, locate } from '../world/location.ts';
 import type { CallFacts, Recorder } from '../world/recorder.ts';
@@ -270,11 +269,6 @@ export class ProcessHost {
    * @internal
    */
   defaultTap: TapFactory | undefined;
-  /**
-   * Returns the request on whose behalf its current system call is made. A runtime may set it.
-   * @internal
-   */
-  findRequest: (() => ServedRequest | undefined) | undefined;
   /**
    * Set on a supervised process that has a readiness condition. Its descendants use that of `root`.
    * @internal

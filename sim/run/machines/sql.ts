@@ -49,7 +49,7 @@ export class SqlSession implements SqlConnection {
     const facts = { ...more, text, transaction: this.transaction };
     const link = this.port === undefined ? {} : { port: this.port };
     const { host } = this;
-    const request = host.findRequest?.() ?? this.request;
+    const request = dataAccessOf(host.world).requestFinders.get(host)?.() ?? this.request;
     const call = new TracedCall(host, describe(text), { sql: facts, ...link });
     const [atNs, order] = [host.world.scheduler.nowNs, dataAccessOf(host.world).statementCount++];
     const statement = {

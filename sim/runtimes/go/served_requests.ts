@@ -44,9 +44,5 @@ export function followRequests(host: ProcessHost, goroutines: Goroutines): void 
     };
   };
   host.tcp.tapAccepted = () => (record.oracles.length > 0 ? tap() : undefined);
-  host.findRequest = () =>
-    goroutines
-      .runningIds()
-      .map((id) => unanswered.get(id))
-      .find((request) => request !== undefined);
+  record.requestFinders.set(host, () => goroutines.runningIds().flatMap((id) => unanswered.get(id) ?? [])[0]);
 }

@@ -196,7 +196,7 @@ export function findProgram(api: string, program: string, stack: string | undefi
   return new HostPaths(`${api}('${program}')`, stack).find(program);
 }
 
-/** Puts the `files` option of `api` on a machine's disk, relative to `home`. Throws UsageError on a conflict. */
+/** Puts the `files` of `api` on a machine's disk, relative to `home`. Throws UsageError on a conflict. */
 export function writeFiles(
   api: string,
   { files }: ProcessHost,
