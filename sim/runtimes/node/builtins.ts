@@ -8,7 +8,7 @@ import type * as Util from 'node:util';
 import { createRequire, isBuiltin as isPublicOrInternal } from 'node:module';
 import { requireInternal } from './internals.ts';
 import { isolateSetting, reach, watchGroup } from './isolation.ts';
-import type { Callback, NodeProcess } from './process.ts';
+import { type Callback, type NodeProcess, replaceMembers } from './process.ts';
 
 const requireReal = createRequire(import.meta.url);
 const factories = new Map<string, (process: NodeProcess) => object>();
@@ -121,8 +121,8 @@ function sharedBuiltin(process: NodeProcess, name: string): object {
   watchGroup(name, () => rootsOf(name));
   const real = realBuiltin(name);
   const overrides = {};
-  for (const make of overriders.get(name) ?? []) Object.assign(overrides, make(process, real));
-  if (Object.keys(overrides).length === 0) return real;
+  for (const make of overriders.get(name) ?? []) replaceMembers(overrides, make(process, real), real);
+  if (Reflect.ownKeys(overrides).length === 0) return real;
   const members = {
     ...Object.getOwnPropertyDescriptors(real),
     ...Object.getOwnPropertyDescriptors(overrides),

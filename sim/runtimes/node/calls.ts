@@ -12,6 +12,7 @@ import http from 'node:http';
 import http2 from 'node:http2';
 import https from 'node:https';
 import type { Socket } from 'node:net';
+import { promisify } from 'node:util';
 import { isUint8Array } from 'node:util/types';
 import { grpcPathOf } from '../../protocols/grpc.ts';
 import type { HeaderList } from '../../protocols/hpack.ts';
@@ -195,8 +196,8 @@ function installHttp2(): void {
       (...args: unknown[]) =>
         adopt(perform(...args) as http2.Http2Session),
   );
-  replace(http2, 'connect', (connect) => (...args: unknown[]) => {
-    const session = connect(...args) as http2.ClientHttp2Session;
+  const connect = (real: Callback, args: unknown[]): http2.ClientHttp2Session => {
+    const session = real(...args) as http2.ClientHttp2Session;
     adopt(session);
     replace(session, 'request', (request) => (...given: unknown[]) => {
       const stream = request.apply(session, given) as http2.ClientHttp2Stream;
@@ -206,7 +207,16 @@ function installHttp2(): void {
       return stream;
     });
     return session;
-  });
+  };
+  replace(http2, 'connect', (real) =>
+    Object.assign((...args: unknown[]) => connect(real, args), {
+      [promisify.custom]: (authority: unknown, options: unknown) =>
+        new Promise((resolve, reject) => {
+          const onConnect = (): void => resolve(session.off('error', reject));
+          const session = connect(real, [authority, options, onConnect]).once('error', reject);
+        }),
+    }),
+  );
 }
 
 const listOf = (headers: object): HeaderList =>

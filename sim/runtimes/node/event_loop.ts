@@ -30,6 +30,7 @@ import {
   Exit,
   type NodeProcess,
   replace,
+  replaceMembers,
 } from './process.ts';
 import type { CallbackId } from './protocol.ts';
 
@@ -324,14 +325,17 @@ const timerFunctionNames = [
 
 /** Returns a function that calls the current process's timer function of this name. */
 function dispatcherFor(name: (typeof timerFunctionNames)[number]): Callback {
-  const dispatch: Callback = (...args) => {
+  function dispatch(...args: unknown[]): unknown {
     const result: unknown = Reflect.apply(current().own(loopOf).timers[name], undefined, args);
     if (name === 'setInterval') origins.set(result as object, captureStack());
     return result;
-  };
+  }
   if (name === 'setTimeout' || name === 'setImmediate')
-    Object.defineProperty(dispatch, promisify.custom, { get: () => current().own(loopOf).promises[name] });
-  return Object.defineProperty(dispatch, 'name', { value: name });
+    Object.defineProperty(dispatch, promisify.custom, {
+      get: () => current().own(loopOf).promises[name],
+      enumerable: true,
+    });
+  return dispatch;
 }
 
 /**
@@ -339,7 +343,7 @@ function dispatcherFor(name: (typeof timerFunctionNames)[number]): Callback {
  */
 export function installTimers(): void {
   const functions = Object.fromEntries(timerFunctionNames.map((name) => [name, dispatcherFor(name)]));
-  Object.assign(globalThis, functions);
+  replaceMembers(globalThis, functions);
   // In the `node:timers` module that Node's own code uses, keep the existing `setImmediate`, so that those
   // internal uses run without virtual time passing.
   const { setImmediate, clearImmediate } = timers;
@@ -353,11 +357,11 @@ export function installTimers(): void {
   });
   defineBuiltin('timers/promises', (process) => process.own(loopOf).promises);
   const { validateUint32 } = requireInternal('internal/validators') as Record<'validateUint32', Callback>;
-  AbortSignal.timeout = (delayMs) => {
+  replace(AbortSignal, 'timeout', () => (delayMs: number) => {
     validateUint32(delayMs, 'delay', false);
     const controller = new AbortController();
     const reason = () => new DOMException('The operation was aborted due to timeout', 'TimeoutError');
     startTimer(() => controller.abort(reason()), delayMs).unref();
     return controller.signal;
-  };
+  });
 }

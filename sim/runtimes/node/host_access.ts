@@ -5,6 +5,7 @@
  * A probe for an optional feature, such as the inspector, throws an ordinary error that the library can
  * catch, and the run gets a warning. The use of a feature that a program cannot do without fails the run.
  */
+import thread from 'node:process';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { defineBuiltin, overrideBuiltin } from './builtins.ts';
 import { hasFlag, nodeFlagsOf } from './launch/flags.ts';
@@ -17,6 +18,7 @@ import {
   notSimulatedStub,
   replace,
   unavailableError,
+  replaceMembers,
 } from './process.ts';
 
 const realDisk = msg('node/advice-real-disk', 'it would write to the real disk');
@@ -61,15 +63,18 @@ export function closeProcessRoutes({ api }: NodeProcess, loadAddOn: (filename: s
     header: { platform: 'linux', arch: 'x64', glibcVersionRuntime: '2.36' },
     sharedObjects: [],
   });
-  Object.assign(api, unavailable('process', ['_linkedBinding'], realProcess), {
+  const report = { getReport, ...unavailable('process.report', ['writeReport'], realDisk) };
+  const routes = {
+    ...unavailable('process', ['_linkedBinding'], realProcess),
     binding,
-    report: { getReport, ...unavailable('process.report', ['writeReport'], realDisk) },
+    report: replaceMembers({}, report, thread.report),
     dlopen(module: { exports: unknown }, filename: string) {
       if (module.exports === undefined || module.exports === null)
         throw new TypeError('Cannot convert undefined or null to object');
       module.exports = loadAddOn(filename);
     },
-  });
+  };
+  replaceMembers(api, routes, thread);
 }
 
 /** Replaces the functions of built-in modules that would reach the host. */
@@ -115,14 +120,15 @@ export function installHostAccess(): void {
       throw unavailableError(`node:${name}`, realProcess);
     });
   // A terminal stream opens a real file descriptor. Libraries only use the classes with `instanceof`.
-  overrideBuiltin('tty', (_, real) => {
-    const refuse = (name: string) =>
-      new Proxy(Reflect.get(real, name) as object, {
-        construct: notSimulatedStub(`tty.${name}`, realProcess),
-        apply: notSimulatedStub(`tty.${name}`, realProcess),
-      });
-    return { isatty: () => false, ReadStream: refuse('ReadStream'), WriteStream: refuse('WriteStream') };
-  });
+  for (const name of ['ReadStream', 'WriteStream']) {
+    const refuse = notSimulatedStub(`tty.${name}`, realProcess);
+    replace(
+      requireInternal('tty') as object,
+      name,
+      (real) => new Proxy(real, { construct: refuse, apply: refuse }),
+    );
+  }
+  overrideBuiltin('tty', () => ({ isatty: () => false }));
 }
 
 /** The experimental ZIP archives of Node 26 use the real disk and the real clock. */
@@ -132,7 +138,7 @@ function refuseZipArchives(): void {
     replace(zlib, name, (real) => {
       const stub = notSimulatedStub(`zlib.${name}`);
       const statics = Object.getOwnPropertyNames(real).filter((key) => !(key in stub));
-      return Object.assign(stub, Object.fromEntries(statics.map((key) => [key, stub])));
+      return Object.assign(stub, Object.fromEntries(statics.map((key) => [key, () => stub()])));
     });
 }
 

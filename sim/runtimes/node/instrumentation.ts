@@ -9,7 +9,7 @@ import { getOrInsert } from '../../../core/base/maps.ts';
 import { builtinOf, defineBuiltin, overrideBuiltin } from './builtins.ts';
 import { instantiateBuiltin, requireInternal } from './internals.ts';
 import { addToggle } from './isolation.ts';
-import { type Callback, currentOrNone, type NodeProcess, replace } from './process.ts';
+import { type Callback, currentOrNone, type NodeProcess, replace, replaceMembers } from './process.ts';
 
 /**
  * Returns an `AsyncLocalStorage` that disables itself when its process ends. Otherwise Node would keep
@@ -82,8 +82,15 @@ function installAsyncHooks(): void {
   }));
   // Node's own async hooks use the shared `v8.promiseHooks` for all processes, so it must stay as it is.
   overrideBuiltin('v8', (process) => ({
-    promiseHooks: Object.fromEntries(
-      Object.entries(v8.promiseHooks).map(([name, add]) => [name, ownPromiseHook(process, add as Callback)]),
+    promiseHooks: replaceMembers(
+      {},
+      Object.fromEntries(
+        Object.entries(v8.promiseHooks).map(([name, add]) => [
+          name,
+          ownPromiseHook(process, add as Callback),
+        ]),
+      ),
+      v8.promiseHooks,
     ),
   }));
 }

@@ -19,7 +19,14 @@ import { types } from 'node:util';
 import { runInNewContext } from 'node:vm';
 import { msg } from '../../base/message.ts';
 import { privateGlobals } from './globals.ts';
-import { type Callback, currentOrNone, locationOf, type NodeProcess, withoutProcess } from './process.ts';
+import {
+  type Callback,
+  currentOrNone,
+  locationOf,
+  type NodeProcess,
+  withoutProcess,
+  replace,
+} from './process.ts';
 
 // Programs may replace these.
 const { defineProperty, deleteProperty, getOwnPropertyDescriptor, getPrototypeOf, ownKeys, setPrototypeOf } =
@@ -369,35 +376,24 @@ function reversible(target: unknown, key: PropertyKey, descriptor: unknown): unk
     : descriptor;
 }
 
-/** Replaces a built-in function, and keeps its name and length. */
-function intercept(
-  holder: object,
-  name: string,
-  make: (original: Callback) => (...args: never[]) => unknown,
-): void {
-  const original = Reflect.get(holder, name) as Callback;
-  const identity = { name: { value: name }, length: { value: original.length } };
-  defineProperty(holder, name, { value: Object.defineProperties(make(original), identity) });
-}
-
 /** Starts the isolation. Call it after the runtime has made its own changes to shared objects. */
 export function installIsolation(): void {
   const names = Object.getOwnPropertyNames(globalThis).filter((name) => !privateGlobals.has(name));
   globalNames = new RegExp(`\\b(?:${names.filter((name) => /^\w+$/.test(name)).join('|')})\\b`, 'g');
   for (const holder of [Object, Reflect])
-    intercept(
+    replace(
       holder,
       'defineProperty',
       (define) => (target: unknown, key: PropertyKey, descriptor: unknown) =>
         define(target, key, reversible(target, key, descriptor)),
     );
-  intercept(Object, 'defineProperties', (define) => (target: unknown, all: Properties) => {
+  replace(Object, 'defineProperties', (define) => (target: unknown, all: Properties) => {
     if (!watched.has(target)) return define(target, all);
     const keys = ownKeys(all).filter((key) => getOwnPropertyDescriptor(all, key)?.enumerable);
     return define(target, Object.fromEntries(keys.map((key) => [key, reversible(target, key, all[key])])));
   });
   for (const name of ['__defineGetter__', '__defineSetter__'])
-    intercept(
+    replace(
       Object.prototype,
       name,
       (define) =>
@@ -412,7 +408,7 @@ export function installIsolation(): void {
     [Object, 'preventExtensions'],
     [Reflect, 'preventExtensions'],
   ] as const)
-    intercept(holder, name, (lock) => (target: unknown) => {
+    replace(holder, name, (lock) => (target: unknown) => {
       if (!watched.has(target) || !Object.isExtensible(target)) return lock(target);
       const message = msg('node/lock-ignored', 'Object.{name} has no effect on a built-in object', { name });
       currentOrNone()?.system.send.warn(message, locationOf());

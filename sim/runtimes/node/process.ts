@@ -19,7 +19,7 @@ import { EventEmitter } from 'node:events';
 import type { SourceMap } from 'node:module';
 import thread from 'node:process';
 import timers from 'node:timers';
-import { inspect } from 'node:util';
+import { inspect, types } from 'node:util';
 import { nsPerMs } from '../../../core/limits.ts';
 import type { LogLevel } from '../../../core/ports.ts';
 import { framesOf, locate } from '../../run/world/location.ts';
@@ -36,6 +36,7 @@ import type { Escape, Located, SystemCalls } from './system_calls.ts';
 import { creationOf, keepOrigin, trackCallSites, withCallSite } from './call_sites.ts';
 import { internalBinding } from './internals.ts';
 import { PrintedErrors } from './printed_errors.ts';
+import { defineLike } from './shapes.ts';
 
 /** A function of the program or of Node, whose arguments are only passed on. */
 export type Callback = (...args: unknown[]) => unknown;
@@ -504,17 +505,30 @@ export function installTurns(): void {
 
 // --- Helpers for replacing Node's APIs
 
-/** Replaces the function `holder[name]` with `make(original)`. */
+/** Replaces the function `holder[name]` with `make(original)`, which gets the original's shape. */
 export function replace(
   holder: object,
   name: string,
   make: (original: Callback) => (this: never, ...args: never) => unknown,
 ): void {
-  Object.defineProperty(holder, name, {
-    value: make(Reflect.get(holder, name) as Callback),
-    configurable: true,
-    writable: true,
-  });
+  const original = Reflect.get(holder, name) as Callback;
+  const replacement = make(original);
+  defineLike(holder, name, replacement, holder);
+  // A proxy shares the original's prototype, through which every instance would lead to the original.
+  if (types.isProxy(replacement) && original.prototype?.constructor === original)
+    original.prototype.constructor = replacement;
+}
+
+/** Like `Object.assign`, but each function gets the shape of the one that `model` has under its name. */
+export function replaceMembers<Holder extends object, Members extends object>(
+  holder: Holder,
+  members: Members,
+  model: object = holder,
+): Holder & Members {
+  for (const key of Reflect.ownKeys(members) as (keyof Members)[])
+    if (typeof members[key] === 'function' && key in model) defineLike(holder, key, members[key], model);
+    else Reflect.set(holder, key, members[key]);
+  return holder as Holder & Members;
 }
 
 /** Captures a stack that is deep enough to reach the user's code through its libraries. */

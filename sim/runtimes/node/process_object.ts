@@ -4,7 +4,7 @@
  *
  * Every process runs as the unprivileged user `node`, and reports constant figures for memory and CPU time.
  */
-import { Console } from 'node:console';
+import threadConsole, { Console } from 'node:console';
 import { EventEmitter } from 'node:events';
 import type * as NodeFs from 'node:fs';
 import thread, { nextTick } from 'node:process';
@@ -25,6 +25,7 @@ import {
   Exit,
   type NodeProcess,
   notSimulatedStub,
+  replaceMembers,
 } from './process.ts';
 import type { ProgramOptions } from './launch/executable.ts';
 
@@ -149,6 +150,9 @@ function defineLazily(holder: object, name: string, make: () => unknown): void {
   Object.defineProperty(holder, name, { configurable: true, enumerable: true, get: () => set(make()), set });
 }
 
+/** Adds members to a `process` object. Each function gets the shape of the thread's own. */
+const addMembers = (api: object, members: object): object => replaceMembers(api, members, thread);
+
 function addExiting(process: NodeProcess): void {
   const { api } = process;
   let exitCode: number | undefined;
@@ -162,7 +166,7 @@ function addExiting(process: NodeProcess): void {
       exitCode = (code ?? undefined) as number | undefined;
     },
   });
-  Object.assign(api, {
+  addMembers(api, {
     _exiting: false,
     exit(...args: [code?: number]): never {
       if (args.length > 0) api.exitCode = args[0];
@@ -241,8 +245,8 @@ function addProcessState(process: NodeProcess, cwd: string): void {
     process: api,
     bindings: { process_methods: methods, credentials },
   });
-  for (const name of ['getuid', 'geteuid', 'getgid', 'getegid']) Reflect.set(api, name, () => userId);
-  Object.assign(api, { getgroups: () => [userId] });
+  for (const name of ['getuid', 'geteuid', 'getgid', 'getegid']) addMembers(api, { [name]: () => userId });
+  addMembers(api, { getgroups: () => [userId] });
 }
 
 /** Adds the clocks, the figures of resource usage, `kill` and `loadEnvFile`. */
@@ -268,7 +272,8 @@ function addMethods(process: NodeProcess, variables: Record<string, string>): vo
     process: api,
     bindings: { process_methods: methods },
   }) as Record<'wrapProcessMethods' | 'hrtime' | 'assert', Callback>;
-  Object.assign(api, wrapProcessMethods(methods), {
+  Object.assign(api, wrapProcessMethods(methods));
+  addMembers(api, {
     hrtime: Object.assign(hrtime, { bigint: () => BigInt(process.nowNs) }),
     uptime: () => process.uptimeMs / 1000,
     availableMemory: () => 2 ** 31,
@@ -337,31 +342,31 @@ export function populateProcessApi(
   // Each process has its own prototype, which programs may change.
   const { process: constructor } = { process: class extends EventEmitter {} };
   Object.setPrototypeOf(api, constructor.prototype);
-  Object.assign(
-    api,
-    { version, versions, release, features, config, nextTick, platform: 'linux', arch: 'x64', title: 'node' },
-    {
-      [Symbol.toStringTag]: 'process',
-      env: environmentOf(variables),
-      argv: [execPath, ...(child?.isEval === true || launch?.source !== undefined ? [] : [program]), ...args],
-      argv0: 'node',
-      execPath,
-      execArgv: [...(child?.execArgv ?? launch?.execArgv ?? [])],
-      pid: spec.pid,
-      ppid: child?.parentPid ?? 1,
-      debugPort: 9229,
-      domain: null,
-      stdout: outputOf(process, 1, 'info'),
-      stderr: outputOf(process, 2, 'error'),
-      openStdin: () => (Reflect.get(api, 'stdin') as Readable).resume(),
-      sourceMapsEnabled: false,
-      setSourceMapsEnabled(isEnabled: unknown): void {
-        validateBoolean(isEnabled, 'val');
-        Object.assign(api, { sourceMapsEnabled: isEnabled });
-      },
-      getBuiltinModule: (name: string) => (isBuiltin(name) ? builtinOf(process, name) : undefined),
+  Object.assign(api, { version, versions, release, features, config, [Symbol.toStringTag]: 'process' });
+  addMembers(api, {
+    nextTick,
+    platform: 'linux',
+    arch: 'x64',
+    title: 'node',
+    env: environmentOf(variables),
+    argv: [execPath, ...(child?.isEval === true || launch?.source !== undefined ? [] : [program]), ...args],
+    argv0: 'node',
+    execPath,
+    execArgv: [...(child?.execArgv ?? launch?.execArgv ?? [])],
+    pid: spec.pid,
+    ppid: child?.parentPid ?? 1,
+    debugPort: 9229,
+    domain: null,
+    stdout: outputOf(process, 1, 'info'),
+    stderr: outputOf(process, 2, 'error'),
+    openStdin: () => (Reflect.get(api, 'stdin') as Readable).resume(),
+    sourceMapsEnabled: false,
+    setSourceMapsEnabled(isEnabled: unknown): void {
+      validateBoolean(isEnabled, 'val');
+      Object.assign(api, { sourceMapsEnabled: isEnabled });
     },
-  );
+    getBuiltinModule: (name: string) => (isBuiltin(name) ? builtinOf(process, name) : undefined),
+  });
   // `fork` removes this code from the flags that it passes on.
   if (child?.isEval === true)
     Reflect.set(api, '_eval', valuesOf(nodeFlagsOf({}, child.execArgv), ...evalFlags)[0]);
@@ -402,13 +407,13 @@ function consoleOf(process: NodeProcess): object {
   const time = (label = 'default'): void => void begun.set(label, process.uptimeMs);
   const timeLog = (label = 'default'): void =>
     log(`${label}: ${(process.uptimeMs - (begun.get(label) ?? 0)).toFixed(3)}ms`);
-  const levels = { log, info: log, debug: log, warn: line('warning'), error: line('error') };
-  return Object.assign(new Console(process.api.stdout as Writable, process.api.stderr), levels, {
-    Console,
-    time,
-    timeLog,
-    timeEnd: timeLog,
-  });
+  const [info, debug] = [line('info'), line('info')];
+  const levels = { log, info, debug, warn: line('warning'), error: line('error') };
+  const own = new Console(process.api.stdout as Writable, process.api.stderr);
+  const timeEnd = (label?: string): void => timeLog(label);
+  // In Node, these only reach an inspector.
+  const marks = { profile() {}, profileEnd() {}, timeStamp() {} };
+  return replaceMembers(own, { ...own, ...levels, ...marks, Console, time, timeLog, timeEnd }, threadConsole);
 }
 
 /** Makes `node:process` and `node:console` return each process's own objects. */

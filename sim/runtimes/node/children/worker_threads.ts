@@ -18,8 +18,11 @@ import {
   type NodeProcess,
   notSimulatedStub,
   unavailableError,
+  replace,
+  replaceMembers,
 } from '../process.ts';
 import { onProcessStart } from '../process_object.ts';
+import { shapeLike } from '../shapes.ts';
 import { evalName } from '../launch/flags.ts';
 import {
   BroadcastChannel,
@@ -223,19 +226,17 @@ function createModule(process: NodeProcess): object {
   const { members, environmentData } = process.own(threadOf);
   reach(process, 'worker classes', () => [Worker, MessageChannel, MessagePort, BroadcastChannel]);
   const unsupported = ['moveMessagePortToContext', 'postMessageToThread'].filter((name) => name in real);
-  return {
-    ...real,
-    ...members,
+  const functions = {
     ...Object.fromEntries(unsupported.map((name) => [name, notSimulatedStub(`worker_threads.${name}`)])),
-    Worker,
-    MessageChannel,
-    MessagePort,
-    BroadcastChannel,
     receiveMessageOnPort,
     getEnvironmentData: (key: unknown) => environmentData.get(key),
     setEnvironmentData: (key: unknown, value: unknown) =>
       void (value === undefined ? environmentData.delete(key) : environmentData.set(key, value)),
   };
+  return replaceMembers(
+    { ...real, ...members, Worker, MessageChannel, MessagePort, BroadcastChannel },
+    functions,
+  );
 }
 
 /** Gives each thread its own `worker_threads`, and replaces the global channels. */
@@ -246,12 +247,9 @@ export function installWorkerThreads(): void {
   // This is also `navigator.locks`. Its locks belong to the real process.
   if ('locks' in real)
     for (const name of ['request', 'query'])
-      Reflect.set(Object.getPrototypeOf(real.locks), name, notSimulatedStub(`locks.${name}`));
+      replace(Object.getPrototypeOf(real.locks), name, () => notSimulatedStub(`locks.${name}`));
   defineBuiltin('worker_threads', createModule);
   onProcessStart(reportErrorsToParent);
-  for (const [name, value] of Object.entries({ MessageChannel, MessagePort, BroadcastChannel })) {
-    // The bundler renames a class that has the name of a global.
-    Object.defineProperty(value, 'name', { value: name });
-    Object.defineProperty(globalThis, name, { value, configurable: true, writable: true });
-  }
+  shapeLike(real.Worker, Worker);
+  replaceMembers(globalThis, { MessageChannel, MessagePort, BroadcastChannel });
 }

@@ -16,20 +16,28 @@ import v8 from 'node:v8';
 import vm from 'node:vm';
 import zlib from 'node:zlib';
 import { getOrInsert } from '../../../../core/base/maps.ts';
-import { type Callback, current, currentOrNone, awaitRealWork, replace, markActivity } from '../process.ts';
+import {
+  type Callback,
+  current,
+  currentOrNone,
+  awaitRealWork,
+  replace,
+  markActivity,
+  replaceMembers,
+} from '../process.ts';
 import { overrideBuiltin } from '../builtins.ts';
 import { installBuffers } from './buffers.ts';
-import { installSeededCrypto } from './crypto.ts';
+import { installSeededCrypto, subtleMethods } from './crypto.ts';
 import { currentLocale, installDates, installLocale, installTemporal } from './dates.ts';
 import { installPerformance } from './performance.ts';
 import { installUtil } from './util.ts';
 import { requireInternal } from '../internals.ts';
 import { addressOf } from '../../../world/dns.ts';
 
-function fraction(): number {
+const fraction = (): number => {
   const random = currentOrNone()?.random;
   return random === undefined ? 0.5 : (random.below(2 ** 21) * 2 ** 32 + random.below(2 ** 32)) / 2 ** 53;
-}
+};
 
 /**
  * Fills a buffer with seeded random bytes, like `crypto.randomFillSync`. `offset` and `size` count elements,
@@ -76,9 +84,8 @@ function syncOrCallback(make: (...args: never[]) => unknown): Callback {
 }
 
 function installRandom(): void {
-  Math.random = fraction;
-  for (const name of ['randomBytes', 'pseudoRandomBytes'])
-    replace(crypto, name, () => syncOrCallback((size: number) => fill(Buffer.alloc(size))));
+  replace(Math, 'random', () => fraction);
+  replace(crypto, 'randomBytes', () => syncOrCallback((size: number) => fill(Buffer.alloc(size))));
   // The real functions check the arguments. A range beyond a pooled Buffer would overwrite its neighbours.
   const { randomFillSync } = crypto;
   const checkedFill = (...args: Parameters<typeof fill<Uint8Array>>) => (
@@ -103,8 +110,8 @@ function installRandom(): void {
     'getRandomValues',
     (real) => (target: ArrayBufferView) => (real.call(crypto.webcrypto, target), fill(target)),
   );
-  for (const name of ['prng', 'rng'])
-    if (name in crypto) Object.defineProperty(crypto, name, { value: crypto.randomBytes });
+  for (const name of ['pseudoRandomBytes', 'prng', 'rng'])
+    if (name in crypto) replace(crypto, name, () => crypto.randomBytes as Callback);
   overrideBuiltin('crypto', () => ({
     getRandomValues: crypto.webcrypto.getRandomValues.bind(crypto.webcrypto),
   }));
@@ -173,9 +180,9 @@ function installThreadPool(): void {
     });
   }
   const { subtle } = crypto;
-  for (const name of Object.keys(Object.getPrototypeOf(subtle)))
+  for (const name of Object.keys(subtleMethods))
     replace(
-      subtle,
+      subtleMethods,
       name,
       (real) =>
         (...args: unknown[]) =>
@@ -236,19 +243,21 @@ interface WebAssemblyApi {
 function installWebAssembly(): void {
   const wasm = Reflect.get(globalThis, 'WebAssembly') as WebAssemblyApi;
   const compiled = new Map<string, object>();
-  wasm.compile = async (source) => {
-    const key = crypto.hash('sha1', new Uint8Array(source));
-    return getOrInsert(compiled, key, () => new wasm.Module(source));
-  };
-  wasm.instantiate = async (source, imports: object) => {
-    if (source instanceof wasm.Module) return new wasm.Instance(source, imports);
-    const module = await wasm.compile(source);
-    return { module, instance: new wasm.Instance(module, imports) };
-  };
-  // Node's own accept only the `Response` of its own copy of undici.
-  wasm.compileStreaming = async (response) => wasm.compile(await (await response).arrayBuffer());
-  wasm.instantiateStreaming = async (response, imports) =>
-    wasm.instantiate(await (await response).arrayBuffer(), imports);
+  replaceMembers(wasm, {
+    async compile(source) {
+      const key = crypto.hash('sha1', new Uint8Array(source));
+      return getOrInsert(compiled, key, () => new wasm.Module(source));
+    },
+    async instantiate(source, imports) {
+      if (source instanceof wasm.Module) return new wasm.Instance(source, imports);
+      const module = await wasm.compile(source);
+      return { module, instance: new wasm.Instance(module, imports) };
+    },
+    // Node's own accept only the `Response` of its own copy of undici.
+    compileStreaming: async (response) => wasm.compile(await (await response).arrayBuffer()),
+    instantiateStreaming: async (response, imports) =>
+      wasm.instantiate(await (await response).arrayBuffer(), imports),
+  } satisfies Partial<WebAssemblyApi>);
 }
 
 class StrongRef {
@@ -287,7 +296,7 @@ function installMachine(): void {
   ];
   const heap = Object.fromEntries(Object.keys(v8.getHeapStatistics()).map((name) => [name, 2 ** 25]));
   const code = Object.fromEntries(Object.keys(v8.getHeapCodeStatistics()).map((name) => [name, 2 ** 20]));
-  Object.assign(v8, {
+  replaceMembers(v8, {
     getHeapStatistics: () => ({ ...heap, heap_size_limit: 2 ** 31 }),
     getHeapSpaceStatistics: () => [],
     getHeapCodeStatistics: () => code,
@@ -327,9 +336,10 @@ function installMachine(): void {
   };
   // Node lets most of these stand for their result, as in `${os.hostname}`.
   for (const [name, get] of Object.entries(host))
-    replace(os, name, (real) =>
-      Symbol.toPrimitive in real ? Object.assign(get, { [Symbol.toPrimitive]: get }) : get,
-    );
+    replace(os, name, (real) => {
+      const aliases = [Symbol.toPrimitive, 'withoutStackTrace'].filter((key) => key in real);
+      return Object.assign(get, Object.fromEntries(aliases.map((key) => [key, () => get()])));
+    });
   const navigator = {
     hardwareConcurrency: () => 1,
     platform: () => 'linux',
@@ -352,15 +362,20 @@ function stampWithMachinesTime(): void {
       return getOrInsert(stamps, this, () => currentOrNone()?.uptimeMs ?? 0);
     },
   });
-  globalThis.File = new Proxy(File, {
-    construct: (Real, [parts, name, options], target) =>
-      Reflect.construct(
-        Real,
-        [parts, name, { ...options, lastModified: options?.lastModified ?? Date.now() }],
-        target,
-      ),
-  });
-  Object.defineProperty(buffers, 'File', { value: File, writable: true });
+  replace(
+    globalThis,
+    'File',
+    (original) =>
+      new Proxy(original, {
+        construct: (Real, [parts, name, options], target) =>
+          Reflect.construct(
+            Real,
+            [parts, name, { ...options, lastModified: options?.lastModified ?? Date.now() }],
+            target,
+          ),
+      }),
+  );
+  replaceMembers(buffers, { File });
 }
 
 export function installDeterministicApis(): void {
@@ -373,11 +388,10 @@ export function installDeterministicApis(): void {
   installPerformance();
   installUtil();
   installMachine();
-  for (const [name, value] of Object.entries({ WeakRef: StrongRef, FinalizationRegistry: NoFinalization })) {
-    Object.defineProperty(value, 'name', { value: name });
-    Object.defineProperty(value.prototype, Symbol.toStringTag, { value: name, configurable: true });
-    Reflect.set(globalThis, name, value);
-  }
+  const withoutGc = { WeakRef: StrongRef, FinalizationRegistry: NoFinalization };
+  for (const [name, { prototype }] of Object.entries(withoutGc))
+    Object.defineProperty(prototype, Symbol.toStringTag, { value: name, configurable: true });
+  replaceMembers(globalThis, withoutGc);
   replace(
     MessagePort.prototype,
     'postMessage',

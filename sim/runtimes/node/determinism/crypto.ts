@@ -31,6 +31,8 @@ interface KeyOptions {
 }
 
 const { constants, createHash, createPublicKey, subtle } = crypto;
+/** The holder of the methods of `crypto.subtle`. */
+export const subtleMethods = Object.getPrototypeOf(subtle) as object;
 const { kHandle } = requireInternal('internal/crypto/util') as { readonly kHandle: symbol };
 const callCountOf = () => ({ count: 0 });
 
@@ -124,10 +126,6 @@ function installKeyGeneration(): void {
   deriveCallbackForm('generateKey');
   deriveCallbackForm('generatePrime');
   deriveCallbackForm('generateKeyPair', (pair: object) => Object.values(pair));
-  const { customPromisifyArgs } = requireInternal('internal/util') as {
-    readonly customPromisifyArgs: symbol;
-  };
-  Object.assign(crypto.generateKeyPair, { [customPromisifyArgs]: ['publicKey', 'privateKey'] });
 }
 
 function installKeyAgreement(): void {
@@ -274,7 +272,7 @@ function installWebCrypto(): void {
   const importKey = subtle.importKey.bind(subtle) as Callback;
   const importLike = (model: CryptoKey, format: string, bytes: Buffer): unknown =>
     importKey(format, bytes, model.algorithm, model.extractable, model.usages);
-  replace(subtle, 'generateKey', (real) => async (...args: unknown[]) => {
+  replace(subtleMethods, 'generateKey', (real) => async (...args: unknown[]) => {
     const random = nextStream();
     const made = (await real.apply(subtle, args)) as CryptoKey | webcrypto.CryptoKeyPair;
     if (!('privateKey' in made)) {
@@ -303,7 +301,7 @@ function installWebCrypto(): void {
       privateKey: await importLike(made.privateKey, 'pkcs8', key.export({ type: 'pkcs8', format: 'der' })),
     };
   });
-  replace(subtle, 'sign', (real) => async (algorithm: Algorithm, key: CryptoKey, data: unknown) => {
+  replace(subtleMethods, 'sign', (real) => async (algorithm: Algorithm, key: CryptoKey, data: unknown) => {
     const [random, result, bytes] = [nextStream(), real.call(subtle, algorithm, key, data), copyOf(data)];
     const signature = (await result) as ArrayBuffer;
     const { name } = key.algorithm;
@@ -318,7 +316,7 @@ function installWebCrypto(): void {
     const hash = hashOf(name === 'ECDSA' ? algorithm : key.algorithm);
     return toArrayBuffer(signAgain(random, Buffer.from(signature), hash, bytes, options));
   });
-  replace(subtle, 'encrypt', (real) => async (algorithm: Algorithm, key: CryptoKey, data: unknown) => {
+  replace(subtleMethods, 'encrypt', (real) => async (algorithm: Algorithm, key: CryptoKey, data: unknown) => {
     const [random, result, bytes] = [nextStream(), real.call(subtle, algorithm, key, data), copyOf(data)];
     const encrypted = await result;
     if (key.algorithm.name !== 'RSA-OAEP') return encrypted;
@@ -326,7 +324,7 @@ function installWebCrypto(): void {
     return toArrayBuffer(encryptRsa(random, crypto.KeyObject.from(key), bytes, oaep));
   });
   replace(
-    subtle,
+    subtleMethods,
     'wrapKey',
     (real) => (format: unknown, key: unknown, wrapper?: CryptoKey, algorithm?: unknown) => {
       if (wrapper?.algorithm?.name === 'RSA-OAEP') warnUnseeded('crypto.subtle.wrapKey');
@@ -344,7 +342,7 @@ function installEncapsulation(): void {
   ] as const)
     if (name in holder)
       replace(
-        holder,
+        holder === subtle ? subtleMethods : holder,
         name,
         (real) =>
           (...args: unknown[]) =>

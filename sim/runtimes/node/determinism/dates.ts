@@ -7,7 +7,7 @@
  */
 import { types } from 'node:util';
 import { instantiateBuiltin, requireInternal } from '../internals.ts';
-import { type Callback, currentOrNone, replace } from '../process.ts';
+import { type Callback, currentOrNone, replace, replaceMembers } from '../process.ts';
 
 const { DateTimeFormat, getCanonicalLocales } = Intl;
 const RealDate = Date;
@@ -185,7 +185,6 @@ function adaptArguments(holder: object, name: string, adapt: (...args: unknown[]
       construct: (target, args, made) =>
         Reflect.construct(target, adapt(...args), made === proxy ? target : made),
     });
-    if (original.prototype !== undefined) original.prototype.constructor = proxy;
     return proxy;
   });
 }
@@ -246,7 +245,7 @@ export function installTemporal(global: typeof globalThis): void {
   const timeZoneId = (): string => currentZone().name;
   const instant = () => new Instant(BigInt(wallMs()) * 1_000_000n);
   const zonedDateTimeISO = (zone: unknown = timeZoneId()) => instant().toZonedDateTimeISO(zone);
-  Object.assign(Now, { timeZoneId, instant, zonedDateTimeISO });
+  replaceMembers(Now, { timeZoneId, instant, zonedDateTimeISO });
   for (const part of ['Date', 'Time', 'DateTime'] as const)
     replace(Now, `plain${part}ISO`, () => (zone: unknown) => zonedDateTimeISO(zone)[`toPlain${part}`]());
   for (const name of Object.getOwnPropertyNames(temporal)) {
@@ -261,7 +260,7 @@ export function installTemporal(global: typeof globalThis): void {
 export function installDates(global: typeof globalThis): void {
   const Original = global.Date;
   installLocalTime(Original.prototype);
-  Object.assign(Original, { now: wallMs, parse });
+  replaceMembers(Original, { now: wallMs, parse });
   const proxy: DateConstructor = new Proxy(Original, {
     apply: () => format(new RealDate(wallMs()), ['date', 'time']),
     construct: (target, args, made) =>

@@ -15,7 +15,9 @@ import {
   type NodeProcess,
   notSimulatedStub,
   replace,
+  replaceMembers,
 } from '../process.ts';
+import { shapeLike } from '../shapes.ts';
 
 const binding = internalBinding('performance') as Record<'observerCounts' | 'milestones', { length: number }>;
 const noop = (): void => undefined;
@@ -50,8 +52,15 @@ function createPerfHooks(process: NodeProcess): object {
         getTimeOriginTimestamp: () => originMs,
         refreshTimeOrigin: noop,
       },
-      'internal/perf/event_loop_utilization': { eventLoopUtilization },
-      'internal/perf/event_loop_delay': monitorEventLoopDelay,
+      'internal/perf/event_loop_utilization': replaceMembers(
+        {},
+        { eventLoopUtilization },
+        perfHooks.performance,
+      ),
+      'internal/perf/event_loop_delay': shapeLike(
+        perfHooks.monitorEventLoopDelay,
+        monitorEventLoopDelay,
+      ) as object,
     }).map(([id, exports]) => [id, { exports }]),
   );
   const performance = {
@@ -78,7 +87,7 @@ function createPerfHooks(process: NodeProcess): object {
   };
   const hooks = modules('perf_hooks') as typeof perfHooks;
   // `fetch` reports each request here, and Node warns once it has buffered 250.
-  Object.assign(hooks.performance, { markResourceTiming: noop });
+  replace(Object.getPrototypeOf(hooks.performance), 'markResourceTiming', () => () => undefined);
   // Such a window would move with the real clock.
   if ('createSlidingWindowHistogram' in hooks)
     replace(

@@ -22,7 +22,9 @@ function debuglogOf({ api }: NodeProcess): Callback {
 export function installUtil(): void {
   // The thread's instances have loaded early, and hold the real timers.
   for (const name of ['debounce', 'throttle'].filter((each) => each in util))
-    Object.defineProperty(util, name, { value: instantiateBuiltin(`internal/util/${name}`) });
+    replace(util, name, () => instantiateBuiltin(`internal/util/${name}`) as Callback);
+  // A lazy member that a process loads counts as its patch, and would be swapped at every switch.
+  for (const name of ['parseArgs', 'setTraceSigInt']) Reflect.get(util, name);
   // V8's ids count the scripts of the whole thread. The wrapper adds a frame, and Node allows 200.
   if ('getCallSites' in util)
     replace(
@@ -34,7 +36,9 @@ export function installUtil(): void {
           .map((site) => Object.assign(site, { scriptId: '0' })),
     );
   overrideBuiltin('util', (process) => {
-    const debuglog: Callback = (...args) => process.own(debuglogOf)(...args);
+    const debuglog = function (...args: unknown[]) {
+      return process.own(debuglogOf)(...args);
+    };
     const log = (...args: unknown[]): void => {
       const [, day, month, , time] = new Date().toUTCString().split(' ');
       (builtinOf(process, 'console') as Console).log(

@@ -65,9 +65,12 @@ class FsModules {
     if (id !== 'internal/util') return undefined;
     const defineLazyProperties = (target: object, from: string, names: readonly string[]): void => {
       for (const name of names) {
-        const set = (value: unknown): void =>
-          void Object.defineProperty(target, name, { value, writable: true });
-        const get = (): unknown => Reflect.get(this.require(from) ?? (requireInternal(from) as object), name);
+        const set = (value: unknown): unknown => (
+          Object.defineProperty(target, name, { value, writable: true }),
+          value
+        );
+        const get = (): unknown =>
+          set(Reflect.get(this.require(from) ?? (requireInternal(from) as object), name));
         Object.defineProperty(target, name, { get, set, enumerable: true, configurable: true });
       }
     };
@@ -104,14 +107,14 @@ class FsModules {
 
 /** Changes the few exports of Node's modules that cannot stay as they are. */
 function adjust(id: string, exports: Exports): void {
-  const { toUnixTimestamp } = exports as Record<string, Callback | undefined>;
   // For a negative time, Node reads the real clock.
   if (id === 'internal/fs/utils')
-    exports['toUnixTimestamp'] = (time: unknown, name: unknown) =>
-      toUnixTimestamp?.(
-        typeof time === 'number' && Number.isFinite(time) && time < 0 ? new Date() : time,
-        name,
-      );
+    replace(
+      exports,
+      'toUnixTimestamp',
+      (convert) => (time: unknown, name: unknown) =>
+        convert(typeof time === 'number' && Number.isFinite(time) && time < 0 ? new Date() : time, name),
+    );
   // With a filter, Node 22 and later copy a directory in JavaScript, as Node 20 always does.
   if (id.startsWith('internal/fs/cp/'))
     replace(

@@ -4,13 +4,15 @@
  *
  *     Module.prototype.require -> Module._load -> Module._resolveFilename
  *       -> Module.prototype.load -> Module._extensions[extension] -> Module.prototype._compile
+ *
+ * The steps that stay on the stack are `function`s, as in Node, so that shapes.ts adds no frames for them.
  */
 import RealModule from 'node:module';
 import { posix } from 'node:path';
 import { msg } from '../../../base/message.ts';
 import { isBuiltin } from '../builtins.ts';
 import { simulatedPathOfUrl } from '../linux.ts';
-import { type Callback, locationOf, type NodeProcess, unavailableError } from '../process.ts';
+import { type Callback, locationOf, type NodeProcess, unavailableError, replaceMembers } from '../process.ts';
 import { followLibrary } from '../served_requests.ts';
 import { simulatedAddOnOf } from '../add_ons.ts';
 import type { AddOnLoader } from './add_on_loader.ts';
@@ -110,13 +112,16 @@ export function createModuleClass(loader: CommonJsHost): ModuleClass {
     return api === 'module.register' ? undefined : { deregister: () => undefined };
   };
   const { builtinModules, SourceMap } = RealModule;
-  Object.assign(Module.prototype, instanceMethods(loader, Module));
-  return Object.assign(Module, loadingFunctions(loader, Module), {
-    Module,
+  replaceMembers(Module.prototype, instanceMethods(loader, Module), RealModule.prototype);
+  const statics = {
+    ...loadingFunctions(loader, Module),
     _cache: Object.create(null),
     _pathCache: Object.create(null),
     // Each `require` lists its keys, which V8 does slowly for an object from `Object.create(null)`.
-    _extensions: Object.setPrototypeOf(extensionsOf(loader), null),
+    _extensions: Object.setPrototypeOf(
+      replaceMembers({}, extensionsOf(loader), Reflect.get(RealModule, '_extensions')),
+      null,
+    ),
     _nodeModulePaths: (folder: string) => nodeModulePaths(loader.absolute(folder)),
     _initPaths: () => undefined,
     _preloadModules: (requests: string[] = []) => requests.forEach((each) => Module._load(each)),
@@ -147,7 +152,8 @@ export function createModuleClass(loader: CommonJsHost): ModuleClass {
       setSourceMapsSupport: () => undefined,
       stripTypeScriptTypes: Reflect.get(RealModule, 'stripTypeScriptTypes'),
     }),
-  });
+  };
+  return replaceMembers(Object.assign(Module, { Module }), statics, RealModule);
 }
 
 function onlyIfInNode(members: object): object {
@@ -178,7 +184,7 @@ function loadingFunctions(loader: CommonJsHost, Module: ModuleClass) {
       if (typeof found !== 'string') throw notFound(request, parent);
       return found;
     },
-    _load(request: string, parent?: Parent, isMain = false): unknown {
+    _load: function (request: string, parent?: Parent, isMain = false): unknown {
       if (request.startsWith('node:')) {
         if (isBuiltin(request)) return loader.builtinFor(request, parent?.filename);
         throw codedError(Error, 'ERR_UNKNOWN_BUILTIN_MODULE', `No such built-in module: ${request}`);
@@ -231,12 +237,17 @@ function loadingFunctions(loader: CommonJsHost, Module: ModuleClass) {
       return Module[makeRequire](Object.assign(new Module(filename), { filename, paths }));
     },
     [makeRequire](module: CommonJsModule): Callback {
-      const resolve = (request: string, options?: ResolveOptions): string => {
+      // These are too many to shape one by one. Old code calls `new require('events').EventEmitter`.
+      function resolve(request: string, options?: ResolveOptions): string {
         checkRequest('request', request);
         return Module._resolveFilename(request, module, false, options);
+      }
+      function require(request: unknown): unknown {
+        return module.require(request as string);
+      }
+      resolve.paths = function paths(request: string) {
+        return lookupPaths(request, module);
       };
-      const require = (request: unknown): unknown => module.require(request as string);
-      resolve.paths = (request: string) => lookupPaths(request, module);
       require.resolve = resolve;
       require.main = Reflect.get(process.api, 'mainModule') as unknown;
       require.extensions = Module._extensions;
@@ -249,18 +260,18 @@ function loadingFunctions(loader: CommonJsHost, Module: ModuleClass) {
 function instanceMethods(loader: CommonJsHost, Module: ModuleClass): object & ThisType<CommonJsModule> {
   return {
     isPreloading: false,
-    require(request: string): unknown {
+    require: function (request: string): unknown {
       checkRequest('id', request);
       return Module._load(request, this, false);
     },
-    load(filename: string): void {
+    load: function (filename: string): void {
       this.filename = filename;
       this.paths = Module._nodeModulePaths(posix.dirname(filename));
       Module._extensions[extensionOf(filename, Module._extensions)]?.(this, filename);
       followLibrary(loader.process, filename, this);
       this.loaded = true;
     },
-    _compile(text: string, filename: string): unknown {
+    _compile: function (text: string, filename: string): unknown {
       return loader.runAsRequired(this, text, filename);
     },
   };
@@ -276,7 +287,9 @@ function extensionOf(filename: string, registered: object): string {
 
 function extensionsOf({ resolver, addOns }: CommonJsHost): ModuleClass['_extensions'] {
   return {
-    '.js': (module, filename) => void module._compile(resolver.read(filename), filename),
+    '.js': function (module, filename) {
+      module._compile(resolver.read(filename), filename);
+    },
     '.json'(module, filename) {
       const text = resolver.read(filename);
       try {

@@ -31,7 +31,14 @@ import { compileModule } from './compile.ts';
 import { importExtensions, Loader, parseSpecifier } from './loader.ts';
 import { type PeekResult, Resolver } from './resolve.ts';
 import { installStackTraces } from './stacks.ts';
-import { type Callback, current, currentOrNone, type NodeProcess, notSimulatedStub } from '../process.ts';
+import {
+  type Callback,
+  current,
+  currentOrNone,
+  type NodeProcess,
+  notSimulatedStub,
+  replaceMembers,
+} from '../process.ts';
 import { populateProcessApi } from '../process_object.ts';
 import { hostNameMark, type ProgramFiles, type ProgramOptions } from '../launch/executable.ts';
 
@@ -254,8 +261,8 @@ function compileImports(
   }
 }
 
-/** The globals that undici implements. Node's own copy would share connection pools and timers. */
-const fetchGlobals = ['fetch', 'Headers', 'Request', 'Response', 'FormData', 'WebSocket', 'EventSource'];
+/** The global classes that undici implements. Node's own copy would share connection pools and timers. */
+const fetchGlobals = ['Headers', 'Request', 'Response', 'FormData', 'WebSocket', 'EventSource'];
 
 /** A process's instance of undici. */
 export interface Undici extends Readonly<Record<string, unknown>> {
@@ -298,10 +305,12 @@ function hideUndiciInHttp(): void {
   });
   if ('WebSocket' in http) Object.defineProperty(http, 'WebSocket', { get: () => WebSocket });
   if ('setGlobalProxyFromEnv' in http)
-    http.setGlobalProxyFromEnv = (env = thread.env) =>
-      Object.entries(env).some(([name, value]) => /^https?_proxy$/i.test(name) && value)
-        ? notSimulatedStub('http.setGlobalProxyFromEnv with a proxy')()
-        : () => undefined;
+    replaceMembers(http, {
+      setGlobalProxyFromEnv: (env = thread.env) =>
+        Object.entries(env).some(([name, value]) => /^https?_proxy$/i.test(name) && value)
+          ? notSimulatedStub('http.setGlobalProxyFromEnv with a proxy')()
+          : () => undefined,
+    });
 }
 
 /**
@@ -329,6 +338,9 @@ export function installModules(): void {
     defineGlobal(name, (process) => builtinOf(process, name), Reflect.get(globalThis, name));
   for (const name of fetchGlobals)
     if (name in globalThis) defineGlobal(name, (process) => process.own(undiciOf)[name]);
+  // As in Node, `fetch` is a plain property that mocks can replace, and the first call loads undici.
+  const undici = (): Undici => current().own(undiciOf);
+  replaceMembers(globalThis, { fetch: (...args: Parameters<typeof fetch>) => undici().fetch(...args) });
   hideUndiciInHttp();
   // Node loads its own undici when these are first inspected.
   for (const name of ['MessageEvent', 'CloseEvent']) Reflect.get(globalThis, name);

@@ -17,10 +17,10 @@ global globalThis:
     MessageChannel MessageEvent MessagePort Navigator Number Object Performance PerformanceEntry
     PerformanceMark PerformanceMeasure PerformanceObserver PerformanceObserverEntryList
     PerformanceResourceTiming QuotaExceededError RangeError ReferenceError Reflect Request Response String
-    SuppressedError SyntaxError Temporal TypeError URIError WeakRef WebAssembly WebSocket clearImmediate
-    clearInterval clearTimeout console crypto fetch localStorage navigator performance process
+    SubtleCrypto SuppressedError SyntaxError Temporal TypeError URIError WeakRef WebAssembly WebSocket
+    clearImmediate clearInterval clearTimeout console crypto fetch localStorage navigator performance process
     sessionStorage setImmediate setInterval setTimeout
-  simulated elsewhere: CompressionStream DecompressionStream Storage SubtleCrypto URL
+  simulated elsewhere: CompressionStream DecompressionStream Storage URL
   harmless: AbortController Array ArrayBuffer AsyncDisposableStack BigInt64Array BigUint64Array Blob Boolean
     ByteLengthQueuingStrategy CountQueuingStrategy CryptoKey DataView DisposableStack EventTarget
     Float16Array Float32Array Float64Array Function Int16Array Int32Array Int8Array Iterator JSON Map

@@ -18,6 +18,7 @@ if (process.execArgv.includes('--expose-internals')) {
   };
   require('node:module').syncBuiltinESMExports();
   const spy = (globalThis[Symbol.for('spy')] = { internalBinding, privateBindings, require });
+  if (require('node:worker_threads').isMainThread) return;
   const timers = require('node:timers');
   const { setTimeout } = timers;
   const { natives } = internalBinding('builtins');
