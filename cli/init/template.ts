@@ -101,7 +101,15 @@ export function testSource(project: Project, { usesVitest, command }: TestTarget
           "  incompleteWrites: 'fail',",
         ]
       : []),
+    ...(databases.includes('postgres') && !hasTracedSql
+      ? [
+          '  // TODO: `incompleteWrites` cannot follow postgres.js, so query for half-done writes, with `none` from detcd:',
+          "  // check: ({ services }) => none(services.db.query('select id from orders except select order_id from items')),",
+        ]
+      : []),
     '  seeds: 20,',
+    '  // A large service takes many seconds for each seed.',
+    '  timeoutMs: 30 * 60_000,',
     '});',
     '',
   ].join('\n');

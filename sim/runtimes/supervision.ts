@@ -8,7 +8,7 @@ import { fromText, toBytes } from '../../core/base/bytes.ts';
 import { crc32c } from '../../core/base/crc32c.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { ViolationContext } from '../trace/violation.ts';
-import type { SocketAddress } from '../world/ports.ts';
+import { isLoopback, type SocketAddress } from '../world/ports.ts';
 import { fullySimulated, noFailure, type ProcessHost } from '../run/machines/process.ts';
 import { reportObstacle } from '../run/machines/obstacles.ts';
 import type { ProgramFailure } from '../run/verdict/nothing_crashes.ts';
@@ -81,8 +81,10 @@ export class Supervision {
         name.endsWith('.invalid') ||
         absent.some((each) => each === address || each === name || each.startsWith(`${address}:`)) ||
         aliases.some((alias) => absent.includes(alias) || absent.includes(`${alias}:${port}`));
+      // `machines` has the target of a forwarded port, which may be reachable only through that port.
+      const called = name === 'localhost' || isLoopback(name) ? [...machines, caller] : machines;
       const wasReachable =
-        port !== null && machines.some((machine) => tcp.wasReachable({ machine, port }, caller));
+        port !== null && called.some((machine) => tcp.wasReachable({ machine, port }, caller));
       if (isExpected || wasReachable || this.blameServer(world.dns.resolve(name), address)) continue;
       const machine = world.nameOf(caller);
       // Machine 0 stands for an IP address that no machine has.

@@ -495,7 +495,8 @@ class RunningTest {
     return {
       attempts,
       parallel: (search) => this.workers.shrinker(request, search, attempts),
-      onStart: () => this.progress.update(`shrinking seed ${request.seed}`),
+      onStart: () =>
+        this.progress.update(`${attempts === 0 ? 'explaining' : 'shrinking'} seed ${request.seed}`),
       onRun: ({ tried }) => {
         this.workers.noteRun(performance.now() - lastMs);
         lastMs = performance.now();

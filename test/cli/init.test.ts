@@ -63,7 +63,7 @@ describe('the template', () => {
 
   it('leaves out `incompleteWrites` if it could never pass', () => {
     expect(init({ 'package.json': { ...start, dependencies: { postgres: '3' } } }).test).toMatch(
-      /^(?![^]*incompleteWrites)[^]*postgres\(/,
+      /^(?![^]*incompleteWrites:)[^]*postgres\([^]*TODO.*\n.*check:/,
     );
   });
 

@@ -50,7 +50,7 @@ interface Finding {
 
 const untraced = msg(
   'writes/no-requests',
-  "requests were not compared with their writes, because `incompleteWrites` needs a server with HTTP/1. In Node it needs pg or SQLite outside any bundle, and in Go a write in the handler's goroutine. Write a `check` of the data instead",
+  'requests were not compared with their writes. `incompleteWrites` follows pg and SQLite in Node, but not postgres.js or a bundled driver, and in Go only the goroutines of a handler. It also needs HTTP/1. Write a `check` of the data instead',
 );
 
 /** This status says that the work is yet to be done. */
@@ -81,7 +81,7 @@ export function checkIncompleteWrites(
     const findings = own.flatMap((request) => findProblem(request, variants) ?? []);
     for (const [policy, alike] of groupBy(findings, (each) => policyFor(each, entries)))
       for (const [first] of groupBy(alike, ({ property }) => property).values())
-        report(world, route, first, policy);
+        report(world, route, first, policy, entries);
   }
 }
 
@@ -263,14 +263,20 @@ function policyFor({ request, property }: Finding, entries: readonly [string, Wr
   return best?.policy ?? (property === acknowledged ? 'fail' : 'warn');
 }
 
-function report(world: World, route: string, finding: Finding, policy: WritePolicy): void {
+function report(
+  world: World,
+  route: string,
+  finding: Finding,
+  policy: WritePolicy,
+  entries: readonly [string, WritePolicy][],
+): void {
   const { property, request, problem } = finding;
   const evidence = [...finding.evidence, request].map(({ event }) => event).filter((event) => event >= 0);
   const fields = { route, problem };
   const message = msg('writes/problem', '{route} {problem}', fields);
   const topic = `${property.id} ${route}`;
-  const intended = msg('writes/intended', 'If that is intended, add {line}', {
-    line: `incompleteWrites: { ${literal(route)}: 'accept' }`,
+  const intended = msg('writes/intended', 'If that is intended, set {line}', {
+    line: `incompleteWrites: ${literal({ ...Object.fromEntries(entries), [route]: 'accept' })}`,
   });
   const details = [...world.describeWorkload(request.origin), hintDetail(intended)];
   if (policy === 'fail') world.report(property, message, { cause: { route }, details, evidence });

@@ -194,8 +194,8 @@ export interface Scenario<
   /**
    * The treatment of an HTTP request that succeeds although one of its SQL writes fails or is lost, or that a
    * fault leaves half done (default: `fail` for the first, and `warn` for the second). It applies to Node
-   * servers that use pg or SQLite. In a map of routes, the longest pattern that matches decides:
-   * `{ '*': 'fail', 'POST /events/*': 'accept' }`.
+   * servers that use pg or SQLite, and to Go servers that use Postgres. In a map of routes, the longest
+   * pattern that matches decides: `{ '*': 'fail', 'POST /events/*': 'accept' }`.
    */
   readonly incompleteWrites?: WritePolicy | Readonly<Record<string, WritePolicy>>;
 

@@ -164,6 +164,24 @@ describe('the runners of tests()', { tags: 'slow' }, () => {
     expect(verdict.violations[0]?.details.at(-1)?.fields).toEqual({ option: 'projects' });
   });
 
+  it('does not take a server on localhost that was down for a while for a wrong address', () => {
+    const files = {
+      'api.mjs': server('return 200').replace('listen(3000)', "listen(3000, '127.0.0.1')"),
+      'a.test.mjs': nodeTest("it('reads', () => call('GET'));"),
+    };
+    const info = infoOf(
+      suiteOf(files, {
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(500);
+          nemesis.kill('api');
+          yield* nemesis.sleep(1400);
+        },
+      }),
+    );
+    expect(info.verdict.violations).toEqual([]);
+    expect(outcomesOf(info)[0]?.failed).toBeGreaterThan(0);
+  });
+
   it('sends localhost to the machine that listens, unless the test does', () => {
     const info = infoOf(
       suiteOf(
