@@ -19,6 +19,8 @@ export interface Project {
   readonly runtime: 'node' | 'go';
   /** The names of its scripts, or the paths of its main packages from its directory. */
   readonly programs: readonly string[];
+  /** Whether a Go module has a `start` script too, so that either may be the service. */
+  readonly hasStartScript?: boolean;
   readonly databases: readonly DatabaseKind[];
   /** Whether `incompleteWrites` can follow its SQL driver. */
   readonly hasTracedSql: boolean;
@@ -49,21 +51,22 @@ export function readProject(path: string): Project {
   const manifest = readManifest(directory);
   const module = ancestorsOf(directory).find((each) => existsSync(join(each, 'go.mod')));
   // A Go service has a package.json too, to install detcd.
-  const isGo =
-    module !== undefined && (module === directory || !('start' in stringsOf(manifest?.['scripts'])));
+  const hasStartScript = 'start' in stringsOf(manifest?.['scripts']);
+  const isGo = module !== undefined && (module === directory || !hasStartScript);
   const mainPackages = isGo ? findMainPackages(directory) : [];
   if (isGo && mainPackages.length > 0) {
     const required = readOpened(join(module, 'go.mod'), String).match(
-      /(?<=^(?:require)?\s+)\S+(?= v\S+\s*$)/gm,
+      /(?<=^(?:require)?\s+)\S+(?= v\S+[ \t]*(?:\/\/(?! indirect).*)?\r?$)/gm,
     );
     const databases = databasesOf(required ?? []);
     return {
       name: basename(directory),
       runtime: 'go',
       programs: mainPackages,
+      hasStartScript,
       databases,
       hasTracedSql: databases.includes('postgres'),
-      ...runnerOf(directory, manifest ?? {}),
+      ...runnerOf(directory),
     };
   }
   if (manifest === undefined)
@@ -79,7 +82,7 @@ export function readProject(path: string): Project {
     hasTracedSql: dependencies.some(
       (name) => name === 'better-sqlite3' || (name !== 'postgres' && drivers.postgres.test(name)),
     ),
-    ...runnerOf(directory, manifest),
+    ...runnerOf(directory),
   };
 }
 
@@ -110,16 +113,21 @@ function databasesOf(dependencies: readonly string[]): DatabaseKind[] {
 function dependenciesOf(directory: string, manifest: Manifest): string[] {
   const namesOf = (each: Manifest | undefined): string[] => Object.keys(stringsOf(each?.['dependencies']));
   return namesOf(manifest).flatMap((name) => {
-    const folder = ignoringErrors(() => realpathSync(findInstalled(directory, name) ?? ''));
+    const installed = findInstalled(directory, name);
+    const folder = installed && realpathSync(installed);
     const isOwn = name !== 'detcd' && folder?.split(sep).includes('node_modules') === false;
     return [name, ...(isOwn ? namesOf(ignoringErrors(() => readManifest(folder))) : [])];
   });
 }
 
-function runnerOf(directory: string, manifest: Manifest): Pick<Project, 'runner' | 'hasVitestConfig'> {
-  const declared = { ...stringsOf(manifest['dependencies']), ...stringsOf(manifest['devDependencies']) };
+function runnerOf(directory: string): Pick<Project, 'runner' | 'hasVitestConfig'> {
+  // The runner of a workspace's root looks for tests in all of its packages.
+  const manifests = ancestorsOf(directory).map((each) => ignoringErrors(() => readManifest(each)));
+  const declared = manifests.flatMap((each) =>
+    Object.keys({ ...stringsOf(each?.['dependencies']), ...stringsOf(each?.['devDependencies']) }),
+  );
   return {
-    runner: (['jest', 'vitest'] as const).find((name) => name in declared),
+    runner: (['jest', 'vitest'] as const).find((name) => declared.includes(name)),
     hasVitestConfig: ancestorsOf(directory)
       .flatMap(namesIn)
       .some((name) => /^vite(?:st)?\.(?:config|workspace)\./.test(name)),

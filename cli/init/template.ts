@@ -41,7 +41,7 @@ const services: Readonly<Record<DatabaseKind, (project: Project) => { env: objec
 
 const alternativesShown = 8;
 
-function programLines({ runtime, programs }: Project): string[] {
+function programLines({ runtime, programs, hasStartScript }: Project): string[] {
   const isStated = runtime === 'go' ? programs.length === 1 : programs.includes('start');
   const shown = [
     ...programs.slice(0, alternativesShown),
@@ -51,6 +51,9 @@ function programLines({ runtime, programs }: Project): string[] {
   if (runtime === 'go')
     return [
       ...(isStated ? [] : [`// TODO: Name the service's main package: ${shown.join(', ')}`]),
+      ...(hasStartScript
+        ? ["// TODO: If `npm start` runs the service, use node('.', { env, ready }), and add its databases."]
+        : []),
       `api: go(${literal(isStated ? programs[0] : 'TODO')}, { args: [], ${options} }),`,
     ];
   return [

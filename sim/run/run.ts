@@ -24,12 +24,12 @@ import type { Nemesis } from '../faults/nemesis.ts';
 import { graceMsMax } from '../faults/process.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import { resetAtWriteStrategy } from '../faults/write_faults.ts';
-import { withBaselineAdvice } from './verdict/baseline_advice.ts';
+import { baselineAdvice, withBaselineAdvice } from './verdict/baseline_advice.ts';
 import { dataAccessOf } from './machines/data_access.ts';
 import type { Activity, KindOutcomes } from '../trace/activity.ts';
 import { measureRun } from '../trace/run_figures.ts';
 import type { RunFile } from '../trace/codec.ts';
-import { msg } from '../base/message.ts';
+import { messageOf, msg } from '../base/message.ts';
 import type { RunInfo, RunOptions, RunSummary } from '../trace/run_info.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { Property, Violation } from '../trace/violation.ts';
@@ -42,6 +42,7 @@ import { type ClientPool, ScriptClients } from './workload/clients.ts';
 import {
   describeStoppedRun,
   propertiesOf,
+  requireSuccess,
   withFailedKinds,
   withoutUnsimulated,
 } from './verdict/tested_something.ts';
@@ -715,6 +716,8 @@ export class Run {
       );
       const { operationKind } = this.request.scenario;
       const kinds = groupBy(attempts, (each) => kindOf(each, classify, operationKind));
+      const operations = countOperations(world, this.operations, classify, operationKind);
+      requireSuccess(world, this.request.scenario, operations);
       return {
         latencyNs: this.objectives.workloadEvents().usualNs ?? 0,
         ...checkBaseline(world, this.infoSoFar().verdict.violations),
@@ -723,7 +726,7 @@ export class Run {
         traffic: findNormalTraffic(world, this.loadedTraffic),
         classify,
         outcomes: new Map([...kinds].map(([kind, own]) => [kind, findNormalOutcomes(own)])),
-        operations: countOperations(world, this.operations, classify, operationKind),
+        operations,
         tests: this.program?.activity?.().tests ?? [],
       };
     });
@@ -799,16 +802,25 @@ export class Run {
     const reports: CheckReport[] = [...historyReports, modelReport, finalReport];
     this.evaluateGoals();
     const exercised = this.checkDataAccess();
+    const isBaseline = isBaselineRun(this.request, world) && injectsFaults(scenario);
+    const attempts = this.clients.ended ?? [];
+    if (
+      isBaseline &&
+      requireSuccess(world, scenario, this.countOperations()) &&
+      world.violations.length === 0
+    ) {
+      const [first] = attempts;
+      for (const each of baselineAdvice(world, first?.endNs ?? 0, first)) world.warn(messageOf(each));
+    }
     reports.push(
       reportDeclared(world),
       ...services.flatMap(({ instance }) => instance.report?.() ?? []),
       ...(this.bootOutlastedFaults && injectsFaults(scenario) ? [noFaultPhase] : []),
     );
     const checks = reports.flatMap((report) => report.checks);
-    const isBaseline = isBaselineRun(this.request, world) && injectsFaults(scenario);
     const found = this.violationsOf(reports)
       .map((each) => withEvidence(world, each))
-      .map((each) => (isBaseline ? withBaselineAdvice(world, each, this.clients.ended ?? []) : each));
+      .map((each) => (isBaseline ? withBaselineAdvice(world, each, attempts) : each));
     // `metrics` may rely on a step that a violation has prevented, or that the shrinker has removed.
     if (metricsError && found.length === 0 && this.request.faultSchedule === undefined) throw metricsError;
     const verdict = {

@@ -123,11 +123,9 @@ export class Supervision {
         { other: meant.name, functions },
       );
     return other === undefined
-      ? msg(
-          'node/advice-address',
-          "correct the address (localhost is the caller's own machine), or list it in the `absent` option of {functions}",
-          { functions },
-        )
+      ? msg('node/advice-address', 'correct the address, or list it in the `absent` option of {functions}', {
+          functions,
+        })
       : msg(
           'node/advice-meant',
           'did you mean {other}? Otherwise add a machine for it, or list it in the `absent` option of {functions}',

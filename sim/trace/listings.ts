@@ -9,7 +9,7 @@ import type { RecordedEvents, RunInfo } from './run_info.ts';
 
 /** A `RunFile`, or the viewer's model of one. */
 interface ListedRun {
-  readonly info: RunInfo;
+  readonly info: Pick<RunInfo, 'lanes' | 'detail'>;
   readonly trace: Omit<RecordedEvents, 'textOf' | 'textCount'>;
 }
 

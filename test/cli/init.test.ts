@@ -82,7 +82,7 @@ describe('the template', () => {
   it("has a Go module's main package and its direct drivers", () => {
     const module = {
       'go.mod':
-        'module x\n\nrequire (\n\tgithub.com/lib/pq v1.10.9\n\tgithub.com/redis/go-redis/v9 v9.0.0 // indirect\n)\n',
+        'module x\n\nrequire (\n\tgithub.com/lib/pq v1.10.9 // pinned\n\tgithub.com/redis/go-redis/v9 v9.0.0 // indirect\n)\n',
       'package.json': {},
       'a_generate.go': '//go:build ignore\n\npackage main\n',
       'x.go': 'package x\n',
@@ -92,6 +92,7 @@ describe('the template', () => {
     expect(init(module).test).toMatch(
       /^(?![^]*redis)[^]*postgres\([^]*api: go\('\.\/cmd\/api'[^]*incompleteWrites/,
     );
+    expect(init({ ...module, 'package.json': start }).test).toMatch(/TODO: .*npm start.*\n.*api: go/);
     const several = { ...module, 'cmd/cron/main.go': mainPackage };
     expect(init(several).test).toMatch(/TODO: .*\.\/cmd\/api, \.\/cmd\/cron\n.*go\('TODO'/);
     expect(init(several, 'cmd/cron').test).toMatch(/postgres\([^]*api: go\('\.'/);
@@ -107,6 +108,11 @@ describe('the template', () => {
     expect(out.trimEnd().split('\n').at(-1)?.trim()).toBe(command);
     expect(command).toContain(name);
     expect(test.includes('detcd/vitest')).toBe(command.includes('vitest'));
+  });
+
+  it("stays out of the way of the workspace's runner", () => {
+    const files = { 'package.json': { devDependencies: { jest: '30' } }, 'api/package.json': start };
+    expect(init(files, 'api').name).toBe('detcd-test.mjs');
   });
 
   it('loses no edit, even if the name of the test would now be another', () => {

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import {
   callback,
+  type Client,
   type Machine,
   type Nemesis,
   node,
@@ -119,5 +120,43 @@ describe('the baseline', () => {
     });
     writeFileSync(join(folder, 'app.cjs'), "console.log('a job');");
     expect(run(scenario, { seed: 2 }).violations).toEqual([]);
+  });
+});
+
+describe('a baseline that does not pass', () => {
+  const server = `const db = new (require('node:sqlite').DatabaseSync)(':memory:');
+    require('http').createServer(({ url }, response) => {
+      try { db.exec(url === '/ok' ? 'select 1' : 'select * from notes'); } catch (error) {
+        console.error(new Error('cannot list'));
+        for (let line = 0; line < 20; line++) console.log('debug');
+        response.statusCode = 500;
+      }
+      response.end();
+    }).listen(80);`;
+  const runWith = (paths: readonly string[], more: Scenario = {}) =>
+    run(
+      {
+        machines: { api: node(join(project({ 'api.cjs': server }), 'api.cjs'), { ready: { port: 80 } }) },
+        durationMs: 3000,
+        *workload(client: Client) {
+          for (; ; yield* client.sleep(300))
+            for (const path of paths) yield* client.fetch(`http://api${path}`);
+        },
+        ...more,
+      } as Scenario,
+      { seed: 2 },
+    );
+
+  it('stops the test and quotes the errors if no operation succeeds', { tags: 'slow' }, () => {
+    const { passed, faultSchedule, warnings } = runWith(['/notes']);
+    expect([passed, faultSchedule]).toEqual([false, []]);
+    const text = warnings.map(({ message }) => message).join('\n');
+    for (const part of ['api: Error: cannot list\n', 'no such table: notes', '`machines.api`'])
+      expect(text).toContain(part);
+  });
+
+  it('is none in which some operation succeeds, or that a script may help', { tags: 'slow' }, () => {
+    expect(runWith(['/ok', '/notes']).faultSchedule).not.toEqual([]);
+    expect(runWith(['/notes'], { nemesis: bounce }).faultSchedule).not.toEqual([]);
   });
 });

@@ -282,12 +282,17 @@ function isSuccess({ outcome, attempt }: DetailedOperation): boolean {
  * Else it looks for a wrong address. Refusals and timeouts come last, because faults may have caused them.
  */
 function explainFailure(world: World, operations: readonly DetailedOperation[]): StructuredMessage {
-  for (const { input, outcome } of operations.toReversed())
-    if (outcome.status === 'ok')
+  for (const { input, outcome, attempt } of operations.toReversed()) {
+    // `outcomeOf` keeps a response out of the history.
+    const wasAnswered = attempt?.status !== undefined && attempt.disposition !== 'unanswered';
+    const response =
+      outcome.status === 'ok' ? dataText(outcome.output) : wasAnswered ? attempt.outcome : undefined;
+    if (response !== undefined)
       return msg('operations/error-response', '{request} got {response}', {
         request: requestText(input),
-        response: dataText(outcome.output).slice(0, responseCharsMax),
+        response: response.slice(0, responseCharsMax),
       });
+  }
   const noListener = explainNoListener(world, operations.at(-1)?.input);
   if (noListener !== undefined) return noListener;
   const refusals = operations.filter(({ outcome }) => outcome.status === 'fail').length;

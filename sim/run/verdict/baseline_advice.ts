@@ -1,24 +1,29 @@
 /**
- * The details of a failure of the baseline. That is usually a mistake in a new test, so the failure quotes
- * what the programs and the databases have logged about it, and names the field to edit.
+ * The advice for a baseline that has not passed. That is usually a mistake in a new test, so the advice
+ * quotes the programs' output and their failed calls, and names the field to edit.
  */
 import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import { argument, Kind, logLevelNames } from '../../trace/kinds.ts';
-import { hintDetail, logLineDetail, type Violation } from '../../trace/violation.ts';
+import { callsOf } from '../../trace/listings.ts';
+import { hintDetail, logLineDetail, type Violation, type ViolationDetail } from '../../trace/violation.ts';
 import { dataAccessOf } from '../machines/data_access.ts';
 import { fullySimulated } from '../machines/process.ts';
 import type { Attempt } from '../workload/attempt.ts';
 import type { LogLine } from '../world/logs.ts';
 import type { World } from '../world/world.ts';
 
-/** The kinds of service that have the options `env`, `args` and `files`. */
-const configurableKinds = ['node', 'go'];
-const programLinesMax = 8;
-const databaseLinesMax = 3;
-const lineLengthMax = 500;
+type Quote = Pick<LogLine, 'atNs' | 'machine' | 'text'>;
 
-/** Returns the violation with that advice. `attempts` are the workload's operations that have ended. */
+/** The kinds of service that have the options `env`, `args` and `files`, or whose parts have them. */
+const configurableKinds = ['node', 'go', 'processes', 'versions'];
+/** Of a longer output, the first and the last lines are shown. */
+const [firstLines, lastLines] = [5, 3];
+const failedCallsMax = 3;
+const lineLengthMax = 500;
+const requestLengthMax = 80;
+const stackFrame = /^(?:\s+at |\t)/;
+
+/** Returns a violation of the baseline with that advice. `attempts` are the workload's ended operations. */
 export function withBaselineAdvice(
   world: World,
   violation: Violation,
@@ -26,59 +31,82 @@ export function withBaselineAdvice(
 ): Violation {
   // The user's properties do not count in the baseline, and an obstacle has its own advice.
   if (violation.scope === 'scenario' || violation.id === fullySimulated.id) return violation;
-  const { databases, advisers } = dataAccessOf(world);
-  const groupOf = (machine: unknown): string | undefined =>
-    world.lanes.find(({ name }) => name === machine)?.group;
-  const lines = world.logs.lines.filter(
-    ({ atNs, machine }) => atNs <= violation.atNs && groupOf(machine) !== undefined,
-  );
-  const isOfDatabase = ({ machine }: LogLine): boolean => databases.has(groupOf(machine) ?? '');
-  const errors = lines.filter((line) => isOfDatabase(line) && isError(world, line));
+  const failed = world.lanes.find(({ name }) => name === violation.fields['machine'])?.group;
   // A process that has failed quotes its own lines.
-  const failed = groupOf(violation.fields['machine']);
-  const request = attempts.findLast(({ startNs }) => startNs <= violation.atNs);
-  const sinceNs = failed === undefined ? (request?.startNs ?? Infinity) : Infinity;
-  const quoted = [
-    ...lines.filter((line) => !isOfDatabase(line) && line.atNs >= sinceNs).slice(-programLinesMax),
-    // A restart repeats its errors, with other process ids.
-    ...[...groupBy(errors, ({ text }) => text.replaceAll(/\d+/g, '')).values()]
-      .map(([first]) => first)
-      .slice(-databaseLinesMax),
-  ].sort((a, b) => a.event - b.event);
-  const advice = advisers.flatMap((advise) => advise());
-  const details = [
-    ...violation.details,
-    ...quoted.map(({ atNs, machine, text }) => logLineDetail(atNs, machine, text.slice(0, lineLengthMax))),
-    ...[...advice, ...nameFields(world, failed, request !== undefined)].map(hintDetail),
+  const request =
+    failed === undefined ? attempts.findLast(({ startNs }) => startNs <= violation.atNs) : undefined;
+  const advice = baselineAdvice(world, violation.atNs, request, failed);
+  return { ...violation, details: [...violation.details, ...advice] };
+}
+
+/** Returns the advice on what went wrong by `endNs`: a `request`, or else a process of the service `failed`. */
+export function baselineAdvice(
+  world: World,
+  endNs: number,
+  request?: Attempt,
+  failed?: string,
+): ViolationDetail[] {
+  const quotes = [...outputBetween(world, request?.startNs ?? Infinity, endNs), ...failedCalls(world, endNs)];
+  const hints = [
+    ...dataAccessOf(world).advisers.flatMap((advise) => advise()),
+    ...nameFields(world, request, failed),
   ];
-  return { ...violation, details };
-}
-
-function isError({ trace }: World, { event }: LogLine): boolean {
-  return (
-    trace.kinds[event] === Kind.log && logLevelNames[trace.arg(event, argument('log', 'level'))] === 'error'
-  );
-}
-
-/** `failed` is the service whose process has failed, if the violation names one. */
-function nameFields({ lanes }: World, failed: string | undefined, hasRequest: boolean): StructuredMessage[] {
-  const programs = lanes.filter(({ service = '' }) => configurableKinds.includes(service));
-  const names = [...new Set(programs.flatMap(({ group }) => group ?? []))].filter(
-    (name) => name === (failed ?? name),
-  );
-  if (names.length === 0 || (failed === undefined && !hasRequest)) return [];
-  const fields = { fields: names.map((name) => `\`machines.${name}\``) };
   return [
-    failed === undefined
+    ...quotes
+      .sort((a, b) => a.atNs - b.atNs)
+      .map(({ atNs, machine, text }) => logLineDetail(atNs, machine, text.slice(0, lineLengthMax))),
+    ...hints.map(hintDetail),
+  ];
+}
+
+function outputBetween(world: World, startNs: number, endNs: number): Quote[] {
+  const { databases } = dataAccessOf(world);
+  const programs = world.lanes.filter(({ group }) => group !== undefined && !databases.has(group));
+  const lines = world.logs.lines
+    .filter(
+      ({ atNs, machine }) =>
+        atNs >= startNs && atNs <= endNs && programs.some(({ name }) => name === machine),
+    )
+    .flatMap((line) => line.text.split('\n').map((text) => ({ ...line, text })))
+    .filter(({ text }) => text.trim() !== '' && !stackFrame.test(text));
+  return [...lines.slice(0, firstLines), ...lines.slice(firstLines).slice(-lastLines)];
+}
+
+/** Returns the last different errors that the programs have got from a database or another server. */
+function failedCalls({ trace, lanes }: World, endNs: number): Quote[] {
+  const calls = callsOf({ trace, info: { lanes } }).filter(
+    ({ status, machine, atNs }) =>
+      status === 'fail' &&
+      atNs <= endNs &&
+      lanes.some(({ name, kind }) => name === machine && kind === 'machine'),
+  );
+  return [...groupBy(calls, ({ response = '' }) => response.replaceAll(/\d+/g, '')).values()]
+    .slice(-failedCallsMax)
+    .map(([{ atNs, machine, request, response }]) => ({
+      atNs,
+      machine,
+      text: `${request.length > requestLengthMax ? `${request.slice(0, requestLengthMax)}...` : request} => ${response}`,
+    }));
+}
+
+function nameFields({ lanes }: World, request?: Attempt, failed?: string): StructuredMessage[] {
+  const programs = lanes.filter(({ service = '' }) => configurableKinds.includes(service));
+  const names = [...new Set(programs.flatMap(({ group }) => group ?? []))];
+  const fields = names
+    .filter((name) => request !== undefined || name === failed)
+    .map((name) => `\`machines.${name}\``);
+  if (fields.length === 0) return [];
+  return [
+    request === undefined
       ? msg(
-          'baseline/edit-workload',
-          'If the request is wrong, edit `workload`. If the configuration is, edit `env` or `args` in {fields}.',
-          fields,
-        )
-      : msg(
           'baseline/edit-machine',
           'If the configuration is wrong, edit `env`, `args` or `files` in {fields}.',
-          fields,
+          { fields },
+        )
+      : msg(
+          'baseline/edit-workload',
+          'If the request is wrong, edit `workload`. If the configuration is, edit `env` or `args` in {fields}.',
+          { fields },
         ),
   ];
 }

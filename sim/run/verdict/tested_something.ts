@@ -280,7 +280,7 @@ function describeEmptyReads(reads: readonly PropertyRead[]): StructuredMessage {
 }
 
 /** Returns a reason for each kind of operation that never succeeded, not even without faults. */
-function findFailedKinds(runs: readonly Activity[]): InconclusiveReason[] {
+function findFailedKinds(runs: readonly Pick<Activity, 'operations'>[]): InconclusiveReason[] {
   const all = runs.flatMap(({ operations }) => operations);
   return [...groupBy(all, ({ kind }) => kind)]
     .filter(([, counts]) => counts.every(({ successes }) => successes === 0))
@@ -292,6 +292,26 @@ function findFailedKinds(runs: readonly Activity[]): InconclusiveReason[] {
         { kind, failure, line: exemptionOf(kind) },
       ),
     }));
+}
+
+/**
+ * Leaves a baseline undecided if none of its operations has succeeded, and returns whether it did. The test
+ * then stops, because faults would only hide the cause. A script may be what makes them succeed.
+ */
+export function requireSuccess(
+  world: World,
+  { nemesis }: CompleteScenario,
+  operations: Activity['operations'],
+): boolean {
+  const [reason] = findFailedKinds([{ operations }]);
+  if (
+    reason === undefined ||
+    typeof nemesis === 'function' ||
+    operations.some(({ successes }) => successes > 0)
+  )
+    return false;
+  world.leaveUndecided(operationsSucceed, messageOf(reason));
+  return true;
 }
 
 /** Returns a reason if the model had no successful operation in any run. */

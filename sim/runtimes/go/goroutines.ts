@@ -171,6 +171,11 @@ export class Goroutines {
     return g === undefined ? [] : [this.memory.uint64(g + G.id), this.memory.uint64(g + G.parentId)];
   }
 
+  /** Returns the id of the goroutine that was started last. Ids only grow. */
+  newestId(): number {
+    return this.descriptors().reduce((newest, g) => Math.max(newest, this.memory.uint64(g + G.id)), 0);
+  }
+
   /** Returns the stack pointer of the goroutine that started the running one, or none unless it waits. */
   parentStack(): number[] {
     const { memory } = this;

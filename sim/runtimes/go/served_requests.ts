@@ -1,7 +1,8 @@
 /**
  * Follows each HTTP/1 request that a Go process serves to the SQL statements that it causes. Go's servers
  * read a request and run its handler in one goroutine, and its drivers send a statement in the caller's. So
- * a statement belongs to the request that its goroutine, or that one's parent, has read and not yet answered.
+ * a statement belongs to the request that its goroutine has read and not yet answered, or to the one for
+ * which its goroutine was started.
  */
 import { HttpDecoder } from '../../protocols/http1.ts';
 import { dataAccessOf, type ServedRequest } from '../../run/machines/data_access.ts';
@@ -13,8 +14,8 @@ import type { Goroutines } from './goroutines.ts';
 /** Starts to follow the requests of a process, if the scenario has a SQL server. */
 export function followRequests(host: ProcessHost, goroutines: Goroutines): void {
   const record = dataAccessOf(host.world);
-  /** By goroutine id. */
-  const unanswered = new Map<number, ServedRequest>();
+  /** By goroutine id. A goroutine up to `newestId` is older than the request, so it works for another. */
+  const unanswered = new Map<number, { readonly request: ServedRequest; readonly newestId: number }>();
   const tap = (): ConnectionTap => {
     const [requests, responses] = [new HttpDecoder('request'), new HttpDecoder('response')];
     let current: { readonly request: ServedRequest; readonly goroutine: number } | undefined;
@@ -29,7 +30,7 @@ export function followRequests(host: ProcessHost, goroutines: Goroutines): void 
           const [method = '', target = ''] = part.title.split(' ');
           const [goroutine = 0] = goroutines.runningIds();
           current = { request: record.addRequest(host, method, target), goroutine };
-          unanswered.set(goroutine, current.request);
+          unanswered.set(goroutine, { request: current.request, newestId: goroutines.newestId() });
         }
       },
       onWrite(bytes) {
@@ -44,5 +45,12 @@ export function followRequests(host: ProcessHost, goroutines: Goroutines): void 
     };
   };
   host.tcp.tapAccepted = () => (record.oracles.length > 0 ? tap() : undefined);
-  record.requestFinders.set(host, () => goroutines.runningIds().flatMap((id) => unanswered.get(id) ?? [])[0]);
+  record.requestFinders.set(host, () => {
+    const [id = 0, parentId = 0] = goroutines.runningIds();
+    const ofParent = unanswered.get(parentId);
+    return (
+      unanswered.get(id)?.request ??
+      (ofParent !== undefined && id > ofParent.newestId ? ofParent.request : undefined)
+    );
+  });
 }

@@ -153,18 +153,35 @@ function readScripts(path: string): Script[] {
   return paths.map(readScript);
 }
 
+const rollbackWord = /^(?:down|downgrade|undo|rollbacks?|revert)$/;
+
 /**
- * Whether a file undoes a migration, by the conventions of the migration tools:
- *
- *     down/1.sql   1/down.sql   1.undo.users.sql   1_rollback.sql   U1__users.sql
- *
- * `3_add_thumbs_down.sql` undoes nothing, so the last word of a title counts only beside its counterpart.
+ * Whether a file undoes a migration. It does if a directory or a whole part of its name says so, as in
+ * `down/1.sql` or `1.undo.users.sql`. A word in a title, as in `3_thumbs_down.sql` or Flyway's `U3__a.sql`,
+ * counts only beside another file of the same version.
  */
 function isRollback(path: string, all: readonly string[]): boolean {
-  if (/(?:^|[./\\]|\d[\W_])(?:down|undo|rollback|revert)s?[./\\]/i.test(path)) return true;
-  if (/(?:^|[/\\])U\d[\d._]*__/.test(path)) return true;
-  const [, title] = /^(.*)[\W_](?:down|undo|rollback|revert)\.sql$/i.exec(path) ?? [];
-  return all.some((each) => each.replace(/(?:[\W_](?:up|do))?\.sql$/i, '') === title);
+  const wordsOf = (name: string): string[] =>
+    name
+      .replace(/\bU(?=\d)/, 'undo')
+      .toLowerCase()
+      .match(/[a-z]+/g)
+      ?.slice(0, -1) ?? [];
+  const isSuspect = (name: string): boolean =>
+    wordsOf(name).at(-1) !== 'up' && wordsOf(name).some((word) => rollbackWord.test(word));
+  const versionOf = (name: string): string =>
+    (name.match(/\d+/g) ?? wordsOf(name).filter((word) => word !== 'up' && !rollbackWord.test(word))).join();
+  if (!isSuspect(path)) return false;
+  if (
+    path
+      .toLowerCase()
+      .split(/[./\\]/)
+      .some((part) => rollbackWord.test(part))
+  )
+    return true;
+  return all.some(
+    (other) => other.endsWith('.sql') && !isSuspect(other) && versionOf(other) === versionOf(path),
+  );
 }
 
 const isDirectory = (path: string): boolean => hostFiles.entry(path)?.isDirectory === true;

@@ -5,7 +5,7 @@ import type { Client } from '../../../sim/run/workload/clients.ts';
 import type { PostgresState } from '../../../sim/services/postgres/queries.ts';
 import { postgres } from '../../../sim/services/postgres/service.ts';
 import { canUseEngine } from '../../engines.ts';
-import { seeds } from '../../services/postgres/support.ts';
+import { inlineProgram, seeds } from '../../services/postgres/support.ts';
 import { hasGo, simulated, suitesFolder, undecidedChecks } from './support.ts';
 
 const sql = 'create table orders (id text); create table payments (id text)';
@@ -54,6 +54,20 @@ describe.runIf(hasGo && canUseEngine('postgres'))("a Go server's", () => {
     expect(runs.flatMap(({ ids, info }) => [...ids, ...undecidedChecks(info)])).toEqual([]);
     // Its two inserts and its commit.
     expect(Math.max(...runs.map(({ info }) => info.faultSchedule.length))).toBe(3);
+  });
+
+  it("late write is not blamed on its connection's next request", () => {
+    const client = `for (;;) for (const path of ['late', 'slow']) await (await fetch('http://api:3000/' + path)).text();`;
+    const { info, violations } = simulated({
+      machines: {
+        db: postgres({ setup: { sql } }),
+        api: go(`${suitesFolder}/orders`, { ready: { port: 3000 } }),
+        client: inlineProgram(client),
+      },
+      incompleteWrites: 'fail',
+    });
+    expect([violations, undecidedChecks(info)]).toEqual([[], []]);
+    expect(info.activity?.exercised?.failedWrites).toEqual(['missing']);
   });
 
   it('writes in another goroutine are not taken for checked', () => {

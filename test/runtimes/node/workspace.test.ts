@@ -22,7 +22,8 @@ it.each([
   [{ 'package.json': '{ "workspaces": ["packages/*"] }' }, '.'],
   [{ 'package.json': '{ "workspaces": { "packages": ["./packages/api/"] } }' }, 'main.js'],
   [{ 'pnpm-workspace.yaml': "packages:\n  # apps\n  - 'packages/**'\ncatalog:\n  a: '!packages/*'\n" }, '.'],
-  [{ 'pnpm-workspace.yaml': 'packages: [docs, "packages/*"]' }, 'main.js'],
+  [{ 'package.json': '{ "workspaces": ["packages/**/*"] }' }, '.'],
+  [{ 'pnpm-workspace.yaml': 'packages: [docs, "{apps,packages}/*"]' }, 'main.js'],
 ])('sees all of the workspace %j, when started as %s', (files, program) => {
   expect(outputIn(files, program)).toEqual(['/app/packages/api /app/packages/api true given']);
 });

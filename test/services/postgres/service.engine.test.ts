@@ -107,7 +107,7 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
     const scenario = complete({ machines: { db: postgres(), app }, nemesis: {} });
     const [violation] = runScenario({ scenario, seed: '5' }).info.verdict.violations;
     expect(violation?.details).toMatchObject([
-      { fields: { machine: 'db', text: expect.stringContaining(error) } },
+      { fields: { machine: 'app', text: expect.stringContaining(error) } },
       { role: 'hint', fields: { name: 'db', option } },
       { role: 'hint', messageId: 'baseline/edit-machine' },
     ]);
@@ -143,22 +143,32 @@ describe.runIf(canUseEngine('postgres'))('postgres()', () => {
       expect(firstRow({ setup: join(folder, 'sql') }, 'select * from t')).toEqual({ n: 1, thumbs_down: 0 });
     });
 
-    it('never runs a rollback', () => {
+    it('skips rollbacks, but no migration whose title has such a word', () => {
       const rollbacks = [
-        'down/1.sql',
-        'x/Revert/1.sql',
+        'down/9.sql',
+        'x/Revert/a.sql',
         '1/down.sql',
         '1.undo.t.sql',
-        '1_t.rollback.sql',
         'U1__t.sql',
-        '1_t-undo.sql',
+        '1_down_t.sql',
+        'down_migrations/1.sql',
+        '4_undo.down.sql',
+        'z_down.sql',
+      ];
+      const migrations = [
+        '2_markdown.sql',
+        '3_revert.sql',
+        '4_undo.up.sql',
+        '5_rollback/migration.sql',
+        'thumbs_down.sql',
+        'z.sql',
       ];
       const folder = project({
-        'sql/1_t.sql': 'create table t as select 1 as n;',
-        'sql/2_markdown.sql': 'update t set n = 2;',
+        'sql/1_t.sql': 'create table t as select 0 as n;',
+        ...Object.fromEntries(migrations.map((name) => [`sql/${name}`, 'update t set n = n + 1;'])),
         ...Object.fromEntries(rollbacks.map((name) => [`sql/${name}`, 'select 1 / 0;'])),
       });
-      expect(firstRow({ setup: join(folder, 'sql') }, 'select * from t')).toEqual({ n: 2 });
+      expect(firstRow({ setup: join(folder, 'sql') }, 'select * from t')).toEqual({ n: migrations.length });
     });
 
     it('lists the files that ran before an error', () => {

@@ -42,7 +42,7 @@ function memberPatternsOf(root: string): string[] {
   try {
     // The list ends at the next key. Its items are in block or in flow style.
     const [, list] = /^packages:([^]*?)(?=^\w|(?![^]))/m.exec(textOf('pnpm-workspace.yaml')) ?? [];
-    if (list !== undefined) return list.replaceAll(/#.*/g, '').match(/[^\s'",[\]]+/g) ?? [];
+    if (list !== undefined) return list.replaceAll(/#.*/g, '').match(/(?:\{[^}]*\}|[^\s'",[\]{}])+/g) ?? [];
     const { workspaces } = JSON.parse(textOf('package.json') || '{}') as {
       workspaces?: { packages?: unknown };
     };
@@ -54,7 +54,16 @@ function memberPatternsOf(root: string): string[] {
 }
 
 function matchesGlob(pattern: string, path: string): boolean {
-  const escaped = pattern.replaceAll(/^\.\/|\/$/g, '').replaceAll(/[^\w/*]/g, '\\$&');
-  const source = escaped.replaceAll(/\*\*?/g, (stars) => (stars === '*' ? '[^/]*' : '.*'));
-  return new RegExp(`^${source}$`).test(path);
+  const sources: Record<string, string> = {
+    '**/': '(?:.*/)?',
+    '**': '.*',
+    '*': '[^/]*',
+    '{': '(?:',
+    ',': '|',
+    '}': ')',
+  };
+  const source = pattern
+    .replaceAll(/^\.\/|\/$/g, '')
+    .replaceAll(/\*\*\/?|[^\w/]/g, (token) => sources[token] ?? `\\${token}`);
+  return new RegExp(`^(?:${source})$`).test(path);
 }

@@ -56,6 +56,17 @@ func main() {
 		}
 		return transaction.Commit()
 	}))
+	http.Handle("/late", handler(func() error {
+		go func() {
+			time.Sleep(250 * time.Millisecond)
+			_, _ = db.Exec("insert into missing values (1)")
+		}()
+		return insertBoth(db)
+	}))
+	http.Handle("/slow", handler(func() error {
+		_, err := db.Exec("select pg_sleep(0.5)")
+		return err
+	}))
 	queue := make(chan bool, 1000)
 	go func() {
 		for range queue {
