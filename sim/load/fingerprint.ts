@@ -126,7 +126,8 @@ export class TestedCode {
 
   private nameOf(path: string): string {
     const { folder } = this;
-    const isBelow = path[folder.length] === sep && path.startsWith(folder);
+    // A final slash marks a listing, so a path that a program has written with one must lose it.
+    const isBelow = path[folder.length] === sep && path.startsWith(folder) && !path.endsWith(sep);
     return (isBelow ? path.slice(folder.length + 1) : relative(folder, path)).replaceAll(sep, '/') || '.';
   }
 

@@ -230,7 +230,7 @@ function catchingErrors({ scenario }: RunRequest, run: () => CheckedRun): Checke
   } catch (error) {
     const redact = redactorOf(scenario);
     if (error instanceof UsageError)
-      return { file: null, problem: [redact(error.message)], isUsageError: true };
+      return { file: null, problem: redact(error.message).split('\n'), isUsageError: true };
     const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
     return { file: null, problem: ['the run threw', ...redact(stack).split('\n')] };
   }

@@ -72,7 +72,9 @@ describe('the default nemesis', () => {
     const workload = function* (client: Client) {
       yield* client.request(1, 'get');
     };
-    const scenario = { ...watching(12_000), always: {}, nemesis, workload } as Scenario;
+    // The peers serve no request.
+    const operationKind = () => null;
+    const scenario = { ...watching(12_000), always: {}, nemesis, workload, operationKind } as Scenario;
     expect(extensionsOf(scenario, 2)).toMatchObject([{ pace }]);
   });
 

@@ -44,6 +44,12 @@ describe('a fingerprint', () => {
     expect(fingerprintOf(other)).toEqual(first);
   });
 
+  it('tells the listing of a directory from a lookup with a final slash', () => {
+    const app = `require('dep/'); require('fs').readdirSync('node_modules/dep');`;
+    const fingerprint = fingerprintOf(project({ ...files, 'app.cjs': app }));
+    expect(new FingerprintUnion([fingerprint]).conflicts).toEqual([]);
+  });
+
   it('is the same through a link to the project', () => {
     const [folder, link] = [project(files), join(project({}), 'link')];
     symlinkSync(folder, link, 'junction');

@@ -112,8 +112,8 @@ export class DataAccess {
   readonly oracles: CommitOracle[] = [];
   /** By process: returns the request on whose behalf it makes a system call, if its runtime knows. */
   readonly requestFinders = new WeakMap<ProcessHost, () => ServedRequest | undefined>();
-  /** Each returns the options of a database that its errors point to, for a failure of the baseline. */
-  readonly advisers: (() => StructuredMessage[])[] = [];
+  /** Each returns the options of a database that its errors since a time point to, for a baseline. */
+  readonly advisers: ((sinceNs: number) => StructuredMessage[])[] = [];
   /** The names of the services that report their use here. */
   readonly databases = new Set<string>();
   /** By pattern, such as `session:*`: the last time of each kind of access. */

@@ -5,6 +5,7 @@
 import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { callsOf } from '../../trace/listings.ts';
+import { withoutColours } from '../../trace/log_formats.ts';
 import { hintDetail, logLineDetail, type Violation, type ViolationDetail } from '../../trace/violation.ts';
 import { dataAccessOf } from '../machines/data_access.ts';
 import { fullySimulated } from '../machines/process.ts';
@@ -39,16 +40,21 @@ export function withBaselineAdvice(
   return { ...violation, details: [...violation.details, ...advice] };
 }
 
-/** Returns the advice on what went wrong by `endNs`: a `request`, or else a process of the service `failed`. */
+/** Returns the advice on what failed by `endNs`: a `request`, or else a process of the service `failed`. */
 export function baselineAdvice(
   world: World,
   endNs: number,
   request?: Attempt,
   failed?: string,
 ): ViolationDetail[] {
-  const quotes = [...outputBetween(world, request?.startNs ?? Infinity, endNs), ...failedCalls(world, endNs)];
+  // An earlier error, such as that of a probe during the boot, has not stopped the program.
+  const startNs = request?.startNs ?? 0;
+  const quotes = [
+    ...outputBetween(world, request?.startNs ?? Infinity, endNs),
+    ...failedCalls(world, startNs, endNs),
+  ];
   const hints = [
-    ...dataAccessOf(world).advisers.flatMap((advise) => advise()),
+    ...dataAccessOf(world).advisers.flatMap((advise) => advise(startNs)),
     ...nameFields(world, request, failed),
   ];
   return [
@@ -67,16 +73,21 @@ function outputBetween(world: World, startNs: number, endNs: number): Quote[] {
       ({ atNs, machine }) =>
         atNs >= startNs && atNs <= endNs && programs.some(({ name }) => name === machine),
     )
-    .flatMap((line) => line.text.split('\n').map((text) => ({ ...line, text })))
+    .flatMap((line) =>
+      withoutColours(line.text)
+        .split('\n')
+        .map((text) => ({ ...line, text })),
+    )
     .filter(({ text }) => text.trim() !== '' && !stackFrame.test(text));
   return [...lines.slice(0, firstLines), ...lines.slice(firstLines).slice(-lastLines)];
 }
 
 /** Returns the last different errors that the programs have got from a database or another server. */
-function failedCalls({ trace, lanes }: World, endNs: number): Quote[] {
+function failedCalls({ trace, lanes }: World, startNs: number, endNs: number): Quote[] {
   const calls = callsOf({ trace, info: { lanes } }).filter(
     ({ status, machine, atNs }) =>
       status === 'fail' &&
+      atNs >= startNs &&
       atNs <= endNs &&
       lanes.some(({ name, kind }) => name === machine && kind === 'machine'),
   );

@@ -267,10 +267,10 @@ export class Cluster {
 
   // --- Observing the servers
 
-  /** Returns the SQLSTATE of each error that a program has got. */
-  errorCodes(): string[] {
+  /** Returns the SQLSTATE of each error that a program has got since a time. */
+  errorCodes(sinceNs: number): string[] {
     const statements = this.clientSessions.flatMap((session) => session.statements);
-    return statements.flatMap(({ facts }) => facts.result?.error?.code ?? []);
+    return statements.flatMap(({ facts, atNs }) => (atNs >= sinceNs && facts.result?.error?.code) || []);
   }
 
   private traceClients({ spawned, sessions }: Server): void {

@@ -133,7 +133,7 @@ export function postgres(
       const queries = new Queries(name, cluster);
       const { databases, oracles, advisers } = dataAccessOf(world);
       databases.add(name);
-      advisers.push(() => adviseOnOptions(name, cluster.errorCodes()));
+      advisers.push((sinceNs) => adviseOnOptions(name, cluster.errorCodes(sinceNs)));
       oracles.push((attempts) => cluster.commits.find(attempts, (sql) => queries.answer(sql, undefined)));
       return {
         state: {

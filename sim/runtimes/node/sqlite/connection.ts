@@ -234,11 +234,24 @@ export class Connection {
     }
   }
 
+  /** Traces the first statement of `sql`, which does not compile, as for want of a table. */
+  private traceRejected(sql: string): void {
+    const { engine, handle } = this;
+    const { send } = engine.process.system;
+    const [key, text = ''] = [++lastKey, /[^\s;][^;]*/.exec(sql)?.[0].slice(0, tracedLengthMax)];
+    const code = resultCodeName(engine.call('extended_errcode', handle));
+    const error = { code, message: engine.callForString('errmsg', handle) ?? '' };
+    send.beginStatement(key, this.key, text, followRequests(engine.process).key);
+    send.endStatement(key, { summary: '', rows: [], rowCount: 0, error }, this.isInTransaction);
+  }
+
   /** Compiles the statement at an address. `end` is the address after it. */
   private compile(text: number): { readonly statement: Statement | null; readonly end: number } {
     const { engine } = this;
     engine.system.refreshMappings();
-    this.check(engine.call('prepare_v2', this.handle, text, -1, engine.output, engine.output + 4));
+    const status = engine.call('prepare_v2', this.handle, text, -1, engine.output, engine.output + 4);
+    if (status !== Status.ok) this.traceRejected(engine.heap.readString(text) ?? '');
+    this.check(status);
     const [handle, end] = [engine.heap.readInt(engine.output), engine.heap.readInt(engine.output + 4)];
     return { statement: handle === 0 ? null : new Statement(this, handle), end };
   }
