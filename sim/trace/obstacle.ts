@@ -17,7 +17,7 @@ export interface Obstacle extends StructuredMessage {
 }
 
 /** Returns one line for an obstacle: its kind, its source line and its message. */
-export function describeObstacle({ kind, location, message }: Obstacle): string {
+function describeObstacle({ kind, location, message }: Obstacle): string {
   return `${kind.padEnd(6)}  ${message}${location === undefined ? '' : ` (${location.file}:${location.line})`}`;
 }
 

@@ -151,8 +151,9 @@ export function createViolation(
 /** Marks a message as advice, which a summary prints after the steps. */
 export const hintDetail = (message: StructuredMessage): ViolationDetail => ({ ...message, role: 'hint' });
 
-/** Quotes a line of a machine's log as a detail. */
-export function logLineDetail(atNs: number, machine: string, text: string): ViolationDetail {
+/** Quotes an entry of a machine's log as a detail of one line, without its stack frames. */
+export function logLineDetail(atNs: number, machine: string, entry: string): ViolationDetail {
+  const text = entry.replaceAll(/\n[ \t]+at .*/g, '').replaceAll(/\n\s*/g, ' ');
   const quote = msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text });
   return { ...quote, role: 'logLine' };
 }
