@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
@@ -34,7 +34,7 @@ export function savedProject(files: Readonly<Record<string, string>>, ...flags: 
     installIn(project.folder);
     for (const [name, text] of Object.entries({ 'package.json': '{}', ...files })) project.write(name, text);
     const { out, err } = detcdIn(project.folder, 'run', './scenario.mjs', '--out', 'run', ...flags);
-    expect(out, err).toContain('trace.detcd');
+    expect(existsSync(join(project.folder, 'run/trace.detcd')), out + err).toBe(true);
     project.output = out;
   }, testMsMax);
   afterAll(() => rmSync(project.folder, { recursive: true }));
