@@ -29,7 +29,7 @@ it('repeats only the failure that the test reports', async () => {
   await runner.run('7');
   const { failure } = await runner.run('5');
   expect(runs.count).toBe(2);
-  expect(runner.confirm(failure!)).toMatchObject({ seed: '5', problem: null });
+  expect(failure && runner.confirm(failure)).toMatchObject({ seed: '5', problem: null });
   expect(runs.count).toBe(3);
 });
 
@@ -40,5 +40,5 @@ it.each([
   const { runner } = runnerOf(passes);
   expect((await runner.run('1')).failure).toBeUndefined();
   const { failure } = await runner.run('2');
-  expect(runner.confirm(failure!).result.failures).toMatchObject([{ id: 'run/deterministic' }]);
+  expect(failure && runner.confirm(failure).result.failures).toMatchObject([{ id: 'run/deterministic' }]);
 });

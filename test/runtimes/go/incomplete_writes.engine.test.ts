@@ -73,6 +73,6 @@ describe.runIf(hasGo && canUseEngine('postgres'))("a Go server's", () => {
   it('writes in another goroutine are not taken for checked', () => {
     const [run] = runsOf('/queued', 1);
     expect(run?.ids).toEqual([]);
-    expect(undecidedChecks(run!.info).join()).toContain('request/atomic-writes');
+    expect(run && undecidedChecks(run.info).join()).toContain('request/atomic-writes');
   });
 });

@@ -65,5 +65,10 @@ function matchesGlob(pattern: string, path: string): boolean {
   const source = pattern
     .replaceAll(/^\.\/|\/$/g, '')
     .replaceAll(/\*\*\/?|[^\w/]/g, (token) => sources[token] ?? `\\${token}`);
-  return new RegExp(`^(?:${source})$`).test(path);
+  try {
+    return new RegExp(`^(?:${source})$`).test(path);
+  } catch {
+    // An unbalanced brace, in a manifest that may belong to an unrelated project.
+    return false;
+  }
 }
