@@ -94,7 +94,7 @@ const sections: Readonly<Record<string, readonly CommandEntry[]>> = {
     },
     {
       name: 'swarm',
-      summary: 'run many seeds or crash points on all cores, and group the failures',
+      summary: 'run many seeds on all cores, and group the failures',
       load: async () => (await import('./commands/swarm.ts')).defineSwarm,
     },
     {
@@ -161,7 +161,7 @@ const suggestions = new Map([
   ['convert', 'export --out FILE'],
   ['fork', 'replay --at T'],
   ['diff', 'replay A --diff B'],
-  ['crash-points', 'swarm --crash-points'],
+  ['crash-points', 'swarm --single-faults all'],
 ]);
 
 /** Runs one command line and returns the exit code. */

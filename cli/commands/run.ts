@@ -3,6 +3,8 @@
  * print the verdict, and write the files.
  */
 import { writeJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
+import { singleFaultOf } from '../../sim/base/seed.ts';
+import { runSeed } from '../../sim/search/seed_run.ts';
 import { wholeHistoryOf } from '../../sim/services/etcd/cluster/history_checks.ts';
 import { withVacuityCheck } from '../../sim/run/verdict/verdict.ts';
 import { baselineOf, openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
@@ -90,7 +92,9 @@ interface RunLabels {
 }
 
 /** Runs the scenario, prints the verdict, and writes the trace and report. Returns the exit code. */
-export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: RunLabels): number {
+export function finishRun(seeded: RunRequest, flags: SingleRunFlags, labels: RunLabels): number {
+  // Only its runs show whether a single fault is reported in a short run or in a full one.
+  const request = singleFaultOf(seeded.seed) > 0 ? runSeed(seeded).request : seeded;
   if (wantsDebugger()) return debugRun(request, flags);
   const json = flags.json === true;
   const { isGoTest = false } = labels;
@@ -98,10 +102,16 @@ export function finishRun(request: RunRequest, flags: SingleRunFlags, labels: Ru
   const { file: executed, wallMs } = execute({ ...request, onTestOutput }, !json && !isGoTest);
   const { scenario, seed, options } = executed.info;
   const name = [...labels.folder, scenario, seed, ...options.bugs];
-  const reproduce = reproduceCommand(executed.info, defaultSizes(request.scenario), {
-    ...labels,
-    knownFailures: flags.knownFailures?.path,
-  });
+  const durationMs =
+    request === seeded ? options.durationMs : (seeded.durationMs ?? seeded.scenario.durationMs);
+  const reproduce = reproduceCommand(
+    { scenario, seed, options: { ...options, durationMs } },
+    defaultSizes(request.scenario),
+    {
+      ...labels,
+      knownFailures: flags.knownFailures?.path,
+    },
+  );
   if (!isGoTest) saveAtOnce(request, executed, () => directoryOfRun(executed, flags, name, labels.scenario));
   const file = isGoTest
     ? redacted(request, withVacuityCheck(executed))

@@ -6,6 +6,7 @@
  * can be resumed and the shards of several machines can be merged.
  */
 import { existsSync, readdirSync, statSync } from 'node:fs';
+import { baselineOf } from '../../sim/run/run.ts';
 import { availableParallelism } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { printError, rewriteLine } from '../../core/host/printing.ts';
@@ -18,11 +19,9 @@ import {
   canaryRunsMin,
   fullLengthEvery,
   goalRunsDefault,
-  plannedSchedule,
   runKey,
   type Shard,
   type SwarmResult,
-  swarmRuns,
 } from '../../sim/search/swarm.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { swarmRound } from '../../scenarios/swarm_round.ts';
@@ -68,24 +67,12 @@ import {
 } from '../../sim/pool/campaign.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { whyNotOnUpstream } from '../../sim/services/etcd/service.ts';
-import { runScenario } from '../../sim/run/run.ts';
 import { withExplainProgress, withProgress } from '../shared/step_progress.ts';
 import { reproduceCommand } from '../../sim/report/command_lines.ts';
 import { saveAtOnce } from '../../sim/report/failure_notice.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
-import { redactorOf } from '../../sim/report/redaction.ts';
-import {
-  type CrashPointPlan,
-  type CrashPointSelection,
-  planCrashPoints,
-} from '../../sim/search/crash_points.ts';
-import {
-  type CrashPointFlags,
-  crashPointOptions,
-  crashPointSelection,
-  crashPointsOption,
-} from '../shared/crash_point_flags.ts';
+import { countSingleFaults, runSeed } from '../../sim/search/seed_run.ts';
 import { defaultSizes } from '../../sim/run/scenario/layout.ts';
 import { recordLastFailure } from '../../sim/files/run_records.ts';
 import { withoutCombinations } from '../../sim/run/scenario/deployment.ts';
@@ -93,7 +80,8 @@ import { wantsDebugger } from '../../sim/runtimes/node/session.ts';
 import { failureDirectory, writeResultsPage } from '../../sim/report/results_page.ts';
 
 /** The flags of `detcd swarm`. */
-export interface SwarmFlags extends RunFlags, CrashPointFlags, VerboseFlags {
+export interface SwarmFlags extends RunFlags, VerboseFlags {
+  readonly singleFaults?: number;
   readonly seeds?: number;
   readonly time?: number;
   readonly from: number;
@@ -124,6 +112,11 @@ export function defineSwarm(command: CliCommand): void {
       sharedOption('from', 'the first seed').default(1),
       sharedOption('jobs').default(availableParallelism(), 'all cores'),
     ])
+    .option(
+      '--single-faults <N|all>',
+      'first try single faults at the I/O boundaries of the first seed; --seeds is then 0 by default (docs/how-to/crash-points.md)',
+      (text) => (text === 'all' ? Infinity : integer(1)(text)),
+    )
     .option('--shard <I/N>', 'run part I of N; `detcd show` joins the parts', parseShard)
     .option('--stop-on-failure', 'start no run after one has failed')
     .addOption(new Option('--collect', 'continue after failures (default)').conflicts('stopOnFailure'))
@@ -144,7 +137,6 @@ export function defineSwarm(command: CliCommand): void {
     .addOptions([...runOptions('seed'), knownFailuresOption()])
     .verbose('each cause in full, every note, and the metrics')
     .json()
-    .addMode(crashPointsOption(), crashPointOptions())
     .exitCodes(
       '0 PASSED, 1 FAILED (a run failed, a goal was never reached, or the canary was missed), 2 usage error, 3 INCONCLUSIVE (interrupted without a failure, the code changed meanwhile, or the runs checked nothing)',
     )
@@ -205,25 +197,19 @@ function explainFailure(
   const { scenario } = chosen;
   // Its command prints Go's own output.
   if (scenario.origin.isGoTest === true) return undefined;
-  const { seed, durationMs, digest, crashPoint } = result;
-  const faultSchedule = plannedSchedule(
-    options.searches.flatMap(({ runs }) => runs),
-    result,
-  );
-  const request = {
-    ...options.settings,
-    scenario,
-    seed,
-    durationMs,
-    ...(faultSchedule && { faultSchedule }),
-  };
+  const { seed, durationMs, digest } = result;
+  const request = { ...options.settings, scenario, seed, durationMs };
   const isSameRun = ({ info }: RunFile): boolean => info.scenario === scenario.name && info.digest === digest;
   const repeated =
     confirmed.find(isSameRun) ??
-    withProgress('explain', `repeating seed ${seed}`, () => runScenario(request));
+    withProgress('explain', `repeating seed ${seed}`, () => runSeed(request).file);
   if (!isSameRun(repeated)) return undefined;
   const paths = { scenario: chosen.address, knownFailures: options.knownFailuresPath };
-  const reproduce = reproduceCommand({ ...repeated.info, crashPoint }, defaultSizes(scenario), paths);
+  const reproduce = reproduceCommand(
+    { ...repeated.info, options: { ...repeated.info.options, durationMs } },
+    defaultSizes(scenario),
+    paths,
+  );
   const file = withExplainProgress((explaining) =>
     explained(request, repeated, { ...explaining, reproduce }),
   );
@@ -239,9 +225,8 @@ function explainFailure(
 export interface SwarmOptions extends Pick<SessionLine, 'variant'> {
   readonly plan: Campaign['plan'];
   readonly shard: Shard;
-  readonly crashPoints: CrashPointSelection | undefined;
-  /** With `crashPoints`, the search of each scenario and seed. */
-  readonly searches: readonly CrashPointPlan[];
+  /** See `SessionLine.singleFaults`. */
+  readonly singleFaults?: SessionLine['singleFaults'] | undefined;
   readonly settings: RunSettings;
   readonly knownFailuresPath: string | undefined;
   /** The scenarios that the user chose, by name. The canary's need not be among them. */
@@ -277,9 +262,10 @@ const noticesMax = 10;
 export function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions {
   if (wantsDebugger())
     throw new UsageError('DETCD_INSPECT: a debugger gets one run. Use `detcd replay RUN --inspect`.');
-  const crashPoints = crashPointSelection(flags);
-  if (crashPoints !== undefined && names.length === 0)
-    throw new UsageError('--crash-points needs a scenario, as in `detcd swarm ./app.ts --crash-points`.');
+  if (flags.singleFaults !== undefined && names.length === 0)
+    throw new UsageError(
+      '--single-faults needs a scenario, as in `detcd swarm ./app.ts --single-faults all`.',
+    );
   const chosen = chosenScenarios(names, flags);
   const scenarios = [...chosen.values()].map(({ scenario }) => scenario);
   const { seed: _, bugs, ...sizes } = runChoice(flags, ...scenarios);
@@ -289,7 +275,7 @@ export function swarmOptions(names: readonly string[], flags: SwarmFlags): Swarm
   // Fail now if the file cannot be written, and not after the last run.
   if (flags.coverage !== undefined) writeOutput('--coverage', flags.coverage, '', { flag: 'a' });
   const timeMs = flags.time ?? Infinity;
-  const runsDefault = crashPoints === undefined ? seedsDefault : chosen.size;
+  const runsDefault = flags.singleFaults === undefined ? seedsDefault : 0;
   const runs = flags.seeds ?? (timeMs === Infinity ? runsDefault : Infinity);
   const { shard = onlyShard, stopOnFailure = false, resume = false, from: firstSeed, jobs } = flags;
   // Canary runs inject a known bug to prove that the checkers detect it. With --bug they are redundant, so
@@ -303,12 +289,21 @@ export function swarmOptions(names: readonly string[], flags: SwarmFlags): Swarm
   const hasShortRuns = names.length === 0 && flags.duration === undefined;
   // A short run may end before it can reach a goal.
   const enoughRuns = goalRunsDefault * (hasShortRuns ? fullLengthEvery : 1);
-  // Some goals count events that upstream etcd does not reveal, or need the nemesis.
+  // Some goals count events that upstream etcd does not reveal, or need several faults.
   const {
-    goalRuns = bugs.length > 0 || flags.etcd !== undefined || crashPoints !== undefined ? 0 : enoughRuns,
+    goalRuns = bugs.length > 0 || flags.etcd !== undefined || flags.singleFaults !== undefined
+      ? 0
+      : enoughRuns,
   } = flags;
   const canaryEvery = hasCanary ? canaryInterval : 0;
+  const singleFaults =
+    flags.singleFaults === undefined ? undefined : singleFaultsOf(scenarios, settings, firstSeed);
+  // If there are none because the run without faults fails, one run shows that.
+  const tried = Object.entries(singleFaults ?? {}).map(
+    ([name, count]) => [name, Math.min(Math.max(1, count), flags.singleFaults ?? 0)] as const,
+  );
   const plan = {
+    singleFaults: Object.fromEntries(tried),
     scenarios:
       names.length === 0 ? swarmRound([...chosen.keys()], flags.etcd !== undefined) : [...chosen.keys()],
     firstSeed,
@@ -317,25 +312,16 @@ export function swarmOptions(names: readonly string[], flags: SwarmFlags): Swarm
     canaryEvery,
     hasShortRuns,
   };
-  // The shards divide the runs of each seed's crash points, so each of them needs all seeds.
-  const searches =
-    crashPoints === undefined
-      ? []
-      : Array.from(swarmRuns({ ...plan, shard: onlyShard, canaryEvery: 0 }), ({ scenario: name, seed }) => {
-          const { scenario } = chosen.get(name) as ChosenScenario;
-          return planCrashPoints({ ...settings, scenario, seed }, crashPoints, redactorOf);
-        });
-  const pointRuns = crashPoints && searches.flatMap((search) => search.runs);
+  const runCount = tried.reduce((sum, [, count]) => sum + count, runs);
   return {
-    plan: pointRuns?.filter((_run, at) => at % shard.count === shard.number - 1) ?? plan,
+    plan,
     shard,
-    crashPoints,
-    searches,
+    singleFaults,
     settings,
     knownFailuresPath: flags.knownFailures?.path,
     scenarios: chosen,
     isCatalogue: names.length === 0,
-    jobs: Math.min(jobs, Math.ceil((pointRuns?.length ?? runs) / shard.count)),
+    jobs: Math.min(jobs, Math.ceil(runCount / shard.count)),
     timeMs,
     runLimitMs: flags.runLimit ?? runLimitMsDefault,
     stopOnFailure,
@@ -345,6 +331,21 @@ export function swarmOptions(names: readonly string[], flags: SwarmFlags): Swarm
     file: resultsPath(resultsFileName(shard), flags),
     ownsDirectory: flags.out === undefined && !resume && shard.count === 1,
   };
+}
+
+/** Counts the single faults of each scenario, which takes its run without faults. */
+function singleFaultsOf(scenarios: readonly LoadedScenario[], settings: RunSettings, seed: number) {
+  return Object.fromEntries(
+    scenarios.map((scenario) => {
+      const request = { ...settings, scenario, seed: String(seed) };
+      const count = countSingleFaults(request);
+      if (count === 0 && baselineOf(request)?.passed !== false)
+        throw new UsageError(
+          `--single-faults: ${scenario.name} has none. They need a program of yours that does I/O, and faults in \`nemesis\`. For etcd, use failpoints.`,
+        );
+      return [scenario.name, count];
+    }),
+  );
 }
 
 /** Returns the catalogue's scenarios that run on upstream etcd, and counts the others on stderr. */
@@ -480,15 +481,13 @@ async function runSession(
 }
 
 function sessionLine(options: SwarmOptions): SessionLine {
-  const { settings, knownFailuresPath, scenarios, goalRuns, jobs, plan, timeMs, crashPoints, searches } =
-    options;
+  const { settings, knownFailuresPath, scenarios, goalRuns, jobs, plan, timeMs, singleFaults } = options;
   const sources = [...scenarios].flatMap(([name, { scenario, address }]) =>
     isBuiltIn(scenario) ? [] : [[name, { path: address }] as const],
   );
-  const fingerprints = [...scenarios].map(([name, { scenario }]) => {
-    const surveyedCode = searches.find(({ survey }) => survey.scenario === name)?.runs[0].surveyedCode;
-    return [name, { ...scenario.origin.code.fingerprint, ...surveyedCode }] as const;
-  });
+  const fingerprints = [...scenarios].map(
+    ([name, { scenario }]) => [name, scenario.origin.code.fingerprint] as const,
+  );
   return {
     kind: 'detcd swarm',
     scenarios: [...scenarios.keys()],
@@ -504,7 +503,7 @@ function sessionLine(options: SwarmOptions): SessionLine {
     goalRuns,
     jobs,
     shard: options.shard,
-    ...(crashPoints && { crashPoints, surveys: searches.map(({ survey }) => survey) }),
+    ...(singleFaults && { singleFaults }),
     ...(options.variant && { variant: options.variant }),
     ...(options.isCatalogue && { isCatalogue: true }),
     ...(timeMs !== Infinity ? { isTimed: true } : { runs: countRemainingRuns(plan, []) }),
@@ -524,15 +523,7 @@ function earlierResults({ file, resume, scenarios }: SwarmOptions, session: Sess
     );
   }
   const last = found.sessions.at(-1) as SessionLine;
-  for (const field of [
-    'members',
-    'clients',
-    'durationMs',
-    'bugs',
-    'etcd',
-    'knownFailures',
-    'crashPoints',
-  ] as const) {
+  for (const field of ['members', 'clients', 'durationMs', 'bugs', 'etcd', 'knownFailures'] as const) {
     const [was, is] = [JSON.stringify(last[field]), JSON.stringify(session[field])];
     if (was !== is) {
       throw new UsageError(

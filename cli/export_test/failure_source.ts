@@ -56,7 +56,7 @@ export function findFailure(
 /** Returns undefined if `seed` is given and is not stored, so that the seed itself runs. */
 function findStored(
   address: string,
-  seed: number | undefined,
+  seed: RunFlags['seed'],
   onRun: ShrinkOptions['onRun'],
 ): FailureSource | undefined {
   const { fullName, options } = selectTest(address, testsIn(address));

@@ -52,7 +52,7 @@ const searchFields = [
   'timeoutMs',
   'goals',
   'finds',
-  'crashPoints',
+  'singleFaults',
   'file',
 ];
 
@@ -103,7 +103,7 @@ export function withOnlyTest(
   const all = fieldsIn(call, source, `${indent}  `);
   const inherited = all.filter(({ key }) => !replaced.includes(key));
   // An option that comes from a spread cannot be left out.
-  const unset = ['finds', 'crashPoints', 'timeMs', 'file'].filter(
+  const unset = ['finds', 'singleFaults', 'timeMs', 'file'].filter(
     (option) => options[option] !== undefined && !all.some(({ key }) => key === option),
   );
   const unique = inherited.filter(

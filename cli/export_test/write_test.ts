@@ -6,6 +6,7 @@
  *     exact      names the machines, and injects each fault once
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { baseSeedOf } from '../../sim/base/seed.ts';
 import { createRequire } from 'node:module';
 import { basename, dirname, extname, join, relative, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -84,7 +85,7 @@ export async function exportTest(name: string | undefined, flags: ExportTestFlag
   );
   const recurs = failing !== undefined;
   const [general, ...others] = draftsFor(failure);
-  const first = Number(stored.seed);
+  const first = Number(baseSeedOf(stored.seed));
   const write = async ({ script }: Draft, from: number): Promise<void> =>
     writeFileSync(path, await formatted(path, sourceOf(failure, path, script, from, hasGoals)));
   if (!createExclusively(path, ''))

@@ -1,5 +1,6 @@
 /** The flags that several commands share, and parsers for their values. A parser throws UsageError. */
 import { mkdirSync, writeFileSync } from 'node:fs';
+import { singleFaultOf } from '../../sim/base/seed.ts';
 import { basename, dirname, join, resolve } from 'node:path';
 import { Option } from 'commander';
 import { type BugId, bugIds, isBugId } from '../../core/bugs.ts';
@@ -79,6 +80,10 @@ export function parseMoment(text: string): RunMoment | 'end' {
   return atNs === 'end' ? atNs : { atNs };
 }
 
+function parseSeed(text: string): number | string {
+  return singleFaultOf(text) > 0 ? text : integer(0)(text);
+}
+
 /** The most seeds that one command runs. */
 const seedsMax = 1e12;
 
@@ -98,7 +103,7 @@ const sharedFlags = {
   out: { value: 'PATH', meaning: 'where to write the output', parse: String },
   'run-limit': { value: 'T', meaning: 'abort a run after this much wall time', parse: parseDurationMs },
   scenario: { value: 'SCENARIO', meaning: 'the scenario of the run', parse: String },
-  seed: { value: 'N', meaning: 'the same seed gives the same run, byte for byte', parse: integer(0) },
+  seed: { value: 'N', meaning: 'the same seed gives the same run, byte for byte', parse: parseSeed },
   seeds: { value: 'N', meaning: 'the number of seeds to run', parse: integer(1, seedsMax) },
   time: { value: 'T', meaning: 'the wall time limit, such as 30s or 10m', parse: parseDurationMs },
 };
@@ -122,7 +127,7 @@ export function etcdBugNamed(name: string): BugId {
 export interface RunFlags extends JsonFlags {
   /** The words after `--`, in a command that calls `takesGoArgs()`. */
   readonly goArgs?: readonly string[];
-  readonly seed?: number;
+  readonly seed?: number | string;
   readonly members?: number;
   readonly clients?: number;
   /** In milliseconds. */

@@ -128,7 +128,7 @@ function warnOfIgnoredOption(name: string): void {
 
 /** Returns an option of a test that changes its runs or its verdict, and is not part of its scenario. */
 function specialOptionOf({ options, scenario }: DeclaredTest): string | undefined {
-  return [...Object.keys(overridesSchema.shape), 'crashPoints', 'finds'].find(
+  return [...Object.keys(overridesSchema.shape), 'finds'].find(
     // The loader adds a test's known failures to its scenario.
     (key) =>
       key !== 'knownFailures' &&

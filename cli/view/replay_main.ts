@@ -27,7 +27,7 @@ import { readRun } from '../shared/saved_run.ts';
 import { sourcesOf } from './sources.ts';
 import { isUsageError, UsageError } from '../../sim/base/usage_error.ts';
 import { recordScenario } from '../../sim/files/run_records.ts';
-import { type CrashPointLabel, planCrashPoints } from '../../sim/search/crash_points.ts';
+import { runSeed } from '../../sim/search/seed_run.ts';
 import type { ListedRun, SubjectTally } from '../../sim/trace/results.ts';
 
 /** The message to this process. */
@@ -80,7 +80,7 @@ function replay({ path, flags, scratch, request }: ReplayJob): unknown {
 }
 
 function repeat({ address, run, tolerated, directory }: RepeatJob): null {
-  const { seed, digest, crashPoint, command } = run;
+  const { seed, digest, command } = run;
   const { members, clients, durationMs, bugs, etcd } = run.options;
   const scenario = loader.load(address);
   prepareRuns([scenario], etcd);
@@ -94,8 +94,7 @@ function repeat({ address, run, tolerated, directory }: RepeatJob): null {
     ...(etcd !== undefined && { etcd }),
     ...(tolerated && { knownFailures: tolerated }),
   };
-  const request = crashPoint === undefined ? seeded : atCrashPoint(seeded, crashPoint);
-  const file = runScenario(request);
+  const { request, file } = runSeed(seeded);
   if (file.info.digest !== digest || file.info.verdict.passed !== run.passed)
     throw new UsageError(
       `Seed ${seed} of ${address} no longer gives the run in these results, which had the digest ${digest}. The code or its environment has changed, so run the seeds again.`,
@@ -103,21 +102,6 @@ function repeat({ address, run, tolerated, directory }: RepeatJob): null {
   writeTrace(directory, detailed(request, file, { reproduce: command }));
   recordScenario(directory, address);
   return null;
-}
-
-function atCrashPoint(
-  request: LoadedRequest,
-  { point, fault, machines, downMs }: CrashPointLabel,
-): LoadedRequest {
-  const selection = {
-    pointsMax: Infinity,
-    ...(fault && { point, faults: [fault] }),
-    ...(machines && { machines }),
-    ...(downMs !== undefined && { downMs }),
-  };
-  const { runs } = planCrashPoints(request, selection, redactorOf);
-  const { faultSchedule } = runs.find(({ crashPoint }) => crashPoint.point === point) ?? runs[0];
-  return { ...request, faultSchedule };
 }
 
 function readSources(run: LoadedRequest, recorded: RunInfo): RunSources {

@@ -24,16 +24,14 @@ const diskFaults: readonly FaultFamily[] = ['crash', 'kill', 'slowDisk'];
 const commonStrategies = ['outage', 'degrade', 'depose-after-response'];
 /** The attacks on the rules of each stage's guide. With all strategies, each would get too few turns. */
 const stageStrategies: Readonly<Record<StageName, readonly string[]>> = {
-  elections: ['fail-elections', 'duplicate-votes'],
-  replication: ['hold-responses', 'reverse-appends', 'deafen-leader'],
+  elections: ['duplicate-votes'],
+  replication: ['hold-responses', 'deafen-leader'],
   persistence: ['crash-voter', 'crash-replica', 'missing-sync', 'first-boot'],
   clients: ['late-request', 'late-response', 'confirm-deposed', 'pause-leader'],
   snapshots: [
     'delay-catch-up',
     'promote-laggard',
     'late-response',
-    'flap',
-    'untried-site',
     'snapshot-over-match',
     'snapshot-over-conflict',
   ],

@@ -13,15 +13,11 @@ export { SimTestError } from '../testing/running_test.ts';
 export type { SimTestOptions } from '../testing/options.ts';
 import { checkInput, UsageError, wholeNumber } from '../base/input.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
-import { asRecorded, withVacuityCheck, verdictOf } from '../run/verdict/verdict.ts';
+import { asRecorded, withVacuityCheck } from '../run/verdict/verdict.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { Machines, Scenario } from '../run/scenario/scenario.ts';
-import {
-  type CrashPointOptions,
-  crashPointOptionsSchema,
-  firstTriggeredFault,
-  planCrashPoints,
-} from '../search/crash_points.ts';
+import { expectedSeed, seedPattern } from '../base/seed.ts';
+import { runSeed } from '../search/seed_run.ts';
 import { shrink as shrinkRequest } from '../search/shrink.ts';
 import { describeShrunkRun } from '../search/shrunk_steps.ts';
 import { withGateway } from '../services/etcd/gateway/gateway.ts';
@@ -31,14 +27,11 @@ import type { KnownFailureCount } from '../trace/known_failure.ts';
 import type { Listener, LoggedError, RunSummary, RunWarning } from '../trace/run_info.ts';
 import type { Obstacle } from '../trace/obstacle.ts';
 import type { CheckResult, Violation } from '../trace/violation.ts';
-import { summarizeRun } from '../pool/swarm_runs.ts';
-import { plannedSchedule, tally } from '../search/swarm.ts';
 import { explainModuleState } from '../pool/confirm.ts';
-import { describeFailingPoints, missingCrashPoints, summarizeSearch } from '../report/crash_point_report.ts';
 import type { DefaultMachines } from '../load/scenario_schema.ts';
 import { redactedDifference, redactedInfo, redactorOf } from '../report/redaction.ts';
 import { readRunFile, writeRunFiles, type WrittenFiles } from '../files/run_files.ts';
-import { describeNames, differentCode, FingerprintUnion } from '../trace/fingerprint.ts';
+import { describeNames } from '../trace/fingerprint.ts';
 import { changesBetween, isOfBuiltIn, recordedRequest } from '../load/recorded_run.ts';
 import { overridesSchema, type RunOverrides } from '../load/run_overrides.ts';
 import { type SimTest, simTestOf } from '../testing/sim_test.ts';
@@ -65,7 +58,6 @@ export type { SetupStep } from '../services/postgres/setup.ts';
 export type { RedisOptions } from '../services/redis/config.ts';
 export type { RedisReply, RedisState } from '../services/redis/queries.ts';
 export { redis } from '../services/redis/service.ts';
-export type { CrashPointOptions } from '../search/crash_points.ts';
 export * from './browser.ts';
 export type { SimTest } from '../testing/sim_test.ts';
 // With `declaration` set, TypeScript must name the type of an exported scenario. It finds the names only in
@@ -95,8 +87,11 @@ export type ScenarioInput<Of extends Machines = Machines, Primary extends string
 
 /** Options of `run`. */
 export interface RunOptions extends RunOverrides {
-  /** A whole number (default 1). The same seed gives the same run. */
-  readonly seed?: number;
+  /**
+   * A whole number (default 1), or a seed with one of its single faults, such as `'1f7'`. The same seed gives
+   * the same run.
+   */
+  readonly seed?: number | `${number}f${number}`;
 }
 
 /** Options of `shrink`. */
@@ -109,7 +104,11 @@ export interface ShrinkOptions {
 
 const loader = new ScenarioLoader({ builtIn: builtInScenarios, extendService: withUpstream });
 
-const runOptionsSchema = overridesSchema.extend({ seed: wholeNumber(0).optional() });
+const isSingleFault = (seed: unknown): boolean =>
+  typeof seed === 'string' && seedPattern.test(seed) && seed.includes('f');
+const runOptionsSchema = overridesSchema.extend({
+  seed: z.union([wholeNumber(0), z.custom<string>(isSingleFault)], expectedSeed).optional(),
+});
 const shrinkOptionsSchema = z
   .strictObject({ attempts: wholeNumber(0).or(z.literal(Infinity)), scenario: z.unknown() })
   .partial();
@@ -198,8 +197,10 @@ export function run<Of extends Machines = DefaultMachines, Primary extends strin
   options: RunOptions = {},
 ): Run {
   const { seed = 1, ...overrides } = checkInput(runOptionsSchema, options, 'run() options');
-  const request = { scenario: load(scenario, callerOf(run).file), ...overrides, seed: String(seed) };
-  const file = withLeakWarnings(request, runScenario(withOutput(request)));
+  const seeded = { scenario: load(scenario, callerOf(run).file), ...overrides, seed: String(seed) };
+  const { request: printing, file: finished } = runSeed(withOutput(seeded));
+  const request = { ...printing, console: undefined };
+  const file = withLeakWarnings(request, finished);
   return resultOf(withVacuityCheck(explainModuleState(request, file)), request, {});
 }
 
@@ -245,86 +246,6 @@ export function shrink(failed: Run | string, options: ShrinkOptions = {}): Shrun
     exhausted,
   };
   return resultOf(file, request, more, () => explainedShrunk(request, shrunk));
-}
-
-/** The crash points that failed for the same reason. */
-export interface CrashPointFailure {
-  /** The first of the runs. It can be saved, replayed and shrunk like a result of `run`. */
-  readonly run: Run;
-  /** The fault of each run, with its boundary in `trigger`. Empty if the run without faults failed. */
-  readonly faults: readonly ScheduledFault[];
-  /** Describes the faults. Those of one kind at one place in the program share a line. */
-  readonly lines: readonly string[];
-}
-
-/** The result of `tryCrashPoints`. */
-export interface CrashPointResult {
-  /** Whether every run passed. It is also false, without failures, if the search is inconclusive. */
-  readonly passed: boolean;
-  /** The number of I/O boundaries that the selected machines pass in the fault phase without faults. */
-  readonly points: number;
-  /** The number of runs with a fault. */
-  readonly runs: number;
-  /** One line, such as `all 42 crash points of app tried with kill, crash, tear: 103 runs`. */
-  readonly summary: string;
-  /** The runs that did not pass, grouped by their first violation. */
-  readonly failures: readonly CrashPointFailure[];
-  /** The reasons why runs without any failure are inconclusive, such as a check that read only empty data. */
-  readonly inconclusive: readonly string[];
-}
-
-/**
- * Runs a scenario without faults, and then once for each of its I/O boundaries and each kind of fault, with
- * that fault alone. It does not use the scenario's nemesis. Throws UsageError if the scenario or an option is
- * invalid, if there are more than `pointsMax` boundaries, or if the run is not deterministic.
- *
- * @example
- * import { node, tryCrashPoints } from 'detcd';
- *
- * const result = tryCrashPoints({ machines: { app: node('./app.ts') }, durationMs: 1000 });
- * console.log(result.summary);
- */
-export function tryCrashPoints<
-  Of extends Machines = DefaultMachines,
-  Primary extends string = string,
-  Input = unknown,
->(
-  scenario: ScenarioInput<Of, Primary, Input>,
-  options: RunOptions & CrashPointOptions = {},
-): CrashPointResult {
-  checkInput(runOptionsSchema.extend(crashPointOptionsSchema.shape), options, 'tryCrashPoints() options');
-  const overrides = Object.fromEntries(
-    Object.entries(options).filter(([key]) => key in overridesSchema.shape),
-  );
-  const loaded = load(scenario, callerOf(tryCrashPoints).file);
-  const request = { scenario: loaded, ...overrides, seed: String(options.seed ?? 1) };
-  const runWith = (faultSchedule: readonly ScheduledFault[] = []) =>
-    runScenario({ ...request, faultSchedule });
-  const { survey, runs } = planCrashPoints(request, options, redactorOf);
-  const results = runs.map((each) => summarizeRun(each, loaded, runWith(each.faultSchedule)));
-  const { conflicts } = new FingerprintUnion([
-    runs[0].surveyedCode,
-    ...results.map((each) => each.fingerprint),
-  ]);
-  const gaps = missingCrashPoints([survey]);
-  if (conflicts.length > 0) gaps.push({ outcome: 'inconclusive', ...differentCode(conflicts) });
-  const { outcome, reasons } = verdictOf(results, 'test', gaps);
-  return {
-    passed: outcome === 'passed',
-    points: survey.points,
-    runs: runs.length - 1,
-    summary: summarizeSearch([survey], results),
-    failures: tally(results).groups.map((group) => {
-      const schedules = group.runs.map((result) => plannedSchedule(runs, result));
-      const file = runWith(schedules[0]);
-      return {
-        run: resultOf(file, request, {}),
-        faults: redactorOf(loaded, file)(schedules.flatMap((each) => firstTriggeredFault(each) ?? [])),
-        lines: describeFailingPoints(group.runs, Infinity),
-      };
-    }),
-    inconclusive: outcome === 'failed' ? [] : reasons.map(({ message }) => message),
-  };
 }
 
 const { test: jestTest, expect: jestExpect } = globalThis as {

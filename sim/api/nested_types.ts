@@ -83,7 +83,6 @@ export type { ProcessExit, Shutdown } from '../run/world/world.ts';
 export type { GoMachine, PerMachine } from '../runtimes/go/go.ts';
 export type { NodeTestOptions } from '../services/tests/node_suite.ts';
 export type { OperationSignal } from '../runtimes/node/async_client.ts';
-export type { CrashPointFault } from '../search/crash_points.ts';
 export type {
   V2Action,
   V2Kind,

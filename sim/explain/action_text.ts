@@ -65,7 +65,9 @@ function describeFileChange(change: FileChange): StructuredMessage {
     case 'failedSync':
       return msg('explain/sync-failed', 'the sync of {file} fails: {error}', { file, error: change.error });
     case 'diskFault':
-      return msg('explain/disk-fault', '{fault} in {file}', { fault: change.fault, file });
+      return change.path === ''
+        ? msg('explain/whole-disk-fault', 'disk: {fault}', { fault: change.fault })
+        : msg('explain/disk-fault', '{fault} in {file}', { fault: change.fault, file });
   }
 }
 

@@ -25,8 +25,12 @@ const kindsOf: Readonly<Partial<Record<Family, readonly string[]>>> = {
   clock: ['clockDrift', 'clockFreeze', 'clockStep'],
 };
 
+const isError = (setting: string): boolean =>
+  ['writeErrorPer10k', 'syncError', 'readError'].includes(setting);
+
 /** Returns the family of a fault that is not a repair. */
 export function familyOf(fault: FaultAction): string {
+  if (fault.kind === 'diskFaults' && Object.keys(fault.faults).some(isError)) return 'diskError';
   if (fault.kind === 'diskFaults' && 'fullAtBytes' in fault.faults) return 'fullDisk';
   if (fault.kind === 'diskFaults' && 'openFilesMax' in fault.faults) return 'openFiles';
   if (fault.kind === 'diskFaults' && Object.keys(fault.faults).join() === 'readDelayNs') return 'slowDisk';

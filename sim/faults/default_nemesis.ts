@@ -22,7 +22,7 @@ import {
   atMessagesOrBoot,
 } from './trigger_picker.ts';
 import { cutAppendStrategy } from './cut_append.ts';
-import { type DisruptionRules, Disruptor, isApplication, untriedSite } from './disruptor.ts';
+import { type DisruptionRules, Disruptor, isApplication, quietStartMs } from './disruptor.ts';
 import { duringLongOutage, longOutage, LongOutages } from './long_outage.ts';
 import { type Nemesis, type RandomFault, usualDisk } from './nemesis.ts';
 import { requestStrategies } from './request_faults.ts';
@@ -43,6 +43,7 @@ export const faultFamilies = [
   'dns',
   'slowDisk',
   'fullDisk',
+  'diskError',
   'openFiles',
   'clock',
   'service',
@@ -56,15 +57,16 @@ export const faultFamilies = [
  * - `stop`: SIGTERM, and SIGKILL if the process outlives its grace period.
  * - `preemption`: stalls of single goroutines in Go programs.
  * - `partition`: isolation, splits and one-way partitions.
- * - `network`: loss, duplication, reordering and delay.
+ * - `network`: loss, duplication, reordering, delay, and links that hold their messages for a while.
  * - `connection`: a reset, a close or a stall of one TCP connection, or a NAT that forgets it for good.
  * - `segmentation`: TCP reads that are split at any byte, or that join several writes.
  * - `dns`: lookups that are slow, fail or return a stale address.
- * - `slowDisk`: slow fsync and slow reads.
+ * - `slowDisk`: slow fsync, slow reads, and a disk that hangs.
  * - `fullDisk`: ENOSPC and short writes.
+ * - `diskError`: EIO from writes or reads, for a while.
  * - `openFiles`: EMFILE for a process that opens more files and sockets at once than it has needed so far.
  * - `clock`: drift of up to 5 % and steps of up to 10 s.
- * - `service`: the services' own fault types that define a `draw` function.
+ * - `service`: the services' own faults and routine operations, such as etcd's compaction.
  *
  * @useDeclaredType
  */
@@ -73,8 +75,9 @@ export type FaultFamily = (typeof faultFamilies)[number];
 /** Options of the default nemesis. */
 export interface NemesisOptions {
   /**
-   * The fault families to inject, or `[]` for none. The default is all of them, except that `fullDisk` then
-   * skips the replicas of services that have leader and follower roles, such as etcd.
+   * The fault families to inject, or `[]` for none. The default is all of them, except that `fullDisk` and
+   * `diskError` then skip the replicas of services that have leader and follower roles, such as etcd.
+   * `diskError` skips Postgres and Redis too.
    */
   readonly faults?: readonly FaultFamily[];
   /**
@@ -132,45 +135,36 @@ export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis)
   return (nemesis) => playStrategies(nemesis.asDrawn(), options);
 }
 
-/** The length of the fault phase if a scenario has no `durationMs`. */
-export const defaultDurationMs = 20_000;
-/** Its length in a dense seed. */
-const denseDurationMs = 8000;
-
-/** The script of the default nemesis. `durationMs` is the run's, unless a user's script calls this one. */
-export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, durationMs?: number): Script {
-  const { strategies, pairs } = nemesis.internals;
+/** The script of the default nemesis. `isWholeRun` is false if a user's script calls this one. */
+export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, isWholeRun = false): Script {
+  const { strategies, seedNumber } = nemesis.internals;
   strategies.selection = options;
-  const plan = planOf(pairs.seedNumber);
-  const faults = allowedFaults(nemesis, options);
-  const disruptor = new Disruptor(nemesis, faults, plan);
+  const plan = planOf(seedNumber);
+  const fileFactor = nemesis.internals.isStore() ? 3 : 1;
+  const faults = allowedFaults(nemesis, options).map((each) =>
+    each.testsFiles ? { ...each, weight: fileFactor * (each.weight ?? 1) } : each,
+  );
+  const disruptor = new Disruptor(nemesis, faults);
   const { generic } = targetsOf(nemesis, options);
   // In a user's script, it could outlive the call.
-  const forgetsAtEnd = plan.forgetsAtEnd === true && durationMs !== undefined;
+  const forgetsAtEnd = plan.forgetsAtEnd === true && isWholeRun;
   strategies.add([{ name: 'forget-at-end', isDrawn: forgetsAtEnd, run: () => disruptor.forgetAtEnd() }]);
   // Its other rows stay out of the run's table, because a script may call it again with other options.
   const rows = [
     ...strategies.table,
     ...disruptor.strategies((untilNs) => turns.play(untilNs)),
-    ...roleStrategies(nemesis, generic),
+    ...roleStrategies(nemesis, generic, plan.hasAttacks || options.strategies?.some(isChosen) === true),
     cutAppendStrategy(nemesis, disruptor),
     ...requestStrategies(nemesis, generic),
   ];
   checkStrategyNames(rows, options);
   checkStrategyFamilies(rows, options);
   if (options.faults?.length === 0) return;
-  // A scenario with another duration or with fewer faults may count on the time to finish its work.
-  if (
-    plan.isDense &&
-    durationMs === defaultDurationMs &&
-    Object.keys(options).every((key) => key === 'strategies')
-  )
-    nemesis.shortenFaults(denseDurationMs);
   const outages = new LongOutages(nemesis, disruptor, mayDelayClients(options));
   const hasLongOutage = plan.hasLongOutage && strategies.isSelected(longOutage);
   const deadlineNs = (): number => (hasLongOutage && outages.wouldMatter ? outages.dueNs : Infinity);
   const turns: Turns = new Turns(nemesis, rows, plan, (ms) => disruptor.triggers.sleep(ms), deadlineNs);
-  yield* withDeadline(disruptor.awaitClients(), () => deadlineNs() - nemesis.nowNs);
+  yield* withDeadline(disruptor.triggers.sleep(quietStartMs), () => deadlineNs() - nemesis.nowNs);
   yield* turns.awaitFirstChoice();
   for (;;) {
     yield* turns.play();
@@ -178,12 +172,14 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, durat
   }
 }
 
+const isChosen = (name: string): boolean => !name.startsWith('!');
+
 /** The built-in background strategies. Scenarios that lack them may share options that name them. */
 const backgroundNames = ['first-boot', 'preemption', 'reset-at-write', 'rollout'];
 
 /** Throws UsageError if the options name a strategy that is neither built in nor one of the services'. */
 function checkStrategyNames(table: readonly Strategy[], { strategies = [] }: NemesisOptions): void {
-  const rows = [...table, untriedSite, longOutage, duringLongOutage];
+  const rows = [...table, longOutage, duringLongOutage];
   const known = [...new Set([...rows.map(({ name }) => name), ...attackNames, ...backgroundNames])];
   const unknown = strategies.map((name) => name.replace(/^!/, '')).find((name) => !known.includes(name));
   if (unknown === undefined) return;
@@ -219,7 +215,7 @@ function mayDelayClients({ faults = faultFamilies, machines, exempt }: NemesisOp
 }
 
 /** Returns the faults that the options allow, each with its targets. */
-function allowedFaults(nemesis: Nemesis, options: NemesisOptions): DisruptionRules[] {
+export function allowedFaults(nemesis: Nemesis, options: NemesisOptions): DisruptionRules[] {
   const { faults = faultFamilies } = options;
   const { all, generic, clients } = targetsOf(nemesis, options);
   const allowed = [...disruptions, ...nemesis.randomFaults.map(serviceDisruption)].filter(({ family }) =>
@@ -306,12 +302,17 @@ function resolveNames(
  * Crashes, kills or stops those of `machines` that are running, and returns a function that restarts them.
  * Machines that were already down stay down, so that a program that had finished does not run again.
  */
-function takeDown(nemesis: Nemesis, machines: readonly number[], how: 'crash' | 'kill' | 'stop'): () => void {
+function takeDown(
+  nemesis: Nemesis,
+  machines: readonly number[],
+  how: 'crash' | 'kill' | 'stop',
+  mode?: 'drop' | 'tear',
+): () => void {
   const running = machines
     .map((machine) => [machine, how === 'crash' ? undefined : drawProcess(nemesis, machine)] as const)
     .filter((target) => nemesis.isUp(...target));
   for (const [machine, process] of running)
-    if (how === 'crash') nemesis.crash(machine, nemesis.random.pick(['drop', 'drop', 'tear']));
+    if (how === 'crash') nemesis.crash(machine, mode ?? nemesis.random.pick(['drop', 'drop', 'tear']));
     else nemesis[how](machine, process);
   return () => running.forEach((target) => nemesis.restart(...target));
 }
@@ -376,6 +377,7 @@ function mayLeakDescriptors(nemesis: Nemesis, machine: number): boolean {
 function serviceDisruption(own: RandomFault): Disruption {
   return {
     family: 'service',
+    variant: `${own.group} ${own.kind}`,
     // The scenario's author has asked for these faults by choosing the service.
     weight: 4,
     appliesTo: (nemesis, machine) => nemesis.lane(machine).group === own.group,
@@ -389,6 +391,11 @@ function serviceDisruption(own: RandomFault): Disruption {
 function usesDisk(nemesis: Nemesis, machine: number): boolean {
   const { usedSpaceBytes, hasOpenedFiles } = nemesis.disk(machine);
   return usedSpaceBytes > 0 || hasOpenedFiles;
+}
+
+/** A replicated service stops at a disk error by design, so it gets one only on request. */
+function mayFailDisk(nemesis: Nemesis, machine: number, { faults }: NemesisOptions): boolean {
+  return usesDisk(nemesis, machine) && (faults !== undefined || isApplication(nemesis, machine));
 }
 
 const usesTcp = (nemesis: Nemesis): boolean => nemesis.usesTcp;
@@ -437,14 +444,33 @@ const badLinks: readonly Partial<LinkParameters>[] = [
   { delayMinNs: 100 * nsPerMs, delayMeanNs: 700 * nsPerMs },
 ];
 
+const diskErrors: readonly DiskFaultSettings[] = [
+  { writeErrorPer10k: 10_000 },
+  { writeErrorPer10k: 10_000 },
+  { writeErrorPer10k: 3000 },
+  { readError: true },
+];
+
 const disruptions: readonly Disruption[] = [
   {
     family: 'crash',
     affinity: atDurability,
     endsProcess: true,
-    weight: 4,
+    weight: 3,
     losesUnsynced: true,
-    start: (nemesis, victim) => takeDown(nemesis, [victim], 'crash'),
+    testsFiles: true,
+    start: (nemesis, victim) => takeDown(nemesis, [victim], 'crash', 'drop'),
+  },
+  {
+    family: 'crash',
+    variant: 'tear',
+    // Only here is a write certain to be unsynced.
+    affinity: atFiles,
+    endsProcess: true,
+    weight: 2,
+    testsFiles: true,
+    appliesTo: usesDisk,
+    start: (nemesis, victim) => takeDown(nemesis, [victim], 'crash', 'tear'),
   },
   {
     family: 'crash',
@@ -457,7 +483,26 @@ const disruptions: readonly Disruption[] = [
     affinity: atEffects,
     endsProcess: true,
     weight: 3,
+    testsFiles: true,
     start: (nemesis, victim) => takeDown(nemesis, [victim], 'kill'),
+  },
+  {
+    family: 'kill',
+    variant: 'dependency',
+    affinity: { send: 1, other: 0 },
+    endsProcess: true,
+    needsTime: true,
+    weight: 2,
+    // The victim stays up, and loses all machines of a service that it calls.
+    start(nemesis, victim, targets, peer) {
+      const others = targets.filter((each) => !groupAmong(nemesis, victim, targets).includes(each));
+      const called = others.find((each) => each === peer) ?? nemesis.random.pick(others);
+      return takeDown(nemesis, groupAmong(nemesis, called, others), 'kill');
+    },
+    appliesTo(nemesis, _, options) {
+      const groups = targetsOf(nemesis, options).generic.map((each) => nemesis.lane(each).group);
+      return nemesis.usesTcp && new Set(groups).size > 1;
+    },
   },
   {
     family: 'stop',
@@ -523,6 +568,19 @@ const disruptions: readonly Disruption[] = [
       };
       change(nemesis.random.pick(badLinks));
       return () => change({});
+    },
+  },
+  {
+    family: 'network',
+    variant: 'hold',
+    affinity: atMessages,
+    needsTime: true,
+    appliesTo: hasLinks,
+    start(nemesis, victim, _, peer) {
+      const others = peer === undefined ? neighbours(nemesis, victim) : [peer];
+      const [from, to] = nemesis.random.chance(1, 2) ? [[victim], others] : [others, [victim]];
+      nemesis.hold(from, to);
+      return () => nemesis.release(from, to);
     },
   },
   {
@@ -602,6 +660,7 @@ const disruptions: readonly Disruption[] = [
   {
     family: 'slowDisk',
     weight: 2,
+    testsFiles: true,
     appliesTo: usesDisk,
     start(nemesis, victim) {
       nemesis.slowDisk(victim, { syncMinMs: 50, syncMeanMs: 200 });
@@ -613,10 +672,38 @@ const disruptions: readonly Disruption[] = [
     },
   },
   {
+    family: 'slowDisk',
+    variant: 'hang',
+    affinity: atFiles,
+    weight: 2,
+    needsTime: true,
+    testsFiles: true,
+    appliesTo: (nemesis, machine) => usesDisk(nemesis, machine) && !nemesis.disk(machine).hasInstantSyncs,
+    start(nemesis, victim) {
+      const isStalled = nemesis.stallDisk(victim);
+      return () => isStalled && nemesis.releaseDisk(victim);
+    },
+  },
+  {
+    family: 'diskError',
+    affinity: atFiles,
+    weight: 2,
+    testsFiles: true,
+    // The fault would test the server. Valkey, for one, then starts without its configuration.
+    appliesTo: (nemesis, machine, options) =>
+      mayFailDisk(nemesis, machine, options) &&
+      (options.faults !== undefined || !nemesis.internals.servers().includes(machine)),
+    start(nemesis, victim) {
+      const settings = { ...nemesis.disk(victim).faults, ...nemesis.random.pick(diskErrors) };
+      const isSet = nemesis.diskFaults(victim, settings);
+      return () => isSet && nemesis.diskFaults(victim, {});
+    },
+  },
+  {
     family: 'fullDisk',
     affinity: atFiles,
-    appliesTo: (nemesis, machine, { faults }) =>
-      usesDisk(nemesis, machine) && (faults !== undefined || isApplication(nemesis, machine)),
+    testsFiles: true,
+    appliesTo: mayFailDisk,
     start(nemesis, victim) {
       const { usedSpaceBytes, hasOpenedFiles } = nemesis.disk(victim);
       // With a few blocks to spare, the disk fills up in the middle of a large write.

@@ -10,25 +10,23 @@
  * A condition degrades the environment for as long as it lasts. An interruption does its harm at the moment
  * at which it lands, so it is often triggered by an I/O boundary (trigger_picker.ts).
  *
- * While a strategy waits to begin, a pair of site and fault that is dealt to this seed is tried as soon as
- * its site comes up (pair_coverage.ts).
+ * A mix of faults can hide a bug that needs many tries of one. So some seeds play only a storm: faults of
+ * one sort, again and again on one machine.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { Boundary } from '../world/boundaries.ts';
 import type { RandomStream } from '../world/random.ts';
 import type { Script } from '../world/script.ts';
-import { type Affinity, attractionOf, staleMs, TriggerPicker, pickWeighted } from './trigger_picker.ts';
+import { type Affinity, staleMs, TriggerPicker, pickWeighted } from './trigger_picker.ts';
 import type { Nemesis } from './nemesis.ts';
 import { drawOrdinaryOutageMs, ordinaryOutageMsMax } from './outage_length.ts';
-import type { SeedPlan } from './seed_plan.ts';
 import { shuffleWeighted, type TurnStrategy } from './strategy.ts';
-import type { Pair } from './pair_coverage.ts';
 
 /** A fault that the default nemesis can start and later heal. */
 export interface DisruptionRules {
-  /** The fault family. It also names the fault in a pair, unless it has a `variant`. */
+  /** The fault family. It also names the fault, unless it has a `variant`. */
   readonly family: string;
-  /** Set if its effect differs so much from the others of its family that each site should meet it too. */
+  /** Set if its effect differs so much from the others of its family that it is a single fault too. */
   readonly variant?: string;
   /** The boundaries that can trigger an interruption. A fault without this field is a condition. */
   readonly affinity?: Affinity;
@@ -44,6 +42,8 @@ export interface DisruptionRules {
   readonly endsProcess?: true;
   /** Set if it drops the victim's unsynced writes, and so can expose a missing fsync. */
   readonly losesUnsynced?: true;
+  /** Set if it tests how a program uses its files. A store gets it more often. */
+  readonly testsFiles?: true;
   /** How often it is picked, relative to the other interruptions or conditions (default 1). */
   readonly weight?: number;
   /** Returns the machines that it can target now. */
@@ -78,16 +78,14 @@ interface Style {
  * Brief outages allow many attempts in a run, and end before peers and clients have moved on. Long ones let
  * timeouts fire and leases expire.
  */
-const briefStyle: Style = {
-  triggeredPercent: 95,
-  repeatPercent: 40,
-  gapMs: 600,
-  downMs: [10, 10, 50, 300],
-  stallMs: [100, 1000, 2500],
-};
-const denseStyle: Style = { ...briefStyle, gapMs: 200, stallMs: [100, 300, 1500] };
 const styles: readonly Style[] = [
-  briefStyle,
+  {
+    triggeredPercent: 95,
+    repeatPercent: 40,
+    gapMs: 400,
+    downMs: [10, 10, 50, 300],
+    stallMs: [100, 1000, 2500],
+  },
   {
     triggeredPercent: 80,
     repeatPercent: 50,
@@ -104,38 +102,28 @@ const styles: readonly Style[] = [
   },
 ];
 
+/** Whatever its style, a seed has some outages of any length. */
+const allScalesMs = [1, 10, 100, 1000, ordinaryOutageMsMax];
+
 /**
  * One fault can hide another one's bug, so some seeds narrow their choice. A restart wipes out what has gone
  * wrong in memory, and a power loss damages a file before a kill gets its chance.
  */
 type Focus = 'mixed' | 'no restarts' | 'one interruption';
 
-const quietStartMs = 500;
+/** The time for the workload, which often connects before its first operation and expects that to succeed. */
+export const quietStartMs = 500;
 const recoveryMs = 2000;
-/** The shortest wait for a due pair after a fault, because the recovery has sites of its own. */
-const recoveryGapMs = 300;
-/** The most dealt pairs that a run goes for, so that a program with many sites gets random faults too. */
-const dealtPairsMax = 16;
-/** The most that it tries in a row, so that the other strategies get turns before the run is over. */
-const pairsInRowMax = 5;
 
-const nameOf = ({ family, variant = family }: DisruptionRules): string => variant;
-
-/** Whether the fault's repair heals all links and connections. */
-const healsNetwork = ({ family, isInstant }: DisruptionRules): boolean =>
-  family === 'partition' || (family === 'connection' && !isInstant);
+/** Returns the name that tells a fault from those with another effect. */
+export const nameOf = ({ family, variant = family }: DisruptionRules): string => variant;
 
 /** The arguments of `DisruptionRules.start`. */
 interface Target {
   readonly victim: number;
   readonly targets: readonly number[];
   readonly peer?: number | undefined;
-  /** The pair that counts as tried if the fault is injected. */
-  readonly pair?: Pair | undefined;
 }
-
-/** The strategy that tries this seed's pairs of site and fault. */
-export const untriedSite = { name: 'untried-site' };
 
 /** Starts and heals the default nemesis' faults in one run. */
 export class Disruptor {
@@ -147,30 +135,27 @@ export class Disruptor {
   private readonly enabledPercent: number;
   private readonly style: Style;
   private readonly focus: Focus;
-  private dealtPairsLeft: number;
+  private readonly sameVictimPercent: number;
+  private lastVictim = 0;
 
-  constructor(nemesis: Nemesis, faults: readonly DisruptionRules[], { isDense }: SeedPlan) {
+  constructor(nemesis: Nemesis, faults: readonly DisruptionRules[]) {
     this.nemesis = nemesis;
     this.random = nemesis.random;
-    this.triggers = new TriggerPicker(nemesis, (machine, kind) => [
-      ...new Set(faults.filter((each) => this.canLand(each, machine, kind)).map(nameOf)),
-    ]);
+    this.triggers = new TriggerPicker(nemesis);
     this.shuffled = shuffleWeighted(this.random, faults);
     this.enabledPercent = this.random.between(10, 100);
-    this.style = isDense ? denseStyle : this.random.pick(styles);
+    this.style = this.random.pick(styles);
     this.focus = this.random.pick(['mixed', 'mixed', 'no restarts', 'one interruption']);
-    this.dealtPairsLeft = nemesis.internals.strategies.isSelected(untriedSite) ? dealtPairsMax : 0;
+    this.sameVictimPercent = this.random.pick([0, 50, 95]);
   }
 
   /** Returns its rows of the table. `playTurns` gives turns to the other strategies. */
   strategies(playTurns: (untilNs: number) => Script): TurnStrategy[] {
     const hasPrematureOutput = (rules: DisruptionRules): boolean =>
       this.triggers.hasPrematureOutput(rules.targets());
-    const brief = (): DisruptionRules[] => this.enabled().interruptions.filter((each) => !each.needsTime);
     const powerLosses = (): DisruptionRules[] =>
       this.possible().filter((each) => each.losesUnsynced && hasPrematureOutput(each));
-    const breaks = (): DisruptionRules[] =>
-      this.possible().filter((each) => each.isInstant && !each.isPermanent);
+    const isStore = this.nemesis.internals.isStore();
     return [
       this.row(
         'outage',
@@ -184,9 +169,11 @@ export class Disruptor {
         () => this.enabled().conditions,
         (rules) => this.degrade(rules, playTurns),
       ),
-      this.row('flap', 5, brief, (rules) => this.flap(rules)),
       this.row('missing-sync', 8, powerLosses, (rules) => this.exposeMissingSync(rules)),
-      { ...this.row('connection-storm', 3, breaks, () => this.storm(breaks())), needsRepetition: true },
+      // No fault hides the bugs of another one in the same storm.
+      this.stormRow(4, ({ isInstant, isPermanent }) => isInstant && !isPermanent),
+      this.stormRow(isStore ? 9 : 3, ({ endsProcess }) => endsProcess),
+      this.stormRow(isStore ? 12 : 1, (each) => each.testsFiles && !each.endsProcess),
     ];
   }
 
@@ -200,15 +187,18 @@ export class Disruptor {
     return { name, weight, applies: () => faults().length > 0, run: () => this.afterGap(faults, script) };
   }
 
-  private *afterGap(faults: () => DisruptionRules[], script: (rules: DisruptionRules) => Script): Script {
-    yield* this.gap(this.random.between(50, this.style.gapMs));
-    const rules = this.pick(faults());
-    if (rules !== undefined) yield* script(rules);
+  private stormRow(weight: number, selects: (rules: DisruptionRules) => boolean | undefined): TurnStrategy {
+    const faults = (): DisruptionRules[] => this.possible().filter((each) => each.affinity && selects(each));
+    return {
+      ...this.row('storm', weight, faults, (first) => this.storm(first, faults())),
+      needsRepetition: true,
+    };
   }
 
-  /** Waits for the workload, which often connects before its first operation and expects that to succeed. */
-  awaitClients(): Script {
-    return this.gap(quietStartMs, () => this.nemesis.internals.areClientsActive);
+  private *afterGap(faults: () => DisruptionRules[], script: (rules: DisruptionRules) => Script): Script {
+    yield* this.triggers.sleep(this.random.between(50, this.style.gapMs));
+    const rules = this.pick(faults());
+    if (rules !== undefined) yield* script(rules);
   }
 
   /** Starts a condition, and perhaps a second one. Other strategies take turns while they last. */
@@ -222,59 +212,41 @@ export class Disruptor {
   }
 
   /**
-   * Breaks one connection after another, each after a few messages. No process restarts, so whatever an error
-   * path leaks adds up.
+   * Hits one machine again and again, at its sites or at the steps of its recovery, often under a condition
+   * and along with the services' own operations. Whatever an error path leaks or leaves behind adds up.
    */
-  private *storm(faults: readonly DisruptionRules[]): Script {
-    const { random, triggers } = this;
-    for (let left = random.between(5, 20); left > 0; left--) {
-      const rules = random.pick(faults);
-      const victim = drawVictim(this.nemesis, rules.targets());
-      const boundary = yield* triggers.untilMessage(victim, random.below(10));
-      if (boundary === null) return;
-      const pair = triggers.pairWith(nameOf(rules));
-      this.start(rules, { victim, targets: rules.targets(), peer: this.peerAt(boundary), pair });
-      yield* triggers.sleep(random.between(20, 250));
+  private *storm(first: DisruptionRules, faults: readonly DisruptionRules[]): Script {
+    const { nemesis, random, triggers } = this;
+    const victim = this.drawVictim(first.targets());
+    const others = this.possible().filter(({ affinity }) => affinity === undefined);
+    const isOnDisk = !first.isInstant && !first.endsProcess;
+    const conditions = others.filter((each) => each.family !== 'service' && (each.testsFiles || !isOnDisk));
+    const healCondition = this.startNear(random.chance(2, 3) ? this.pick(conditions) : undefined, victim);
+    const operations = random.chance(2, 3) ? others.filter(({ family }) => family === 'service') : [];
+    // A disk's fault must last until the next write.
+    const [gapMs, downMs] = [random.pick([250, 250, 1000]), random.pick(isOnDisk ? [300, 1000] : [20, 300])];
+    for (let left = random.between(5, 20), follows = false; left > 0; left--) {
+      const rules = this.pick(faults.filter((each) => each.targets().includes(victim)));
+      if (rules === undefined) break;
+      let boundary: Boundary | null = null;
+      if (!follows) {
+        yield* triggers.sleep(random.between(20, gapMs));
+        boundary = yield* rules.isInstant
+          ? triggers.untilMessage(victim, random.below(10), gapMs)
+          : triggers.untilSite(victim, [victim], rules.affinity as Affinity);
+      } else if (!isOnDisk) boundary = yield* triggers.untilRecovery([victim], recoveryMs / 2);
+      const peer = boundary === null ? undefined : peerAt(nemesis, boundary);
+      const heal = this.start(rules, { victim, targets: rules.targets(), peer });
+      const healOperation = this.startNear(this.pick(operations), victim);
+      yield* triggers.sleep(rules.isInstant ? 1 : random.between(1, downMs));
+      heal();
+      healOperation();
+      // The next fault then meets the recovery from this one, or the requests that have piled up on a disk.
+      follows = random.chance(isOnDisk ? 4 : 3, 6);
     }
-  }
-
-  /** Waits until `ms` have passed without a due pair, and tries the pairs that come up meanwhile. */
-  private *gap(ms: number, mayInject = (): boolean => true): Script {
-    const isAllowed = (): boolean => this.dealtPairsLeft > 0 && mayInject();
-    for (let tried = 0; tried < pairsInRowMax; tried++) {
-      const timeoutMs = tried === 0 ? ms : Math.max(ms, recoveryGapMs);
-      const boundary = yield* this.triggers.untilDuePair(isAllowed, timeoutMs);
-      if (boundary === null) return;
-      yield* this.nemesis.internals.strategies.play(untriedSite, this.tryDuePair(boundary));
-    }
-  }
-
-  /** Injects one of the faults that are due at the current boundary. */
-  private *tryDuePair(boundary: Boundary): Script {
-    const { triggers, random } = this;
-    const { machine: victim, kind } = boundary;
-    const fault = random.pick(triggers.dueFaults);
-    const pair = triggers.pairWith(fault) as Pair;
-    // Also if the fault turns out not to apply, as a reset without a connection.
-    pair.isDue = false;
-    this.dealtPairsLeft--;
-    const rules = this.pick(
-      this.shuffled.filter((each) => nameOf(each) === fault && this.canLand(each, victim, kind)),
-    );
-    if (rules === undefined) return;
-    const target = { victim, targets: rules.targets(), peer: this.peerAt(boundary), pair };
-    if (rules.affinity !== undefined)
-      return yield* this.interruptAt(rules, target, [rules, ...this.enabled().interruptions], briefStyle);
-    const heal = this.start(rules, target);
-    yield* triggers.sleep(random.between(100, 1000));
-    heal();
-  }
-
-  private canLand(rules: DisruptionRules, machine: number, kind: string): boolean {
-    const affinity = rules.affinity ?? rules.startsAt;
-    return (
-      affinity !== undefined && attractionOf({ kind }, affinity) > 0 && rules.targets().includes(machine)
-    );
+    // Leave the last boundary, so that it does not become the trigger of the repair.
+    yield* triggers.sleep(1);
+    healCondition();
   }
 
   /** Starts a fault on `victim`, now or at one of its sites. Returns a function that heals it. */
@@ -283,21 +255,38 @@ export class Disruptor {
     const hasTime = nemesis.internals.faultsEndNs - nemesis.nowNs > (staleMs + 1) * nsPerMs;
     const affinity = hasTime && this.random.chance(1, 2) ? rules.affinity : undefined;
     const boundary = affinity ? yield* triggers.untilSite(victim, [victim], affinity) : null;
-    const peer = boundary === null ? undefined : this.peerAt(boundary);
+    const peer = boundary === null ? undefined : peerAt(this.nemesis, boundary);
     const heal = this.start(rules, { victim, targets: rules.targets(), peer });
     // Leave the boundary, so that it does not become the trigger of the next fault.
     yield* triggers.sleep(1);
     return heal;
   }
 
-  /** Interrupts a machine other than `victim`, with a fault whose repair does not end the `active` one. */
-  *interruptOthers(active: DisruptionRules, victim: number): Script {
-    const faults = this.enabled()
-      .interruptions.filter((each) => !(healsNetwork(each) && healsNetwork(active)))
-      .map((each) => ({ ...each, targets: () => each.targets().filter((machine) => machine !== victim) }));
-    yield* this.triggers.sleep(this.random.between(50, 3000));
-    yield* this.outage(this.pick(faults), faults);
-    yield* this.triggers.sleep(1);
+  /** Injects any fault that can be healed, if possible on `victim`. Returns a function that heals it. */
+  startAny(victim: number): () => unknown {
+    return this.startNear(this.pick(this.possible().filter(({ isPermanent }) => !isPermanent)), victim);
+  }
+
+  /** Starts a fault on `victim`, or on another machine if that is no target of it. */
+  private startNear(rules: DisruptionRules | undefined, victim: number): () => unknown {
+    if (rules === undefined) return () => undefined;
+    const targets = rules.targets();
+    return this.start(rules, {
+      victim: targets.includes(victim) ? victim : this.drawVictim(targets),
+      targets,
+    });
+  }
+
+  /**
+   * Heals an outage of `victim`. Sometimes another fault comes just before, as when an operator restarts a
+   * process that hangs, or a server compacts its history while a client is away.
+   */
+  *end(heal: () => unknown, victim: number): Script {
+    const { random, triggers } = this;
+    const healLast = random.chance(1, 4) ? this.startAny(victim) : undefined;
+    if (healLast !== undefined) yield* triggers.sleep(random.between(1, 100));
+    heal();
+    healLast?.();
   }
 
   /** Injects a fault that nothing heals as the last one, so that no restart can end a hang that it causes. */
@@ -333,7 +322,7 @@ export class Disruptor {
   *outage(rules = this.pick(this.enabled().interruptions), others = this.enabled().interruptions): Script {
     if (rules === undefined) return;
     const target = this.targetAt(rules, yield* this.untilSite(rules));
-    if (target !== null) yield* this.interruptAt(rules, target, others, this.style);
+    if (target !== null) yield* this.interruptAt(rules, target, others);
   }
 
   /** Injects an interruption now, and perhaps more of `interruptions` during the recovery from it. */
@@ -341,13 +330,12 @@ export class Disruptor {
     first: DisruptionRules,
     firstTarget: Target,
     interruptions: readonly DisruptionRules[],
-    style: Style,
   ): Script {
-    const { triggers, random } = this;
+    const { triggers, random, style } = this;
     let rules = first;
     let target: Target | null = firstTarget;
     while (target !== null) {
-      const downMs: number = yield* this.startAndHeal(rules, target, interruptions, style);
+      const downMs: number = yield* this.startAndHeal(rules, target, interruptions);
       if (!random.chance(style.repeatPercent, 100)) return;
       rules = this.pickNext(interruptions, rules);
       const boundary: Boundary | null = yield* triggers.untilRecovery(
@@ -363,12 +351,12 @@ export class Disruptor {
     rules: DisruptionRules,
     target: Target,
     interruptions: readonly DisruptionRules[],
-    style: Style,
   ): Script<number> {
-    const { triggers, random, nemesis } = this;
+    const { triggers, random, nemesis, style } = this;
     const heals = [this.start(rules, target)];
     if (rules.isInstant === true) return 0;
-    const limitMs = random.pick(rules.needsTime === true ? style.stallMs : style.downMs);
+    const usualMs = rules.needsTime === true ? style.stallMs : style.downMs;
+    const limitMs = random.pick(random.chance(1, 6) ? allScalesMs : usualMs);
     const sizedMs = random.chance(1, 3)
       ? drawOrdinaryOutageMs(random, nemesis.internals.timeouts.allMs, 2 * limitMs)
       : null;
@@ -382,26 +370,8 @@ export class Disruptor {
       if (isAtOnce || failover !== null) heals.push(this.start(second, this.targetAt(second, failover)));
     }
     yield* triggers.sleep(Math.max(1, (endNs - nemesis.nowNs) / nsPerMs));
-    for (const heal of heals) heal();
+    yield* this.end(() => heals.forEach((heal) => heal()), target.victim);
     return downMs;
-  }
-
-  /**
-   * Hits one machine again and again, each time at another step of its recovery, so that its backlog grows.
-   */
-  private *flap(rules: DisruptionRules): Script {
-    const { triggers, random } = this;
-    const first = this.targetAt(rules, yield* this.untilSite(rules));
-    if (first === null) return;
-    let target = first;
-    for (let left = random.between(2, 6); ; left--) {
-      const heal = this.start(rules, target);
-      if (rules.isInstant !== true) yield* triggers.sleep(random.between(1, 100));
-      heal();
-      const boundary = left === 0 ? null : yield* triggers.untilRecovery([target.victim], recoveryMs);
-      if (boundary === null) return;
-      target = { ...target, peer: this.peerAt(boundary), pair: triggers.pairWith(nameOf(rules)) };
-    }
   }
 
   /** Cuts the power right after an output that follows an unsynced write. */
@@ -410,11 +380,7 @@ export class Disruptor {
     const targets = powerLoss.targets();
     const output = yield* triggers.untilPrematureOutput(targets);
     if (output === null) return;
-    const restart = this.start(powerLoss, {
-      victim: output.machine,
-      targets,
-      pair: triggers.pairWith(nameOf(powerLoss)),
-    });
+    const restart = this.start(powerLoss, { victim: output.machine, targets });
     // Restart soon, before later writes hide the loss.
     yield* triggers.sleep(random.between(1, random.pick([10, 10, 300])));
     restart();
@@ -424,7 +390,7 @@ export class Disruptor {
     const targets = rules.targets();
     if (rules.affinity === undefined || targets.length === 0) return null;
     if (!this.random.chance(this.style.triggeredPercent, 100)) return null;
-    return yield* this.triggers.untilSite(drawVictim(this.nemesis, targets), targets, rules.affinity);
+    return yield* this.triggers.untilSite(this.drawVictim(targets), targets, rules.affinity);
   }
 
   /** Picks one of the faults by weight. */
@@ -442,35 +408,44 @@ export class Disruptor {
    * machine that passes it, and otherwise the peer or any target.
    */
   private targetAt(rules: DisruptionRules, boundary: Boundary | null): Target | null {
-    const { nemesis, random } = this;
+    const { random } = this;
     const targets = rules.targets();
     if (targets.length === 0) return null;
-    if (boundary === null) return { victim: drawVictim(nemesis, targets), targets };
+    if (boundary === null) return { victim: this.drawVictim(targets), targets };
     const { machine } = boundary;
-    const peer = this.peerAt(boundary);
-    if (random.chance(3, 4))
-      return { victim: machine, targets, peer, pair: this.triggers.pairWith(nameOf(rules)) };
+    const peer = peerAt(this.nemesis, boundary);
+    if (random.chance(3, 4)) return { victim: machine, targets, peer };
     const victim =
       peer !== undefined && targets.includes(peer) && random.chance(2, 3) ? peer : random.pick(targets);
     return { victim, targets, peer: victim === machine ? peer : machine };
   }
 
-  private peerAt({ target }: Boundary): number | undefined {
-    const { nemesis } = this;
-    return [...nemesis.machines(), ...nemesis.clientEndpoints].find(
-      (each) => nemesis.lane(each).name === target,
-    );
+  /**
+   * Picks the machine to target. Faults combine mostly on one machine, so this often keeps the last one. Else
+   * it favours machines that run ordinary programs, and after those, leaders.
+   */
+  private drawVictim(targets: readonly number[]): number {
+    const { nemesis, random, lastVictim } = this;
+    if (targets.includes(lastVictim) && random.chance(this.sameVictimPercent, 100)) return lastVictim;
+    const applications = targets.filter((each) => isApplication(nemesis, each));
+    if (applications.length > 0 && random.chance(2, 3)) return random.pick(applications);
+    const leaders = targets.filter((each) => nemesis.believesItLeads(each));
+    return random.pick(leaders.length > 0 && random.chance(1, 2) ? leaders : targets);
   }
 
   private start(rules: DisruptionRules, target: Target | null): () => unknown {
     if (target === null) return () => undefined;
-    const { record, pairs } = this.nemesis.internals;
-    const { victim, targets, peer, pair } = target;
-    const before = record.length;
-    const heal = rules.start(this.nemesis, victim, targets, peer);
-    if (pair !== undefined && record.length > before) pairs.markTried(pair);
-    return heal;
+    const { victim, targets, peer } = target;
+    this.lastVictim = victim;
+    return rules.start(this.nemesis, victim, targets, peer);
   }
+}
+
+/** Returns the other end of a boundary's network I/O, if it has one. */
+export function peerAt(nemesis: Nemesis, { target }: Boundary): number | undefined {
+  return [...nemesis.machines(), ...nemesis.clientEndpoints].find(
+    (each) => nemesis.lane(each).name === target,
+  );
 }
 
 /**
@@ -479,16 +454,4 @@ export class Disruptor {
  */
 export function isApplication(nemesis: Nemesis, machine: number): boolean {
   return nemesis.lane(machine).kind === 'machine';
-}
-
-/**
- * Picks the machine to target at random. It favours machines that run ordinary programs, and after those,
- * leaders.
- */
-function drawVictim(nemesis: Nemesis, targets: readonly number[]): number {
-  const { random } = nemesis;
-  const applications = targets.filter((each) => isApplication(nemesis, each));
-  if (applications.length > 0 && random.chance(2, 3)) return random.pick(applications);
-  const leaders = targets.filter((each) => nemesis.believesItLeads(each));
-  return random.pick(leaders.length > 0 && random.chance(1, 2) ? leaders : targets);
 }

@@ -398,6 +398,8 @@ export interface DiskView {
   readonly hasLied: boolean;
   /** Whether a program has ever opened a file on this disk. Slow reads affect no others. */
   readonly hasOpenedFiles: boolean;
+  /** @internal */
+  readonly hasInstantSyncs: boolean;
   /** Whether a Node or Go program on this machine has ever opened a socket. */
   readonly hasOpenedSockets: boolean;
   /** The most descriptors that one process has open now. */

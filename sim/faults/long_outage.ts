@@ -13,14 +13,14 @@
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { Script } from '../world/script.ts';
-import type { DisruptionRules, Disruptor } from './disruptor.ts';
+import { type DisruptionRules, type Disruptor, nameOf } from './disruptor.ts';
 import type { Nemesis } from './nemesis.ts';
 import { drawLongOutageMs, ordinaryOutageMsMax } from './outage_length.ts';
 import { withDeadline } from './strategy.ts';
 
 /** The strategy of the outage itself. */
 export const longOutage = { name: 'long-outage' };
-/** The strategy that interrupts the other machines meanwhile. */
+/** The strategy that injects other faults meanwhile. One of them may end the outage. */
 export const duringLongOutage = { name: 'fault-in-long-outage' };
 
 interface Share {
@@ -28,20 +28,22 @@ interface Share {
   readonly eventsPercent: number;
   /** The length that the outage has even beyond its budget, in order to outlast a timeout of 30 s. */
   readonly guaranteedMs: number;
-  /** The numbers of other machines' interruptions meanwhile, one of which is picked. */
+  /** The numbers of other faults meanwhile, one of which is picked. */
   readonly overlaps: readonly number[];
 }
 
 /**
- * Successive outages cycle through the fault families, by what a client sees: refused connections, silence
- * that ends, or silence and then a server that has forgotten it.
+ * Successive outages cycle through the faults, by what a client sees: refused connections, silence that
+ * ends, silence and then a server that has forgotten it, or a server that accepts requests and hangs.
  */
-const familyCycle: readonly (readonly string[])[] = [
+const faultCycle: readonly (readonly string[])[] = [
   ['kill', 'stop'],
-  ['pause', 'partition', 'connection'],
+  ['pause', 'partition', 'stall', 'hold', 'hang'],
   ['kill', 'stop'],
-  ['pause', 'partition', 'connection'],
+  ['pause', 'partition', 'stall', 'hold', 'hang'],
   ['crash'],
+  ['hang', 'fullDisk', 'diskError'],
+  ['pause', 'partition', 'stall', 'hold', 'hang'],
 ];
 /** They cycle through these shares of the work too. */
 const smallShare: Share = { eventsPercent: 40, guaranteedMs: 0, overlaps: [0, 2, 6] };
@@ -74,11 +76,11 @@ export class LongOutages {
 
   /** `mayDelayClients` says whether the scenario allows faults that delay every client's requests. */
   constructor(nemesis: Nemesis, disruptor: Disruptor, mayDelayClients: boolean) {
-    const { pairs, faultsEndNs } = nemesis.internals;
+    const { seedNumber, faultsEndNs } = nemesis.internals;
     this.nemesis = nemesis;
     this.disruptor = disruptor;
     this.pace = mayDelayClients && nemesis.clientCount > 0 ? 'slow' : 'normal';
-    this.ordinal = Math.floor(pairs.seedNumber / 3);
+    this.ordinal = Math.floor(seedNumber / 3);
     const leftNs = Math.min(faultsEndNs - nemesis.nowNs, gapNs);
     this.dueNs = nemesis.nowNs + Math.floor((leftNs * nemesis.random.between(40, 65)) / 100);
   }
@@ -115,15 +117,26 @@ export class LongOutages {
     nemesis.extendFaults(plannedMs + backoffAfter(plannedMs), this.pace);
     const leftNs = (): number => (internals.eventCount < lastEvent ? endNs - nemesis.nowNs : 0);
     for (let left = random.pick(share.overlaps); left > 0 && leftNs() > 0; left--) {
-      const interruption = withDeadline(disruptor.interruptOthers(rules, victim), leftNs);
-      yield* internals.strategies.play(duringLongOutage, interruption);
+      yield* internals.strategies.play(duringLongOutage, withDeadline(this.overlap(victim), leftNs));
     }
     yield* this.sleepUntil(startNs + share.guaranteedMs * nsPerMs, lastEvent + guaranteedEventsMax);
     yield* this.sleepUntil(endNs, lastEvent);
-    heal();
+    yield* disruptor.end(heal, victim);
     const downMs = Math.ceil((nemesis.nowNs - startNs) / nsPerMs);
     if (nemesis.nowNs < endNs) nemesis.extendFaults(backoffAfter(downMs), this.pace);
     return downMs;
+  }
+
+  private *overlap(victim: number): Script {
+    const { disruptor, nemesis } = this;
+    yield* disruptor.triggers.sleep(nemesis.random.between(50, 3000));
+    if (nemesis.random.chance(1, 2)) yield* disruptor.outage();
+    else {
+      const heal = disruptor.startAny(victim);
+      yield* disruptor.triggers.sleep(nemesis.random.between(1, 1000));
+      heal();
+    }
+    yield* disruptor.triggers.sleep(1);
   }
 
   /**
@@ -157,12 +170,12 @@ export class LongOutages {
       yield* this.disruptor.triggers.sleep(Math.min(budgetPollMs, (endNs - nemesis.nowNs) / nsPerMs));
   }
 
-  /** Picks a fault of the next families in the cycle that have one. */
+  /** Picks a fault of the next entry in the cycle that has a possible one. */
   private drawFault(): DisruptionRules | undefined {
-    const first = this.ordinal % familyCycle.length;
+    const first = this.ordinal % faultCycle.length;
     const lasting = this.disruptor.possible().filter(({ isInstant }) => isInstant !== true);
-    const candidates = [...familyCycle.slice(first), ...familyCycle.slice(0, first)].map((families) =>
-      lasting.filter(({ family }) => families.includes(family)),
+    const candidates = [...faultCycle.slice(first), ...faultCycle.slice(0, first)].map((names) =>
+      lasting.filter((each) => names.includes(nameOf(each))),
     );
     return this.disruptor.pick(candidates.find(({ length }) => length > 0) ?? []);
   }

@@ -43,7 +43,6 @@ import {
 } from './fields.ts';
 import type { FaultMethods } from './methods.ts';
 import { genericFaults, type ScheduledFault } from './schedule.ts';
-import type { PairCoverage } from './pair_coverage.ts';
 import { aCrashMode, canRestart, findUnknownProcess, graceMsMax } from './process.ts';
 import type { FaultRegistry } from './registry.ts';
 import type { StrategyScheduler } from './strategy.ts';
@@ -79,6 +78,8 @@ export interface GroupView {
 export interface RandomFault {
   /** The service's name in `machines`. */
   readonly group: string;
+  /** The fault's name in the fault schedule. */
+  readonly kind: string;
   /** Draws the fault's parameters and injects it. */
   inject(options: DrawOptions): void;
   /** Ends the fault. */
@@ -122,11 +123,10 @@ export interface NemesisHost extends Pick<
   /** The groups by their names in `machines`, in boot order. */
   readonly groups: ReadonlyMap<string, GroupView>;
   readonly randomFaults: readonly RandomFault[];
-  readonly pairs: PairCoverage;
+  /** The seed as a number. Any text gives one, and consecutive seeds give consecutive numbers. */
+  readonly seedNumber: number;
   readonly strategies: StrategyScheduler;
   readonly timeouts: Timeouts;
-  /** Whether each of the workload's clients has started an operation. */
-  readonly areClientsActive: boolean;
   /** The number of events that the run has handled so far. */
   readonly eventCount: number;
   /** When the fault phase ends. */
@@ -134,6 +134,10 @@ export interface NemesisHost extends Pick<
   readonly record: readonly ScheduledFault[];
   /** The kinds of boundary that the services define. */
   readonly serviceBoundaryKinds: readonly string[];
+  /** Whether a program of the user's keeps writing files in the baseline. */
+  isStore(): boolean;
+  /** Returns the machines of the ready-made servers, such as etcd and Postgres. */
+  servers(): readonly number[];
   /** Returns the machines with this host name. */
   resolve(name: string): readonly number[];
   /** Returns a nemesis whose `members` are this group's, with this random stream or that of this label. */
@@ -455,10 +459,11 @@ export class Nemesis implements VerbHost {
     | 'network'
     | 'tcp'
     | 'timeouts'
-    | 'pairs'
+    | 'isStore'
+    | 'servers'
+    | 'seedNumber'
     | 'strategies'
     | 'record'
-    | 'areClientsActive'
     | 'eventCount'
     | 'faultsEndNs'
     | 'groups'

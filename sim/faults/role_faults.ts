@@ -284,13 +284,6 @@ function* promoteLaggard(steps: AttackSteps, leader: number): Script {
   yield* steps.elect(steps.quorum(laggards, leader));
 }
 
-/** Lets every member campaign in vain. Only the leader receives messages, so that it steps down too. */
-function* failElections(steps: AttackSteps, leader: number): Script {
-  const { nemesis } = steps;
-  nemesis.partitionOneWay(nemesis.members, nemesis.peers(leader));
-  yield* nemesis.sleepBetween(1000, 3000);
-}
-
 /** Duplicates every datagram in an election that is one vote short. */
 function* duplicateVotes(steps: AttackSteps, leader: number): Script {
   const { nemesis } = steps;
@@ -300,22 +293,6 @@ function* duplicateVotes(steps: AttackSteps, leader: number): Script {
   nemesis.link(voters, voters, { duplicatePer10k: 10_000 });
   yield* nemesis.sleep(100);
   nemesis.link(voters, voters, {});
-}
-
-/** Delivers a leader's messages in reverse order to a follower without which it has no majority. */
-function* reverseAppends(steps: AttackSteps, leader: number): Script {
-  const { nemesis, random } = steps;
-  const quorum = steps.quorum([leader]);
-  const follower = quorum.slice(-1);
-  steps.connectOnly(quorum);
-  nemesis.hold([leader], follower);
-  for (let left = random.between(2, 8); left > 0; left--) {
-    yield* nemesis.sleepBetween(30, 130);
-    nemesis.letThrough([leader], follower, { how: 'reversed' });
-  }
-  yield* nemesis.sleep(10);
-  steps.heal();
-  yield* deposeLeader(steps, leader);
 }
 
 /** Crashes a member just after its vote, in an election that needs every vote. */
@@ -443,7 +420,6 @@ const attacks: readonly Attack[] = [
   { name: 'promote-laggard', families: [], weight: 2, run: promoteLaggard },
   { name: 'delay-catch-up', families: ['network'], weight: 3, run: delayCatchUp },
   { name: 'hold-responses', families: ['network'], weight: 4, run: holdResponses },
-  { name: 'fail-elections', families: [], weight: 1, run: failElections },
   {
     name: 'duplicate-votes',
     families: ['network'],
@@ -451,7 +427,6 @@ const attacks: readonly Attack[] = [
     suits: (nemesis) => nemesis.majority > 2 && !nemesis.usesTcp,
     run: duplicateVotes,
   },
-  { name: 'reverse-appends', families: ['network'], weight: 1, run: reverseAppends },
   { name: 'deafen-leader', families: [], weight: 2, run: deafenLeader },
   { name: 'confirm-deposed', families: ['network'], weight: 2, run: confirmDeposed },
   {
@@ -486,7 +461,11 @@ const programAttacks: readonly Attack[] = [
 export const attackNames = [...attacks, ...programAttacks].map(({ name }) => name);
 
 /** Returns a row for each attack on each group of three or more machines that are all `targets`. */
-export function roleStrategies({ internals }: Nemesis, targets: readonly number[]): TurnStrategy[] {
+export function roleStrategies(
+  { internals }: Nemesis,
+  targets: readonly number[],
+  isEnabled: boolean,
+): TurnStrategy[] {
   return [...internals.groups].flatMap(([group, { members }]) => {
     if (members.length < 3 || !members.every((member) => targets.includes(member))) return [];
     const steps = new AttackSteps(internals.createNemesis(group, `roles/${group}`));
@@ -501,6 +480,7 @@ export function roleStrategies({ internals }: Nemesis, targets: readonly number[
       weight: isUnderTest ? 8 * attack.weight : 1,
       ...(isUnderTest && { needsRepetition: true as const }),
       applies: () =>
+        isEnabled &&
         !steps.lacksFailover &&
         steps.nemesis.members.length > 2 &&
         (attack.suits?.(steps.nemesis) ?? true) &&

@@ -16,26 +16,28 @@ export interface SeedPlan {
   readonly strategyCounts?: readonly number[];
   /** Set if it prefers the strategies with `needsRepetition`. */
   readonly prefersRepetition?: true;
-  /** Set if the run is short, and its faults are brief and frequent. */
-  readonly isDense?: true;
   readonly hasLongOutage?: true;
   /** Set if a NAT forgets a connection at the very end. */
   readonly forgetsAtEnd?: true;
+  /** Whether the leaders are attacked (role_faults.ts). That leaves few turns for the ordinary faults. */
+  readonly hasAttacks: boolean;
 }
 
-/** By the seed's number. The odd seeds also have pairs of site and fault to try (pair_coverage.ts). */
-const plans: readonly SeedPlan[] = [
-  { strategyCounts: [1, 2, 2], forgetsAtEnd: true },
+/** By the seed's number. */
+const plans: readonly Omit<SeedPlan, 'hasAttacks'>[] = [
+  { strategyCounts: [1, 2], forgetsAtEnd: true },
   {},
   { strategyCounts: [2, 3, 4], hasLongOutage: true },
-  { isDense: true },
+  { strategyCounts: [1, 2], prefersRepetition: true },
   { strategyCounts: [1], prefersRepetition: true },
   { hasLongOutage: true },
 ];
 
 /** Returns the plan of the seed with this number. */
 export function planOf(seedNumber: number): SeedPlan {
-  return plans[seedNumber % plans.length] as SeedPlan;
+  // Each plan has attacks in every third cycle.
+  const hasAttacks = (seedNumber + Math.floor(seedNumber / plans.length)) % 3 === 1;
+  return { ...plans[seedNumber % plans.length], hasAttacks };
 }
 
 /** The longest wait for a seed's first choice to apply, which may need an election. */

@@ -10,9 +10,6 @@
  *
  * A site that has hardly been seen cannot be planned for, so it may take the fault when it comes up.
  *
- * It also tracks the pairs of site and fault (pair_coverage.ts). They tell sites apart more finely: by the
- * protocol step of a connection, and by whether a process passes the site for the first time.
- *
  * One pattern gets special attention, because it is what a missing fsync looks like: a machine changes a file
  * and then sends or logs something, without a sync or another input in between.
  */
@@ -21,7 +18,6 @@ import type { BoundaryKind, PassedBoundary } from '../world/boundaries.ts';
 import type { RandomStream } from '../world/random.ts';
 import { type Script, untilBoundary } from '../world/script.ts';
 import type { Nemesis } from './nemesis.ts';
-import type { Pair } from './pair_coverage.ts';
 
 /**
  * The weight of each kind of boundary as the trigger of a fault. `other` covers the kinds that are not
@@ -77,26 +73,9 @@ interface Site {
   burst: number;
   /** How many faults have landed here. */
   hits: number;
-  /** Its name in a pair, which is the same for all machines of a group. */
-  readonly pairName: string;
-  /** By protocol step. */
-  readonly steps: Map<string, Step>;
+  /** How often it was passed in each step of its protocol. */
+  readonly steps: Map<string, number>;
 }
-
-/** The pairs of one site, by the name of their fault. */
-type Pairs = ReadonlyMap<string, Pair>;
-
-/** A site in one step of its protocol. */
-interface Step {
-  /** The number of its machine's boots when it was last passed. */
-  boots: number;
-  count: number;
-  first?: Pairs;
-  later?: Pairs;
-}
-
-/** Returns the names of the faults that can land at a machine's boundaries of this kind. */
-export type FaultsAt = (machine: number, kind: string) => readonly string[];
 
 /** A site that has not been passed for this long is not worth waiting for. */
 export const staleMs = 2500;
@@ -116,33 +95,11 @@ export class TriggerPicker {
   private readonly sites = new Map<string, Site>();
   /** The machines that have changed a file since their last input. */
   private readonly writers = new Set<number>();
-  /** By machine. */
-  private readonly boots: number[] = [];
-  private readonly faultsAt: FaultsAt;
-  /** These describe the last boundary. */
-  private pairs: Pairs = new Map();
+  /** Whether the last boundary was in a rare step of its protocol. */
   private isRareStep = false;
 
-  constructor(nemesis: Nemesis, faultsAt: FaultsAt) {
+  constructor(nemesis: Nemesis) {
     this.nemesis = nemesis;
-    this.faultsAt = faultsAt;
-  }
-
-  /** Returns the pair of this fault and the last boundary, if the fault can land there. */
-  pairWith(fault: string): Pair | undefined {
-    return this.pairs.get(fault);
-  }
-
-  /** The faults whose pairs with the last boundary this run has yet to try. */
-  get dueFaults(): string[] {
-    const due: string[] = [];
-    for (const [fault, pair] of this.pairs) if (pair.isDue) due.push(fault);
-    return due;
-  }
-
-  /** Waits for a boundary that has `dueFaults` while `isAllowed` returns true. Returns null on timeout. */
-  untilDuePair(isAllowed: () => boolean, timeoutMs: number): Script<PassedBoundary | null> {
-    return this.until(() => isAllowed() && this.dueFaults.length > 0, timeoutMs);
   }
 
   /** Sleeps, and counts the boundaries that pass meanwhile. */
@@ -179,11 +136,11 @@ export class TriggerPicker {
     );
   }
 
-  /** Waits until the machine sends or receives, after `skip` such boundaries. */
-  untilMessage(machine: number, skip: number): Script<PassedBoundary | null> {
+  /** Waits until the machine sends or receives, after `skip` such boundaries. Returns null on timeout. */
+  untilMessage(machine: number, skip: number, timeoutMs: number): Script<PassedBoundary | null> {
     const isMessage = ({ kind }: Site): boolean => kind === 'send' || kind === 'receive';
     let left = skip;
-    return this.until((site) => site.machine === machine && isMessage(site) && left-- === 0, staleMs);
+    return this.until((site) => site.machine === machine && isMessage(site) && left-- === 0, timeoutMs);
   }
 
   /** Whether one of the machines has lately sent or logged after an unsynced write. */
@@ -258,8 +215,7 @@ export class TriggerPicker {
     const isPremature = (kind === 'send' || kind === 'log') && writers.has(machine);
     const key = isPremature ? `${name} premature` : name;
     const site = sites.get(key) ?? this.createSite(key, machine, kind, isPremature);
-    if (kind === 'boot') this.boots[machine] = (this.boots[machine] ?? 0) + 1;
-    this.pairs = this.pairsAt(site);
+    this.countStep(site);
     site.count++;
     site.lastNs = nemesis.nowNs;
     site.burst = Math.max(site.burst, ordinal + 1);
@@ -267,26 +223,17 @@ export class TriggerPicker {
   }
 
   private createSite(key: string, machine: number, kind: string, isPremature: boolean): Site {
-    const { group = 'client' } = this.nemesis.lane(machine);
-    const pairName = group + key.slice(key.indexOf(' '));
-    const site = { machine, kind, isPremature, count: 0, lastNs: 0, burst: 1, hits: 0, pairName };
-    return this.sites.set(key, { ...site, steps: new Map() }).get(key) as Site;
+    const site = { machine, kind, isPremature, count: 0, lastNs: 0, burst: 1, hits: 0, steps: new Map() };
+    this.sites.set(key, site);
+    return site;
   }
 
-  private pairsAt({ machine, kind, pairName, steps }: Site): Pairs {
-    const { tcp, pairs } = this.nemesis.internals;
-    const given = tcp.atBoundary?.step.name ?? '';
+  private countStep({ steps }: Site): void {
+    const given = this.nemesis.internals.tcp.atBoundary?.step.name ?? '';
     const name = steps.size < stepsMax || steps.has(given) ? given : 'other';
-    const step = steps.get(name) ?? { boots: -1, count: 0 };
-    this.isRareStep = ++step.count <= rareStepCountMax;
-    steps.set(name, step);
-    const boots = this.boots[machine] ?? 0;
-    const occurrence = step.boots === boots ? 'later' : 'first';
-    step.boots = boots;
-    const site = (): string => `${pairName} ${name} ${occurrence}`;
-    return (step[occurrence] ??= new Map(
-      this.faultsAt(machine, kind).map((fault) => [fault, pairs.add(site(), fault)]),
-    ));
+    const count = (steps.get(name) ?? 0) + 1;
+    steps.set(name, count);
+    this.isRareStep = count <= rareStepCountMax;
   }
 }
 

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { clientsMax, durationMsMax, machinesMax } from '../../core/limits.ts';
 import { plainFunction, syncFunction, wholeNumber } from '../base/input.ts';
-import { defaultDurationMs, nemesisOptionsSchema } from '../faults/default_nemesis.ts';
+import { nemesisOptionsSchema } from '../faults/default_nemesis.ts';
 import type { CompleteScenario, HistoryModel, Machines, Scenario } from '../run/scenario/scenario.ts';
 import type { Service } from '../run/scenario/service.ts';
 import { etcd, type EtcdService } from '../services/etcd/service.ts';
@@ -157,7 +157,7 @@ export function withDefaults(written: Scenario, defaultName: string): CompleteSc
   const {
     name,
     workload,
-    durationMs = defaultDurationMs,
+    durationMs = 20_000,
     clients = workload === undefined ? Number((given.setup ?? given.finalReads) !== undefined) : 3,
   } = given;
   const machines: Machines = given.machines ?? { etcd: etcd() };

@@ -1,4 +1,4 @@
-/** Distributes the runs of a plan over a pool of runners. It serves swarms, crash points and bug hunts. */
+/** Distributes the runs of a plan over a pool of runners. It serves swarms and bug hunts. */
 import type { LoadedScenario } from '../load/loader.ts';
 import type { Coverage } from '../runtimes/node/code_coverage/counts.ts';
 import {

@@ -1,5 +1,6 @@
 /** Executes a swarm's runs. A run does not pass if it throws, times out or kills its thread. */
-import { type RunRequest, runScenario } from '../run/run.ts';
+import type { RunRequest } from '../run/run.ts';
+import { singleFaultOf } from '../base/seed.ts';
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import {
   brokenResult,
@@ -28,7 +29,7 @@ import {
   type Runner,
   type SeedJob,
 } from './worker_pool.ts';
-import { checkFaultLanded } from '../search/crash_points.ts';
+import { runSeed } from '../search/seed_run.ts';
 import { withLeakWarnings } from '../search/leaks.ts';
 import { printError } from '../../core/host/printing.ts';
 
@@ -107,17 +108,20 @@ export function runOne(
   settings: RunSettings,
   { onFile, coverage, limitMs = Infinity, console, isSingleRun = false }: RunOneOptions = {},
 ): SwarmResult {
-  const request = requestFor(run, scenario, settings);
+  const seeded = requestFor(run, scenario, settings);
   const startMs = performance.now();
   const timing = (): Timing => ({ wallMs: Math.round(performance.now() - startMs), endedMs: 0 });
   try {
-    const finished = withCoverage(coverage, () => runScenario({ ...request, console }));
+    const { request: printing, file: finished } = withCoverage(coverage, () =>
+      runSeed({ ...seeded, console }),
+    );
+    const request = { ...printing, console: undefined };
     const hasTime = (): boolean => timing().wallMs < limitMs / 3;
     const file = isSingleRun
       ? finished
       : explainModuleState(request, withLeakWarnings(request, finished, hasTime));
     onFile?.(file);
-    return summarizeRun(run, scenario, file, timing());
+    return summarizeRun(run, seeded, file, timing());
   } catch (error) {
     const lines = error instanceof Error ? stackFrames(error) : [];
     // Only the user's code has lines that stay the same from one build of detcd to the next.
@@ -133,28 +137,23 @@ export function runOne(
   }
 }
 
-/** Returns the redacted result of a planned run. Throws UsageError if it missed its crash point. */
-export function summarizeRun(
-  run: SwarmRun,
-  scenario: CompleteScenario,
-  file: RunFile,
-  timing: Timing = { wallMs: 0, endedMs: 0 },
-): SwarmResult {
-  checkFaultLanded(run, file.info);
+/** Returns the redacted result of a planned run, which `runSeed` has made of `request`. */
+export function summarizeRun(run: SwarmRun, request: RunRequest, file: RunFile, timing: Timing): SwarmResult {
   // A canary runs none of the user's code.
-  const info = run.canary ? file.info : redactedInfo(scenario, file);
+  const info = run.canary ? file.info : redactedInfo(request.scenario, file);
   return {
     ...resultOf({ ...file, info }, timing),
     // The baseline may have run in the seed's place.
     seed: run.seed,
     canary: run.canary,
-    ...(run.crashPoint && { crashPoint: run.crashPoint }),
+    // A short run is reproduced from the duration of the full one.
+    ...(singleFaultOf(run.seed) > 0 && { durationMs: request.durationMs ?? request.scenario.durationMs }),
   };
 }
 
 /** A canary ignores the campaign's settings, so that it is the same run in every swarm. */
 function requestFor(
-  { seed, canary: isCanary, isShort, faultSchedule }: SwarmRun,
+  { seed, canary: isCanary, isShort }: SwarmRun,
   scenario: CompleteScenario,
   settings: RunSettings,
 ): RunRequest {
@@ -163,7 +162,6 @@ function requestFor(
     scenario,
     seed,
     ...settings,
-    ...(faultSchedule && { faultSchedule }),
     ...(isShort && { durationMs: shortDurationMs(scenario.durationMs) }),
   };
 }

@@ -3,7 +3,6 @@ import { shellQuote } from '../../core/host/printing.ts';
 import { checkoutOf, type RunInfo } from '../trace/run_info.ts';
 import { parseGoAddress } from '../base/go_address.ts';
 import { durationText } from '../base/format_values.ts';
-import type { CrashPointLabel } from '../search/crash_points.ts';
 import type { ScenarioSizes } from '../run/scenario/layout.ts';
 
 /** The paths that a command needs but a trace does not record, as the user wrote them. */
@@ -16,9 +15,7 @@ export interface CommandPaths {
   readonly knownFailures?: string | undefined;
 }
 
-interface SeededRun extends Pick<RunInfo, 'scenario' | 'seed' | 'options'> {
-  readonly crashPoint?: CrashPointLabel | undefined;
-}
+type SeededRun = Pick<RunInfo, 'scenario' | 'seed' | 'options'>;
 
 /**
  * Returns the command that reproduces a run from its scenario and seed. It omits the sizes that equal
@@ -45,13 +42,8 @@ export function reproduceCommand(
 }
 
 /** Returns the start of a reproduce command, such as `run split-vote --seed 3`. */
-function commandWithSeed(
-  { scenario: name, seed, options, crashPoint }: SeededRun,
-  paths: CommandPaths,
-): string {
+function commandWithSeed({ scenario: name, seed, options }: SeededRun, paths: CommandPaths): string {
   const scenario = shellQuote(paths.scenario ?? name);
-  if (crashPoint !== undefined)
-    return `swarm ${scenario} ${crashPointFlags(crashPoint)} --from ${shellQuote(seed)}`;
   if (options.imported === undefined) return `run ${scenario} --seed ${shellQuote(seed)}`;
   return `etcd import ${(paths.imported ?? []).map(shellQuote).join(' ')} --scenario ${scenario} --seed ${shellQuote(seed)}`;
 }
@@ -79,13 +71,4 @@ export function replayCommand(
 /** Returns a first question about a saved run, with another as a comment. */
 export function showCommand(directory: string): string {
   return `npx detcd show ${shellQuote(directory)} logs  # or calls`;
-}
-
-/** Returns the flags that select one run of a search of crash points. */
-function crashPointFlags({ point, fault, machines, downMs }: CrashPointLabel): string {
-  const flags = ['--crash-points'];
-  if (fault !== undefined) flags.push(`--point ${point} --faults ${fault}`);
-  if (machines !== undefined) flags.push(`--machines ${shellQuote(machines.join(','))}`);
-  if (downMs !== undefined) flags.push(`--downtime ${durationText(downMs)}`);
-  return flags.join(' ');
 }

@@ -1,11 +1,22 @@
 /** The lines that say what the runs of a passing test or swarm did. They are not indented. */
 import { grouped } from '../base/format_values.ts';
+import { singleFaultOf } from '../base/seed.ts';
 import { alwaysEmptySources, closestMatches } from '../run/verdict/tested_something.ts';
 import { activitiesOf, type SwarmResult } from '../search/swarm.ts';
-import { formatRow } from './format.ts';
+import { formatRow, plural } from './format.ts';
 import { abridge } from './verdict.ts';
 
 const familiesShown = 3;
+
+/** Returns a phrase such as `20 seeds and 12 of 3,100 single faults`. `total` is the number that exist. */
+export function describeTried(results: readonly SwarmResult[], total: number): string {
+  const tried = results.filter(({ seed }) => singleFaultOf(seed) > 0).length;
+  const seeds = plural(results.length - tried, 'seed');
+  if (tried === 0) return seeds;
+  const share = tried < total ? `${grouped(tried)} of ` : tried === total && total > 1 ? 'all ' : '';
+  const faults = share + plural(Math.max(tried, total), 'single fault');
+  return tried === results.length ? faults : `${seeds} and ${faults}`;
+}
 
 /** Returns a row such as `faults     31: crash 20, pause 11`. */
 export function faultsLine(results: readonly SwarmResult[]): string {

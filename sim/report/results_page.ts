@@ -35,9 +35,8 @@ export function linkFrom(directory: string, target: string): string {
 }
 
 /** Returns the directory for the trace and the report of a campaign's failed run, next to its results. */
-export function failureDirectory(resultsPath: string, { scenario, seed, crashPoint }: SwarmResult): string {
-  const suffix = crashPoint?.fault === undefined ? '' : `-${crashPoint.fault}-${crashPoint.point}`;
-  return join(dirname(resultsPath), inFileName(`${scenario}-${seed}${suffix}`));
+export function failureDirectory(resultsPath: string, { scenario, seed }: SwarmResult): string {
+  return join(dirname(resultsPath), inFileName(`${scenario}-${seed}`));
 }
 
 /** Writes the page of a campaign with one results file. Returns its path, unless that failed. */

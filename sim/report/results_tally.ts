@@ -89,12 +89,7 @@ export function tallySubject(
   const distributions = metrics.map((row) => distributionOf(row, runs, list));
   const notes = sumNotes(runs.map(notesOf));
   const outage = notes.service?.longestOutage;
-  // The runs of a search of crash points share their seed.
-  const outageRun =
-    outage &&
-    runs.find(
-      ({ seed, service }) => seed === outage.seed && service?.longestOutage?.durationNs === outage.durationNs,
-    );
+  const outageRun = outage && runs.find(({ seed }) => seed === outage.seed);
   return {
     ...notes,
     notes: notes.notes.slice(0, limits.notes),
@@ -117,9 +112,9 @@ export function tallySubject(
 }
 
 function listedRun(run: SwarmResult, { commandOf, savedOf }: RunOrigin): ListedRun {
-  const { seed, passed, digest, crashPoint } = run;
+  const { seed, passed, digest } = run;
   const saved = passed ? undefined : savedOf?.(run);
-  return { seed, passed, digest, options: settingsOf(run), crashPoint, command: commandOf(run), saved };
+  return { seed, passed, digest, options: settingsOf(run), command: commandOf(run), saved };
 }
 
 const countFaults = ({ faults }: SwarmResult): number => Object.values(faults).reduce((a, b) => a + b, 0);

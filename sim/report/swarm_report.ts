@@ -22,8 +22,6 @@ import { hasFaults, lostSubject } from '../run/verdict/tested_something.ts';
 import { groupBy } from '../base/group_by.ts';
 import type { Reason } from '../trace/outcome.ts';
 import { msg } from '../base/message.ts';
-import type { CrashPointSurvey } from '../search/crash_points.ts';
-import { missingCrashPoints } from './crash_point_report.ts';
 import type { ScenarioSizes } from '../run/scenario/layout.ts';
 
 /** The merged results of one campaign. */
@@ -34,8 +32,8 @@ export interface CampaignResults {
   /** The labels of a comparison's variants, with the baseline first. Empty for a swarm. */
   readonly variants: readonly string[];
   readonly goalRuns: number;
-  /** Empty unless the campaign searches crash points. */
-  readonly surveys: readonly CrashPointSurvey[];
+  /** The number of single faults that the scenarios' first seeds have, if the campaign tries any. */
+  readonly singleFaults: number | undefined;
   readonly verdict: TestVerdict;
   /** The verdict's reasons that no run shows, such as a missed goal or a missing shard. */
   readonly searchReasons: readonly Reason[];
@@ -107,8 +105,9 @@ export function collect(
     ([scenario, own]) => lostSubject(own).map((reason) => ({ ...reason, scenario, runs: own.length })),
   );
   const missing = missingParts(files, allShards);
-  // Each shard lists all points.
-  const surveys = files[0]?.sessions.at(-1)?.surveys ?? [];
+  // Each shard lists all of them.
+  const counts = files[0]?.sessions.at(-1)?.singleFaults;
+  const singleFaults = counts && Object.values(counts).reduce((sum, count) => sum + count, 0);
   const metrics = tabulateMetrics(counted.results, variants);
   const uncompared = variants
     .slice(1)
@@ -117,7 +116,6 @@ export function collect(
   const totalMs = files.reduce((sum, { elapsedMs }) => sum + elapsedMs, 0);
   const parallel = variants.length === 0 ? files : [{ results: all, elapsedMs: totalMs }];
   const gaps = [
-    ...missingCrashPoints(surveys),
     ...conflictsIn(files),
     ...(missing.length === 0 ? [] : [msg('verdict/missing', 'missing: {missing}', { missing })]),
     ...(files.some(({ isCutShort }) => isCutShort) ? [interrupted] : []),
@@ -137,7 +135,7 @@ export function collect(
     variants,
     notApplicable,
     goalRuns,
-    surveys,
+    singleFaults,
     verdict: verdictOf(
       variants.length > 0 ? allowingControls(counted.results) : counted.results,
       checkGoals ? 'test' : 'sample',
@@ -179,12 +177,12 @@ function perMinute({ results, elapsedMs }: Pick<ResultsFile, 'results' | 'elapse
 
 /** Returns the command that reproduces a run. */
 export function commandFor(
-  { scenario, seed, members, clients, durationMs, bugs, etcd, crashPoint }: SwarmResult,
+  { scenario, seed, members, clients, durationMs, bugs, etcd }: SwarmResult,
   { sources, defaults, knownFailuresPath }: CampaignResults,
 ): string {
   const options = { members, clients, durationMs, bugs, ...(etcd !== undefined && { etcd }) };
   const path = sources[scenario]?.path;
-  return reproduceCommand({ scenario, seed, options, crashPoint }, defaults[scenario] ?? {}, {
+  return reproduceCommand({ scenario, seed, options }, defaults[scenario] ?? {}, {
     scenario: path ?? scenario,
     knownFailures: knownFailuresPath,
   });
@@ -245,13 +243,12 @@ export function reportJson(collected: CampaignResults) {
         return { scenario, seed, passed, digest, metrics, reproduce: commandFor(run, collected) };
       }),
     }),
-    ...(collected.surveys.length > 0 && { crashPoints: collected.surveys }),
+    singleFaults: collected.singleFaults,
     failures: counted.groups.map(({ example, runs }) => ({
       ...example,
       runs: runs.map((run) => ({
         scenario: run.scenario,
         seed: run.seed,
-        ...(run.crashPoint && { crashPoint: run.crashPoint }),
         digest: run.digest,
         reproduce: commandFor(run, collected),
       })),

@@ -13,7 +13,7 @@ import { type FailureGroup, isGoalFailed, type SwarmResult } from '../search/swa
 import { hasOnlyKnownFailures } from '../trace/known_failure.ts';
 import type { Note } from '../trace/notes.ts';
 import { injectedBugsOf } from '../trace/summary.ts';
-import { describeFailingPoints, summarizeSearch } from './crash_point_report.ts';
+import { describeTried } from './pass_summary.ts';
 import {
   alignColumns,
   formatElapsed,
@@ -38,11 +38,10 @@ import {
 } from './verdict.ts';
 
 const causesShown = 10;
-const itemsShown = 3;
 
 /** Formats the report of `detcd swarm`, `detcd compare` and `detcd show`, without the rows of its files. */
 export function formatSwarmReport(collected: CampaignResults, style: Style, verbose = false): string {
-  const { counted, verdict, variants, metrics, surveys, searchReasons } = collected;
+  const { counted, verdict, variants, metrics, singleFaults, searchReasons } = collected;
   const isComparison = variants.length > 0;
   const hasCauses = counted.failedRuns > 0;
   // The title and the causes count the runs that did not pass. A lost subject is among the notes.
@@ -60,7 +59,9 @@ export function formatSwarmReport(collected: CampaignResults, style: Style, verb
           ...comparisonLines(metrics, variants, verbose),
           ...lowerBoundLines(collected),
         ]),
-    ...(surveys.length > 0 ? wrappedRow('searched', summarizeSearch(surveys, counted.results)) : []),
+    ...(singleFaults === undefined
+      ? []
+      : wrappedRow('searched', describeTried(counted.results, singleFaults))),
     ...(!isComparison && (!hasCauses || verbose) ? figureRows(collected) : []),
     ...goalLines(collected, verbose),
     ...remarkLines(collected, verbose),
@@ -68,11 +69,11 @@ export function formatSwarmReport(collected: CampaignResults, style: Style, verb
   ].join('\n');
 }
 
-function titleOf({ counted, verdict, variants, surveys }: CampaignResults): string {
+function titleOf({ counted, verdict, variants, singleFaults }: CampaignResults): string {
   const { scenarios, runs, results, failedRuns, groups } = counted;
   const only = scenarios.length === 1 ? scenarios[0]?.scenario : undefined;
   const name = only ?? plural(scenarios.length, variants.length > 0 ? 'variant' : 'scenario');
-  const total = plural(runs, only !== undefined && surveys.length === 0 ? 'seed' : 'run');
+  const total = plural(runs, only !== undefined && singleFaults === undefined ? 'seed' : 'run');
   const bugs = injectedBugsOf(results.flatMap((run) => run.bugs));
   const injected = bugs.length === 0 ? '' : ` (injected: ${abridge(bugs)})`;
   if (failedRuns === 0) {
@@ -102,10 +103,7 @@ function causeLines(collected: CampaignResults, verbose: boolean): string[] {
     ...shown.flatMap((group) => {
       const prefix = `  ${grouped(group.runs.length).padStart(width)}x  `;
       const indent = ' '.repeat(prefix.length);
-      const below = [
-        ...describeFailingPoints(group.runs, verbose ? Infinity : itemsShown),
-        ...(verbose ? detailsOf(group) : []),
-      ];
+      const below = verbose ? detailsOf(group) : [];
       const { pattern } = group.example;
       return [
         ...hanging(prefix, formatStatement(group.example, group.example.headline)),

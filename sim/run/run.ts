@@ -13,11 +13,19 @@
  * forking all rest on that.
  */
 import { fromBytes, toText } from '../../core/base/bytes.ts';
+import { baseSeedOf, singleFaultOf } from '../base/seed.ts';
+import { playSingleFault, type SingleFault, SiteSurvey, type Stage } from '../faults/single_faults.ts';
+import { quietStartMs } from '../faults/disruptor.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { version } from '../../core/version.ts';
 import { checkInput, UsageError } from '../base/input.ts';
 import { hintFor } from '../base/near_name.ts';
-import { firstBootStrategy, playStrategies, targetsOf } from '../faults/default_nemesis.ts';
+import {
+  firstBootStrategy,
+  type NemesisOptions,
+  playStrategies,
+  targetsOf,
+} from '../faults/default_nemesis.ts';
 import type { ImpossibleFault } from '../faults/fault.ts';
 import { checkStrategies } from '../faults/strategy.ts';
 import type { Nemesis } from '../faults/nemesis.ts';
@@ -87,6 +95,8 @@ import {
   baselineInputsOf,
   checkBaseline,
   findBaseline,
+  findSurvey,
+  type Survey,
   isBaselineRun,
   replacedByBaseline,
 } from './verdict/works_without_faults.ts';
@@ -97,6 +107,7 @@ import { rootCauseFirst } from './verdict/root_cause.ts';
 import { readiness } from './machines/readiness.ts';
 import type { CompleteScenario, RunState } from './scenario/scenario.ts';
 import {
+  type AnyService,
   type CheckReport,
   instanceSchema,
   type RunParameters,
@@ -120,6 +131,8 @@ export interface RunRequest extends RunParameters {
   readonly scenario: CompleteScenario;
   /** A fault schedule to apply instead of running the nemesis. */
   readonly faultSchedule?: readonly ScheduledFault[];
+  /** The fault to inject instead of running the nemesis (default: the one that the seed names, if any). */
+  readonly singleFault?: SingleFault | undefined;
   /** The violation to list first if it occurs (default: the root cause). It does not change the run. */
   readonly failure?: FailureSelector | undefined;
   /** Gives the world a recorder, with or without source lines (default: none). It does not change the run. */
@@ -155,19 +168,60 @@ export function openRun(request: RunRequest): Run {
   const { scenario, failure, capture, console } = request;
   const baselineFor = (user?: World): Baseline | undefined => baselineOf(request, user);
   const baseline = replacementOf(request);
-  if (baseline === undefined) return startRun(request, baselineFor);
+  if (baseline === undefined) return startRun(withSingleFault(request), baselineFor);
   const shown = { failure: failure ?? baseline.failure, console, ...(capture && { capture }) };
   const run = startRun({ scenario, ...baselineInputsOf(request), ...shown }, baselineFor);
   run.world.warn(replacedByBaseline, { kind: 'leftOut' });
   return run;
 }
 
+/** Looks up the single fault that the seed names. */
+function withSingleFault(request: RunRequest): RunRequest {
+  const number = singleFaultOf(request.seed);
+  if (number === 0 || (request.faultSchedule ?? request.singleFault) !== undefined) return request;
+  return { ...request, singleFault: surveyOf(request)?.sites.singleFaults[number - 1] };
+}
+
+/**
+ * Returns the sites of the seed's run without faults, which is usually the baseline. Returns undefined if the
+ * scenario has no baseline, or if that has not passed.
+ */
+export function surveyOf(request: RunRequest): Survey | undefined {
+  const baseline = baselineOf(request);
+  if (baseline?.passed !== true) return undefined;
+  const { scenario, members, clients, durationMs, bugs = [] } = request;
+  const inputs = {
+    ...baselineInputsOf(request),
+    seed: baseSeedOf(request.seed),
+    ...(members !== undefined && { members }),
+    ...(clients !== undefined && { clients }),
+    ...(durationMs !== undefined && durationMs !== scenario.durationMs && { durationMs }),
+    ...(bugs.length > 0 && { bugs }),
+  };
+  // The upgrades of `versions` are part of the scenario, but not of its baseline.
+  const hasUpgrades = Object.values(scenario.machines).some(hasVersions);
+  if (!hasUpgrades && JSON.stringify(inputs) === JSON.stringify(baselineInputsOf(request))) return baseline;
+  const simulate = () => {
+    const { faultSchedule: _, ...unscheduled } = inputs;
+    const run = startRun({ scenario, ...unscheduled, seed: `${inputs.seed}f1` }, () => baseline);
+    const sites = run.surveySites();
+    run.runUntil(Infinity);
+    run.dispose();
+    return { result: { sites, bootMs: run.bootMs }, world: run.world };
+  };
+  return withoutGuard(() => findSurvey(scenario, inputs, simulate));
+}
+
+const hasVersions = ({ kind, parts = {} }: AnyService): boolean =>
+  kind === 'versions' || Object.values(parts).some(hasVersions);
+
 /** Returns the baseline that has not passed, if it takes the place of this run. */
 export function replacementOf(request: RunRequest): Baseline | undefined {
   const { scenario, faultSchedule } = request;
   // The stalls of tests are no faults.
   const hasFaults =
-    faultSchedule?.some((each) => each.kind !== 'preempt' || each.decays !== true) ?? injectsFaults(scenario);
+    faultSchedule?.some((each) => each.kind !== 'preempt' || each.decays !== true) ??
+    (injectsFaults(scenario) || singleFaultOf(request.seed) > 0);
   // The baseline comes before any run with faults, because it may reset the variables of the scenario's
   // closures.
   const baseline = hasFaults ? baselineOf(request) : undefined;
@@ -197,7 +251,7 @@ function startRun(request: RunRequest, baselineFor: Run['findBaseline'], changes
 
 /** The string from which all random streams of a run derive. */
 export function worldSeedOf({ scenario, seed }: RunRequest): string {
-  return `${scenario.seedPrefix ?? scenario.name}/${seed}`;
+  return `${scenario.seedPrefix ?? scenario.name}/${baseSeedOf(seed)}`;
 }
 
 /** Shorter than the grace period after a violation, so that no slice runs past an early end. */
@@ -280,6 +334,8 @@ export class Run {
     if (request.capture !== undefined)
       world.recorder = new Recorder(world.trace, request.capture === 'sources');
     const injector = new FaultInjector(world, request.seed);
+    injector.isStore = () => injectsFaults(scenario) && this.baseline?.sites.writesFiles === true;
+    injector.servers = () => this.servers;
     injector.hasFailed = () => !this.infoSoFar().verdict.passed;
     world.faultsEndNs = durationMs * nsPerMs;
     world.eventsMax = scenario.eventsMax ?? defaultEventsMax(Math.max(durationMs, scenario.durationMs));
@@ -336,7 +392,8 @@ export class Run {
       this.services.find(({ providesClients }) => providesClients)?.instance.clients ??
       new ScriptClients(world, primary.members, scenario.consistency === 'sequential');
     const settings = { durationMs: scenario.durationMs, injectsFaults: injectsFaults(scenario) };
-    const { seed, onTestOutput } = request;
+    const { onTestOutput } = request;
+    const seed = baseSeedOf(request.seed);
     const { recovery } = this;
     const context = { world, seed, recovery, settings, onTestOutput, baseline: () => this.baseline };
     const program = typeof scenario.workload === 'object' ? scenario.workload.create(context) : undefined;
@@ -387,7 +444,9 @@ export class Run {
     resumeBoot();
     injector.isSuspended = this.isSettingUp || this.hasBootFailed;
     const { nemesis = {} } = scenario;
-    if (request.faultSchedule !== undefined || typeof nemesis === 'function') return;
+    if (request.faultSchedule !== undefined) return;
+    if (this.hasSingleFault) this.startSingleFault();
+    if (this.hasSingleFault || typeof nemesis === 'function') return;
     const atFirstBoot = injector.createNemesis(primary.name, 'first boot');
     injector.strategies.selection = nemesis;
     injector.strategies.add([firstBootStrategy(atFirstBoot, nemesis, this.isSettingUp)]);
@@ -515,19 +574,60 @@ export class Run {
       if (!world.reachedGoals.has(goal) && holds(state) === true) world.reached(goal);
   }
 
+  private get hasSingleFault(): boolean {
+    return singleFaultOf(this.request.seed) > 0;
+  }
+
+  /** Returns the nemesis and the options for the single faults. They ignore a script. */
+  private forSingleFaults(): [Nemesis, NemesisOptions] {
+    const { nemesis = {} } = this.request.scenario;
+    const { name } = this.services.find(({ isPrimary }) => isPrimary) as RunningService;
+    return [this.injector.createNemesis(name, 'single fault'), typeof nemesis === 'function' ? {} : nemesis];
+  }
+
+  /** It starts with the run, so that it can interrupt a program's first boot. */
+  private startSingleFault(): void {
+    const { singleFault } = this.request;
+    this.injector.strategies.selection = { strategies: ['rollout'] };
+    if (singleFault !== undefined)
+      this.world.startNemesis(playSingleFault(...this.forSingleFaults(), singleFault));
+  }
+
+  /** Starts to record the sites of the fault phase. Call it at time 0. */
+  surveySites(): SiteSurvey {
+    const { world } = this;
+    const stageNow = (): Stage => {
+      if (this.isSettingUp || this.nowNs >= world.faultsEndNs) return 'no faults';
+      if (this.request.scenario.workload === undefined) return 'at work';
+      const hasHadTime = !this.isBooting && this.nowNs > world.measured.fromNs + quietStartMs * nsPerMs;
+      return hasHadTime || world.activeClients.size === world.sizes.clients ? 'at work' : 'early';
+    };
+    return new SiteSurvey(...this.forSingleFaults(), (count) =>
+      world.boundaries.listen((each) => count(each, stageNow())),
+    );
+  }
+
+  /** The machines of the ready-made servers, such as etcd and Postgres. */
+  private get servers(): number[] {
+    return this.services
+      .filter(({ service }) => withoutCombinations({ service }).some(({ collapsed }) => collapsed === true))
+      .flatMap(({ machines }) => machines);
+  }
+
   private startNemesis(): void {
     const { nemesis = {} } = this.request.scenario;
     const script =
       typeof nemesis === 'function'
         ? (own: Nemesis) => this.trackScript(nemesis(own))
-        : (own: Nemesis) => playStrategies(own, nemesis, this.options.durationMs);
+        : (own: Nemesis) => playStrategies(own, nemesis, true);
     // A replay applies a fault before all events of its time. After a boot phase, some of those have already
     // run.
     const delayNs = this.world.scheduler.processed > 0 ? 1 : 0;
     const { injector, services, world } = this;
     const origin = typeof nemesis === 'function' ? 'named' : 'drawn';
     for (const { name, isPrimary } of services)
-      if (isPrimary) world.startNemesis(script(injector.createNemesis(name, 'nemesis', origin)), delayNs);
+      if (isPrimary && !this.hasSingleFault)
+        world.startNemesis(script(injector.createNemesis(name, 'nemesis', origin)), delayNs);
     for (const { name, instance } of services) {
       const rows = instance.strategies?.((stream) => injector.createNemesis(name, stream)) ?? [];
       checkStrategies(rows, `machines.${name}: strategies()`);
@@ -706,6 +806,7 @@ export class Run {
 
   /** Runs to the end without the checks, and returns what the run shows about normal service. */
   closeAsBaseline(): Baseline {
+    const sites = this.surveySites();
     this.finish();
     const { world } = this;
     const baseline = this.guarded((): Baseline => {
@@ -721,6 +822,8 @@ export class Run {
       return {
         latencyNs: this.objectives.workloadEvents().usualNs ?? 0,
         ...checkBaseline(world, this.infoSoFar().verdict.violations),
+        sites,
+        bootMs: this.bootMs,
         lengthNs: this.nowNs,
         exits: findNormalExits(world),
         traffic: findNormalTraffic(world, this.loadedTraffic),
@@ -763,11 +866,8 @@ export class Run {
   private check(): RunInfo {
     const { services, state, world } = this;
     const { scenario } = this.request;
-    const servers = services.filter(({ service }) =>
-      withoutCombinations({ service }).some(({ collapsed }) => collapsed === true),
-    );
     const growth = [...world.gauges].flatMap((gauge) => gauge.findGrowth());
-    world.end(servers.flatMap(({ machines }) => machines));
+    world.end(this.servers);
     const [damage] = services.flatMap(({ instance }) => instance.damage?.() ?? []);
     if (scenario.expectsRequests === true && this.isIdle() && !this.hasBootFailed)
       world.leaveUndecided(
@@ -821,8 +921,9 @@ export class Run {
     const found = this.violationsOf(reports)
       .map((each) => withEvidence(world, each))
       .map((each) => (isBaseline ? withBaselineAdvice(world, each, attempts) : each));
-    // `metrics` may rely on a step that a violation has prevented, or that the shrinker has removed.
-    if (metricsError && found.length === 0 && this.request.faultSchedule === undefined) throw metricsError;
+    // `metrics` may rely on a step that a violation has prevented, or that a smaller run lacks.
+    const isWhole = this.request.faultSchedule === undefined && !this.hasSingleFault;
+    if (metricsError && found.length === 0 && isWhole) throw metricsError;
     const verdict = {
       passed:
         found.length === 0 && checks.every(({ status }) => status !== 'violated' && status !== 'unknown'),
@@ -886,7 +987,6 @@ export class Run {
     const { scenario } = this.request;
     const { rejectsVacuousPass = false } = scenario;
     const reads = this.reads.list(world);
-    const { seen, tried } = injector.pairs;
     const nearMatches = this.reads.listNearMatches(world);
     const reached = injector.record.filter((fault) => injector.reach.hasReached(fault));
     const faults = countFaultFamilies(reached, injector.faults, world.links);
@@ -899,7 +999,6 @@ export class Run {
       reads,
       operations: this.countOperations(),
       ...(unexercised && { unexercisedModel: unexercised.id }),
-      ...(seen.size > 0 && { pairs: { seen: [...seen.keys()], tried: [...tried] } }),
       ...(nearMatches.length > 0 && { nearMatches }),
       ...this.program?.activity?.(),
     };

@@ -43,6 +43,7 @@ const interruptions = new Set([
   'partition',
   'connection',
   'fullDisk',
+  'diskError',
 ]);
 /** A later occurrence than this is found by time, because any edit would change its number. */
 const nthMax = 3;

@@ -1,6 +1,7 @@
 /**
- * The budget of work for everything that follows a failure. Its unit is the work of the failing run, so the
- * wait stays in proportion to the test, and a short candidate is charged less than a long one.
+ * The budgets of work for a default test, and for everything that follows a failure. The unit of the latter
+ * is the work of the failing run, so the wait stays in proportion to the test, and a short candidate is
+ * charged less than a long one.
  *
  * Work is estimated from a run's events and never from wall time, so one failure always gives one report.
  * The budget limits only optional runs. The few that verify, record and store the result are always made.
@@ -9,6 +10,12 @@ import type { RunFile } from '../trace/codec.ts';
 import { countRead } from '../trace/fingerprint.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { eventsOfKind } from '../trace/trace.ts';
+
+/**
+ * The budget of a test without `seeds` or `timeMs`, by `testCosts`. An expensive program still gets one seed
+ * of each plan (seed_plan.ts).
+ */
+export const defaultBudget = { work: 1_200_000, seedsMin: 6, seedsMax: 500 };
 
 /** The most work for each purpose, in units. Unused work is not passed on, because the user is waiting. */
 const unitsFor = {
@@ -32,7 +39,9 @@ const unitMin = 100_000;
 const unitEventsMax = 170_000;
 
 /** Rough costs, where an event of the simulator's own code costs 1. A boot loads the files of its program. */
-const costOf = { run: 1000, programEvent: 40, programBoot: 2000, loadedFile: 50 };
+const shrinkCosts = { run: 1000, programEvent: 40, programBoot: 2000, loadedFile: 50 };
+/** The shrinker assumes a slow program, because the user is waiting. A test assumes a typical one. */
+export const testCosts = { run: 1500, programEvent: 2, programBoot: 600, loadedFile: 30 };
 
 /** Counts a run's scheduler events and trace events. A runaway loop may show in only one of the two. */
 export function eventsOf({ summary }: RunInfo): number {
@@ -40,7 +49,7 @@ export function eventsOf({ summary }: RunInfo): number {
 }
 
 /** Estimates the work of a run. */
-export function workOf({ info, trace }: RunFile): number {
+export function workOf({ info, trace }: RunFile, costOf = shrinkCosts): number {
   const runsProgram = (lane: number | undefined): boolean => info.lanes[lane ?? 0]?.kind === 'machine';
   const programShare = trace.lanes.subarray(0, trace.length).filter(runsProgram).length / (trace.length || 1);
   const perEvent = 1 + programShare * costOf.programEvent;

@@ -21,6 +21,7 @@
  * action is harmful if it breaks something, unlike a repair or a note.
  */
 import { nsPerMs } from '../../core/limits.ts';
+import { baseSeedOf } from '../base/seed.ts';
 import { UsageError } from '../base/input.ts';
 import type { Lane } from '../base/lane.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
@@ -221,7 +222,7 @@ function seedOf({ seed, input }: StoredFailure, variation: Variation | null): st
   // Another seed would draw another input than the one that failed.
   if (input !== undefined) return seed;
   if (variation === storedRun || variation.seedOffset === 0) return seed;
-  return String(BigInt(seed) + BigInt(variation.seedOffset * seedStride));
+  return String(BigInt(baseSeedOf(seed)) + BigInt(variation.seedOffset * seedStride));
 }
 
 /** Returns the reason why the scenario no longer allows one of the stored faults, if there is one. */

@@ -30,6 +30,7 @@
  * `search.current`.
  */
 import { nsPerMs } from '../../core/limits.ts';
+import { singleFaultOf } from '../base/seed.ts';
 import { isAnnotation } from '../faults/schedule.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
@@ -141,8 +142,13 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
   options.onStart?.(search.best);
   const before = search.current;
   const isSuite = isSuiteRun(original.info.activity);
-  const { didConverge, kept } = isSuite ? shrinkSuite(search) : shrinkWithDrafts(search, request);
-  const areFaultsMinimal = confirmFaults(search, request, kept);
+  const isMinimal = options.attempts === undefined && isSmallAlready(search, request);
+  const { didConverge, kept } = isMinimal
+    ? { didConverge: false, kept: [] }
+    : isSuite
+      ? shrinkSuite(search)
+      : shrinkWithDrafts(search, request);
+  const areFaultsMinimal = isMinimal || confirmFaults(search, request, kept);
   checkDeterminism(search, options);
   const { best, current: after, violation, tried, accepted } = search;
   const { strategies } = original.info;
@@ -164,6 +170,12 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
     kept: partsToReport(search, kept),
     replays,
   };
+}
+
+/** Whether the run has a single fault (seed_run.ts), which the violation needs, and no input to simplify. */
+function isSmallAlready(search: Search, { seed, scenario }: RunRequest): boolean {
+  const hasOneFault = singleFaultOf(seed) > 0 && scenario.input === undefined;
+  return hasOneFault && holdsWithoutFaults(search, search.current);
 }
 
 /** Whether the passes finished within the budget, and the parts that they left alone. */

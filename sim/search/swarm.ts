@@ -17,7 +17,8 @@ import { patternOf } from '../run/verdict/known_failures.ts';
 import { groupBy } from '../base/group_by.ts';
 import { type RunResult, runResultOf } from '../run/verdict/verdict.ts';
 import type { Reason } from '../trace/outcome.ts';
-import type { CrashPointLabel, CrashPointRun } from './crash_points.ts';
+import { compareSeeds, singleFaultSeed } from '../base/seed.ts';
+import { testCosts, workOf } from './budget.ts';
 
 /** Determines a swarm's runs. The same plan gives the same runs in the same order on every machine. */
 export interface SwarmPlan {
@@ -31,6 +32,8 @@ export interface SwarmPlan {
   readonly canaryEvery: number;
   /** Whether only every `fullLengthEvery`th seed has the scenario's full duration (default false). */
   readonly hasShortRuns?: boolean;
+  /** By scenario: the number of the first seed's single faults, which come before `runs` (default: none). */
+  readonly singleFaults?: Readonly<Record<string, number>>;
 }
 
 /** Part `number` (starting at 1) of a campaign that is split into `count` parts. */
@@ -39,8 +42,8 @@ export interface Shard {
   readonly count: number;
 }
 
-/** One planned run. Its faults come from the nemesis, unless it belongs to a search of crash points. */
-export interface SwarmRun extends Partial<Omit<CrashPointRun, 'canary'>> {
+/** One planned run. */
+export interface SwarmRun {
   readonly scenario: string;
   readonly seed: string;
   /** Whether the run has an injected bug that the checkers are expected to detect. */
@@ -87,6 +90,9 @@ export function* swarmRuns(plan: SwarmPlan): Generator<SwarmRun, void, undefined
     'the shard number must be between 1 and the shard count',
   );
   const isInShard = (turn: number): boolean => turn % shard.count === shard.number - 1;
+  for (const [scenario, count] of Object.entries(plan.singleFaults ?? {}))
+    for (let number = 1; number <= count; number++)
+      if (isInShard(number - 1)) yield { scenario, seed: singleFaultSeed(firstSeed, number), canary: false };
   for (let run = 0; run < plan.runs; run++) {
     const position = run % scenarios.length;
     const round = Math.floor(run / scenarios.length);
@@ -129,7 +135,6 @@ function ordinaryRun(
 /** The summary of one run. It is plain JSON, and is one line of the results file. */
 export interface SwarmResult extends RunResult {
   readonly canary: boolean;
-  readonly crashPoint?: CrashPointLabel;
   readonly members: number;
   readonly clients: number;
   readonly durationMs: number;
@@ -141,6 +146,8 @@ export interface SwarmResult extends RunResult {
   readonly virtualNs: number;
   readonly traceEvents: number;
   readonly operations: number;
+  /** What it takes from `defaultBudget`. Absent if the run did not finish. */
+  readonly work?: number;
   /** The run's wall time. `endedMs` is the wall time from the session's start to the run's end. */
   readonly wallMs: number;
   readonly endedMs: number;
@@ -194,6 +201,7 @@ export function resultOf(file: RunFile, timing: Timing): SwarmResult {
     virtualNs: summary.virtualNs,
     traceEvents: summary.traceEvents,
     operations: ok + fail + unknown,
+    work: workOf(file, testCosts),
     ...timing,
     reached: sometimes.filter(({ reached }) => reached).map(({ goal }) => goal),
     missed: sometimes.filter(({ reached }) => !reached).map(({ goal }) => goal),
@@ -230,7 +238,6 @@ export function brokenResult(
     scenario: run.scenario,
     seed: run.seed,
     canary: run.canary,
-    ...(run.crashPoint && { crashPoint: run.crashPoint }),
     passed: false,
     ...(outcome && { outcome }),
     digest: null,
@@ -445,14 +452,8 @@ export function unreachedGoals(
 }
 
 /** Identifies a run within a campaign. */
-export function runKey({ scenario, seed, canary: isCanary, crashPoint }: SwarmRun): string {
-  const key = `${isCanary ? 'canary ' : ''}${scenario}/${seed}`;
-  return crashPoint === undefined ? key : `${key}/${crashPoint.point}/${crashPoint.fault}`;
-}
-
-/** Returns the fault schedule that was planned for a result's run, or undefined if it had the nemesis. */
-export function plannedSchedule(runs: readonly SwarmRun[], result: SwarmResult): SwarmRun['faultSchedule'] {
-  return runs.find((run) => runKey(run) === runKey(result))?.faultSchedule;
+export function runKey({ scenario, seed, canary: isCanary }: SwarmRun): string {
+  return `${isCanary ? 'canary ' : ''}${scenario}/${seed}`;
 }
 
 /** Identifies a run across campaigns, by all inputs that determine its digest. */
@@ -463,14 +464,12 @@ function runKeyWithSettings(result: SwarmResult): string {
   return parts.join(' ');
 }
 
-/** Orders results by scenario, seed and crash point, so that a report does not depend on thread timing. */
+/** Orders results by scenario and seed, so that a report does not depend on thread timing. */
 function compareResults(a: SwarmResult, b: SwarmResult): number {
   return (
     compareStrings(a.scenario, b.scenario) ||
     Number(a.canary) - Number(b.canary) ||
-    Number(a.seed) - Number(b.seed) ||
-    (a.crashPoint?.point ?? 0) - (b.crashPoint?.point ?? 0) ||
-    compareStrings(a.crashPoint?.fault ?? '', b.crashPoint?.fault ?? '') ||
+    compareSeeds(a.seed, b.seed) ||
     compareStrings(a.digest ?? '', b.digest ?? '')
   );
 }

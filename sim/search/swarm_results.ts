@@ -24,12 +24,6 @@ import {
   knownFailuresSchema,
 } from '../trace/known_failure.ts';
 import { precedence } from '../trace/outcome.ts';
-import {
-  crashPointFaults,
-  crashPointOptionsSchema,
-  type CrashPointSelection,
-  type CrashPointSurvey,
-} from './crash_points.ts';
 import type { ScenarioSizes } from '../run/scenario/layout.ts';
 
 export const resultsVersion = 2;
@@ -66,15 +60,14 @@ export interface SessionLine {
   readonly scenarios?: readonly string[];
   /** The number of runs in the file once this shard is complete. Absent for a time-limited swarm. */
   readonly runs?: number;
-  /** Set if the session is limited by time. It is then complete only with an `end` line. */
+  /** Set if the session is limited by time or by work. It is then complete only with an `end` line. */
   readonly isTimed?: true;
   /** Set if the user named no scenario. One that loses its subject is then only listed. */
   readonly isCatalogue?: true;
   /** Set if the file has one variant of a comparison. The baseline has the index 0. */
   readonly variant?: { readonly label: string; readonly index: number; readonly count: number };
-  /** Set for a search of crash points: its options, and the points of each scenario and seed. */
-  readonly crashPoints?: CrashPointSelection;
-  readonly surveys?: readonly CrashPointSurvey[];
+  /** By scenario name: the number of its first seed's single faults. Set if the session tries any. */
+  readonly singleFaults?: Readonly<Record<string, number>>;
 }
 
 export interface SessionSource {
@@ -113,21 +106,6 @@ const sizes = z.object({ members: count, clients: count, durationMs: count });
 const fingerprint = z.record(z.string(), z.string());
 const versionSchema = z.object({ kind: z.literal('detcd swarm'), version: count });
 
-const surveySchema = z.object({
-  scenario: z.string(),
-  passed: z.boolean(),
-  machines: strings,
-  faults: strings,
-  points: count,
-  runs: count,
-});
-const crashPointSchema = crashPointOptionsSchema.pick({ machines: true, downMs: true }).extend({
-  point: count,
-  fault: z.enum(crashPointFaults).optional(),
-  site: count.optional(),
-  description: z.string().optional(),
-});
-
 const sessionSchema = versionSchema.extend({
   ...sizes.partial().shape,
   build: z.string(),
@@ -147,8 +125,7 @@ const sessionSchema = versionSchema.extend({
     .object({ label: z.string().regex(/^\P{Cc}+$/u, 'a string on one line'), index: count, count })
     .optional(),
   isCatalogue: z.literal(true).optional(),
-  crashPoints: crashPointOptionsSchema.extend({ point: count.optional() }).optional(),
-  surveys: arrayOf(surveySchema).optional(),
+  singleFaults: counts.optional(),
   isTimed: z.literal(true).optional(),
 });
 
@@ -157,7 +134,6 @@ const runSchema = z.object({
   scenario: z.string(),
   seed: z.string(),
   canary: z.boolean(),
-  crashPoint: crashPointSchema.optional(),
   ...sizes.shape,
   bugs: strings,
   etcd: z.string().optional(),
@@ -170,6 +146,7 @@ const runSchema = z.object({
   virtualNs: count,
   traceEvents: count,
   operations: count,
+  work: count.optional(),
   wallMs: z.number(),
   endedMs: z.number(),
   reached: strings,

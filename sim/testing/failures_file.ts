@@ -7,6 +7,7 @@
  *     { violation, seed, steps }       the shrunk faults, anchored to events
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { seedPattern } from '../base/seed.ts';
 import { basename, dirname, join } from 'node:path';
 import * as z from 'zod';
 import { checkInput, UsageError } from '../base/input.ts';
@@ -18,7 +19,7 @@ import type { UnshrunkFailure } from '../search/unshrunk_failure.ts';
 
 export type FailureEntry = string | UnshrunkFailure | StoredFailure;
 
-const seedSchema = z.string('a string of digits').regex(/^\d+$/, 'a string of digits');
+const seedSchema = z.string('a string of digits').regex(seedPattern, 'a string of digits');
 const unshrunkSchema = z.strictObject({
   seed: seedSchema,
   machines: z.array(z.string()),

@@ -1,7 +1,6 @@
 /** The options of `simTest`, and their validation. */
 import * as z from 'zod';
 import { plainFunction, wholeNumber } from '../base/input.ts';
-import { type CrashPointOptions, crashPointOptionsSchema } from '../search/crash_points.ts';
 import type { Violation } from '../trace/violation.ts';
 import { scenarioSchema } from '../load/scenario_schema.ts';
 import { overridesSchema, type RunOverrides } from '../load/run_overrides.ts';
@@ -11,8 +10,9 @@ import { type FailurePattern, failurePatternSchema } from '../trace/known_failur
 /** Options of `simTest`. */
 export interface SimTestOptions extends RunOverrides {
   /**
-   * The number of new seeds to run, after the stored failures (default 20, 1 with `crashPoints`, and no limit
-   * with `timeMs`).
+   * The number of new seeds to run, after the stored failures and the single faults. By default a test has a
+   * budget of work, which is the same on every machine, and gives from 6 to 500 seeds. With `timeMs`, there
+   * is no default limit.
    */
   readonly seeds?: number;
   /**
@@ -30,8 +30,8 @@ export interface SimTestOptions extends RunOverrides {
   /** The first new seed (default 1). */
   readonly from?: number;
   /**
-   * Whether each goal must be reached by some seed (default: true if `seeds` is at least 10, unless `timeMs`
-   * ends the test first).
+   * Whether each goal must be reached by some seed (default: true if at least 10 seeds run, unless the
+   * test is limited by `timeMs`).
    */
   readonly goals?: boolean;
   /**
@@ -43,9 +43,9 @@ export interface SimTestOptions extends RunOverrides {
    */
   readonly file?: string;
   /**
-   * The wall-time limit for the whole test, in milliseconds (default: 10 s per seed plus 100 s, `timeMs` plus
-   * 10 min, or 30 min with `crashPoints`). Each stored failure of the file adds 100 s to the default. It must
-   * be at least 1. Infinity means no limit.
+   * The wall-time limit for the whole test, in milliseconds (default: 10 min, or 10 s per seed and single
+   * fault plus 100 s, or `timeMs` plus 10 min). Each stored failure of the file adds 100 s to the default,
+   * and all single faults count as 30 min. It must be at least 1. Infinity means no limit.
    */
   readonly timeoutMs?: number;
   /**
@@ -54,10 +54,11 @@ export interface SimTestOptions extends RunOverrides {
    */
   readonly shrinkAttempts?: number;
   /**
-   * Replaces the nemesis with an exhaustive search (default false). Each seed runs once without faults, and
-   * then once for each of its I/O boundaries and each kind of fault. Failing seeds are not saved.
+   * The number of single faults to try before the seeds, each alone in a short run. Infinity tries every
+   * fault at every I/O boundary of the first seed's run without faults. The default is 12, but at most
+   * `seeds`, and none if the nemesis is a script or lists its strategies.
    */
-  readonly crashPoints?: boolean | CrashPointOptions;
+  readonly singleFaults?: number;
   /**
    * Inverts the test, to show that it detects a bug (default: not inverted). It passes as soon as a seed has
    * a violation with this property id, or one that this pattern or predicate accepts. It fails if no seed
@@ -77,7 +78,7 @@ export const optionsSchema = overridesSchema.extend({
     .custom((ms) => typeof ms === 'number' && ms >= 1, 'a number from 1, or Infinity for no limit')
     .optional(),
   shrinkAttempts: wholeNumber(0).or(z.literal(Infinity)).optional(),
-  crashPoints: z.union([z.boolean(), crashPointOptionsSchema]).optional(),
+  singleFaults: wholeNumber(0).or(z.literal(Infinity)).optional(),
   finds: z
     .union(
       [z.string(), failurePatternSchema, plainFunction],

@@ -2,10 +2,13 @@
  * The body of a `simTest`. It takes each step once, in this order:
  *
  *     load      the test's scenario                                     sim/load
- *     search    the stored seeds and then new ones, until one fails     sim/pool
+ *     search    stored seeds, single faults and new seeds, in order     sim/pool
  *     report    print, shrink and explain it, or summarize the pass     sim/report
  */
 import { basename, join, relative } from 'node:path';
+import { singleFaultOf } from '../base/seed.ts';
+import { defaultBudget } from '../search/budget.ts';
+import { countSingleFaults, singleFaultsDefault, suitsSingleFaults } from '../search/seed_run.ts';
 import { printable } from '../../core/base/bytes.ts';
 import { posixQuote, printOut } from '../../core/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
@@ -16,13 +19,11 @@ import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { fullySimulated } from '../run/machines/process.ts';
 import { replacementOf } from '../run/run.ts';
 import type { ShrinkOptions } from '../search/shrink.ts';
-import { resultOf, settingsOf, type SwarmResult } from '../search/swarm.ts';
+import { resultOf, type SwarmResult } from '../search/swarm.ts';
 import { type Verdict, verdictNameOf } from '../trace/run_info.ts';
-import { reproduceCommand } from '../report/command_lines.ts';
-import { describeFailures, missingCrashPoints, summarizeSearch } from '../report/crash_point_report.ts';
 import { formatElapsed, formatRow, plural, slugOf, wrappedRow } from '../report/format.ts';
 import { redactedInfo, redactorOf } from '../report/redaction.ts';
-import { emptyReadLines, faultsLine } from '../report/pass_summary.ts';
+import { describeTried, emptyReadLines, faultsLine } from '../report/pass_summary.ts';
 import { FailureStore } from './stored_failures.ts';
 import { claimDirectory, inFileName, reportIn, textWithoutCredentials } from '../files/run_files.ts';
 import { overridesSchema } from '../load/run_overrides.ts';
@@ -166,6 +167,8 @@ class RunningTest {
   private decided: readonly SwarmResult[] = [];
   private readonly saved = new Map<SwarmResult, string>();
   private hasFailure = false;
+  /** The number of single faults that the first seed has, or 0 if the test tries none. */
+  private singleFaultsTotal = 0;
   private finishedCount: number;
   private readonly coverage: SeedCoverage | undefined;
   private readonly workers: TestWorkers;
@@ -180,12 +183,11 @@ class RunningTest {
     context: TestContext,
   ) {
     [this.name, this.options, this.testPath, this.context] = [name, options, testPath, context];
-    const { file, seeds = Infinity, from = 1, timeMs = Infinity, finds, crashPoints = false } = options;
+    const { file, from = 1, timeMs = Infinity, finds } = options;
+    const { seeds = this.hasBudget ? defaultBudget.seedsMax : Infinity } = options;
     const scenarioFile = (this.scenarioFile =
       file === undefined ? undefined : findScenarioFile(file, testPath));
     this.stored = new FailureStore(testPath, context.fullName);
-    // A part of the seeds need not find a known bug.
-    this.seeds = seedsOfTest(this.stored.seeds, from, seeds, finds === undefined);
     // Jest's `require` cannot load ES modules, which a reload needs.
     const loadedFile = context.runner === 'jest' ? undefined : scenarioFile;
     this.scenario =
@@ -199,7 +201,11 @@ class RunningTest {
     if (typeof this.scenario.workload === 'object') this.scenario.workload.prepare?.();
     const jobs = jobsOfEnvironment() ?? options.jobs;
     const onlySeed = seedOfEnvironment();
-    this.progress = new TestProgress({ name, seeds: this.seedCount, timeMs });
+    this.progress = new TestProgress({ name, timeMs });
+    // A part of the seeds need not find a known bug.
+    this.seeds = seedsOfTest(this.stored.seeds, from, seeds, finds === undefined, () =>
+      this.planSingleFaults(),
+    );
     // Reproducing one seed must not replace the results of all, and `detcd show` cannot expect a failure.
     const hasResults = onlySeed === undefined && finds === undefined && !wantsDebugger();
     this.results = hasResults ? this.createResults(jobs ?? 1) : undefined;
@@ -211,7 +217,7 @@ class RunningTest {
       coverage: this.coverage,
       scenario: this.scenario,
       settings: this.settings,
-      jobs: options.jobs === 1 || crashPoints !== false ? 1 : jobs,
+      jobs: options.jobs === 1 ? 1 : jobs,
       onUnusable: (reason) =>
         this.progress.print(textWithoutCredentials(`using one core, because ${reason}`)),
     });
@@ -229,10 +235,30 @@ class RunningTest {
           this.progress.update(`stored failure of seed ${seeded.seed}, run ${number}`),
         ),
       onStep: (step) => this.progress.startStep(step),
-      crashPoints: crashPoints === true ? {} : crashPoints || null,
       isSought: (verdict) => findSought(verdict, options) !== undefined,
       onRun: (wallMs) => this.workers.noteRun(wallMs),
     });
+  }
+
+  private get hasBudget(): boolean {
+    return (this.options.seeds ?? this.options.timeMs) === undefined;
+  }
+
+  /** Returns the number of single faults to try. That takes the run without faults. */
+  private planSingleFaults(): number {
+    const { scenario, settings } = this;
+    const { from = 1, seeds = Infinity } = this.options;
+    const byDefault = suitsSingleFaults(scenario) ? Math.min(seeds, singleFaultsDefault) : 0;
+    const { singleFaults = byDefault } = this.options;
+    if (singleFaults === 0) return 0;
+    this.progress.startStep('the run without faults');
+    try {
+      this.singleFaultsTotal = countSingleFaults({ ...settings, scenario, seed: String(from) });
+    } catch {
+      // The run below throws again, where the error is reported.
+    }
+    // Without any, one run shows why: the baseline fails, or no fault can be injected.
+    return Math.min(singleFaults, this.singleFaultsTotal || (seeds === 0 ? 1 : 0));
   }
 
   async run(): Promise<TestOutcome> {
@@ -253,6 +279,7 @@ class RunningTest {
       changed,
     } = await searchSeeds({
       ...seeds,
+      budget: this.hasBudget ? { ...defaultBudget, work: defaultBudget.work / seeds.shard.count } : undefined,
       timeMs: options.timeMs ?? Infinity,
       workers,
       local: this.local,
@@ -270,17 +297,13 @@ class RunningTest {
       this.results?.remove(new Set([failure.seed]));
       this.onResult(failure.result);
     }
-    const { searches } = this.local;
-    this.decided =
-      searches.length > 0
-        ? searches.flatMap(({ results }) => results)
-        : [...passes, ...(failure ? [failure.result] : [])];
+    if (this.hasBudget && !isTimedOut) this.results?.end();
+    this.decided = [...passes, ...(failure ? [failure.result] : [])];
     if (failure?.file === null) reportLostReads();
     if (this.coverage !== undefined) await this.context.reportCoverage?.(this.coverage.total);
-    const edited = new Set([...changed, ...searches.flatMap(({ tested }) => tested.conflicts)]);
-    const gaps = edited.size > 0 ? [differentCode([...edited])] : [];
+    const gaps = changed.length > 0 ? [differentCode(changed)] : [];
     const timeout = verbatim(
-      `the test timed out after ${plural(this.finishedCount, 'seed')}: raise \`timeoutMs\`, or set \`timeMs\``,
+      `the test timed out after ${plural(this.finishedCount, 'run')}: raise \`timeoutMs\`, or set \`timeMs\``,
     );
     if (failure === undefined)
       return { status: 'passed', summary: this.confirmPass(passes, isTimedOut ? [...gaps, timeout] : gaps) };
@@ -291,14 +314,14 @@ class RunningTest {
     return { status: 'passed', summary: `Seed ${failure.seed} found the known bug.`, seed: failure.seed };
   }
 
-  private async debug(): Promise<TestOutcome> {
+  private debug(): TestOutcome {
     const { scenario, settings, local } = this;
     const seed = seedOfEnvironment();
     if (seed === undefined)
       throw new UsageError('DETCD_INSPECT: a debugger gets one run. Choose it with DETCD_SEED=N.');
     const directory = preferredDirectory(this.testPath, this.name, seed);
-    const findFailure = async (): Promise<FailedSeed | undefined> => (await local.run(seed)).failure;
-    const problem = await debugSingleSeed({ ...settings, scenario, seed }, directory, findFailure);
+    const findFailure = (): FailedSeed | undefined => local.run(seed).failure;
+    const problem = debugSingleSeed({ ...settings, scenario, seed }, directory, findFailure);
     if (problem !== undefined) throw new SimTestError(`${scenario.name} seed ${seed}: ${problem}`);
     return { status: 'passed', summary: `Seed ${seed} passed under a debugger.` };
   }
@@ -307,14 +330,10 @@ class RunningTest {
   tally(): SubjectTally | undefined {
     if (this.decided.length === 0) return undefined;
     const address = this.scenarioFile === undefined ? this.address : linkFrom('.', this.scenarioFile);
-    const sizes = defaultSizes(this.scenario);
     return tallySubject(this.decided, {
       address: `./${address}`,
       tolerated: this.settings.knownFailures,
-      commandOf: (run) =>
-        run.crashPoint === undefined
-          ? this.commandFor(run.seed)
-          : reproduceCommand({ ...run, options: settingsOf(run) }, sizes, { scenario: address }),
+      commandOf: (run) => this.commandFor(run.seed),
       savedOf: (run) => this.saved.get(run),
     });
   }
@@ -355,7 +374,7 @@ class RunningTest {
   /** Whether each goal must be reached once all seeds have run. */
   private get hasGoals(): boolean {
     const { goals, seeds = 0 } = this.options;
-    return goals ?? seeds >= goalSeedsMin;
+    return goals ?? (this.hasBudget || seeds >= goalSeedsMin);
   }
 
   private createResults(jobs: number): TestResults {
@@ -377,10 +396,9 @@ class RunningTest {
         goalRuns: this.hasGoals ? Math.min(options.seeds ?? goalSeedsMin, goalSeedsMin) : 0,
         jobs,
         shard: this.seeds.shard,
-        ...(options.timeMs === undefined && { runs: this.seedCount }),
+        ...(this.hasBudget ? { isTimed: true } : options.timeMs === undefined && { runs: this.seedCount }),
       },
-      // The summary of a search of crash points is not in the file.
-      resumes: process.env['DETCD_RESUME'] === '1' && !options.crashPoints,
+      resumes: process.env['DETCD_RESUME'] === '1',
     });
   }
 
@@ -390,14 +408,15 @@ class RunningTest {
     // A saved seed runs again even if the test resumes.
     if (results?.resumed.has(result.seed) !== true || !result.passed) {
       // A report on several tests must not check the goals of one that has turned that off.
-      const missed = this.hasGoals ? result.missed : [];
+      const missed = this.hasGoals && singleFaultOf(result.seed) === 0 ? result.missed : [];
       results?.add({ ...result, missed, endedMs: Math.round(progress.elapsedMs) });
       this.finishedCount++;
     }
     // Only lower seeds still run after a failure, so an estimate for all seeds would mislead.
     this.hasFailure ||= !result.passed;
     if (this.hasFailure) return;
-    const text = progress.countSeeds(this.finishedCount, this.workers.jobs);
+    const total = this.hasBudget ? Infinity : this.seedCount;
+    const text = progress.countRuns(this.finishedCount, total, this.workers.jobs);
     if (text !== undefined)
       this.context.onProgress(
         results?.path === undefined ? text : `${text}. DETCD_RESUME=1 continues from ${results.path}`,
@@ -423,22 +442,19 @@ class RunningTest {
 
   /** Saves, shrinks and explains a failing seed. */
   private reportFailure(failure: FailedSeed, reproduce: string): SimTestError {
-    const { seed, request, search, file, problem } = failure;
+    const { seed, request, hasRecurred, file, problem } = failure;
     const { name, scenario, stored, context } = this;
     // A mistake in the test, such as a missing package, is not a regression to guard against. Every test
     // starts with its baseline anyway, and the user waits for that failure in order to edit the test.
     const isBaseline = file !== null && replacementOf(request) !== undefined;
-    const isStored = search === null && !('isUsageError' in failure) && !isBaseline;
+    const isStored = !('isUsageError' in failure) && !isBaseline;
     if (isStored) stored.addUnshrunk(seed, request, file);
     const storedPath = relative('.', stored.path);
-    const rows = [
-      ...(request.faultSchedule !== undefined && search === null
-        ? [formatRow('recurred', `with the faults in ${storedPath}`)]
-        : isStored
-          ? [formatRow('stored', storedPath)]
-          : []),
-      ...(search === null ? [] : ['', ...describeFailures(search.survey, search.results), '']),
-    ];
+    const rows = hasRecurred
+      ? [formatRow('recurred', `with the faults in ${storedPath}`)]
+      : isStored
+        ? [formatRow('stored', storedPath)]
+        : [];
     const errorOf = (
       status: TestOutcome['status'],
       { sentence, body }: SummaryText,
@@ -463,7 +479,7 @@ class RunningTest {
       },
     });
     const { shrunk } = reported;
-    if (search === null && shrunk !== undefined && this.options.shrinkAttempts !== 0) {
+    if (shrunk !== undefined && this.options.shrinkAttempts !== 0) {
       this.progress.update(`storing the failure of seed ${seed}`);
       stored.addSteps(seed, request, shrunk);
     }
@@ -511,18 +527,16 @@ class RunningTest {
    */
   private confirmPass(passes: readonly SwarmResult[], gaps: readonly StructuredMessage[]): string {
     const { name, options } = this;
-    const { searches } = this.local;
-    const surveys = searches.map(({ survey }) => survey);
     const results = this.decided;
     const { number, count } = this.seeds.shard;
-    const seeds = plural(passes.length, 'seed');
+    const seedCount = passes.filter(({ seed }) => singleFaultOf(seed) === 0).length;
+    const seeds = plural(seedCount, 'seed');
+    const tried = describeTried(passes, this.singleFaultsTotal);
     const isWhole = seedOfEnvironment() === undefined && count === 1;
     const verdict = verdictOf(
       results,
-      isWhole && options.seeds !== 0 ? 'test' : 'sample',
-      gaps.length > 0
-        ? gaps.map((gap) => ({ ...gap, outcome: 'inconclusive' }))
-        : missingCrashPoints(surveys),
+      isWhole && (options.seeds !== 0 || options.singleFaults) ? 'test' : 'sample',
+      gaps.map((gap) => ({ ...gap, outcome: 'inconclusive' })),
     );
     const nameRun = ({ seed }: RunName): string => `seed ${seed}`;
     const notes = noteLines(verdict, false, nameRun);
@@ -533,16 +547,16 @@ class RunningTest {
       ];
       throw errorWith(
         { status: 'inconclusive', summary: lines.join('\n') },
-        [`inconclusive after ${seeds}:`, ...lines].join('\n  '),
+        [`inconclusive after ${tried}:`, ...lines].join('\n  '),
       );
     }
-    const noSeed = passes.length === 1 ? 'no seed' : `none of ${seeds}`;
+    const noSeed = seedCount <= 1 ? 'no seed' : `none of ${seeds}`;
     if (options.finds !== undefined)
       throw new SimTestError(
         `${noSeed} found ${typeof options.finds === 'object' ? JSON.stringify(options.finds) : String(options.finds)}`,
       );
     const resumedCount = this.results?.resumed.size ?? 0;
-    const isOutOfTime = passes.length < this.seedCount;
+    const isOutOfTime = options.timeMs !== undefined && passes.length < this.seedCount;
     const reached = new Set(passes.flatMap((result) => result.reached));
     const optional = new Set(passes.flatMap((result) => result.optionalGoals ?? []));
     // Only the runs know the goals inside a program.
@@ -551,12 +565,12 @@ class RunningTest {
       ...passes.flatMap((result) => result.missed),
     ]);
     const missed = [...goals].filter((goal) => !reached.has(goal) && !optional.has(goal));
-    if (isWhole && (options.goals ?? (this.hasGoals && !isOutOfTime)) && missed.length > 0)
+    const hasGoals = options.goals ?? (this.hasGoals && !isOutOfTime && seedCount >= goalSeedsMin);
+    if (isWhole && hasGoals && missed.length > 0)
       throw new SimTestError(`${noSeed} reached this goal: ${missed.join('; ')}`);
     const summary = [
-      `${seeds}${count > 1 ? ` of shard ${number}/${count}` : ''}${isOutOfTime ? ` in ${formatElapsed(this.progress.elapsedMs)}` : ''}`,
+      `${tried}${count > 1 ? ` of shard ${number}/${count}` : ''}${isOutOfTime ? ` in ${formatElapsed(this.progress.elapsedMs)}` : ''}`,
       ...(resumedCount > 0 ? [`${resumedCount} of them from an earlier run`] : []),
-      ...(searches.length > 0 ? [summarizeSearch(surveys, results)] : []),
     ].join(', ');
     const unreached = [...goals].filter((goal) => !reached.has(goal));
     const remarks = [
@@ -567,6 +581,7 @@ class RunningTest {
       faultsLine(results),
       ...notes,
       ...remarks,
+      ...(this.hasBudget && isWhole ? [searchLonger(seedCount)] : []),
       ...new Set([...this.stored.describeReplays(), ...this.stored.describeOrphans(name)]),
     ];
     const title = formatVerdict('passed', `${name}: ${summary}`, String);
@@ -574,6 +589,12 @@ class RunningTest {
     return [summary, ...remarks].join('\n');
   }
 }
+
+const searchLonger = (seeds: number): string =>
+  formatRow(
+    'more',
+    `to search longer, set \`seeds\` above ${seeds}, \`singleFaults\` or \`timeMs\``,
+  ).trimStart();
 
 function findSought({ violations }: Verdict, { finds }: SimTestOptions): Violation | undefined {
   // If a program calls a wrong address, the other violations say nothing about the known bug.

@@ -2,6 +2,7 @@
  * Runs scenarios as vitest, Jest or node:test tests: `simTest('nothing is lost', { seeds: 100 }, scenario)`.
  */
 import { optionsSchema, optionsWithScenarioSchema, type SimTestOptions } from './options.ts';
+import { singleFaultsDefault } from '../search/seed_run.ts';
 import {
   failedLines,
   increment,
@@ -32,14 +33,14 @@ import { pathOfProjectFile, readProjectFile } from '../runtimes/node/project_pat
 import { callerOf } from '../load/user_code.ts';
 
 const msPerSeed = 10_000;
-const crashPointsMs = 1_800_000;
-/** The time for the last seed, shrinking and the report, after `timeMs` has passed. */
+const allSingleFaultsMs = 1_800_000;
+/** The time for the default budget, or for the last seed after `timeMs`, and for the report. */
 const overtimeMs = 600_000;
 
 /**
  * Declares a test that runs a scenario: first the failures in `testdata/TESTFILE.seeds.json` next to the
- * test, then new seeds, on all free cores. The first seed that fails is shrunk and stored there, and its
- * report is written to `runs/`, where `index.html` lists all tests.
+ * test, then single faults, and then new seeds, on all free cores. The first seed that fails is shrunk and
+ * stored there, and its report is written to `runs/`, where `index.html` lists all tests.
  *
  * The test also fails if it is inconclusive: a property read only empty data, a kind of operation never
  * succeeded, or no fault was injected. Throws UsageError if an option or the scenario is invalid.
@@ -54,7 +55,6 @@ const overtimeMs = 600_000;
  *
  * simTest('an invoice is charged once', {
  *   machines: { etcd: etcd(), worker: node('./worker.ts', { count: 3 }) },
- *   seeds: 200,
  *   check: ({ logs }) => unique(logs('charged'), 'invoice'),
  * });
  */
@@ -89,7 +89,6 @@ export interface RunnerFeatures {
   readonly coverageReporter?: () => CoverageReporter | undefined;
 }
 
-const defaultSeeds = 20;
 /** The longest that a timer can wait. */
 const neverMs = 2 ** 31 - 1;
 
@@ -100,12 +99,9 @@ export function simTestOf(
   declare: Declare,
   { importModule, readModules, coverageReporter }: RunnerFeatures = {},
 ): SimTest {
-  return function simTest(name: string, written: SimTestOptions, given?: object): void {
+  return function simTest(name: string, options: SimTestOptions, given?: object): void {
     const subject = `simTest('${name}')`;
-    checkInput(given === undefined ? optionsWithScenarioSchema : optionsSchema, written, subject);
-    const hasLimit = (written.seeds ?? written.timeMs) !== undefined;
-    // Each seed of a search of crash points is many runs.
-    const options = hasLimit ? written : { ...written, seeds: written.crashPoints ? 1 : defaultSeeds };
+    checkInput(given === undefined ? optionsWithScenarioSchema : optionsSchema, options, subject);
     const scenario =
       given === undefined
         ? Object.fromEntries(Object.entries(options).filter(([key]) => key in scenarioSchema.shape))
@@ -175,15 +171,16 @@ function setStack(error: Error, testFrame: string, runner: RunnerName): void {
 }
 
 function timeoutMsOf(
-  { timeoutMs, timeMs, crashPoints, seeds = 0 }: SimTestOptions,
+  { timeoutMs, timeMs, seeds, singleFaults = Math.min(seeds ?? 0, singleFaultsDefault) }: SimTestOptions,
   testPath: string,
 ): number {
   if (timeoutMs !== undefined) return timeoutMs;
-  if (crashPoints) return (timeMs ?? 0) + crashPointsMs;
   // The test's full name is not known yet, so all stored failures of its file count.
   const stored = ignoringErrors(() => [...readFailures(failuresPathOf(testPath)).values()].flat()) ?? [];
   const storedMs = msPerSeed * runsPerStoredFailure * stored.length;
-  return storedMs + (timeMs === undefined ? msPerSeed * (seeds + 10) : timeMs + overtimeMs);
+  const singleFaultsMs = singleFaults === Infinity ? allSingleFaultsMs : msPerSeed * singleFaults;
+  if (timeMs !== undefined) return storedMs + timeMs + overtimeMs;
+  return storedMs + singleFaultsMs + (seeds === undefined ? overtimeMs : msPerSeed * (seeds + 10));
 }
 
 /** How often each test name has been declared in each file. */

@@ -59,16 +59,16 @@ function printProgramOutput(file: RunFile, remark = ''): void {
  * Runs the seed's newest saved run under a debugger, or else the failure that `findFailure` finds, or else
  * the seed itself. Writes no file. Returns the reason why the test does not pass, if there is one.
  */
-export async function debugSingleSeed(
+export function debugSingleSeed(
   seeded: LoadedRequest,
   failureDirectory: string,
-  findFailure: () => Promise<FailedSeed | undefined>,
-): Promise<string | undefined> {
+  findFailure: () => FailedSeed | undefined,
+): string | undefined {
   const { scenario, seed, etcd } = seeded;
   const path = newestTrace(failureDirectory, scenario.origin.address ?? scenario.name);
   if (path === undefined) {
     printUnbuffered(`Seed ${seed} has no saved run, so the debugger gets it without shrinking.\n`);
-    return problemOf(withVacuityCheck(debug((await findFailure())?.request ?? seeded)));
+    return problemOf(withVacuityCheck(debug(findFailure()?.request ?? seeded)));
   }
   printUnbuffered(`Debugging ${path}\n`);
   const recorded = readRunFile(path);

@@ -9,8 +9,6 @@ import { setProgressHook } from '../world/progress_hook.ts';
 
 export interface TestProgressOptions {
   readonly name: string;
-  /** The number of seeds, which may be Infinity. */
-  readonly seeds: number;
   readonly timeMs: number;
 }
 
@@ -42,26 +40,24 @@ export class TestProgress {
   }
 
   /**
-   * If the last line was a while ago, prints and returns a text such as `34 of 200 seeds, 2 jobs, about 50 s
-   * left`.
+   * If the last line was a while ago, prints and returns a text such as `34 of 200 runs, 2 jobs, about 50 s
+   * left`. `total` may be Infinity.
    */
-  countSeeds(count: number, jobs: number): string | undefined {
+  countRuns(count: number, total: number, jobs: number): string | undefined {
     const { elapsedMs, last, options } = this;
     // The lines from within slow seeds must not crowd out this one.
     if (elapsedMs < (last === undefined ? quietMs : last.elapsedMs + signOfLifeMs)) return undefined;
     this.dueMs = elapsedMs + signOfLifeMs;
     this.last = { count, elapsedMs };
     const parts = [
-      options.seeds === Infinity
-        ? plural(count, 'seed')
-        : `${grouped(count)} of ${plural(options.seeds, 'seed')}`,
+      total === Infinity ? plural(count, 'run') : `${grouped(count)} of ${plural(total, 'run')}`,
       plural(jobs, 'job'),
     ];
     // The first runs are several times slower than the rest, so only the last interval predicts anything.
     if (last !== undefined && count > last.count) {
-      const seedsMs = ((options.seeds - count) * (elapsedMs - last.elapsedMs)) / (count - last.count);
-      const leftMs = Math.max(0, Math.min(seedsMs, options.timeMs - elapsedMs));
-      parts.push(`about ${formatElapsed(Math.ceil(leftMs / 1000) * 1000)} left`);
+      const runsMs = ((total - count) * (elapsedMs - last.elapsedMs)) / (count - last.count);
+      const leftMs = Math.max(0, Math.min(runsMs, options.timeMs - elapsedMs));
+      if (leftMs < Infinity) parts.push(`about ${formatElapsed(Math.ceil(leftMs / 1000) * 1000)} left`);
     }
     this.print(parts.join(', '));
     return parts.join(', ');

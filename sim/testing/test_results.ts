@@ -88,6 +88,11 @@ export class TestResults {
     this.keep();
   }
 
+  /** Records that a search without a fixed number of runs is complete. */
+  end(): void {
+    ignoringErrors(() => this.file?.writer.end());
+  }
+
   close(): void {
     this.file?.writer.close();
     this.file = null;

@@ -1,5 +1,6 @@
 /** Decides which seeds a `simTest` runs, and on how many threads, from its options and the environment. */
 import { UsageError } from '../base/usage_error.ts';
+import { expectedSeed, seedPattern, singleFaultSeed } from '../base/seed.ts';
 import type { Shard } from '../search/swarm.ts';
 import { parseShard } from '../files/results_files.ts';
 
@@ -18,14 +19,16 @@ export interface TestSeeds {
 const whole: Shard = { number: 1, count: 1 };
 
 /**
- * Returns the saved seeds and `count` new ones from `from` on, reduced by DETCD_SEED or DETCD_SHARD. Unless
- * `isDivisible`, the first shard gets all of them. Throws UsageError if a variable is invalid.
+ * Returns the saved seeds, the first seed's single faults and `count` new seeds from `from` on, reduced by
+ * DETCD_SEED or DETCD_SHARD. Unless `isDivisible`, the first shard gets all of them. Throws UsageError if a
+ * variable is invalid.
  */
 export function seedsOfTest(
   known: readonly string[],
   from: number,
   count: number,
   isDivisible: boolean,
+  countSingleFaults = (): number => 0,
 ): TestSeeds {
   const only = seedOfEnvironment();
   if (only !== undefined) return { shard: whole, saved: [only], fresh: [].values(), freshCount: 0 };
@@ -37,7 +40,11 @@ export function seedsOfTest(
     const position = Number(seed) - from;
     return String(Number(seed)) === seed && position >= 0 && position < count && isOwn(position);
   });
+  const singleFaults = Array.from({ length: countSingleFaults() }, (_, at) =>
+    singleFaultSeed(from, at + 1),
+  ).filter((seed, position) => isOwn(position) && !known.includes(seed));
   function* fresh(): Generator<string, void> {
+    yield* singleFaults;
     for (let position = shard.number - 1; position < count; position += shard.count)
       if (!repeated.includes(String(from + position))) yield String(from + position);
   }
@@ -45,7 +52,10 @@ export function seedsOfTest(
     shard,
     saved: known.filter((_, position) => isOwn(position)),
     fresh: fresh(),
-    freshCount: Math.max(0, Math.ceil((count - shard.number + 1) / shard.count)) - repeated.length,
+    freshCount:
+      singleFaults.length +
+      Math.max(0, Math.ceil((count - shard.number + 1) / shard.count)) -
+      repeated.length,
   };
 }
 
@@ -53,8 +63,8 @@ export function seedsOfTest(
 export function seedOfEnvironment(): string | undefined {
   const given = process.env['DETCD_SEED'] ?? '';
   if (given === '') return undefined;
-  if (/^\d+$/.test(given)) return given;
-  throw new UsageError(`DETCD_SEED: expected a whole number, got "${given}".`);
+  if (seedPattern.test(given)) return given;
+  throw new UsageError(`DETCD_SEED: expected ${expectedSeed}, got "${given}".`);
 }
 
 function shardOfEnvironment(): Shard {

@@ -18,11 +18,6 @@ export interface Activity {
   readonly tries?: readonly FaultTries[];
   /** Whether the scenario's nemesis is meant to inject faults. */
   readonly expectsFaults: boolean;
-  /**
-   * The pairs of I/O site and fault that the default nemesis has seen, and those that it has tried, as
-   * hashes. Absent for a script and for a replay.
-   */
-  readonly pairs?: { readonly seen: readonly number[]; readonly tried: readonly number[] };
   readonly reads: readonly PropertyRead[];
   /**
    * The kinds that the workload performs without faults, each with the baseline's counts or else the run's.

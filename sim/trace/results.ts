@@ -85,8 +85,6 @@ export interface ListedRun {
   /** Null if it did not finish. */
   readonly digest: string | null;
   readonly options: Pick<RunOptions, 'members' | 'clients' | 'durationMs' | 'bugs' | 'etcd'>;
-  /** Its `CrashPointLabel`, if it belongs to a search of crash points. */
-  readonly crashPoint?: { readonly point: number; readonly description?: string } | undefined;
   readonly command: string;
   /** The directory with its trace and report, relative to the page, if they were saved. */
   readonly saved?: string | undefined;

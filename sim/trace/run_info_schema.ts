@@ -88,7 +88,6 @@ export const activitySchema = z.object({
   tries: z.optional(arrayOf(z.tuple([name, text.nullable(), count]))),
   expectsFaults: flag,
   exercised: exercisedSchema.optional(),
-  pairs: z.object({ seen: arrayOf(count), tried: arrayOf(count) }).optional(),
   properties: z.optional(arrayOf(text)),
   unexercisedModel: name.optional(),
   reads: arrayOf(

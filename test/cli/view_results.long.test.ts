@@ -53,13 +53,13 @@ it('loads the file that copied results name only if the user names it too, and n
   expect(existsSync(join(folder, 'loaded'))).toBe(true);
 });
 
-it('repeats the run of a crash point', async () => {
+it('repeats the run of a single fault', async () => {
   const folder = project({
     ...shopFiles,
     'app.cjs': "require('fs').writeFileSync('/data/a', 'x');",
     'app.mjs': "import { node } from 'detcd'; export default { machines: { app: node('./app.cjs') } };",
   });
-  detcdIn(folder, 'swarm', './app.mjs', '--crash-points', '--faults=kill', '--jobs=1');
+  detcdIn(folder, 'swarm', './app.mjs', '--single-faults=2', '--jobs=1');
   const open = await opener(folder, 'runs/swarm');
   expect(await open()).toMatch(/^200/);
 });

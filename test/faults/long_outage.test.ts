@@ -208,12 +208,12 @@ describe('the timeouts of a Node program', () => {
   ])('decide that the default nemesis %s', { tags: 'slow' }, (_, code, isBlackholed) => {
     const client = `let s; (function open() { s = require('net').connect(1, 'server').on('error', () => {}).on('close', () => setTimeout(open, 50)).resume(); ${code} })(); ${often("s.write('a')")}`;
     const fields = {
-      nemesis: { faults: ['connection' as const], strategies: ['outage', 'untried-site'] },
+      nemesis: { faults: ['connection' as const], strategies: ['outage'] },
       durationMs: 4000,
       recoveryMs: 0,
     };
     const scenario = scenarioOf({ 'server.js': server, 'client.js': client }, fields);
-    const kinds = [1, 3, 7, 9, 13, 15, 19, 21].flatMap((seed) =>
+    const kinds = Array.from({ length: 24 }, (_, at) => 1 + 3 * at).flatMap((seed) =>
       runScenario({ scenario, seed: String(seed) }).info.faultSchedule.map(({ kind }) => kind),
     );
     expect([kinds.includes('tcpBlackhole'), kinds.includes('tcpForget')]).toEqual([isBlackholed, true]);

@@ -160,7 +160,7 @@ describe('the default nemesis', () => {
   it("injects generic faults and the services' own", { tags: 'slow' }, () => {
     expect(kindsWith({})).toEqual(
       new Set(
-        'shortenFaults crash kill stop restart pause resume partition heal links disk clockDrift clockStep heat'.split(
+        'crash kill stop restart pause resume partition heal links hold release disk diskStall diskRelease clockDrift clockStep heat'.split(
           ' ',
         ),
       ),

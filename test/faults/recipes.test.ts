@@ -5,6 +5,7 @@ import { defaultNemesis } from '../../sim/faults/default_nemesis.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';
 import { read } from '../package/documents.ts';
+import { isSetting } from '../../sim/faults/schedule.ts';
 import { simulated } from '../runtimes/node/project.ts';
 
 /** The code of each recipe, by its title. */
@@ -45,20 +46,24 @@ const programs = {
   })).listen(5432);`,
 };
 
-function runRecipe(title: string) {
+function runRecipe(title: string, seed = '1') {
   const fields = runInThisContext(`(defaultNemesis) => ({ ${recipes.get(title)} })`)(
     defaultNemesis,
   ) as Scenario;
-  const { info, lines, violations } = simulated(programs, (node) => ({
-    machines: {
-      ...(title === 'Kill the leader' && { etcd: etcd() }),
-      db: node('db.js'),
-      api: node('api.js', { count: 2 }),
-    },
-    durationMs: 8000,
-    recoveryMs: 0,
-    ...fields,
-  }));
+  const { info, lines, violations } = simulated(
+    programs,
+    (node) => ({
+      machines: {
+        ...(title === 'Kill the leader' && { etcd: etcd() }),
+        db: node('db.js'),
+        api: node('api.js', { count: 2 }),
+      },
+      durationMs: 8000,
+      recoveryMs: 0,
+      ...fields,
+    }),
+    { seed },
+  );
   expect(violations).toEqual([]);
   return { schedule: info.faultSchedule, lines: new Set(lines) };
 }
@@ -85,6 +90,10 @@ const expectations: readonly (readonly [string, string[], string?])[] = [
   ['Change the clock', ['clockStep', 'clockDrift'], 'time jumped'],
   ['Combine a script with random faults', ['clockStep', 'kill', 'restart']],
 ];
+/** One seed of the default nemesis enables only some of its faults. */
+const drawnIn = (title: string) =>
+  ['2', '3', '5', '7'].flatMap((seed) => runRecipe(title, seed).schedule).filter((each) => !isSetting(each));
+
 const [off, exempt] = ['Turn faults off', 'Keep faults away from one machine'];
 
 it('every recipe has a test', () => {
@@ -93,7 +102,8 @@ it('every recipe has a test', () => {
 
 it.for(expectations)('%s', { tags: 'slow' }, ([title, kinds, symptom]) => {
   const { schedule, lines } = runRecipe(title);
-  expect(new Set(schedule.map(({ kind }) => kind))).toEqual(new Set(kinds));
+  const others = title === 'Use only some faults' ? drawnIn(title) : [];
+  expect(new Set([...schedule, ...others].map(({ kind }) => kind))).toEqual(new Set(kinds));
   if (symptom !== undefined) expect(lines).toContain(symptom);
 });
 
@@ -105,7 +115,7 @@ it(off, { tags: 'slow' }, () => {
 
 it(exempt, { tags: 'slow' }, () => {
   const db = 1;
-  const targets = runRecipe(exempt).schedule.flatMap((fault) => ('member' in fault ? fault.member : []));
+  const targets = drawnIn(exempt).flatMap((fault) => ('member' in fault ? fault.member : []));
   expect(targets).not.toEqual([]);
   expect(targets).not.toContain(db);
 });

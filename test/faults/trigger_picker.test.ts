@@ -31,7 +31,8 @@ function replica({ number, disk, after, send, log }: Machine): object {
 const scenario = withDefaults(
   {
     machines: { replica: callback(replica, { count: 2 }) },
-    nemesis: { faults: ['crash', 'kill', 'stop', 'pause', 'partition'] },
+    // A storm lands at any step of a recovery.
+    nemesis: { faults: ['crash', 'kill', 'stop', 'pause', 'partition'], strategies: ['!storm'] },
     durationMs: 10_000,
     recoveryMs: 0,
   },

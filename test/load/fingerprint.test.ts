@@ -110,7 +110,7 @@ describe('a fingerprint', () => {
   });
 });
 
-it.each([{}, { crashPoints: true }])(
+it.each([{}, { singleFaults: 10 }])(
   'a test with %j is inconclusive after an edit to its program',
   async (more) => {
     const program = "require('fs').writeFileSync('a', ''); setInterval(() => {}, 100);";

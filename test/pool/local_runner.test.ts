@@ -16,7 +16,6 @@ function runnerOf(passes: (run: number) => boolean) {
     scenario: loader.loadObject(scenario, 'counted.ts'),
     settings: { bugs: [] },
     replayStored: () => undefined,
-    crashPoints: null,
     isSought: () => false,
     onRun: () => undefined,
     onStep: () => undefined,
@@ -24,10 +23,10 @@ function runnerOf(passes: (run: number) => boolean) {
   return { runner, runs };
 }
 
-it('repeats only the failure that the test reports', async () => {
+it('repeats only the failure that the test reports', () => {
   const { runner, runs } = runnerOf(() => false);
-  await runner.run('7');
-  const { failure } = await runner.run('5');
+  runner.run('7');
+  const { failure } = runner.run('5');
   expect(runs.count).toBe(2);
   expect(failure && runner.confirm(failure)).toMatchObject({ seed: '5', problem: null });
   expect(runs.count).toBe(3);
@@ -36,9 +35,9 @@ it('repeats only the failure that the test reports', async () => {
 it.each([
   ['does not recur', (run: number) => run !== 3],
   ['recurs, but now also on the first seed', (run: number) => run < 3],
-])('reports nondeterminism for a failure that %s', async (_, passes) => {
+])('reports nondeterminism for a failure that %s', (_, passes) => {
   const { runner } = runnerOf(passes);
-  expect((await runner.run('1')).failure).toBeUndefined();
-  const { failure } = await runner.run('2');
+  expect(runner.run('1').failure).toBeUndefined();
+  const { failure } = runner.run('2');
   expect(failure && runner.confirm(failure).result.failures).toMatchObject([{ id: 'run/deterministic' }]);
 });

@@ -264,13 +264,13 @@ it.skipIf(process.platform === 'win32')(
     const group = -(child.pid as number);
     let output = '';
     child.stderr.on('data', (text) => (output += String(text)));
-    await expect.poll(() => output).toMatch(/\d seeds, 2 jobs/);
+    await expect.poll(() => output).toMatch(/\d runs, 2 jobs/);
     const exited = once(child, 'exit');
     process.kill(group, 'SIGINT');
     await exited;
     await vi.waitFor(() => expect(() => process.kill(group, 0)).toThrow('ESRCH'), waitMsMax);
     expect(resultsOf(folder).length).toBeGreaterThanOrEqual(
-      Number(/([\d,]+) seeds, 2 jobs/.exec(output)?.[1]?.replaceAll(',', '')),
+      Number(/([\d,]+) runs, 2 jobs/.exec(output)?.[1]?.replaceAll(',', '')),
     );
     expect(readFileSync(join(folder, 'runs/index.html'), 'utf8')).toContain('results.jsonl');
     const { length } = resultsOf(folder);

@@ -28,8 +28,10 @@ function temporaryFolder(): string {
 }
 
 const range = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at + 1));
-const resultAt = (seed: string, fails: boolean): SwarmResult =>
-  fails ? failing('s', Number(seed), 'scenario/check', 'secret') : result('s', Number(seed));
+const resultAt = (seed: string, fails: boolean): SwarmResult => ({
+  ...(fails ? failing('s', Number(seed), 'scenario/check', 'secret') : result('s', Number(seed))),
+  work: Number(seed),
+});
 
 interface Behaviour {
   readonly ticks: number;
@@ -74,7 +76,7 @@ async function search(
       },
     },
     local: {
-      async run(seed) {
+      run(seed) {
         here.push(seed);
         const outcome = resultAt(seed, bad.includes(Number(seed)));
         return outcome.passed ? { result: outcome } : { result: outcome, failure: seed };
@@ -88,12 +90,33 @@ async function search(
 }
 
 describe('the search for a failing seed', () => {
+  const behaviour = fc.record({
+    ticks: fc.nat(6),
+    does: fc.constantFrom('the same', 'the same', 'the same', 'the same', 'dies', 'hangs', 'fails'),
+  });
+  const bugs = fc.array(fc.integer({ min: 1, max: 30 }), { maxLength: 5 });
+
+  // Seed N costs N, so ten seeds cost 55.
+  it.each([
+    [{ work: 55, seedsMin: 1 }, 10],
+    [{ work: 56, seedsMin: 1 }, 11],
+    [{ work: 1, seedsMin: 6 }, 6],
+  ])('with the budget %j ends at seed %i, however the workers behave', (budget, last) =>
+    fc.assert(
+      fc.asyncProperty(
+        bugs,
+        fc.nat(9),
+        fc.array(behaviour, { minLength: 1 }),
+        async (bad, room, behaviours) => {
+          const { passes, failure } = await search(bad, room, behaviours, { budget });
+          const first = Math.min(last + 1, ...bad);
+          expect([passes, failure]).toEqual([range(first - 1), first > last ? undefined : String(first)]);
+        },
+      ),
+    ),
+  );
+
   it('finds the first one, however the workers behave', { tags: 'slow' }, () => {
-    const behaviour = fc.record({
-      ticks: fc.nat(6),
-      does: fc.constantFrom('the same', 'the same', 'the same', 'the same', 'dies', 'hangs', 'fails'),
-    });
-    const bugs = fc.array(fc.integer({ min: 1, max: 30 }), { maxLength: 5 });
     return fc.assert(
       fc.asyncProperty(
         bugs,
@@ -141,6 +164,11 @@ describe('the search for a failing seed', () => {
     );
     const { passes, here } = await search([], 0, [], { resumed });
     expect([passes, here]).toEqual([range(30), ['7']]);
+  });
+
+  it('skips single faults, but not the first seed, if there is no time', async () => {
+    const { here } = await search([], 0, [], { fresh: ['1f1', '1f2', '1', '2'].values(), timeMs: 0 });
+    expect(here).toEqual(['1f1', '1']);
   });
 
   it('runs the saved seeds in its own thread, and one new seed even if there is no time', async () => {
@@ -232,25 +260,25 @@ it('a test is silent at first, and then prints one line, and rarely another', ()
   const lines: unknown[] = [];
   vi.spyOn(process.stderr, 'write').mockImplementation((text) => lines.push(text) > 0);
   let nowMs = 0;
-  const progress = new TestProgress({ name: 'test', seeds: 50, timeMs: Infinity }, () => nowMs);
+  const progress = new TestProgress({ name: 'test', timeMs: Infinity }, () => nowMs);
   for (let count = 1; count <= 50; count++) {
     nowMs += 1000;
-    progress.countSeeds(count, 2);
+    progress.countRuns(count, 50, 2);
   }
   expect(lines).toEqual([
-    'RUNS    test: 3 of 50 seeds, 2 jobs\n',
-    'RUNS    test: 33 of 50 seeds, 2 jobs, about 17 s left\n',
+    'RUNS    test: 3 of 50 runs, 2 jobs\n',
+    'RUNS    test: 33 of 50 runs, 2 jobs, about 17 s left\n',
   ]);
 });
 
 it('estimates no time if no seed has been added since the last line', () => {
   vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   let nowMs = 0;
-  const progress = new TestProgress({ name: 'test', seeds: 20, timeMs: Infinity }, () => nowMs);
+  const progress = new TestProgress({ name: 'test', timeMs: Infinity }, () => nowMs);
   nowMs = 4000;
-  progress.countSeeds(5, 1);
+  progress.countRuns(5, 20, 1);
   nowMs = 40_000;
-  expect(progress.countSeeds(5, 1)).toBe('5 of 20 seeds, 1 job');
+  expect(progress.countRuns(5, 20, 1)).toBe('5 of 20 runs, 1 job');
 });
 
 describe('the results of a test', () => {

@@ -109,12 +109,6 @@ describe.skipIf(process.platform === 'win32')('after Ctrl+C', () => {
     expect(trace).toBe(path);
   });
 
-  it('a swarm of crash points has shown the failure before its first replay', async () => {
-    const args = [bin, 'swarm', 'fragile.mjs', '--crash-points', '--faults=kill', '--jobs=1', '--out', 'out'];
-    const path = 'out/fragile-1-kill-2/trace.detcd';
-    expect((await interrupt(project(), args, path)).trace).toBe(path);
-  });
-
   it.each([['replay', ['--at', '100ms'], 'out/trace.detcd']])(
     '`detcd %s` has shown the failure before its first replay',
     async (command, flags, path) => {

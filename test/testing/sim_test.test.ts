@@ -178,7 +178,9 @@ describe('simTest', () => {
 
   it('rejects a DETCD_SEED that the file of failures could not hold', async () => {
     process.env['DETCD_SEED'] = '3,4';
-    expect(await failureOf({ seeds: 1 })).toContain('DETCD_SEED: expected a whole number, got "3,4"');
+    expect(await failureOf({ seeds: 1 })).toContain(
+      'DETCD_SEED: expected a whole number, or a single fault such as 1f7, got "3,4"',
+    );
     expect(existsSync(failuresPathOf(testPath))).toBe(false);
   });
 

@@ -10,7 +10,6 @@ import { replayFailure, type StoredFailure } from '../../sim/search/neighbourhoo
 import { failuresPathOf, readFailures } from '../../sim/testing/failures_file.ts';
 import type { SimTestOptions } from '../../sim/testing/options.ts';
 import { runSimTest } from '../../sim/testing/running_test.ts';
-import { collectTests } from '../../sim/load/test_file.ts';
 import { simTestOf } from '../../sim/testing/sim_test.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
@@ -112,7 +111,7 @@ afterEach(() => {
 describe('a new failure', () => {
   it('points to more shrinking only if a fault may be needless', { tags: 'slow' }, async () => {
     const messageOf = (options: SimTestOptions) =>
-      runTest(billing(), { seeds: 20, from: 3, ...options }).catch(String);
+      runTest(billing(), { seeds: 20, singleFaults: 0, from: 3, ...options }).catch(String);
     expect(await messageOf({ shrinkAttempts: 0 })).toMatch(/shrink +npx detcd shrink \S+/);
     expect(await messageOf({})).not.toContain('npx detcd shrink');
   });
@@ -131,7 +130,9 @@ describe('a new failure', () => {
   });
 
   it('is stored as a few steps with names and anchors', { tags: 'slow' }, async () => {
-    await expect(runTest(billing(), { seeds: 20, from: 3 })).rejects.toThrow(/Shrunk to 1 of [4-9] faults/);
+    await expect(runTest(billing(), { seeds: 20, singleFaults: 0, from: 3 })).rejects.toThrow(
+      /Shrunk to 1 of \d+ faults/,
+    );
     const [stored, ...others] = entries() as StoredFailure[];
     expect(others).toEqual([]);
     expect(stored).toMatchObject({
@@ -178,7 +179,7 @@ describe('a new failure', () => {
     await expect(runTest(billing(), { seeds: 20, shrinkAttempts: 0 })).rejects.toThrow('scenario/check');
     expect(entries()).toMatchObject([{ faults: expect.any(Array) }]);
     expect(await outputOf(billing({ isFixed: true }))).toMatch(
-      /stored failure of seed \d+: exercised in 9 runs/,
+      /stored failure of seed 1f\d+: exercised in 9 runs/,
     );
     await expect(runTest({ ...billing({ startMs: 237 }), ...harmless }, { seeds: 0 })).rejects.toThrow(
       'recurred',
@@ -407,12 +408,4 @@ it('an invalid step is rejected with its place in the file', async () => {
   await expect(runTest(billing(), { seeds: 0 })).rejects.toThrow(
     /billing\.seeds\.json: .*steps\[1\]\.until\.machine/,
   );
-});
-
-it('a test runs 20 seeds unless it has another limit', async () => {
-  const simTest = simTestOf(loader, 'vitest', () => undefined);
-  const declared = await collectTests(() => {
-    for (const limit of [{}, { timeMs: 1 }, { seeds: 0 }]) simTest('a', { ...billing(), ...limit });
-  });
-  expect(declared.map(({ options }) => Reflect.get(options, 'seeds'))).toEqual([20, undefined, 0]);
 });

@@ -240,8 +240,8 @@ describe('the summary', () => {
 
   it('lists the strategies, and what the workload exercised', () => {
     const activity = { exercised: { routes: ['GET /'], written: [] } } as never;
-    expect(exercisedFacts(runOf([], { strategies: ['flap', 'degrade'], activity }))).toEqual([
-      ['strategies', 'flap, degrade'],
+    expect(exercisedFacts(runOf([], { strategies: ['storm', 'degrade'], activity }))).toEqual([
+      ['strategies', 'storm, degrade'],
       ['routes', 'GET /'],
     ]);
   });

@@ -30,6 +30,7 @@ const familyNames: Readonly<Record<Exclude<Family, 'service'> | EtcdKind, string
   dns: translatable('DNS fault'),
   slowDisk: translatable('slow disk'),
   fullDisk: translatable('full disk'),
+  diskError: translatable('disk error'),
   openFiles: translatable('open file limit'),
   disk: translatable('disk fault'),
   clock: translatable('clock fault'),

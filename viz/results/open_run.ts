@@ -27,23 +27,20 @@ export const runAt = ({ tally }: TalliedSubject, index: RunIndex): ListedRun =>
   tally.listed[index] as ListedRun;
 
 /** Names a run, such as "seed 7". */
-export function runName({ seed, crashPoint }: ListedRun): string {
-  return [t`seed ${seed}`, crashPoint?.description ?? []].flat().join(', ');
+export function runName({ seed }: ListedRun): string {
+  return t`seed ${seed}`;
 }
 
 /** Leaves the page for a run, or shows why it cannot. */
 export async function openRun(subject: TalliedSubject, index: RunIndex): Promise<void> {
   const run = runAt(subject, index);
-  const { seed, digest, options, saved, crashPoint } = run;
+  const { seed, digest, options, saved } = run;
   if (digest === null) showDialog(run, t`This run did not finish, so it has no trace.`);
   else if (subject.from === resultsAddress && currentToken() !== null)
     await openOnServer(subject, index, digest);
   else if (saved !== undefined && subject.from !== resultsAddress)
     location.assign(`./${saved.split('/').map(encodeURIComponent).join('/')}/report.html`);
-  else if (
-    workerClass() !== undefined &&
-    (subject.tally.address ?? options.etcd ?? crashPoint) === undefined
-  ) {
+  else if (workerClass() !== undefined && (subject.tally.address ?? options.etcd) === undefined) {
     const params = await runParams({ scenario: subject.name, seed, options });
     params.set('digest', digest);
     location.hash = params.toString();

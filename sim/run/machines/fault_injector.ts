@@ -31,7 +31,6 @@ import {
   type FaultAction,
 } from '../../faults/schedule.ts';
 import { type GroupView, Nemesis, type NemesisHost, type RandomFault } from '../../faults/nemesis.ts';
-import { PairCoverage } from '../../faults/pair_coverage.ts';
 import { FaultRegistry } from '../../faults/registry.ts';
 import { StrategyScheduler } from '../../faults/strategy.ts';
 import { boundaryOf, type FaultTrigger, triggerAt } from '../../faults/trigger.ts';
@@ -114,7 +113,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   readonly tcp: TcpNetwork;
   readonly resolver: Resolver;
   readonly usualLinks: LinkParameters;
-  readonly pairs: PairCoverage;
+  readonly seedNumber: number;
   readonly strategies: StrategyScheduler;
   readonly timeouts: Timeouts;
   /**
@@ -127,13 +126,17 @@ export class FaultInjector implements FaultWorld, NemesisHost {
    * @internal
    */
   hasFailed = (): boolean => false;
+  /** @internal */
+  isStore = (): boolean => false;
+  /** @internal */
+  servers = (): readonly number[] => [];
   private readonly world: World;
   private readonly services: RegisteredGroup[] = [];
 
   constructor(world: World, seed: string) {
     this.world = world;
     this.reach = new FaultReach(world, this.faults);
-    this.pairs = new PairCoverage(seed);
+    this.seedNumber = Number(/\d{1,15}$/.exec(seed)?.[0] ?? 0);
     this.strategies = new StrategyScheduler({
       record: this.record,
       startScript: (script, delayNs) => world.startNemesis(script, delayNs),
@@ -156,6 +159,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
       if (each.draw === undefined) continue;
       this.randomFaults.push({
         group: group.name,
+        kind: each.kind,
         inject: (options) => {
           const action = each.draw?.(hooks.faultContext, options) ?? null;
           if (action !== null) this.apply(action);
@@ -523,10 +527,6 @@ export class FaultInjector implements FaultWorld, NemesisHost {
 
   get eventCount(): number {
     return this.world.scheduler.processed;
-  }
-
-  get areClientsActive(): boolean {
-    return this.world.activeClients.size === this.world.sizes.clients;
   }
 
   extendFaults(forNs: number, isSlow: boolean): void {

@@ -77,8 +77,8 @@ export interface Scenario<
   readonly primary?: Primary;
   /**
    * The virtual milliseconds from the start of the run until all faults are healed (default 20,000). The
-   * default nemesis extends it for a long outage, and shortens the default to 8,000 in every sixth seed. If a
-   * service has `ready`, or etcd is the only service, it counts from the end of the boot and the setup.
+   * default nemesis extends it for a long outage. If a service has `ready`, or etcd is the only service,
+   * it counts from the end of the boot and the setup.
    */
   readonly durationMs?: number;
   /**

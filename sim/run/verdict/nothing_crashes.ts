@@ -2,11 +2,13 @@
  * Rule 2: nothing crashes. Many correct programs exit when a dependency fails, and rely on their supervisor.
  * So an exit is no crash by itself:
  *
- *     an error escapes from a callback or a goroutine       a crash
+ *     an error escapes from a callback or a goroutine       a crash, unless the process has had EIO
  *     a programming error ends the process                  a crash
  *     the process prints a programming error as it exits    a crash
  *     any other error exit before the first fault           violates rule 1
  *     any other exit                                        a fact, and rule 3 checks what follows
+ *
+ * After EIO a process cannot know what its file holds. A panic is the standard way to stop, as in databases.
  */
 import { nsPerSecond } from '../../../core/limits.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
@@ -55,7 +57,8 @@ export function checkExit(host: ProcessHost, { code, uncaught, isChild = false }
   const { message, context } = error ?? describeExit(host, code);
   const reason = error?.text ?? msg('process/exit-code', 'it exited with code {code}', { code });
   if (!isChild) host.root.exitCause = { reason, context };
-  const isCrash = error?.isBug === true || uncaught?.hasEscaped === true;
+  const hasHadEio = !machine.isClient && machine.disk.ioErrorNs >= host.startedAtNs;
+  const isCrash = error?.isBug === true || (uncaught?.hasEscaped === true && !hasHadEio);
   // Nothing restarts a workload's client, so its exit would silently end the test's requests.
   const mayExit = code === 0 || isChild || host.isTerminating || (world.hasHadFault && !machine.isClient);
   if (isCrash || !mayExit) {

@@ -10,6 +10,7 @@
  * was elected". It still waits for `eventually`, to see the end of a job that the other runs wait for.
  */
 import { getOrInsert } from '../../../core/base/maps.ts';
+import type { SiteSurvey } from '../../faults/single_faults.ts';
 import { msg } from '../../base/message.ts';
 import type { KindOutcomes, TestFileActivity } from '../../trace/activity.ts';
 import { type FailureSelector, selectorOf } from '../../trace/failure.ts';
@@ -24,8 +25,15 @@ import type { RunParameters } from '../scenario/service.ts';
 import type { World } from '../world/world.ts';
 import { rootCauseFirst } from './root_cause.ts';
 
+/** The places for single faults in a run without faults. */
+export interface Survey {
+  readonly sites: SiteSurvey;
+  /** See `RunInfo.bootMs`. */
+  readonly bootMs: number;
+}
+
 /** The behaviour of a scenario without faults. */
-export interface Baseline {
+export interface Baseline extends Survey {
   readonly passed: boolean;
   /** The violation that has made it fail. */
   readonly failure: FailureSelector | undefined;
@@ -53,7 +61,7 @@ export const replacedByBaseline = msg(
 
 const baselineSeed = '1';
 /** The baselines of the scenarios that no loader has given a cache. */
-const unloaded = new WeakMap<CompleteScenario, Map<string, Baseline>>();
+const unloaded = new WeakMap<CompleteScenario, Map<string, unknown>>();
 
 /** Whether a scenario runs a user's program. The built-in ones, etcd and the lab have their own checkers. */
 function hasBaseline({ rejectsVacuousPass, workload, machines }: CompleteScenario): boolean {
@@ -91,11 +99,28 @@ export function findBaseline(
 ): Baseline | undefined {
   const { scenario, etcd, imported, knownFailures = [] } = request;
   if (!hasBaseline(scenario)) return undefined;
-  const key = JSON.stringify([etcd, imported?.length, knownFailures]);
+  return cached(scenario, JSON.stringify([etcd, imported?.length, knownFailures]), simulate, user);
+}
+
+/** Returns the survey of a run that is not the baseline. It is cached in the same way. */
+export function findSurvey(
+  scenario: CompleteScenario,
+  { imported, ...inputs }: RunParameters,
+  simulate: () => { readonly result: Survey; readonly world: World },
+): Survey {
+  return cached(scenario, JSON.stringify([inputs, imported?.length]), simulate);
+}
+
+function cached<Result>(
+  scenario: CompleteScenario,
+  key: string,
+  simulate: () => { readonly result: Result; readonly world: World },
+  user?: World,
+): Result {
   const cache = originOf(scenario)?.baselines;
   if (cache !== undefined) return cache.get(key, simulate, user);
-  const known = getOrInsert(unloaded, scenario, () => new Map<string, Baseline>());
-  return getOrInsert(known, key, () => simulate().result);
+  const known = getOrInsert(unloaded, scenario, () => new Map<string, unknown>());
+  return getOrInsert(known, key, () => simulate().result) as Result;
 }
 
 /** Returns whether a finished run without faults has passed, apart from the user's properties. */

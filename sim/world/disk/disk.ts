@@ -120,6 +120,16 @@ export class VirtualDisk implements Disk {
    */
   readonly faultCounts = { slowSyncs: 0, slowReads: 0, refusals: 0 };
   /**
+   * When a call last failed with EIO, or -1.
+   * @internal
+   */
+  ioErrorNs = -1;
+  /**
+   * Whether a program has made a sync that takes no virtual time, and so cannot hang.
+   * @internal
+   */
+  hasInstantSyncs = false;
+  /**
    * The mappings of all files.
    * @internal
    */
@@ -166,6 +176,7 @@ export class VirtualDisk implements Disk {
   ): DiskErrorCode | null {
     if (this.faultStreams.hits('write error', this.faults.writeErrorPer10k)) {
       this.fault('write error', path, offsetBytes, written.length);
+      this.noteIoError();
       return 'EIO';
     }
     const roomBytes = this.roomAt(file, offsetBytes);
@@ -402,6 +413,7 @@ export class VirtualDisk implements Disk {
     if (faults.syncError) {
       this.hidesLoss ||= ranges.length > 0 || changes.length > 0;
       this.fault('sync error', sync.path, 0, rangesBytes(ranges), sync.id);
+      this.noteIoError();
       return 'EIO';
     }
     if (faults.lyingSync) {
@@ -523,14 +535,14 @@ export class VirtualDisk implements Disk {
     return file !== null && this.flip(file, bit, -1);
   }
 
-  /** Stalls the disk: no sync completes and no read succeeds until `release`. */
+  /** Stalls the disk: no sync completes until `release`. The page cache still serves reads. */
   stall(): void {
     if (this.isStalled) return;
     this.isStalled = true;
     this.host.onFault('stall', '', 0, 0, -1);
   }
 
-  /** Whether the disk is stalled. Reads fail during a stall, so a member that is starting must wait. */
+  /** Whether the disk is stalled. A process that is starting must wait, because its files are not cached. */
   get stalled(): boolean {
     return this.isStalled;
   }
@@ -589,11 +601,16 @@ export class VirtualDisk implements Disk {
     return this.readFile(this.names.file(path), path, offsetBytes, lengthBytes);
   }
 
+  /** @internal */
+  noteIoError(): void {
+    this.ioErrorNs = this.host.nowNs();
+  }
+
   /** Throws DiskError if the read fails or `file` is null. */
   readFile(file: VirtualFile | null, path: string, offsetBytes: number, lengthBytes: number): Uint8Array {
-    if (this.faults.readError || this.isStalled) {
-      const fault = this.isStalled ? 'read of a stalled disk' : 'read error';
-      this.fault(fault, path, offsetBytes, lengthBytes);
+    if (this.faults.readError) {
+      this.fault('read error', path, offsetBytes, lengthBytes);
+      this.noteIoError();
       throw new DiskError('EIO', path, 'read');
     }
     if (file === null) throw new DiskError('ENOENT', path, 'read');

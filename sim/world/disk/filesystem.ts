@@ -366,10 +366,12 @@ export class FileSystem {
     // Assume EIO until the sync reports a result. On a stalled disk it never does.
     let failure = 'EIO' as DiskErrorCode | null;
     const node = this.nodeToSync(descriptor);
+    this.disk.hasInstantSyncs = true;
     this.startSync(node, (error) => (failure = error));
     owner.boundary('sync', pathOf(node));
     for (const each of this.disk.completeSyncsOf(node))
       owner.machine.onSyncComplete(each, owner.machine.cause);
+    if (failure === 'EIO') this.disk.noteIoError();
     if (failure !== null) throw new FileError(failure, 'fsync');
     owner.boundary('synced', pathOf(node));
   }

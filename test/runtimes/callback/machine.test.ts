@@ -8,10 +8,10 @@ import {
   type Program,
   type Scenario,
 } from '../../../sim/api/browser.ts';
-import { tryCrashPoints } from '../../../sim/api/library.ts';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { withoutBaseline } from '../../run/support.ts';
+import { tryEverySingleFault } from '../../search/every_single_fault.ts';
 
 function run(
   program: (machine: Machine) => Program | void,
@@ -134,8 +134,9 @@ describe('a record log', () => {
   }
 
   it('keeps what was synced at every crash point', { tags: 'slow' }, () => {
-    const { passed, points } = tryCrashPoints({
+    const scenario: Scenario = {
       machines: { app: callback(counter, { count: 1 }) },
+      nemesis: { faults: ['kill', 'crash'] },
       durationMs: 200,
       recoveryMs: 150,
       check({ logs }) {
@@ -147,8 +148,9 @@ describe('a record log', () => {
           last = synced;
         }
       },
-    });
-    expect([passed, points > 20]).toEqual([true, true]);
+    };
+    const { runs, failures } = tryEverySingleFault(completeScenario(scenario, 'counter'));
+    expect([failures, runs.length > 40]).toEqual([[], true]);
   });
 
   it('keeps what a killed process had left unsynced, once the next one has synced', () => {

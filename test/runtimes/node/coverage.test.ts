@@ -1,6 +1,7 @@
 /** Tests the code coverage of Node programs. test/testing/coverage.long.test.ts has the reports. */
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import type { Nemesis } from '../../../sim/faults/nemesis.ts';
 import { addCoverage, formatLcov } from '../../../sim/files/coverage_files.ts';
 import { LocalRunner } from '../../../sim/pool/local_runner.ts';
 import { SeedCoverage } from '../../../sim/pool/seed_coverage.ts';
@@ -59,42 +60,29 @@ it('does not count the handlers through which an ended process unwinds', { tags:
   expect(lcovCounts(lcovOf(entryOnly(files)))).toMatchObject(expectedCounts(files));
 });
 
-it(
-  'counts each crash point once, and no handler that only a kill has entered',
-  { tags: 'slow' },
-  async () => {
-    const files = {
-      'app.cjs': `setTimeout(() => {
-  try {
-    require('node:fs').writeFileSync('/data/a', 'x');
-    require('node:fs').statSync('/data/a');
-  } catch {
-    console.log('failed'); // 0
+it('counts no handler that only a kill has entered', { tags: 'slow' }, () => {
+  const files = {
+    'app.cjs': `try {
+  require('node:fs').writeFileSync('/data/a', 'x');
+  require('node:fs').statSync('/data/a');
+} catch {
+  console.log('failed'); // 0
+}
+setInterval(() => {}, 1000); // 1`,
+  };
+  function* nemesis(faults: Nemesis) {
+    yield* faults.untilBoundary({ machine: 'app', kind: 'write' });
+    faults.kill('app');
   }
-}, 200);
-setInterval(() => {}, 1000);`,
-    };
-    const { runner, coverage } = runnerOf(entryOnly(files), { faults: ['kill'] });
-    await runner.run('1');
-    coverage.count('1');
-    const kills = runner.searches[0]?.survey.runs ?? 0;
-    expect(kills).toBeGreaterThan(0);
-    // The program starts once in the run without faults, once after the kill at its boot, and otherwise
-    // twice.
-    expect(lcovCounts(formatLcov(coverage.total))).toMatchObject({
-      ...expectedCounts(files),
-      'app.cjs:9': 1 + 1 + 2 * (kills - 1),
-    });
-  },
-);
+  expect(lcovCounts(lcovOf(entryOnly(files, { nemesis })))).toMatchObject(expectedCounts(files));
+});
 
-function runnerOf(scenario: CompleteScenario, crashPoints: { faults: ['kill'] } | null = null) {
+function runnerOf(scenario: CompleteScenario) {
   const coverage = new SeedCoverage();
   const runner = new LocalRunner({
     scenario: scenario as LoadedScenario,
     settings: { bugs: [] },
     replayStored: () => undefined,
-    crashPoints,
     isSought: () => false,
     onRun: () => undefined,
     onStep: () => undefined,
@@ -103,14 +91,14 @@ function runnerOf(scenario: CompleteScenario, crashPoints: { faults: ['kill'] } 
   return { runner, coverage };
 }
 
-it('counts a seed once, although the test repeats it', { tags: 'slow' }, async () => {
+it('counts a seed once, although the test repeats it', { tags: 'slow' }, () => {
   const files = { 'app.cjs': `console.log('hello'); // 1` };
   const { runner, coverage } = runnerOf(entryOnly(files));
-  await runner.run('1');
+  runner.run('1');
   coverage.count('1');
-  await runner.run('1');
+  runner.run('1');
   coverage.count('1');
-  await runner.run('2');
+  runner.run('2');
   expect(lcovCounts(formatLcov(coverage.total))).toEqual(expectedCounts(files));
 });
 

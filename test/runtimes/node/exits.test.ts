@@ -6,6 +6,7 @@ import type { Nemesis } from '../../../sim/faults/nemesis.ts';
 import type { NodeOptions } from '../../../sim/runtimes/node/node.ts';
 import { decodeRunFile, encodeRunFile } from '../../../sim/trace/codec.ts';
 import { Redactor } from '../../../sim/trace/redact.ts';
+import type { DiskFaultSettings } from '../../../sim/world/disk/faults.ts';
 import { simulated } from './project.ts';
 
 const store = `require('http').createServer((_, response) => response.end('{}')).listen(80);`;
@@ -65,6 +66,30 @@ describe.each([
     expect(runLoop('await load().catch((error) => error.response.status);').violations).toMatchObject([
       { ...crash, fields: { name: 'TypeError' }, location: { line: 6 } },
     ]);
+  });
+});
+
+describe('a process whose write fails', { tags: 'slow' }, () => {
+  const failing = (settings: DiskFaultSettings, onError: string) =>
+    runApp(
+      `setInterval(() => fs.appendFile('/data/a', 'x'.repeat(5000), (error) => { if (error) ${onError}; }), 100);`,
+      function* (nemesis) {
+        yield* nemesis.sleep(700);
+        nemesis.diskFaults('app', settings);
+        yield* nemesis.sleep(150);
+        nemesis.diskFaults('app', {});
+      },
+    );
+
+  it('may stop with the error after EIO', () => {
+    expect(failing({ writeErrorPer10k: 10_000 }, 'throw error')).toEqual(gaveUp);
+  });
+
+  it.each([
+    ['a TypeError after EIO', { writeErrorPer10k: 10_000 }, 'error.no.such'],
+    ['ENOSPC', { fullAtBytes: 1 }, 'throw error'],
+  ])('crashes with %s', (_, settings, onError) => {
+    expect(failing(settings, onError).violations).toMatchObject([crash]);
   });
 });
 

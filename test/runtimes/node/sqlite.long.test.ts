@@ -1,6 +1,6 @@
 /** Tries a crash at every system call of SQLite's commits. */
 import { expect, it } from 'vitest';
-import { tryCrashPoints } from '../../../sim/api/library.ts';
+import { tryEverySingleFault } from '../../search/every_single_fault.ts';
 import { scenarioOf } from './project.ts';
 import { committing, keepsCommits } from './sqlite_programs.ts';
 
@@ -11,7 +11,11 @@ it.each([
   ['pragma journal_mode = wal; pragma synchronous = normal', ['scenario/check']],
   ['pragma synchronous = full', ['scenario/check']],
 ])('with %s, crashes violate %j', (pragmas, failed) => {
-  const { points, failures } = tryCrashPoints(scenarioOf(committing(pragmas), keepsCommits));
-  expect(points).toBeGreaterThan(10);
-  expect([...new Set(failures.flatMap(({ run }) => run.violations.map(({ id }) => id)))]).toEqual(failed);
+  const { runs, failures } = tryEverySingleFault({
+    ...scenarioOf(committing(pragmas), keepsCommits),
+    nemesis: { faults: ['kill', 'crash'] },
+  });
+  expect(runs.length).toBeGreaterThan(20);
+  const ids = failures.flatMap(({ verdict }) => verdict.violations.map(({ id }) => id));
+  expect([...new Set(ids)]).toEqual(failed);
 });

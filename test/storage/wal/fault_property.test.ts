@@ -149,7 +149,7 @@ class Run {
     bench.crash(mode);
     log.dropPendingSyncs();
     const { readError } = bench.disk.faults;
-    if (readError || bench.disk.stalled) expect(() => bench.recover()).toThrow(/EIO|notFound|missingSegment/);
+    if (readError) expect(() => bench.recover()).toThrow(/EIO|notFound|missingSegment/);
     this.calm();
     if (!walExists(bench.disk, directory)) {
       if (!this.mayForget) expect(log.acked).toBe(0);

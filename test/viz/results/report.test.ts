@@ -31,11 +31,6 @@ describe('the report of a swarm', () => {
     }
   });
 
-  it('tells the runs of one seed apart by their crash points', () => {
-    const crashPoint = { point: 2, fault: 'kill', description: 'kill app' } as const;
-    expect(tallyOf([result({ crashPoint })]).listed).toMatchObject([{ crashPoint }]);
-  });
-
   it('needs no `process`, which a browser lacks', () => {
     vi.stubGlobal('process', undefined);
     try {

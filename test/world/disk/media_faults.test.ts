@@ -198,7 +198,7 @@ describe('bandwidth', () => {
 });
 
 describe('a stall', () => {
-  it('blocks syncs and reads until it is released, then completes the syncs in order', () => {
+  it('blocks syncs but not reads until it is released, then completes the syncs in order', () => {
     const bench = synced();
     bench.disk.latency = { syncMinNs: 10, syncMeanNs: 0 };
     for (const token of [3, 4]) bench.disk.sync('a', token);
@@ -206,7 +206,7 @@ describe('a stall', () => {
     expect(bench.disk.stalled).toBe(true);
     expect(bench.completeOne()).toBe(null);
     bench.disk.sync('a', 5);
-    expect(() => bench.text('a')).toThrow('EIO');
+    expect(() => bench.text('a')).not.toThrow();
     bench.host.now += 5000;
     expect(bench.host.scheduled.length).toBe(1);
     bench.disk.release();

@@ -170,6 +170,7 @@ const admin = etcdFault('admin', {
     );
   },
   line: (action, literal) => `sendAdmin(${literal(action.request)}, ${action.member}, ${action.via})`,
+  draw: (_, { machine }) => ({ kind: 'admin', via: machine, request: 'moveLeader', member: machine }),
   menu(target) {
     const member = runningOf(target);
     if (member === 0) return [];

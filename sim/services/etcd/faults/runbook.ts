@@ -38,6 +38,11 @@ const maintain = runbookFault('maintain', {
   apply: ({ operator }, { member, task }, cause) => operator.maintain(member, task, cause),
   describe: ({ member, task }, nameOf) =>
     msg('fault/admin', 'request to {via}: {request}', { via: nameOf(member), request: tasks[task] }),
+  draw: (_, { machine, random }) => ({
+    kind: 'maintain',
+    member: machine,
+    task: random.pick(['compact', 'compact', 'compact', 'defragment']),
+  }),
 });
 
 /** The limit keeps revisions exact as numbers, even after many restores. */

@@ -1,0 +1,53 @@
+/**
+ * Runs a seed as every search does. A single fault first gets a short run, which ends its fault phase soon
+ * after the fault:
+ *
+ *     short run    |---- kill --|  recovery  |                       if it passes, that is all
+ *     full run     |---- kill ---------------------------|  recovery  |
+ *
+ * A correct program can fail a short run, as when a check expects 40 finished jobs. So only a full run can
+ * fail the seed. If both have the same violation, the short one is reported, and needs no shrinking.
+ */
+import { singleFaultOf } from '../base/seed.ts';
+import { injectsFaults, type RunRequest, runScenario, surveyOf } from '../run/run.ts';
+import type { RunFile } from '../trace/codec.ts';
+import { violationKey } from '../trace/violation.ts';
+import { mayBeLackOfProgress } from './recovery.ts';
+
+/** The single faults that a test tries by default. */
+export const singleFaultsDefault = 12;
+
+/** The time that the workload gets after the fault, to see what it has done. */
+const workAfterMs = 1000;
+
+/** Returns the seed's run, with a request from which `runScenario` repeats it. */
+export function runSeed<Request extends RunRequest>(full: Request): { request: Request; file: RunFile } {
+  const runOf = (request: Request) => ({ request, file: runScenario(request) });
+  const number = full.faultSchedule === undefined ? singleFaultOf(full.seed) : 0;
+  const survey = number === 0 ? undefined : surveyOf(full);
+  const singleFault = survey?.sites.singleFaults[number - 1];
+  if (survey === undefined || singleFault === undefined) return runOf(full);
+  const durationMs = Math.max(0, singleFault.endMs - survey.bootMs) + workAfterMs;
+  if (durationMs >= (full.durationMs ?? full.scenario.durationMs)) return runOf(full);
+  const short = runOf({ ...full, singleFault, durationMs });
+  if (short.file.info.verdict.passed) return short;
+  const verified = runOf(full);
+  const [[found], [real]] = [short.file.info.verdict.violations, verified.file.info.verdict.violations];
+  const isSame = found !== undefined && real !== undefined && violationKey(found) === violationKey(real);
+  return isSame && !mayBeLackOfProgress(found, full.scenario, survey.bootMs + durationMs) ? short : verified;
+}
+
+/**
+ * Whether single faults come before a scenario's seeds by default. They do not if the user has written a
+ * script, or has chosen the strategies.
+ */
+export function suitsSingleFaults(scenario: RunRequest['scenario']): boolean {
+  const { nemesis = {} } = scenario;
+  if (typeof nemesis === 'function' || !injectsFaults(scenario)) return false;
+  return (nemesis.strategies ?? []).every((name) => name.startsWith('!'));
+}
+
+/** Returns the number of the seed's single faults, which takes its run without faults. */
+export function countSingleFaults(request: RunRequest): number {
+  return surveyOf(request)?.sites.singleFaults.length ?? 0;
+}
