@@ -10,7 +10,7 @@ import { rows } from '../scoreboard/rows.mjs';
  *
  * @typedef {object} SetResult
  * @property {string} name
- * @property {number | null} seeds The budget of each search in runs, or null if it had none.
+ * @property {number | null} seeds The budget of each search in seeds, or null if it had none.
  * @property {number | null} cpu The same in CPU seconds.
  * @property {number} found
  * @property {number | null} medianCpuSeconds A missed bug counts as infinitely slow. Null if the median is.
@@ -28,7 +28,7 @@ import { rows } from '../scoreboard/rows.mjs';
  * @property {FailedRun | null} failure The first run that showed the bug.
  * @property {FailedRun[]} otherFailures The runs that failed in another way.
  * @property {number} twinRuns
- * @property {FailedRun[]} falsePositives The twin's runs that did not pass.
+ * @property {FailedRun[]} falsePositives The twin's runs that did not pass, with its own faults or a failure's.
  * @property {{ runs: number, failingRuns: number }} [rate] With `--rate`: all runs, and those that showed the bug.
  * @property {ShrunkFailure} [shrunk] With `--shrink`.
  *
@@ -38,7 +38,8 @@ import { rows } from '../scoreboard/rows.mjs';
  * @property {boolean} [failsOnTwin] Whether its replay on the twin has a violation, if there was such a replay.
  *
  * @typedef {'missed' | 'not stored' | 'unseen' | 'no difference' | 'never reached'} MissOutcome
- * @typedef {{ seed: number, scenario?: string }} RunId `scenario` is set if it is a built-in one.
+ * @typedef {{ seed: number, singleFault?: number, scenario?: string }} RunId `scenario` is set if it is a
+ *   built-in one.
  * @typedef {{ id: string, message: string }} RunFailure
  * @typedef {RunId & RunFailure & { strategies?: readonly string[] }} FailedRun
  */
@@ -60,14 +61,38 @@ export const firstFailures = ({ sets }) => [
   ],
 ];
 
+/**
+ * Returns each bug's expected CPU time to a failure. A search that has missed it adds time, but no find.
+ * @param {readonly CaseResult[]} cases
+ */
+export function timesOf(cases) {
+  return [...new Set(cases.map(({ name }) => name))].map((name) => {
+    const own = cases.filter((each) => each.name === name);
+    const found = own.filter(({ outcome }) => outcome === 'found').length;
+    const total = own.reduce((sum, each) => sum + each.cpuSeconds, 0);
+    return { name, found, searches: own.length, cpuSeconds: found === 0 ? null : total / found };
+  });
+}
+
+/** @type {ReportView} */
+export const timesByCase = ({ sets }) =>
+  sets.map(({ cases }) => [
+    ['Case', 'Searches that found it', 'CPU seconds for each find'],
+    ...timesOf(cases).map(({ name, found, searches, cpuSeconds }) => [
+      name,
+      `${found} of ${searches}`,
+      cpuSeconds?.toFixed(0) ?? 'MISSED',
+    ]),
+  ]);
+
 /** @type {ReportView} */
 export const seedsByCase = ({ sets }) =>
   sets.flatMap(({ cases, found, seeds }) => [
     [
-      ['Case', 'Seeds to the first failure'],
+      ['Case', 'Runs to the first failure'],
       ...cases.map(({ name, outcome, runs }) => [name, outcome === 'found' ? runs : 'MISSED']),
     ],
-    `The search found ${found} of ${cases.length} within ${seeds} seeds.`,
+    `The search found ${found} of ${cases.length} within ${seeds} seeds, which follow the single faults.`,
   ]);
 
 /** @type {ReportView} */

@@ -1,6 +1,6 @@
 // The measurements that the docs publish. A page shows one between the lines `<!-- record: NAME -->` and
 // `<!-- end of record -->`. `npm run record -- NAME` measures it again.
-import { firstFailures, mutantScores, scoreboard, seedsByCase } from './bug_report.mjs';
+import { firstFailures, mutantScores, scoreboard, seedsByCase, timesByCase } from './bug_report.mjs';
 import { huntedPath, huntedSource } from './hunted.mjs';
 
 /**
@@ -54,16 +54,16 @@ export const measurements = {
   'passing-tests': {
     command: 'npm run bench -- verdict pass',
     table: {
-      columns: ['Test', 'Seeds', 'CPU seconds', 'Per seed', 'Peak MB'],
-      row: /^pass\/(\w+) +(\d+) +(\S+) +(\S+) +(\S+)$/gm,
+      columns: ['Test', 'Seeds', 'CPU seconds', 'Peak MB'],
+      row: /^pass\/(\w+) +(\d+) +(\S+) +(\S+)$/gm,
     },
     usesGo: true,
   },
   'failing-tests': {
     command: 'npm run bench -- verdict failure',
     table: {
-      columns: ['Test', 'Failing seed', 'CPU seconds to the first notice', 'To the end'],
-      row: /^failure\/(\w+) +(\d+) +(\S+) +(\S+)$/gm,
+      columns: ['Test', 'CPU seconds to the first notice', 'To the end'],
+      row: /^failure\/(\w+) +(\S+) +(\S+)$/gm,
     },
     usesGo: true,
   },
@@ -129,6 +129,11 @@ export const measurements = {
     lines: [/^\d+ workers: \S+ ms a batch/gm, /^waiting for .*/gm, /^\d+ bytes .*/gm],
   },
   programs: { command: 'npm run bench -- bugs programs --warm --json', view: seedsByCase },
+  'hard-bugs': {
+    command: 'npm run bench -- bugs hard --cpu 60 --warm --jobs 2 --json',
+    view: timesByCase,
+    usesGo: true,
+  },
   'known-bugs': {
     command: 'npm run bench -- bugs known --warm --jobs 2 --json',
     module: {

@@ -11,7 +11,7 @@ export const variables = {
     DETCD_SHARD:
       "`I/N` runs part I of N of each test's seeds, to split them among CI jobs. Together, the parts from `1/N` to `N/N` run each seed once.",
     DETCD_RESUME:
-      '`1` continues an interrupted `simTest`, and skips the seeds that have passed. The test starts over if its code has changed, or if it has `crashPoints`.',
+      '`1` continues an interrupted `simTest`, and skips the seeds that have passed. The test starts over if its code has changed.',
   },
   Debugging: {
     DETCD_INSPECT:

@@ -13,7 +13,7 @@ const usage = `usage: npm run bench -- verdict [PART | PART/ROW]... [OPTIONS]
 
 Measures how long a verdict takes. The parts (default: all), with their default number of seeds:
 
-  pass        CPU seconds of a whole passing simTest (12)
+  pass        CPU seconds of a whole passing simTest (its budget)
   failure     CPU seconds of a failing one: to the notice of its failure, and in all (at most 50)
   ring        a small system in detcd and in turmoil, which needs cargo (200)
   catalogue   seeds per CPU second, and false positives, in a swarm of the whole catalogue (200)

@@ -54,11 +54,11 @@ export const subjects = {
 const notCopied = new Set(['package.json', 'node_modules', 'runs']);
 
 /**
- * Copies a subject into a checkout, and returns the directory. Its tests run `seeds` seeds without a time
- * limit, and lack `finds`, so that they report their bug as a user's test does.
+ * Copies a subject into a checkout, and returns the directory. Its tests run `seeds` seeds, or else the
+ * default. They have no time limit and lack `finds`, so that they report their bug as a user's test does.
  * @param {string} checkout
  * @param {Subject} subject
- * @param {number} seeds
+ * @param {number | undefined} seeds
  */
 function copySubject(checkout, { file, packages }, seeds) {
   const origin = file.startsWith('examples/') ? checkout : root;
@@ -76,7 +76,7 @@ function copySubject(checkout, { file, packages }, seeds) {
     symlinkSync(join(origin, packages, 'node_modules'), join(folder, 'node_modules'), 'junction');
   }
   const source = readFileSync(join(origin, file), 'utf8')
-    .replaceAll(/\bseeds: \d+/g, `seeds: ${seeds}, timeoutMs: Infinity`)
+    .replaceAll(/\bseeds: \d+/g, `${seeds === undefined ? '' : `seeds: ${seeds}, `}timeoutMs: Infinity`)
     .replaceAll(/\bfinds: '[^']*',?/g, '');
   writeFileSync(join(folder, basename(file)), source);
   return folder;
@@ -87,7 +87,7 @@ function copySubject(checkout, { file, packages }, seeds) {
  * @param {string} checkout
  * @param {Subject} subject
  * @param {'passing' | 'failing'} kind
- * @param {number} seeds
+ * @param {number | undefined} seeds
  */
 async function measureTest(checkout, subject, kind, seeds) {
   const folder = copySubject(checkout, subject, seeds);
@@ -113,17 +113,18 @@ async function measureTest(checkout, subject, kind, seeds) {
  * Measures the passing test. Throws SkippedError unless it passes.
  * @param {string} checkout
  * @param {Subject} subject
+ * @param {number} [seeds]
  */
-export async function measurePass(checkout, subject, seeds = 12) {
+export async function measurePass(checkout, subject, seeds) {
   const { code, lines, logPath, cpuSeconds, peakMegabytes } = await measureTest(
     checkout,
     subject,
     'passing',
     seeds,
   );
-  if (code !== 0 || !lines.some(({ text }) => text.startsWith('PASSED ')))
-    throw new SkippedError(`the test did not pass: see ${logPath}`);
-  return { seeds, 'CPU s': cpuSeconds, 'per seed': cpuSeconds / seeds, 'peak MB': Math.round(peakMegabytes) };
+  const [, tried] = lines.map(({ text }) => /^PASSED .*?: (\d+) seeds?/.exec(text)).find(Boolean) ?? [];
+  if (code !== 0 || tried === undefined) throw new SkippedError(`the test did not pass: see ${logPath}`);
+  return { seeds: Number(tried), 'CPU s': cpuSeconds, 'peak MB': Math.round(peakMegabytes) };
 }
 
 /**
@@ -133,11 +134,10 @@ export async function measurePass(checkout, subject, seeds = 12) {
  */
 export async function measureFailure(checkout, subject, seeds = 50) {
   const { lines, logPath, cpuSeconds } = await measureTest(checkout, subject, 'failing', seeds);
-  const failed = lines.find(({ text }) => /^seed \d+ fails /.test(text));
+  const failed = lines.find(({ text }) => /^seed \w+ fails /.test(text));
   if (failed === undefined || !lines.some(({ text }) => text.includes(' VIOLATION ')))
     throw new SkippedError(`the test did not explain a failure: see ${logPath}`);
   return {
-    seed: Number(/^seed (\d+)/.exec(failed.text)?.[1]),
     'to notice': failed.cpuSeconds,
     'CPU s': cpuSeconds,
   };

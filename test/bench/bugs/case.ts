@@ -10,6 +10,8 @@ export interface BugSet {
   readonly description: string;
   /** The default of `--seeds`. */
   readonly seeds: number;
+  /** The default of `--from` (default: 1). */
+  readonly from?: readonly number[];
   /** Lists the cases. The driver applies the selection, so only a set that generates its cases needs it. */
   cases(selection: CaseSelection): readonly BugCase[] | Promise<readonly BugCase[]>;
 }
@@ -46,6 +48,8 @@ export interface Bug {
   readonly fixed?: Variant;
   /** Returns whether a failure of `buggy` is this bug. */
   isExpected(failure: RunFailure | Violation, run: RunOutcome): boolean;
+  /** The number of single faults that come before the seeds, as in a test (default 0). */
+  readonly singleFaults?: number;
   /** Returns the search's run with this index, or undefined after the last. Default: the seeds in order. */
   readonly plan?: (index: number) => PlannedRun | undefined;
   /** Returns why the search has missed the bug, if the case can tell. */
@@ -64,7 +68,7 @@ export interface Simulation extends RunOverrides {
   readonly mutant?: number;
   /** The path of a module whose default export is the scenario. Default: each run names a built-in one. */
   readonly file?: string;
-  /** The same for the twin, on which a shrunk failure is replayed. */
+  /** The same for the twin, on which a failure is replayed. */
   readonly twinFile?: string;
   /** The strategies to leave out of the default nemesis of the scenario in `file`. */
   readonly without?: readonly string[];
@@ -81,6 +85,8 @@ export interface RunOutcome {
   readonly strategies?: readonly string[] | undefined;
   /** The data that the library's `run` returned, if it did. */
   readonly result?: unknown;
+  /** Returns the twin's first violation under the run's faults. It must be called before the next run. */
+  readonly replayOnTwin?: () => Promise<RunFailure | undefined>;
   /** Saves or shrinks the run. It must be called before the next run. */
   readonly inspect?: (inspection: Inspection) => Promise<ShrunkFailure | undefined>;
 }

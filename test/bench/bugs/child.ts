@@ -9,6 +9,7 @@ import type { Inspection, PlannedRun, Simulation } from './case.ts';
 
 export type ChildRequest =
   | { readonly run: PlannedRun & Pick<Simulation, 'file' | 'without'> }
+  | { readonly replayOn: string }
   | { readonly inspect: Inspection; readonly twinFile: string | undefined };
 
 export interface ChildResponse {
@@ -45,13 +46,15 @@ async function shrinkLastRun(library: typeof Library, twinFile: string | undefin
 async function handle(request: ChildRequest): Promise<Partial<ChildResponse>> {
   const library: typeof Library = await load(process.argv[2] as string);
   if ('run' in request) {
-    const { file, scenario, without, ...options } = request.run;
+    const { file, scenario, without, singleFault, seed, ...options } = request.run;
     lastRun = library.run(
       file === undefined ? (scenario as string) : leaveOut((await load(file)).default, without),
-      options,
+      { ...options, seed: singleFault === undefined ? seed : `${seed}f${singleFault}` },
     );
     return { result: lastRun };
   }
+  if ('replayOn' in request)
+    return { result: library.replay(lastRun, (await load(request.replayOn)).default) };
   const { save, shrink } = request.inspect;
   if (save !== undefined) lastRun.save(save);
   return shrink === true ? { shrunk: await shrinkLastRun(library, request.twinFile) } : {};

@@ -11,12 +11,20 @@ import type { BugReport, CaseResult, SetResult } from '../../../tools/records/bu
 import { fail, root } from '../../../tools/setup.mjs';
 import { alternate, checkoutOf } from '../../../tools/verdict/checkouts.mjs';
 import { type BugCase, type BugSet, type CaseSelection, type Inspection, MissingToolError } from './case.ts';
-import { formatCase, formatHeading, formatStrategies, formatTotals, lostBugs, summarize } from './report.ts';
+import {
+  formatCase,
+  formatHeading,
+  formatStrategies,
+  formatTimes,
+  formatTotals,
+  lostBugs,
+  summarize,
+} from './report.ts';
 import { emptyResult, search, type SearchOptions } from './search.ts';
 import { known, upstream } from './sets/etcd.ts';
 import { lab } from './sets/lab.ts';
 import { mutants, randomMutants } from './sets/mutants.ts';
-import { deep, programs, scripted } from './sets/programs.ts';
+import { deep, hard, programs, scripted } from './sets/programs.ts';
 import { stored } from './sets/stored.ts';
 import { SimulatorProcess } from './simulator_process.ts';
 
@@ -24,6 +32,7 @@ const sets = new Map(
   Object.entries({
     programs,
     deep,
+    hard,
     scripted,
     stored,
     known,
@@ -37,7 +46,7 @@ const sets = new Map(
 interface Flags extends Inspection, Omit<CaseSelection, 'pattern'> {
   readonly seeds?: number;
   readonly cpu?: number;
-  readonly from: readonly number[];
+  readonly from?: readonly number[];
   readonly twins: number;
   readonly jobs: number;
   readonly against?: string;
@@ -52,17 +61,18 @@ interface Flags extends Inspection, Omit<CaseSelection, 'pattern'> {
 const setLines = [...sets].map(([name, set]) => `  ${name.padEnd(16)}${set.description} (${set.seeds})`);
 const command = new CliCommand('npm run bench -- bugs')
   .explain(
-    `Runs each case until it shows its bug, and then runs its twin, in which the bug is fixed. CASES are SET,
-    SET/PATTERN, or a PATTERN of the programs. A pattern is a regular expression, such as "qos2|framing".`,
+    `Runs each case until it shows its bug under faults that its twin survives, in which the bug is fixed. CASES
+    are SET, SET/PATTERN, or a PATTERN of the programs. A pattern is a regular expression, such as "qos2|framing".`,
   )
   .argument('[CASES...]', 'the cases to search', ['programs'])
-  .option('--seeds <N>', "the most runs for each bug (default: the set's, unless --cpu is given)", integer(0))
-  .option('--cpu <S>', 'the most CPU seconds for each bug', integer(1))
   .option(
-    '--from <N,...>',
-    'search once from each of these seeds',
-    (text) => text.split(',').map(integer(0)),
-    [1],
+    '--seeds <N>',
+    "the most seeds for each bug (default: the set's, unless --cpu is given)",
+    integer(0),
+  )
+  .option('--cpu <S>', 'the most CPU seconds for each bug', integer(1))
+  .option('--from <N,...>', "search once from each of these seeds (default: 1, or the set's)", (text) =>
+    text.split(',').map(integer(0)),
   )
   .option(
     '--twins <N>',
@@ -71,7 +81,7 @@ const command = new CliCommand('npm run bench -- bugs')
     1,
   )
   .option('--rate', 'continue after the first failure, and count the runs that show the bug')
-  .option('--without <NAME,...>', 'leave these strategies out (programs, deep and lab)', (text) =>
+  .option('--without <NAME,...>', 'leave these strategies out (programs, deep, hard and lab)', (text) =>
     text.split(','),
   )
   .option('--strategies', 'list for each strategy the bugs whose first failing run used it')
@@ -110,8 +120,8 @@ async function select(argument: string, flags: Flags): Promise<SelectedSet> {
     throw new UsageError(`"${source}" is not a regular expression.`);
   }
   const set = sets.get(name) as BugSet;
-  if (flags.without !== undefined && ![programs, deep, lab].includes(set))
-    throw new UsageError(`--without does not apply to the set ${name}: choose programs, deep or lab.`);
+  if (flags.without !== undefined && ![programs, deep, hard, lab].includes(set))
+    throw new UsageError(`--without does not apply to the set ${name}: choose programs, deep, hard or lab.`);
   const matching = (await set.cases({ ...flags, pattern })).filter((each) => pattern.test(each.name));
   if (matching.length === 0)
     throw new UsageError(
@@ -156,7 +166,8 @@ async function measureSet(
     seeds: flags.seeds ?? (flags.cpu === undefined ? set.seeds : null),
     cpu: flags.cpu ?? null,
   };
-  const waiting = cases.flatMap((bugCase) => flags.from.map((from) => ({ bugCase, from }))).entries();
+  const { from: firstSeeds = set.from ?? [1] } = flags;
+  const waiting = cases.flatMap((bugCase) => firstSeeds.map((from) => ({ bugCase, from }))).entries();
   const results: CaseResult[][] = [];
   const job = async (): Promise<void> => {
     const simulators = checkouts.map(() => new SimulatorProcess());
@@ -184,6 +195,7 @@ async function measureSet(
       { name, ...budget },
       results.map((sides) => sides[side] as CaseResult),
     );
+    if (firstSeeds.length > 1) log(labelled(formatTimes(summary), side));
     log(labelled(formatTotals(summary), side));
     if (flags.strategies) log(labelled(formatStrategies(summary), side));
     return summary;

@@ -1,5 +1,11 @@
 /** Summarizes and formats the results of searches. */
-import type { CaseResult, SetResult, ShrunkFailure } from '../../../tools/records/bug_report.mjs';
+import {
+  type CaseResult,
+  type RunId,
+  type SetResult,
+  type ShrunkFailure,
+  timesOf,
+} from '../../../tools/records/bug_report.mjs';
 
 const isFound = ({ outcome }: CaseResult): boolean => outcome === 'found';
 const countSearched = (cases: readonly CaseResult[]): number =>
@@ -53,18 +59,29 @@ function formatShrunk(failures: readonly ShrunkFailure[]): string {
   return `faults after shrinking: ${faults}; failing on the twin: ${failing.length} of ${replayed.length}`;
 }
 
+const seedOf = ({ seed, singleFault }: RunId): string =>
+  `${seed}${singleFault === undefined ? '' : `f${singleFault}`}`;
+
+/** Lists each bug's CPU time to a failure, over all first seeds. */
+export function formatTimes({ cases }: SetResult): string {
+  const rows = timesOf(cases).map(({ name, found, searches, cpuSeconds }) =>
+    formatRow(name, `${found} of ${searches}`, '', '', cpuSeconds?.toFixed(1) ?? 'missed', ''),
+  );
+  return ['CPU seconds of all searches, divided by their finds:', ...rows].join('\n');
+}
+
 export function formatCase(label: string, result: CaseResult): string {
   const { outcome, from, runs, cpuSeconds, twinRuns, failure, falsePositives, rate, shrunk } = result;
   const kinds = { 'FALSE POSITIVE': falsePositives, 'not the expected bug': result.otherFailures };
   const details = [
     result.error,
-    failure && `${failure.id} in ${failure.scenario ?? 'the run'} with seed ${failure.seed}`,
+    failure && `${failure.id} in ${failure.scenario ?? 'the run'} with seed ${seedOf(failure)}`,
     failure?.strategies?.join(', '),
     rate && `${rate.failingRuns} of ${rate.runs} runs show the bug`,
     shrunk && formatShrunk([shrunk]),
     ...(shrunk?.steps ?? []),
     ...Object.entries(kinds).flatMap(([kind, failures]) =>
-      failures.slice(0, 3).map(({ seed, id, message }) => `${kind}, seed ${seed}: ${id}: ${message}`),
+      failures.slice(0, 3).map((each) => `${kind}, seed ${seedOf(each)}: ${each.id}: ${each.message}`),
     ),
   ];
   const twin = `${twinRuns - falsePositives.length}/${twinRuns}`;

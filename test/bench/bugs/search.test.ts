@@ -48,6 +48,22 @@ describe('a search', () => {
     );
     expect(result).toMatchObject(expected);
   });
+
+  it('counts a symptom only if the twin passes the same schedule', async () => {
+    const symptom = { id: 'bug', message: '' };
+    const buggy: Variant = ({ seed }) =>
+      Promise.resolve({
+        cpuSeconds: 1,
+        failures: [symptom],
+        replayOnTwin: () => Promise.resolve(seed < 3 ? symptom : undefined),
+      });
+    expect(
+      await search({ buggy, isExpected: () => true }, { from: 1, seeds: 9, cpu: null, twins: 0 }),
+    ).toMatchObject({
+      failure: { seed: 3 },
+      falsePositives: [{ seed: 1 }, { seed: 2 }],
+    });
+  });
 });
 
 describe('a report', () => {
@@ -81,8 +97,8 @@ describe('a report', () => {
       from: 1,
       failure: { seed: 1, id: 'bug', message: '', strategies },
     });
-    const cases = [found('a', 'flap', 'outage'), found('a', 'flap'), found('b', 'flap')];
-    expect(summarize(setOf(), cases).bugsByStrategy).toEqual({ flap: ['a', 'b'], outage: ['a'] });
+    const cases = [found('a', 'storm', 'outage'), found('a', 'storm'), found('b', 'storm')];
+    expect(summarize(setOf(), cases).bugsByStrategy).toEqual({ storm: ['a', 'b'], outage: ['a'] });
   });
 
   it('sums the faults of shrunk runs, and counts those that fail on their twin', () => {

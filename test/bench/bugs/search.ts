@@ -30,21 +30,30 @@ export function emptyResult(): SearchResult {
 /** Runs the buggy variant until it shows the bug or a budget is spent, and then runs the twin. */
 export async function search(bug: Bug, options: SearchOptions): Promise<SearchResult> {
   const { from, seeds, cpu, twins, rate = false } = options;
-  const { plan = (index) => ({ seed: from + index }) } = bug;
+  const { plan: planSeed = (index) => ({ seed: from + index }) } = bug;
+  const singleFaults = Math.min(bug.singleFaults ?? 0, seeds ?? Infinity);
+  const plan = (index: number): PlannedRun | undefined =>
+    index < singleFaults ? { seed: from, singleFault: index + 1 } : planSeed(index - singleFaults);
   const result = emptyResult();
   const startMs = performance.now();
   let [runs, failingRuns, cpuSeconds] = [0, 0, 0];
-  while (runs !== seeds) {
+  while (runs - singleFaults !== seeds) {
     const run = plan(runs);
     if (run === undefined) break;
     const outcome = await bug.buggy(run, cpu === null ? undefined : cpu - cpuSeconds);
     cpuSeconds += outcome.cpuSeconds;
     if (cpu !== null && cpuSeconds > cpu) break;
     runs++;
-    const expected = outcome.failures.find((failure) => bug.isExpected(failure, outcome));
-    if (expected !== undefined) failingRuns++;
-    else if (outcome.failures[0] !== undefined)
-      result.otherFailures.push(failedRun(run, outcome.failures[0]));
+    const symptom = outcome.failures.find((failure) => bug.isExpected(failure, outcome));
+    // A symptom may have another cause, which the fix does not cure.
+    const ofTwin = symptom && (await outcome.replayOnTwin?.());
+    const expected = ofTwin === undefined ? symptom : undefined;
+    const [other] = outcome.failures;
+    // A small program has fewer single faults, and a run without any is inconclusive.
+    const isBeyondList = run.singleFault !== undefined && other?.id === 'inconclusive';
+    if (ofTwin !== undefined) result.falsePositives.push(failedRun(run, ofTwin));
+    else if (expected !== undefined) failingRuns++;
+    else if (other !== undefined && !isBeyondList) result.otherFailures.push(failedRun(run, other));
     if (result.failure !== null) continue;
     result.runs = runs;
     result.cpuSeconds = Number(cpuSeconds.toFixed(2));
@@ -62,7 +71,8 @@ export async function search(bug: Bug, options: SearchOptions): Promise<SearchRe
   if (rate) result.rate = { runs, failingRuns };
 
   // The failing run comes first: if the twin fails in it too, the failure was not due to the bug.
-  const indexes = new Set([result.failure === null ? 0 : result.runs - 1, ...Array(twins).keys()]);
+  const firstSeeds = Array.from({ length: twins }, (_, at) => singleFaults + at);
+  const indexes = new Set([...(result.failure === null ? [] : [result.runs - 1]), ...firstSeeds]);
   for (const run of [...indexes].slice(0, twins).map(plan)) {
     if (run === undefined || bug.fixed === undefined) break;
     const [failure] = (await bug.fixed(run)).failures;

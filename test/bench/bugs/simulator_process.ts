@@ -35,13 +35,18 @@ export class SimulatorProcess {
         if (inspected.error !== undefined) throw new Error(inspected.error.message);
         return inspected.shrunk;
       };
+      const replayOnTwin = async () => {
+        if (twinFile === undefined) return undefined;
+        const replayed = await this.request(child, { replayOn: twinFile }, runMsMax);
+        return replayed.result === undefined ? failuresOf(replayed)[0] : replayed.result.violations[0];
+      };
       const canInspect = result !== undefined && !isMutated;
       return {
         failures: failuresOf(response),
         cpuSeconds,
         result,
         strategies: result?.strategies,
-        ...(canInspect && { inspect }),
+        ...(canInspect && { inspect, replayOnTwin }),
       };
     };
   }

@@ -23,11 +23,14 @@ export const lab: BugSet = {
   cases: () =>
     mutants.map(({ id, stage, edits }) => ({
       name: `${stage}/${id}`,
-      prepare: ({ checkout, from, simulate }) => ({
-        buggy: simulate({ file: writeStage(checkout, stage, edited(edits)) }),
-        fixed: simulate({ file: writeStage(checkout, stage, referenceSource) }),
-        isExpected: isViolation,
-        plan: (index) => ({ seed: from + index, members: membersOfSeed(from + index) }),
-      }),
+      prepare({ checkout, from, simulate }) {
+        const twinFile = writeStage(checkout, stage, referenceSource);
+        return {
+          buggy: simulate({ file: writeStage(checkout, stage, edited(edits)), twinFile }),
+          fixed: simulate({ file: twinFile }),
+          isExpected: isViolation,
+          plan: (index) => ({ seed: from + index, members: membersOfSeed(from + index) }),
+        };
+      },
     })),
 };

@@ -1,12 +1,13 @@
 /** The buggy programs in tools/bugs. shared.mjs there describes their files. */
-import { writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { singleFaultsDefault, suitsSingleFaults } from '../../../../sim/search/seed_run.ts';
 import type { Service } from '../../../../sim/run/scenario/service.ts';
 import { hasGo } from '../../../../sim/runtimes/go/toolchain.ts';
 import { hasEngine } from '../../../../sim/runtimes/posix/engine.ts';
 import { caseNames, deepCaseNames } from '../../../../tools/bugs/cases.mjs';
-import { install, root } from '../../../../tools/setup.mjs';
+import { install } from '../../../../tools/setup.mjs';
 import { newPath } from '../../../../tools/verdict/measure.mjs';
 import { type BugCase, type BugSet, isViolation, MissingToolError } from '../case.ts';
 
@@ -36,12 +37,10 @@ function caseOf(name: string, isScripted: boolean): BugCase {
       };
       // The name determines the random draws, which a replay must keep.
       const twinFile = writeScenario('...bug.variant(true), name: bug.default.name');
+      const hasSingleFaults = existsSync(join(checkout, 'sim/faults/single_faults.ts'));
       return {
-        // The `replay` of an earlier commit may ignore the twin.
-        buggy: simulate({
-          file: writeScenario('...bug.variant(false)'),
-          ...(checkout === root && { twinFile }),
-        }),
+        singleFaults: hasSingleFaults && !isScripted && suitsSingleFaults(buggy) ? singleFaultsDefault : 0,
+        buggy: simulate({ file: writeScenario('...bug.variant(false)'), twinFile }),
         fixed: simulate({ file: writeScenario('...bug.variant(true)') }),
         isExpected: (failure, { result }) => isViolation(failure) && isExpected(failure, result),
       };
@@ -59,6 +58,24 @@ export const deep: BugSet = {
   description: 'reported bugs in replicated and transactional systems; needs Go and Postgres',
   seeds: 100,
   cases: () => deepCaseNames.map((name) => ({ ...caseOf(name, false), name: basename(name) })),
+};
+
+/** Most other cases fail within a few runs, whatever the search does. These took at least 20 on average. */
+const hardCaseNames = [
+  'libraries/etcd-watch',
+  'reported/grpc-js',
+  'reported/ioredis',
+  'systems/head-passes-early',
+  'deep/livelock',
+  'deep/log-cache',
+  'deep/transfer',
+];
+
+export const hard: BugSet = {
+  description: 'the programs and deep bugs that can rank searches, from three first seeds',
+  seeds: 200,
+  from: [1, 1001, 2001],
+  cases: () => hardCaseNames.map((name) => caseOf(name, false)),
 };
 
 export const scripted: BugSet = {

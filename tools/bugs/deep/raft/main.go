@@ -103,7 +103,12 @@ func start() *raft.Raft {
 	}
 	db := must(boltdb.NewBoltStore("/data/raft.db"))
 	snaps := must(raft.NewFileSnapshotStore("/data", 2, os.Stderr))
-	tcp := must(raft.NewTCPTransport(":7000", must(net.ResolveTCPAddr("tcp", name+":7000")), 3, time.Second, os.Stderr))
+	options := &raft.NetworkTransportConfig{MaxPool: 3, Timeout: time.Second}
+	// The pipeline can deadlock (hashicorp/raft#612), which looks like a transfer that hangs.
+	if isFixed || *successor == "next" {
+		options.MaxRPCsInFlight = 1
+	}
+	tcp := must(raft.NewTCPTransportWithConfig(":7000", must(net.ResolveTCPAddr("tcp", name+":7000")), options))
 	var transport raft.Transport = tcp
 	if isFixed {
 		transport = withoutFastPath{tcp}
