@@ -92,8 +92,11 @@ const outagePlot = 'figure:has-text("longest outage")';
 /** The pictures, by the name of their file. */
 export const docPictures: Readonly<Record<string, DocPicture>> = {
   'double-charge': {
-    source: { files: billingProject, commands: ['npm install etcd3', 'node billing.test.js'] },
-    shows: [/occurred twice/, /put charged/, /expires/],
+    source: {
+      files: filesOf('test-your-service', 'worker.ts', 'billing.test.ts'),
+      commands: ['npm install etcd3', 'mv billing.test.ts billing.test.js', 'node billing.test.js'],
+    },
+    shows: [/occurred twice/, /crash worker/, /expires/],
     endsWith: '.step',
   },
   results: {
