@@ -115,7 +115,7 @@ export function defineSwarm(command: CliCommand): void {
     .option(
       '--single-faults <N|all>',
       'first try single faults at the I/O boundaries of the first seed; --seeds is then 0 by default (docs/how-to/crash-points.md)',
-      (text) => (text === 'all' ? Infinity : integer(1)(text)),
+      parseSingleFaults,
     )
     .option('--shard <I/N>', 'run part I of N; `detcd show` joins the parts', parseShard)
     .option('--stop-on-failure', 'start no run after one has failed')
@@ -331,6 +331,11 @@ export function swarmOptions(names: readonly string[], flags: SwarmFlags): Swarm
     file: resultsPath(resultsFileName(shard), flags),
     ownsDirectory: flags.out === undefined && !resume && shard.count === 1,
   };
+}
+
+function parseSingleFaults(text: string): number {
+  if (/^(?:all|[1-9]\d{0,8})$/.test(text)) return text === 'all' ? Infinity : Number(text);
+  throw new UsageError(`expected "all" or a whole number from 1, got "${text}".`);
 }
 
 /** Counts the single faults of each scenario, which takes its run without faults. */

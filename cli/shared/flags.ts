@@ -1,6 +1,6 @@
 /** The flags that several commands share, and parsers for their values. A parser throws UsageError. */
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { singleFaultOf } from '../../sim/base/seed.ts';
+import { expectedSeed, seedPattern, singleFaultOf } from '../../sim/base/seed.ts';
 import { basename, dirname, join, resolve } from 'node:path';
 import { Option } from 'commander';
 import { type BugId, bugIds, isBugId } from '../../core/bugs.ts';
@@ -81,6 +81,8 @@ export function parseMoment(text: string): RunMoment | 'end' {
 }
 
 function parseSeed(text: string): number | string {
+  if (text.includes('f') && !seedPattern.test(text))
+    throw new UsageError(`expected ${expectedSeed}, got "${text}".`);
   return singleFaultOf(text) > 0 ? text : integer(0)(text);
 }
 

@@ -11,12 +11,16 @@
  */
 import { getOrInsert } from '../../core/base/maps.ts';
 import { nsPerMs } from '../../core/limits.ts';
+import { msg } from '../base/message.ts';
 import type { PassedBoundary } from '../world/boundaries.ts';
 import { type Script, untilBoundary } from '../world/script.ts';
 import { allowedFaults, type NemesisOptions } from './default_nemesis.ts';
 import { type DisruptionRules, nameOf, peerAt } from './disruptor.ts';
 import type { Nemesis } from './nemesis.ts';
 import { atFiles, attractionOf } from './trigger_picker.ts';
+
+/** Describes what is left out of a run whose number is beyond the list. */
+export const noSuchSingleFault = msg('fault/no-single-fault', 'the single fault, because the seed has fewer');
 
 /** One fault at one boundary. */
 export interface SingleFault {

@@ -10,12 +10,14 @@ const familiesShown = 3;
 
 /** Returns a phrase such as `20 seeds and 12 of 3,100 single faults`. `total` is the number that exist. */
 export function describeTried(results: readonly SwarmResult[], total: number): string {
-  const tried = results.filter(({ seed }) => singleFaultOf(seed) > 0).length;
-  const seeds = plural(results.length - tried, 'seed');
-  if (tried === 0) return seeds;
-  const share = tried < total ? `${grouped(tried)} of ` : tried === total && total > 1 ? 'all ' : '';
+  const numbers = results.map(({ seed }) => singleFaultOf(seed));
+  const seedCount = numbers.filter((number) => number === 0).length;
+  // The seed of a stored failure may be beyond today's list. With DETCD_SEED, `total` is unknown and 0.
+  const tried = numbers.filter((number) => number > 0 && (total === 0 || number <= total)).length;
+  if (tried === 0) return plural(seedCount, 'seed');
+  const share = tried < total ? `${grouped(tried)} of ` : total > 1 ? 'all ' : '';
   const faults = share + plural(Math.max(tried, total), 'single fault');
-  return tried === results.length ? faults : `${seeds} and ${faults}`;
+  return seedCount === 0 ? faults : `${plural(seedCount, 'seed')} and ${faults}`;
 }
 
 /** Returns a row such as `faults     31: crash 20, pause 11`. */

@@ -5,6 +5,7 @@
  *       5x  An entry was committed before a quorum had it on disk (raft/commit-quorum)
  *           npx detcd run power-failure --seed 1 --duration 3s --bug respond-before-fsync
  */
+import { singleFaultOf } from '../base/seed.ts';
 import { printable } from '../../core/base/bytes.ts';
 import { grouped } from '../base/format_values.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -69,11 +70,12 @@ export function formatSwarmReport(collected: CampaignResults, style: Style, verb
   ].join('\n');
 }
 
-function titleOf({ counted, verdict, variants, singleFaults }: CampaignResults): string {
+function titleOf({ counted, verdict, variants }: CampaignResults): string {
   const { scenarios, runs, results, failedRuns, groups } = counted;
   const only = scenarios.length === 1 ? scenarios[0]?.scenario : undefined;
   const name = only ?? plural(scenarios.length, variants.length > 0 ? 'variant' : 'scenario');
-  const total = plural(runs, only !== undefined && singleFaults === undefined ? 'seed' : 'run');
+  const hasOnlySeeds = only !== undefined && results.every(({ seed }) => singleFaultOf(seed) === 0);
+  const total = plural(runs, hasOnlySeeds ? 'seed' : 'run');
   const bugs = injectedBugsOf(results.flatMap((run) => run.bugs));
   const injected = bugs.length === 0 ? '' : ` (injected: ${abridge(bugs)})`;
   if (failedRuns === 0) {

@@ -14,7 +14,13 @@
  */
 import { fromBytes, toText } from '../../core/base/bytes.ts';
 import { baseSeedOf, singleFaultOf } from '../base/seed.ts';
-import { playSingleFault, type SingleFault, SiteSurvey, type Stage } from '../faults/single_faults.ts';
+import {
+  noSuchSingleFault,
+  playSingleFault,
+  type SingleFault,
+  SiteSurvey,
+  type Stage,
+} from '../faults/single_faults.ts';
 import { quietStartMs } from '../faults/disruptor.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { version } from '../../core/version.ts';
@@ -589,8 +595,8 @@ export class Run {
   private startSingleFault(): void {
     const { singleFault } = this.request;
     this.injector.strategies.selection = { strategies: ['rollout'] };
-    if (singleFault !== undefined)
-      this.world.startNemesis(playSingleFault(...this.forSingleFaults(), singleFault));
+    if (singleFault === undefined) this.world.warn(noSuchSingleFault, { kind: 'leftOut' });
+    else this.world.startNemesis(playSingleFault(...this.forSingleFaults(), singleFault));
   }
 
   /** Starts to record the sites of the fault phase. Call it at time 0. */

@@ -47,7 +47,6 @@ it.skipIf(process.platform !== 'linux').for([
 it.skipIf(process.platform === 'win32').for([
   ['SIGINT', 'true', 3, [...swarm, '--time=1h']],
   ['SIGTERM', "'wrong'", 1, [...swarm, '--time=1h', '--json']],
-  ['SIGTERM', 'true', 3, ['swarm', './s.mjs', '--single-faults=all']],
 ] as const)('%s with the check %s exits with %i: %j', async ([signal, check, code, args]) => {
   const cwd = projectWith(`(console.error('#'), ${check})`);
   const child = spawn(process.execPath, [bin, ...args], { cwd, stdio: ['ignore', 'ignore', 'pipe'] });

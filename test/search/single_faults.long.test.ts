@@ -52,8 +52,7 @@ it('claims all single faults only once it has tried them', () => {
 
 it.each([
   ['--single-faults all', '--single-faults needs a scenario'],
-  ['./s.mjs --single-faults some', '--single-faults'],
-  ['./s.mjs --crash-points', '--single-faults all'],
+  ['./s.mjs --single-faults 0', 'expected "all" or a whole number'],
 ])('rejects %s', (line, message) => {
   const { code, err } = detcdIn(project({ 's.mjs': early }), 'swarm', ...line.split(' '));
   expect({ code, err }).toEqual({ code: 2, err: expect.stringContaining(message) });

@@ -15,6 +15,8 @@ import {
   versions,
 } from '../../sim/api/library.ts';
 import { compareSeeds } from '../../sim/base/seed.ts';
+import { describeTried } from '../../sim/report/pass_summary.ts';
+import type { SwarmResult } from '../../sim/search/swarm.ts';
 import { runSimTest } from '../../sim/testing/running_test.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
@@ -194,6 +196,13 @@ describe('a single fault', () => {
       { seed: '1f1' },
     );
     expect(violations[0]?.id).toBe('always/once');
+  });
+
+  it('is noted as left out if the list is shorter', () => {
+    expect(run(logging(false), { seed: '1f999' }).warnings).toMatchObject([{ kind: 'leftOut' }]);
+    expect(run(logging(false), { seed: '1f1' }).warnings).toEqual([]);
+    const results = ['1f50', '1f1', '1'].map((seed) => ({ seed }) as SwarmResult);
+    expect(describeTried(results, 2)).toBe('1 seed and 1 of 2 single faults');
   });
 
   it('comes before the seeds', () => {

@@ -130,8 +130,10 @@ export const measurements = {
   },
   programs: { command: 'npm run bench -- bugs programs --warm --json', view: seedsByCase },
   'hard-bugs': {
-    command: 'npm run bench -- bugs hard --cpu 60 --warm --jobs 2 --json',
+    command: 'npm run bench -- bugs hard --cpu 60 --twins 0 --warm --json',
     view: timesByCase,
+    // A twin of a replicated system has other bugs.
+    showsFailures: true,
     usesGo: true,
   },
   'known-bugs': {

@@ -2,7 +2,7 @@
  * Rule 2: nothing crashes. Many correct programs exit when a dependency fails, and rely on their supervisor.
  * So an exit is no crash by itself:
  *
- *     an error escapes from a callback or a goroutine       a crash, unless the process has had EIO
+ *     an error escapes from a callback or a goroutine       a crash, unless it has just had EIO
  *     a programming error ends the process                  a crash
  *     the process prints a programming error as it exits    a crash
  *     any other error exit before the first fault           violates rule 1
@@ -57,7 +57,8 @@ export function checkExit(host: ProcessHost, { code, uncaught, isChild = false }
   const { message, context } = error ?? describeExit(host, code);
   const reason = error?.text ?? msg('process/exit-code', 'it exited with code {code}', { code });
   if (!isChild) host.root.exitCause = { reason, context };
-  const hasHadEio = !machine.isClient && machine.disk.ioErrorNs >= host.startedAtNs;
+  const sinceNs = Math.max(host.startedAtNs, world.scheduler.nowNs - shutdownNs);
+  const hasHadEio = !machine.isClient && machine.disk.ioErrorNs >= sinceNs;
   const isCrash = error?.isBug === true || (uncaught?.hasEscaped === true && !hasHadEio);
   // Nothing restarts a workload's client, so its exit would silently end the test's requests.
   const mayExit = code === 0 || isChild || host.isTerminating || (world.hasHadFault && !machine.isClient);

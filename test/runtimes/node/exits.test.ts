@@ -87,6 +87,7 @@ describe('a process whose write fails', { tags: 'slow' }, () => {
 
   it.each([
     ['a TypeError after EIO', { writeErrorPer10k: 10_000 }, 'error.no.such'],
+    ['an error long after EIO', { writeErrorPer10k: 10_000 }, 'setTimeout(() => { throw error; }, 1500)'],
     ['ENOSPC', { fullAtBytes: 1 }, 'throw error'],
   ])('crashes with %s', (_, settings, onError) => {
     expect(failing(settings, onError).violations).toMatchObject([crash]);
