@@ -174,8 +174,11 @@ export function shrink(request: RunRequest, options: ShrinkOptions): ShrinkResul
 
 /** Whether the run has a single fault (seed_run.ts), which the violation needs, and no input to simplify. */
 function isSmallAlready(search: Search, { seed, scenario }: RunRequest): boolean {
-  const hasOneFault = singleFaultOf(seed) > 0 && scenario.input === undefined;
-  return hasOneFault && holdsWithoutFaults(search, search.current);
+  const { faultSchedule } = search.current;
+  // A fault may have parts of several kinds, such as a clock's drift and its step.
+  const parts = faultSchedule.filter(({ atNs }) => atNs === faultSchedule[0]?.atNs);
+  const hasOneFault = singleFaultOf(seed) > 0 && new Set(parts.map(({ kind }) => kind)).size === 1;
+  return hasOneFault && scenario.input === undefined && holdsWithoutFaults(search, search.current);
 }
 
 /** Whether the passes finished within the budget, and the parts that they left alone. */

@@ -51,7 +51,7 @@ it('a stored failure becomes a test that fails on the bug and passes on the fix'
   });
   const trace = `${/keeps it in (\S+)/.exec(runTest(folder, 'a.test.mjs').output)?.[1]}/trace.detcd`;
   const { code, out } = detcdIn(folder, 'export', 'a.test.mjs');
-  const file = /^wrote (a\.seed-\d+\.test\.mjs)$/m.exec(out)?.[1] ?? expect.unreachable(out);
+  const file = /^wrote (a\.seed-\w+\.test\.mjs)$/m.exec(out)?.[1] ?? expect.unreachable(out);
   expect(code).toBe(0);
   const source = readFileSync(join(folder, file), 'utf8');
   expect(source).toMatch(/untilBoundary\([^]*nemesis\.kill\('app'\)/);
@@ -111,6 +111,6 @@ it("a trace of one of etcd's scenarios becomes a test that fails only with the i
   expect(runTest(folder, 'twin.test.mjs')).toMatchObject({ status: 0 });
   expect(runTest(folder, 'a.test.mjs')).toMatchObject({
     status: 1,
-    output: expect.stringContaining('FAILED'),
+    output: expect.stringContaining('(history/linearizability)'),
   });
 });

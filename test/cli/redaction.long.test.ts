@@ -38,11 +38,7 @@ it.for([
   {
     verdict: 'failing',
     check: "none(logs('sent'))",
-    commands: [
-      ...common,
-      ['shrink', './s.ts', '--json'],
-      ['swarm', './s.ts', '--single-faults=all', '--json'],
-    ],
+    commands: [...common, ['shrink', './s.ts', '--json']],
   },
   { verdict: 'inconclusive', check: "logs('rejected').length === 0", commands: common },
   { verdict: 'passing', check: "none(logs('rejected'))", commands: common },

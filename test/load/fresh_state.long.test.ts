@@ -130,6 +130,6 @@ it.each([
     encoding: 'utf8',
     env: { ...process.env, VITEST: undefined },
   });
-  expect(stdout + stderr).toMatch(/seed 1: [^(]*\(history\/linearizability\)/);
+  expect(stdout + stderr).toMatch(/seed 1f1: [^(]*\(history\/linearizability\)/);
   expect(stdout + stderr).toContain("the test's `check` is not that of the default export");
 });

@@ -47,6 +47,7 @@ simTest('counts', {
   machines: { a: callback(({ random }) => ({ seed: Number(/\\/(\\d+)/.exec(random.path)[1]), onMessage() {} }), { count: 2 }) },
   nemesis: { faults: ['crash'] },
   durationMs: 30_000,
+  singleFaults: 0,
   ${options},
   check({ services, summary: { crashes } }) {
     const { seed } = services.a[0].program;

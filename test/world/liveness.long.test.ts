@@ -392,7 +392,7 @@ describe('the recovery phase', () => {
 
   it('explains what each member waits for if no client can write', () => {
     // With about one seed in ten, the deadline passes while one of the client's retries is uncommitted.
-    const { verdict } = runScenario({ scenario: locked, seed: '2' }).info;
+    const { verdict } = runScenario({ scenario: locked, seed: '3' }).info;
     const [violation] = verdict.violations;
     expect(violation?.id).toBe('etcd/progress');
     expect(violation?.message).toMatch(

@@ -32,7 +32,7 @@ it('a program is searched from each first seed, in both checkouts', () => {
 
 it('a strategy that has found a bug can be left out', () => {
   const strategiesOf = (...flags: string[]) =>
-    Object.keys(reportOf('no-error-handler', '--twins=0', ...flags).sets[0]?.bugsByStrategy ?? {});
+    Object.keys(reportOf('graphql-ws', '--twins=0', ...flags).sets[0]?.bugsByStrategy ?? {});
   const [first] = strategiesOf();
   const others = strategiesOf(`--without=${first}`);
   expect(others).not.toEqual([]);

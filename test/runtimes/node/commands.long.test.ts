@@ -46,13 +46,13 @@ const alone = (program: string) => ({
   'run.mjs': `import { node } from 'detcd'; export default { machines: { a: node('${program}') }, *nemesis() {} }`,
 });
 
-it('the documented test fails, is shrunk and writes a report', () => {
+it('the documented test fails with one fault, and writes a report', () => {
   const { stderr } = spawnSync(process.execPath, [join(root, 'node_modules/vitest/vitest.mjs'), 'run'], {
     cwd: project(documented),
     ...limits,
   });
   expect(stderr).toMatch(
-    /occurred twice[^]*charged \{ invoice[^]*Shrunk to 1 of \d+ faults[^]*reproduce +DETCD_SEED=\d[^]*report +runs/,
+    /occurred twice[^]*charged \{ invoice[^]*It passes without that fault[^]*reproduce +DETCD_SEED=1f\d[^]*report +runs/,
   );
 });
 
