@@ -40,7 +40,7 @@ async function outcomeOf(programs: Record<string, string>, fields: Scenario, opt
     await runSimTest(
       loader,
       'it works',
-      { seeds: 3, shrinkAttempts: 0 },
+      { seeds: 3, singleFaults: 0, shrinkAttempts: 0 },
       scenario,
       join(folder, 'a.test.ts'),
     );
@@ -148,7 +148,7 @@ const useless: [name: string, programs: Record<string, string>, Scenario, cause:
     [
       'the run ends before the first fault',
       { api },
-      { durationMs: 400, singleFaults: 0, nemesis: { strategies: ['!first-boot', '!long-outage'] } },
+      { durationMs: 400, nemesis: { strategies: ['!first-boot', '!long-outage'] } },
       'injected no fault in 3 runs',
     ],
   ];
