@@ -63,7 +63,8 @@ test('the shrunk failure needs its faults', { timeout: 1_200_000 }, async ({ tas
   const { default: scenario, soughtTitle } = await import(join(cwd, file));
   const seed = foundSeed(name, soughtTitle);
   const { id, messageId } =
-    run(scenario, { seed: Number(seed) }).violations[0] ?? expect.unreachable(`seed ${seed} passes`);
+    run(scenario, { seed: seed.includes('f') ? (seed as `${number}f${number}`) : Number(seed) })
+      .violations[0] ?? expect.unreachable(`seed ${seed} passes`);
 
   const shrunk = detcd('shrink', file, '--seed', seed, '--attempts', '25', '--jobs', '1', '--out', 'shrunk');
   expect(shrunk.violation).toMatchObject({ id, messageId });

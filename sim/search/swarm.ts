@@ -146,7 +146,7 @@ export interface SwarmResult extends RunResult {
   readonly virtualNs: number;
   readonly traceEvents: number;
   readonly operations: number;
-  /** What it takes from `defaultBudget`. Absent if the run did not finish. */
+  /** The run's cost against `defaultBudget`. Absent if the run did not finish. */
   readonly work?: number;
   /** The run's wall time. `endedMs` is the wall time from the session's start to the run's end. */
   readonly wallMs: number;

@@ -213,7 +213,7 @@ describe('the timeouts of a Node program', () => {
       recoveryMs: 0,
     };
     const scenario = scenarioOf({ 'server.js': server, 'client.js': client }, fields);
-    const kinds = Array.from({ length: 24 }, (_, at) => 1 + 3 * at).flatMap((seed) =>
+    const kinds = Array.from({ length: 24 }, (_item, at) => 1 + 3 * at).flatMap((seed) =>
       runScenario({ scenario, seed: String(seed) }).info.faultSchedule.map(({ kind }) => kind),
     );
     expect([kinds.includes('tcpBlackhole'), kinds.includes('tcpForget')]).toEqual([isBlackholed, true]);

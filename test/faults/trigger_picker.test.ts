@@ -61,9 +61,11 @@ it('hits a rare message far more often than its share of the traffic', () => {
 });
 
 it('cuts the power after an output that precedes its fsync', () => {
-  const crashes = (text: string): number =>
-    count(({ kind, trigger }) => kind === 'crash' && trigger?.kind === 'send' && trigger.text === text);
-  expect(crashes('saved')).toBeGreaterThan(2 * crashes('ping'));
+  const only = { ...scenario, nemesis: { strategies: ['missing-sync'] } };
+  const crashes = ['1', '2', '3']
+    .flatMap((seed) => runScenario({ scenario: only, seed }).info.faultSchedule)
+    .filter(({ kind }) => kind === 'crash');
+  expect(new Set(crashes.map(({ trigger }) => trigger?.text))).toEqual(new Set(['saved']));
 });
 
 it('hits another machine than the one at the boundary', () => {

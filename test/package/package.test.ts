@@ -235,7 +235,7 @@ for (;;) {
 }
 `;
 
-it('the introductory example compiles, finds the double charge and shrinks it', async () => {
+it('the introductory example compiles, and finds the double charge with one fault', async () => {
   const folder = join(equipped(), 'invoices');
   write(folder, {
     'package.json': '{ "type": "module" }',
@@ -246,7 +246,7 @@ it('the introductory example compiles, finds the double charge and shrinks it', 
   expect(await sh(tsc, folder)).toEqual({ code: 0, output: '' });
   const { code, output } = await sh('npx vitest run', folder);
   expect(output).toMatch(
-    /invoice \d+ occurred twice \(scenario\/check, invoice\.test\.ts:12\)[^]*Shrunk to \d+ of \d+ faults?[^]*report\.html/,
+    /invoice \d+ occurred twice \(scenario\/check, invoice\.test\.ts:12\)[^]*It passes without that fault[^]*report\.html/,
   );
   expect(code).toBe(1);
 });
