@@ -153,7 +153,7 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, isWho
   const rows = [
     ...strategies.table,
     ...disruptor.strategies((untilNs) => turns.play(untilNs)),
-    ...roleStrategies(nemesis, generic, plan.hasAttacks || options.strategies?.some(isChosen) === true),
+    ...roleStrategies(nemesis, generic, plan.hasAttacks ?? choosesStrategies(options)),
     cutAppendStrategy(nemesis, disruptor),
     ...requestStrategies(nemesis, generic),
   ];
@@ -172,7 +172,10 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, isWho
   }
 }
 
-const isChosen = (name: string): boolean => !name.startsWith('!');
+/** Whether the options name the only strategies to play, as opposed to none or only some to leave out. */
+export function choosesStrategies({ strategies = [] }: NemesisOptions): boolean {
+  return strategies.some((name) => !name.startsWith('!'));
+}
 
 /** The built-in background strategies. Scenarios that lack them may share options that name them. */
 const backgroundNames = ['first-boot', 'preemption', 'reset-at-write', 'rollout'];

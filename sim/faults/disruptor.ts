@@ -102,6 +102,22 @@ const styles: readonly Style[] = [
   },
 ];
 
+/** One sort of storm. No fault hides the bugs of another one in the same storm. */
+interface StormRules {
+  readonly selects: (rules: DisruptionRules) => boolean | undefined;
+  /** The weight of its strategy, and the same if the programs keep their state in files. */
+  readonly weight: number;
+  readonly weightInStore: number;
+  /** Set if its faults harm only the file operations that they overlap. */
+  readonly isOnDisk?: true;
+}
+
+const storms: readonly StormRules[] = [
+  { selects: (each) => each.isInstant && !each.isPermanent, weight: 4, weightInStore: 4 },
+  { selects: (each) => each.endsProcess, weight: 3, weightInStore: 9 },
+  { selects: (each) => each.testsFiles && !each.endsProcess, weight: 1, weightInStore: 12, isOnDisk: true },
+];
+
 /** Whatever its style, a seed has some outages of any length. */
 const allScalesMs = [1, 10, 100, 1000, ordinaryOutageMsMax];
 
@@ -117,6 +133,10 @@ const recoveryMs = 2000;
 
 /** Returns the name that tells a fault from those with another effect. */
 export const nameOf = ({ family, variant = family }: DisruptionRules): string => variant;
+
+/** Whether `nemesis.heal()` ends the fault, along with all others of this sort. */
+const blocksLinks = (rules: DisruptionRules): boolean =>
+  ['partition', 'stall', 'hold'].includes(nameOf(rules));
 
 /** The arguments of `DisruptionRules.start`. */
 interface Target {
@@ -155,7 +175,6 @@ export class Disruptor {
       this.triggers.hasPrematureOutput(rules.targets());
     const powerLosses = (): DisruptionRules[] =>
       this.possible().filter((each) => each.losesUnsynced && hasPrematureOutput(each));
-    const isStore = this.nemesis.internals.isStore();
     return [
       this.row(
         'outage',
@@ -170,10 +189,7 @@ export class Disruptor {
         (rules) => this.degrade(rules, playTurns),
       ),
       this.row('missing-sync', 8, powerLosses, (rules) => this.exposeMissingSync(rules)),
-      // No fault hides the bugs of another one in the same storm.
-      this.stormRow(4, ({ isInstant, isPermanent }) => isInstant && !isPermanent),
-      this.stormRow(isStore ? 9 : 3, ({ endsProcess }) => endsProcess),
-      this.stormRow(isStore ? 12 : 1, (each) => each.testsFiles && !each.endsProcess),
+      ...storms.map((storm) => this.stormRow(storm)),
     ];
   }
 
@@ -187,10 +203,12 @@ export class Disruptor {
     return { name, weight, applies: () => faults().length > 0, run: () => this.afterGap(faults, script) };
   }
 
-  private stormRow(weight: number, selects: (rules: DisruptionRules) => boolean | undefined): TurnStrategy {
-    const faults = (): DisruptionRules[] => this.possible().filter((each) => each.affinity && selects(each));
+  private stormRow(storm: StormRules): TurnStrategy {
+    const faults = (): DisruptionRules[] =>
+      this.possible().filter((each) => each.affinity && storm.selects(each));
+    const weight = this.nemesis.internals.isStore() ? storm.weightInStore : storm.weight;
     return {
-      ...this.row('storm', weight, faults, (first) => this.storm(first, faults())),
+      ...this.row('storm', weight, faults, (first) => this.storm(storm, first, faults())),
       needsRepetition: true,
     };
   }
@@ -215,11 +233,14 @@ export class Disruptor {
    * Hits one machine again and again, at its sites or at the steps of its recovery, often under a condition
    * and along with the services' own operations. Whatever an error path leaks or leaves behind adds up.
    */
-  private *storm(first: DisruptionRules, faults: readonly DisruptionRules[]): Script {
+  private *storm(
+    { isOnDisk }: StormRules,
+    first: DisruptionRules,
+    faults: readonly DisruptionRules[],
+  ): Script {
     const { nemesis, random, triggers } = this;
     const victim = this.drawVictim(first.targets());
     const others = this.possible().filter(({ affinity }) => affinity === undefined);
-    const isOnDisk = !first.isInstant && !first.endsProcess;
     const conditions = others.filter((each) => each.family !== 'service' && (each.testsFiles || !isOnDisk));
     const healCondition = this.startNear(random.chance(2, 3) ? this.pick(conditions) : undefined, victim);
     const operations = random.chance(2, 3) ? others.filter(({ family }) => family === 'service') : [];
@@ -287,6 +308,14 @@ export class Disruptor {
     if (healLast !== undefined) yield* triggers.sleep(random.between(1, 100));
     heal();
     healLast?.();
+  }
+
+  /** Interrupts machines other than `victim`, with faults whose repair does not end the `active` one. */
+  *interruptOthers(active: DisruptionRules, victim: number): Script {
+    const faults = this.enabled()
+      .interruptions.filter((each) => !(blocksLinks(each) && blocksLinks(active)))
+      .map((each) => ({ ...each, targets: () => each.targets().filter((machine) => machine !== victim) }));
+    yield* this.outage(this.pick(faults), faults);
   }
 
   /** Injects a fault that nothing heals as the last one, so that no restart can end a hang that it causes. */

@@ -117,7 +117,7 @@ export class LongOutages {
     nemesis.extendFaults(plannedMs + backoffAfter(plannedMs), this.pace);
     const leftNs = (): number => (internals.eventCount < lastEvent ? endNs - nemesis.nowNs : 0);
     for (let left = random.pick(share.overlaps); left > 0 && leftNs() > 0; left--) {
-      yield* internals.strategies.play(duringLongOutage, withDeadline(this.overlap(victim), leftNs));
+      yield* internals.strategies.play(duringLongOutage, withDeadline(this.overlap(rules, victim), leftNs));
     }
     yield* this.sleepUntil(startNs + share.guaranteedMs * nsPerMs, lastEvent + guaranteedEventsMax);
     yield* this.sleepUntil(endNs, lastEvent);
@@ -127,10 +127,11 @@ export class LongOutages {
     return downMs;
   }
 
-  private *overlap(victim: number): Script {
+  /** Mostly interrupts the machines that carry on, because the victim may notice no further fault. */
+  private *overlap(active: DisruptionRules, victim: number): Script {
     const { disruptor, nemesis } = this;
     yield* disruptor.triggers.sleep(nemesis.random.between(50, 3000));
-    if (nemesis.random.chance(1, 2)) yield* disruptor.outage();
+    if (nemesis.random.chance(3, 4)) yield* disruptor.interruptOthers(active, victim);
     else {
       const heal = disruptor.startAny(victim);
       yield* disruptor.triggers.sleep(nemesis.random.between(1, 1000));

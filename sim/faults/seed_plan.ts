@@ -19,25 +19,23 @@ export interface SeedPlan {
   readonly hasLongOutage?: true;
   /** Set if a NAT forgets a connection at the very end. */
   readonly forgetsAtEnd?: true;
-  /** Whether the leaders are attacked (role_faults.ts). That leaves few turns for the ordinary faults. */
-  readonly hasAttacks: boolean;
+  /** Set if the leaders are attacked (role_faults.ts). That leaves few turns for the ordinary faults. */
+  readonly hasAttacks?: true;
 }
 
 /** By the seed's number. */
-const plans: readonly Omit<SeedPlan, 'hasAttacks'>[] = [
+const plans: readonly SeedPlan[] = [
   { strategyCounts: [1, 2], forgetsAtEnd: true },
-  {},
+  { hasAttacks: true },
   { strategyCounts: [2, 3, 4], hasLongOutage: true },
   { strategyCounts: [1, 2], prefersRepetition: true },
-  { strategyCounts: [1], prefersRepetition: true },
-  { hasLongOutage: true },
+  { strategyCounts: [1], prefersRepetition: true, hasAttacks: true },
+  { hasLongOutage: true, hasAttacks: true },
 ];
 
 /** Returns the plan of the seed with this number. */
 export function planOf(seedNumber: number): SeedPlan {
-  // Each plan has attacks in every third cycle.
-  const hasAttacks = (seedNumber + Math.floor(seedNumber / plans.length)) % 3 === 1;
-  return { ...plans[seedNumber % plans.length], hasAttacks };
+  return plans[seedNumber % plans.length] as SeedPlan;
 }
 
 /** The longest wait for a seed's first choice to apply, which may need an election. */

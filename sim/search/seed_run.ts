@@ -9,6 +9,7 @@
  * fail the seed. If both have the same violation, the short one is reported, and needs no shrinking.
  */
 import { singleFaultOf } from '../base/seed.ts';
+import { choosesStrategies } from '../faults/default_nemesis.ts';
 import { injectsFaults, type RunRequest, runScenario, surveyOf } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { violationKey } from '../trace/violation.ts';
@@ -43,8 +44,7 @@ export function runSeed<Request extends RunRequest>(full: Request): { request: R
  */
 export function suitsSingleFaults(scenario: RunRequest['scenario']): boolean {
   const { nemesis = {} } = scenario;
-  if (typeof nemesis === 'function' || !injectsFaults(scenario)) return false;
-  return (nemesis.strategies ?? []).every((name) => name.startsWith('!'));
+  return typeof nemesis !== 'function' && injectsFaults(scenario) && !choosesStrategies(nemesis);
 }
 
 /** Returns the number of the seed's single faults, which takes its run without faults. */
