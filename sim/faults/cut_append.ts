@@ -70,5 +70,5 @@ export function cutAppendStrategy(nemesis: Nemesis, disruptor: Disruptor): TurnS
     restart?.();
   }
 
-  return { name: 'cut-append', weight: 2, applies: () => appenders().length > 0, run };
+  return { name: 'cut-append', weight: 8, applies: () => appenders().length > 0, run };
 }

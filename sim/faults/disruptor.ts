@@ -113,7 +113,7 @@ interface StormRules {
 }
 
 const storms: readonly StormRules[] = [
-  { selects: (each) => each.isInstant && !each.isPermanent, weight: 4, weightInStore: 4 },
+  { selects: (each) => each.isInstant && !each.isPermanent, weight: 8, weightInStore: 4 },
   { selects: (each) => each.endsProcess, weight: 3, weightInStore: 9 },
   { selects: (each) => each.testsFiles && !each.endsProcess, weight: 1, weightInStore: 12, isOnDisk: true },
 ];
@@ -156,6 +156,8 @@ export class Disruptor {
   private readonly style: Style;
   private readonly focus: Focus;
   private readonly sameVictimPercent: number;
+  /** Whether its storms on connections do nothing else. They then break the most, as a slow leak needs. */
+  private readonly hasPlainStorms: boolean;
   private lastVictim = 0;
 
   constructor(nemesis: Nemesis, faults: readonly DisruptionRules[]) {
@@ -167,6 +169,7 @@ export class Disruptor {
     this.style = this.random.pick(styles);
     this.focus = this.random.pick(['mixed', 'mixed', 'no restarts', 'one interruption']);
     this.sameVictimPercent = this.random.pick([0, 50, 95]);
+    this.hasPlainStorms = this.random.fork('storms').chance(1, 2);
   }
 
   /** Returns its rows of the table. `playTurns` gives turns to the other strategies. */
@@ -240,12 +243,14 @@ export class Disruptor {
   ): Script {
     const { nemesis, random, triggers } = this;
     const victim = this.drawVictim(first.targets());
-    const others = this.possible().filter(({ affinity }) => affinity === undefined);
+    const isPlain = first.isInstant === true && this.hasPlainStorms;
+    const others = isPlain ? [] : this.possible().filter(({ affinity }) => affinity === undefined);
     const conditions = others.filter((each) => each.family !== 'service' && (each.testsFiles || !isOnDisk));
     const healCondition = this.startNear(random.chance(2, 3) ? this.pick(conditions) : undefined, victim);
     const operations = random.chance(2, 3) ? others.filter(({ family }) => family === 'service') : [];
     // A disk's fault must last until the next write.
-    const [gapMs, downMs] = [random.pick([250, 250, 1000]), random.pick(isOnDisk ? [300, 1000] : [20, 300])];
+    const downMs = random.pick(isOnDisk ? [300, 1000] : [20, 300]);
+    const gapMs = isPlain ? 250 : random.pick([250, 250, 1000]);
     for (let left = random.between(5, 20), follows = false; left > 0; left--) {
       const rules = this.pick(faults.filter((each) => each.targets().includes(victim)));
       if (rules === undefined) break;
@@ -263,7 +268,7 @@ export class Disruptor {
       heal();
       healOperation();
       // The next fault then meets the recovery from this one, or the requests that have piled up on a disk.
-      follows = random.chance(isOnDisk ? 4 : 3, 6);
+      follows = !isPlain && random.chance(isOnDisk || first.isInstant ? 4 : 3, 6);
     }
     // Leave the last boundary, so that it does not become the trigger of the repair.
     yield* triggers.sleep(1);

@@ -58,7 +58,7 @@ interface Site {
 }
 
 /** Harm is likeliest just after an effect that cannot be taken back. */
-const kindOrder = ['log', 'rename', 'truncate', 'write', 'create', 'remove', 'send', 'receive'];
+const kindOrder = ['log', 'rename', 'truncate', 'write', 'create', 'remove', 'send', 'receive', 'boot'];
 
 /** A restart comes before the peers have moved on. Other faults outlast the usual short timeouts. */
 function lengthMsOf({ isInstant, endsProcess, needsTime }: DisruptionRules): number {
@@ -132,7 +132,9 @@ export class SiteSurvey {
         .filter((fault) => !isEarly || summaryOf(fault).endsProcess)
         .map((fault) => ({ fault, site, skip, endMs: Math.ceil(atMs) + summaryOf(fault).lengthMs }));
     const rankOf = ({ kind, isServer, passes }: Site): number =>
-      (isServer ? 200 : 0) + (passes.length > 1 ? 0 : 100) + ((kindOrder.indexOf(kind) + 99) % 99);
+      (isServer ? 200 : 0) +
+      (passes.length > 1 || kind === 'boot' ? 0 : 100) +
+      ((kindOrder.indexOf(kind) + 99) % 99);
     const sites = [...this.sites.values()].sort((a, b) => rankOf(a) - rankOf(b));
     // The second pass has earlier state to damage.
     const typicalOf = ({ passes }: Site): Pass =>

@@ -588,7 +588,9 @@ export class Run {
   private forSingleFaults(): [Nemesis, NemesisOptions] {
     const { nemesis = {} } = this.request.scenario;
     const { name } = this.services.find(({ isPrimary }) => isPrimary) as RunningService;
-    return [this.injector.createNemesis(name, 'single fault'), typeof nemesis === 'function' ? {} : nemesis];
+    // Each has a random stream of its own, or else all DNS faults of a seed would draw the same mode.
+    const stream = `single fault ${singleFaultOf(this.request.seed)}`;
+    return [this.injector.createNemesis(name, stream), typeof nemesis === 'function' ? {} : nemesis];
   }
 
   /** It starts with the run, so that it can interrupt a program's first boot. */
