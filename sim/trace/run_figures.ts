@@ -143,7 +143,7 @@ function listFaults(
       const isOnLeader = onLeader.has(group);
       const fault = labelOf(group, isOnLeader, info, registry);
       const label = group.inRecovery
-        ? msg('fault/in-recovery', '{fault}, by the recovery phase', { fault })
+        ? msg('fault/by-recovery', '{fault}, by the recovery phase', { fault })
         : fault;
       return { atNs, endNs, event, family: familyOfGroup(group), label, targets, isOnLeader };
     })
