@@ -11,14 +11,26 @@ interface ListFlags extends JsonFlags {
   readonly upstream?: true;
 }
 
+/** The examples that a search also finds. No built-in scenario has a program that needs the gateway. */
+const examples = [
+  {
+    name: 'examples/confd',
+    description: 'A confd in Node renders a file from keys that it watches through the gateway.',
+  },
+  {
+    name: 'examples/metad',
+    description: 'A metad in Node serves metadata that it watches through the gateway.',
+  },
+];
+
 /** Defines `detcd list`. */
 export function defineList(command: CliCommand): void {
   command
     .explain(
       `Lists the built-in scenarios by subject. With WORDS, it describes those whose name, group or
-      description contains all of them, ignoring case.`,
+      description contains all of them, ignoring case, and any matching examples.`,
     )
-    .argument('[WORDS...]', 'for example: lease, or disk crash')
+    .argument('[WORDS...]', 'for example: MVCC, or disk crash')
     .verbose("every scenario's description")
     .option('--upstream', 'list those that run on upstream etcd, and why the other etcd scenarios do not')
     .json()
@@ -26,11 +38,13 @@ export function defineList(command: CliCommand): void {
 }
 
 function list(words: readonly string[], flags: ListFlags): number {
-  const matches = listedScenarios.filter(({ name, group, description }) => {
-    const text = `${name} ${group} ${description}`.toLowerCase();
-    return words.every((word) => text.includes(word.toLowerCase()));
-  });
-  if (matches.length === 0)
+  const hasWords = (text: string): boolean =>
+    words.every((word) => text.toLowerCase().includes(word.toLowerCase()));
+  const matches = listedScenarios.filter((each) =>
+    hasWords(`${each.name} ${each.group} ${each.description}`),
+  );
+  const foundExamples = examples.filter(({ description }) => words.length > 0 && hasWords(description));
+  if (matches.length + foundExamples.length === 0)
     throw new UsageError(`detcd list: no scenario matches "${words.join(' ')}". \`detcd list\` shows all.`);
   const applicable = matches.filter(
     ({ notOnUpstream }) => flags.upstream === undefined || notOnUpstream === undefined,
@@ -38,7 +52,8 @@ function list(words: readonly string[], flags: ListFlags): number {
   if (flags.json === true) printJson(applicable);
   else {
     printNotApplicable(matches.filter((each) => each.group.startsWith('etcd') && !applicable.includes(each)));
-    printGroups(applicable, words.length > 0 || flags.verbose === true);
+    printExamples(foundExamples);
+    if (matches.length > 0) printGroups(applicable, words.length > 0 || flags.verbose === true);
   }
   return exitCodes.passed;
 }
@@ -46,6 +61,12 @@ function list(words: readonly string[], flags: ListFlags): number {
 function printNotApplicable(scenarios: typeof listedScenarios): void {
   if (scenarios.length > 0) print(styleFor(process.stdout)('not applicable to upstream etcd', 'bold'));
   for (const { name, notOnUpstream } of scenarios) print(wrapped(`${name}: ${notOnUpstream}`, '  '));
+}
+
+function printExamples(found: typeof examples): void {
+  if (found.length > 0)
+    print(styleFor(process.stdout)('examples (examples/README.md says how to run them)', 'bold'));
+  for (const { name, description } of found) print(`  ${name}\n${wrapped(description, '    ')}`);
 }
 
 function printGroups(scenarios: typeof listedScenarios, describe: boolean): void {

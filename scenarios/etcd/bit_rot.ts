@@ -10,7 +10,7 @@ export const bitRot: EtcdScenario = {
   name: 'bit-rot',
   subject: subjects.disks,
   description:
-    'A bit flips in a follower’s log, and the member refuses to restart. Its disk is replaced, but it stays down: it must not rejoin under its old id without the entries it acknowledged.',
+    'A bit flips in a follower’s WAL, and the member refuses to restart. Its disk is replaced, but it stays down: it must not rejoin under its old id without the entries it acknowledged.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 4,
   durationMs: 30_000,

@@ -50,7 +50,7 @@ export const clockSteps: EtcdScenario = {
   name: 'clock-steps',
   subject: subjects.clocks,
   description:
-    'Wall clocks jump forward and back, clocks freeze, and machines are suspended. Leases use monotonic time, so none may expire early.',
+    'The time of day jumps forward and back, clocks freeze, and machines are suspended. Leases use monotonic time, so none may expire early.',
   machines: { etcd: etcd({ members: 3 }) },
   clients: 5,
   durationMs: 25_000,

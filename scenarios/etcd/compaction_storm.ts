@@ -13,7 +13,7 @@ export const compactionStorm: EtcdScenario = {
   name: 'compaction-storm',
   subject: subjects.compaction,
   description:
-    'The history is compacted repeatedly, close behind readers and watchers, and members crash during compactions.',
+    'The MVCC history and its key index are compacted repeatedly, close behind readers and watchers, and members crash during compactions.',
   machines: { etcd: etcd({ members: 3, snapshotCount: 150, catchUpEntries: 10, compactionBatchLimit: 20 }) },
   clients: 6,
   durationMs: 20_000,

@@ -55,7 +55,7 @@ export const defragStorm: EtcdScenario = {
   name: 'defrag-storm',
   subject: subjects.compaction,
   description:
-    'Members are defragmented repeatedly under load, during compactions, power losses and snapshot installations on slow disks.',
+    'Defragmentations rebuild each member’s B+tree under load, and during compactions, power losses and snapshot installations on slow disks.',
   machines: {
     etcd: etcd({
       members: 3,

@@ -14,7 +14,7 @@ export const laggingFollowers: EtcdScenario = {
   name: 'lagging-followers',
   subject: subjects.mixed,
   description:
-    'A read-heavy Zipfian workload, including reads at old revisions, while followers lag because of delayed messages or slow disks. Clients move to them from members that are ahead.',
+    'A read-heavy Zipfian workload, including MVCC reads at old revisions, while followers lag because of delayed messages or slow disks. Clients move to them from members that are ahead.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 6,
   durationMs: 25_000,

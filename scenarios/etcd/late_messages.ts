@@ -36,7 +36,7 @@ export const lateMessages: EtcdScenario = {
   name: 'late-messages',
   subject: subjects.network,
   description:
-    'The leader’s links are held one by one, and it is paused until it has been replaced. It then receives the old messages link by link, while clients read from every member.',
+    'The leader’s links are held one by one, and it is paused until it has been replaced. It then receives the old messages link by link, while clients read from every member with ReadIndex.',
   machines: { etcd: etcd({ members: 3, membersMin: 3, triggeredFaults: false }) },
   clients: 5,
   durationMs: 30_000,

@@ -9,7 +9,7 @@ export const minorityPartition: EtcdScenario = {
   name: 'minority-partition',
   subject: subjects.network,
   description:
-    'The cluster is partitioned into a majority and a minority that contains the leader. Clients write to both, then the partition heals.',
+    'The cluster is partitioned into a majority and a minority that contains the leader. Clients write to both, and PreVote keeps the minority from raising its term until the partition heals.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,

@@ -50,7 +50,7 @@ export const oneEntryAtATime: EtcdScenario = {
   name: 'one-entry-at-a-time',
   subject: subjects.network,
   description:
-    'Each append carries one entry over slow links, while successive leaders are left in a minority, lose their appends or crash.',
+    'Replication sends one entry per append over slow links, while successive leaders are left in a minority, lose their appends or crash.',
   machines: {
     etcd: etcd({
       members: 5,

@@ -9,7 +9,7 @@ export const powerFailure: EtcdScenario = {
   name: 'power-failure',
   subject: subjects.crashes,
   description:
-    'All members lose power at once under load. Only synced data is sure to survive, and no acknowledged write may be lost.',
+    'All members lose power at once under load. Only what they have synced to the WAL is sure to survive, and no acknowledged write may be lost.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,

@@ -81,7 +81,7 @@ export const quota: EtcdScenario = {
   name: 'quota',
   subject: subjects.compaction,
   description:
-    'Writers fill the database to its quota. An operator then deletes, compacts, defragments and disarms the alarm, while members crash.',
+    'Writers fill the members’ databases to their quotas. An operator then deletes, compacts, defragments and disarms the alarm, while members crash.',
   machines: {
     etcd: etcd({
       members: 3,

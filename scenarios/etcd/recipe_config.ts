@@ -169,7 +169,7 @@ function checkConfigRecipe(observed: WorkloadRecord): PropertyReport[] {
 export const recipeConfig: EtcdScenario = {
   name: 'recipe-config',
   subject: subjects.recipes,
-  description: `A configuration changes constantly and its history is compacted, ${faultsDescription}. Every follower must end with the latest version.`,
+  description: `Clients follow a configuration, as confd does. It changes constantly and its history is compacted, ${faultsDescription}. Every follower must end with the latest version.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 20_000,

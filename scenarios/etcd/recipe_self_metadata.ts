@@ -138,7 +138,7 @@ function checkMetadataRecipe(observed: WorkloadRecord): PropertyReport[] {
 export const recipeSelfMetadata: EtcdScenario = {
   name: 'recipe-self-metadata',
   subject: subjects.recipes,
-  description: `Machines move between nodes and look up their own metadata by source address, ${faultsDescription}. None may receive another machine’s metadata.`,
+  description: `Machines move between nodes and look up their own metadata by source address, as with metad, ${faultsDescription}. None may receive another machine’s metadata.`,
   machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 20_000,

@@ -7,7 +7,7 @@ export const splitVote: EtcdScenario = {
   name: 'split-vote',
   subject: subjects.network,
   description:
-    'The leader crashes repeatedly on a slow network, so several members campaign at once and split the vote.',
+    'The leader crashes repeatedly on a slow network, so elections have several candidates, which split the vote.',
   machines: { etcd: etcd({ members: 5 }) },
   clients: 3,
   durationMs: 40_000,

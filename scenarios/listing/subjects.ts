@@ -14,10 +14,10 @@ export const subjects = {
   auth: 'etcd: auth and hostile clients',
   recipes: 'etcd: client recipes',
   mixed: 'etcd: workloads and mixed faults',
-  redis: 'Redis model',
-  zookeeper: 'ZooKeeper model',
-  multiraft: 'Multi-Raft model',
-  swim: 'SWIM gossip model',
+  redis: 'Models of other systems: Redis',
+  zookeeper: 'Models of other systems: ZooKeeper',
+  multiraft: 'Models of other systems: Multi-Raft',
+  swim: 'Models of other systems: SWIM gossip',
 } as const;
 
 /** Sorts scenarios by subject, and keeps their order within each. One without a subject counts as `mixed`. */

@@ -126,7 +126,7 @@ describe('detcd list', () => {
     expect(names('REDIS', 'redis-wait')).toEqual(['redis-wait']);
     expect(names('redis')).not.toContain('leader-isolated');
     expect(detcdHere('list', 'redis-wait').out).toMatch(
-      /^Redis model\n {2}redis-wait {2}\d+ members.*\n {4}\w/,
+      /^Models of other systems: Redis\n {2}redis-wait {2}\d+ members.*\n {4}\w/,
     );
   });
 });
