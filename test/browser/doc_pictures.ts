@@ -87,6 +87,9 @@ function experiment(name: string, only: string): DocPicture {
   };
 }
 
+/** The scenario with which README.md opens. */
+const readmeScenario = /^\/\/ chaos\.mjs\n[^]*?(?=^```)/m.exec(read('README.md'))?.[0] ?? '';
+
 const outagePlot = 'figure:has-text("longest outage")';
 
 /** The pictures, by the name of their file. */
@@ -162,6 +165,11 @@ export const docPictures: Readonly<Record<string, DocPicture>> = {
     source: { link: 'scenario=leader-failover&seed=1' },
     shows: [/passed/, /partition/, /crash/, /is elected/],
   },
+  timeline: {
+    source: { files: { 'chaos.mjs': readmeScenario }, commands: ['detcd run ./chaos.mjs'] },
+    shows: [/passed/, /isolate n\d/, /fsync lies/, /crash n\d/, /is elected/],
+  },
+  'inside-a-member': { source: { lesson: 'mvcc' }, shows: [/key index/i, /root/, /x = cat/] },
   'zone-loss': experiment('zone-loss', outagePlot),
   'slow-disk': experiment('slow-disk', outagePlot),
   rollout: experiment('rollout', outagePlot),

@@ -39,7 +39,7 @@ it.each(scripted)('the explanation of $id has the step that causes it', ({ id, s
   expect(steps.length).toBeLessThanOrEqual(17);
 });
 
-// This is the README's first failure. If its seed no longer loses a write, choose another one for both.
+// If this seed no longer loses a write, choose another one.
 it('follows a lost write from its commit to its loss', () => {
   const scenario = findScenario('power-failure') as CompleteScenario;
   const bugs: BugId[] = ['respond-before-fsync'];

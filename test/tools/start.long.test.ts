@@ -16,6 +16,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { TestBrowser } from '../browser/browser.ts';
 import { missingBrowser } from '../browser/chromium.ts';
 import { hasOracle } from '../oracle.ts';
+import { type Command, followBlocks } from '../package/documents.ts';
 import { Job, sh } from '../package/installed.ts';
 import { copyClone } from './fresh_clone.ts';
 
@@ -53,6 +54,12 @@ it.runIf(hasBrowser)('writes a report that opens', async () => {
   await page.getByText(/\d+ checks passed/).click();
   await page.getByText('history/linearizability').waitFor();
   expect(errors).toEqual([]);
+});
+
+it("then runs the README's scenario, which prints what the README shows", async () => {
+  const lineOf = ({ line }: Command): string | null => (line.includes('chaos.mjs') ? line : null);
+  expect(await followBlocks('README.md', clone, [], lineOf)).toContain('chaos.mjs');
+  expect(existsSync(join(clone, 'runs/chaos-1/report.html'))).toBe(true);
 });
 
 it('rebuilds nothing the second time, and only what an edit affects', async () => {
