@@ -72,11 +72,15 @@ ${outline && `<nav class="outline" aria-label="On this page"><b>On this page</b>
     return this.root + pagePathOf(path);
   }
 
-  /** Renders Markdown of this page. A link to a document, or to a folder with a README, leads to its page. */
+  /**
+   * Renders Markdown of this page. A link to a document, or to a folder with a README, leads to its page. One
+   * to detcd's source becomes plain text, because the package does not have those files.
+   */
   private html(markdown: string): string {
     return renderMarkdown(markdown, (target) => {
       const [file = '', anchor = ''] = target.split(/(?=#)/);
       const path = posix.join(posix.dirname(this.path), file);
+      if (/^(?:core|sim|scenarios)\//.test(path)) return null;
       const found = [path, posix.join(path, 'README.md')].find((each) => this.documents.has(each));
       return found === undefined ? target : this.urlOf(found) + anchor;
     });

@@ -119,14 +119,16 @@ export function passagesOf(markdown: string, isReference = false): Passage[] {
   return [...passages, ...listed];
 }
 
-/** Renders a document. `resolve` maps the target of each link to its URL. */
-export function renderMarkdown(markdown: string, resolve: (target: string) => string): string {
+/** Renders a document. `resolve` maps the target of each link to its URL, or to null for plain text. */
+export function renderMarkdown(markdown: string, resolve: (target: string) => string | null): string {
   const anchorOf = uniqueAnchors();
   const marked = new Marked({
-    walkTokens(token) {
-      if (token.type === 'link') token.href = resolve((token as Tokens.Link).href);
-    },
     renderer: {
+      link(token) {
+        const href = resolve(token.href);
+        if (href === null) return this.parser.parseInline(token.tokens);
+        return Renderer.prototype.link.call(this, { ...token, href });
+      },
       heading({ depth, tokens }) {
         const id = escaped(anchorOf(plainText(tokens)));
         const html = this.parser.parseInline(tokens);

@@ -132,7 +132,10 @@ describePage('the generated picture', (stage) => {
     for (const at of lessons.find((lesson) => lesson.id === id)?.steps.keys() ?? []) {
       const page = await openLesson(id, at + 1, size);
       const shot = await stillShot(page, size);
-      const text = (await page.locator(lessonPicture).locator('text').allTextContents()).join('|');
+      const picture = page.locator(lessonPicture);
+      const text = [...(await picture.locator('text').allTextContents()), await picture.innerText()].join(
+        '|',
+      );
       if (shows.every((pattern) => pattern.test(text))) return shot;
       texts.push(text);
       await page.close();
