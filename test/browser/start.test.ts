@@ -84,7 +84,7 @@ describePage('the start page', (stage) => {
     const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
     await page.locator('.entry-card').first().click();
     await page.waitForSelector('.lesson-cards + .for-teachers');
-    expect(await page.locator('.lesson-card img').count()).toBe(lessons.length);
+    expect(await page.locator('.lesson-card').count()).toBe(lessons.length);
     await page.waitForFunction(`document.querySelector('.lesson-card img').naturalWidth === 480`);
     expect(await accessProblems(page)).toEqual([]);
     expect(errors).toEqual([]);

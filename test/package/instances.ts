@@ -79,7 +79,6 @@ const realBugCommands = ['etcd-watch', 'qos2', 'split-utf8', 'lost-ack', 'atomic
 
 /** The inline commands that are not run, each with the reason. */
 export const notRunHere: Readonly<Record<string, string>> = {
-  'npm run translations': 'the long suite runs the same file',
   ...Object.fromEntries(realBugCommands),
   'node tools/bugs/empty_retry.mjs': 'test/oracle/real_bugs.oracle.test.ts runs it',
   'npm run engines -- valkey': 'takes minutes, like `npm run engines`',

@@ -31,12 +31,14 @@ it.each(pages.filter((page) => page !== withoutPicture))('%s has a picture with 
 });
 
 it('the table has exactly the pictures that these pages show, and that docs/pictures has', () => {
-  const shown = [...pages, 'docs/how-to/swarm.md', 'docs/how-to/operate-etcd.md'].flatMap(picturesOf);
+  const shown = [...pages, 'README.md', 'docs/how-to/swarm.md', 'docs/how-to/operate-etcd.md']
+    .flatMap(picturesOf)
+    .filter(({ path }) => path !== 'docs/stage.gif');
   expect(new Set(shown.map(({ path }) => path))).toEqual(inTable);
   expect(new Set(filesIn('docs/pictures'))).toEqual(inTable);
 });
 
-it('each lesson has a thumbnail in both themes, and no thumbnail lacks its lesson', () => {
+it('each lesson has a thumbnail in both themes, and no thumbnail lacks its lesson', { tags: 'long' }, () => {
   const wanted = lessons.flatMap(({ id }) =>
     ['light', 'dark'].map((theme) => `viz/page/thumbnails/${id}-${theme}.png`),
   );

@@ -72,7 +72,9 @@ describe.runIf(canRun)('the suites of this repository', { tags: 'slow' }, () => 
   });
 
   it('run no engine or Go suite after an edit to the viewer', () => {
-    expect(affectedBy(/^viz\//).join(' ')).toBe('lint docs site browser fleet package viewer start');
+    expect(affectedBy(/^viz\//).join(' ')).toBe(
+      'lint docs site browser fleet package translations viewer start',
+    );
   });
 
   it('all run after an edit to the world or to the lock file', () => {

@@ -23,7 +23,7 @@ import { LiveSession } from '../../viz/worker/live_session.ts';
 import { requestOf, runWithViews } from '../../viz/worker/requests.ts';
 import { hasEnglish, inChinese } from './languages.ts';
 import { modelOf } from './page_model.ts';
-import { sample } from '../runs.ts';
+import { isThorough, sample } from '../runs.ts';
 
 /** A player's move: choose an entry of a machine's or the cluster's menu, or wait for some seconds. */
 type Move = readonly [name: string, entry: string] | number;
@@ -105,7 +105,7 @@ describe.for(challenges)('the challenge $id', (challenge) => {
       expect(scoreOf(challenge, attempt(challenge, moves)).status).toBe('not violated');
   });
 
-  it('is translated', () => {
+  it('is translated', { tags: 'long' }, () => {
     const { title, task, hints, moral } = challenge;
     expect(inChinese(() => [title, task, ...hints, moral].map(translated)).filter(hasEnglish)).toEqual([]);
   });
@@ -126,11 +126,13 @@ describe('the goal of a solved challenge', () => {
         bars.flatMap(({ tone, label }) => (tone === 'wrong' ? `${name}: ${label}` : [])),
       );
     expect(wrongAt(challengeStartNs)).toEqual([]);
-    const chinese = inChinese(() => [
-      ...Object.values(challenge.view.explain(model, score.violation)),
-      pictureAt(evidence.toNs).title,
-    ]);
-    expect(chinese.map(String).filter(hasEnglish)).toEqual([]);
+    if (isThorough) {
+      const chinese = inChinese(() => [
+        ...Object.values(challenge.view.explain(model, score.violation)),
+        pictureAt(evidence.toNs).title,
+      ]);
+      expect(chinese.map(String).filter(hasEnglish)).toEqual([]);
+    }
     return {
       model,
       violation: score.violation,

@@ -96,6 +96,9 @@ describe('chapters', () => {
       ],
     ]);
     expect(chaptersOf(failover())[1]).toMatchObject({ startNs: 3000 * ms, endNs: 6000 * ms });
+  });
+
+  it('are translated', { tags: 'long' }, () => {
     expect(
       inChinese(() => lines(failover()))
         .flat()

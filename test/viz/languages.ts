@@ -5,6 +5,7 @@
 import { readFileSync } from 'node:fs';
 import MessageFormat from '@messageformat/core';
 import { type Language, type Message, setLanguage } from '../../viz/model/text.ts';
+import { isThorough } from '../runs.ts';
 import { chineseById } from './translated.ts';
 
 type Texts = Readonly<Record<string, string>>;
@@ -40,7 +41,9 @@ export function hasEnglish(text: string): boolean {
 
 let chinese: Language | undefined;
 
+/** Only the long tier may call this, so that a change can be merged without its translations. */
 export function inChinese<Result>(work: () => Result): Result {
+  if (!isThorough) throw new Error("a test that reads the translations needs { tags: 'long' }");
   if (chinese === undefined) {
     const { page, lessons, scenarios, pieces } = sectionsOf('zh');
     chinese = {

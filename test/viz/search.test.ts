@@ -11,6 +11,7 @@ import {
 } from './page_model.ts';
 import { headOf, TraceBuilder } from './trace_builder.ts';
 import { syntheticRun } from './synthetic_trace.ts';
+import { isThorough } from '../runs.ts';
 
 const builder = new TraceBuilder();
 const note = builder.at(1, 0, 'note', { text: 'the Zo\u00eb note' });
@@ -53,7 +54,7 @@ describe('search', () => {
     ['类型：丢弃', [drop]],
     ['消息:vote', [vote, vote + 1]],
     ['type:vote', [vote, vote + 1]],
-  ])('in Chinese: %s', (text, events) => {
+  ])('in Chinese: %s', { tags: 'long' }, (text, events) => {
     expect(inChinese(() => find(text))).toEqual(events);
   });
 
@@ -98,6 +99,6 @@ describe('the table of events', () => {
     ]);
     expect(tableColumns(-1).at(-1)).toBe('what happened');
     expect(tableCells(run, note, -1)).toHaveLength(5);
-    expect(inChinese(() => tableCells(run, drop, -1))).toHaveLength(tableColumns(-1).length);
+    if (isThorough) expect(inChinese(() => tableCells(run, drop, -1))).toHaveLength(tableColumns(-1).length);
   });
 });

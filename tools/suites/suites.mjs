@@ -196,6 +196,12 @@ export const suites = {
     tests: ['test/package/'],
     inputs: [...usual, 'go', 'engines', 'viewer', 'fleet', 'lab', 'examples/'],
   },
+  translations: {
+    cpuMinutes: 1,
+    command: 'npm run translations --',
+    tests: ['test/release/translations'],
+    inputs: [...usual, 'go', 'engines', 'viewer', 'lab'],
+  },
   release: {
     cpuMinutes: 14,
     command: 'npm run release --',

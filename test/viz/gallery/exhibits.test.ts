@@ -38,7 +38,7 @@ describe('the gallery', () => {
     }
   });
 
-  it('uses the Chinese translation of every field, and of the search results', () => {
+  it('uses the Chinese translation of every field, and of the search results', { tags: 'long' }, () => {
     const texts = inChinese(() =>
       exhibits
         .map(translateExhibit)

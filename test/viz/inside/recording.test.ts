@@ -11,7 +11,7 @@ import type { RecordRequest } from '../../../viz/model/worker_protocol.ts';
 import { MemberRecorder, recordMember } from '../../../viz/worker/record_member.ts';
 import { requestOf } from '../../../viz/worker/requests.ts';
 import { hasEnglish, inChinese } from '../languages.ts';
-import { sample } from '../../runs.ts';
+import { isThorough, sample } from '../../runs.ts';
 
 const recorded = (request: RecordRequest): RecordedMember => ({ request, recording: recordMember(request) });
 const kindsOf = ({ recording }: RecordedMember): ChangeKind[] =>
@@ -72,7 +72,7 @@ describe('the recording of a member', () => {
       expect(steps.length).toBeGreaterThan(50);
       for (const step of new Map(steps.map((each) => [each.change.kind, each])).values()) {
         expect(captionOf(step, 1).title).not.toMatch(/undefined|NaN/);
-        expect(hasEnglish(inChinese(() => captionOf(step, 1).detail))).toBe(false);
+        if (isThorough) expect(hasEnglish(inChinese(() => captionOf(step, 1).detail))).toBe(false);
       }
     },
   );

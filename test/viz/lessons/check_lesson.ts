@@ -14,6 +14,7 @@ import { liveStart } from '../../../viz/live/live_start.ts';
 import { restNs } from '../../../viz/panels/stage.ts';
 import { newsAt } from '../../../viz/panels/stage_news.ts';
 import { LiveSession } from '../../../viz/worker/live_session.ts';
+import { isThorough } from '../../runs.ts';
 import { hasEnglish, inChinese } from '../languages.ts';
 import { simulateRuns } from './simulate_runs.ts';
 import { general, type StatementChecks, statementChecks } from './statement_checks.ts';
@@ -32,6 +33,7 @@ const numerals = { two: '两二', three: '三', four: '四', five: '五', ten: '
  * numbers.
  */
 function checkChinese(text: LessonText, scene: Scene): void {
+  if (!isThorough) return;
   const [english, chinese] = [renderText(text, scene), inChinese(() => renderText(text, scene))];
   // Skip text that is not fully translated. `npm run translations` lists it.
   if (chinese === english || hasEnglish(chinese)) return;
@@ -84,7 +86,7 @@ function checkStatements(texts: readonly LessonText[], known: StatementChecks, s
     .toEqual([]);
 }
 
-/** Simulates a lesson's runs and checks every sentence against them, in both languages. */
+/** Simulates a lesson's runs and checks every sentence against them. The long tier checks Chinese too. */
 export function checkLesson(lesson: Lesson): void {
   const runs = simulateRuns(lesson);
   const scenes = resolveScenes(lesson, runs);
@@ -111,6 +113,7 @@ export function checkLesson(lesson: Lesson): void {
       checkChinese(step.outcome, scene);
       checkStatements([step.outcome], outcomes.shift() ?? {}, scene);
     }
+    if (!isThorough) return;
     expect(
       inChinese(() => step.assert.holds(scene)),
       step.title,

@@ -15,7 +15,7 @@ import { lockPause } from '../../../viz/lessons/experiments/lock_pause.ts';
 import type { ExperimentName, ExperimentRequest } from '../../../viz/model/experiment_protocol.ts';
 import { translated } from '../../../viz/model/text.ts';
 import { runExperiment } from '../../../viz/worker/run_experiment.ts';
-import { sample } from '../../runs.ts';
+import { isThorough, sample } from '../../runs.ts';
 import { hasEnglish, inChinese } from '../languages.ts';
 import { technicalTerms } from './technical_terms.ts';
 
@@ -310,7 +310,7 @@ function checkOutcome(experiment: Experiment, settings: Settings): readonly [str
     }
     throw new Error(`${JSON.stringify(settings)}: there is no check for "${sentence}"`);
   });
-  expect.soft(inChinese(read).map(numbersIn)).toEqual(read().map(numbersIn));
+  if (isThorough) expect.soft(inChinese(read).map(numbersIn)).toEqual(read().map(numbersIn));
   // A learner can choose timeouts with which an election takes longer than the liveness check allows.
   const violations = runs.flatMap((run) => run.infoSoFar().verdict.violations.map(({ id }) => id));
   if (experiment.id !== 'timeouts') expect.soft(violations, JSON.stringify(settings)).toEqual([]);
@@ -345,7 +345,7 @@ describe('an experiment', () => {
       expect(values).toContain(initial);
   });
 
-  it('has the same numbers in Chinese', () => {
+  it('has the same numbers in Chinese', { tags: 'long' }, () => {
     for (const text of experiments.flatMap((each) => [each.title, each.text, ...each.tasks])) {
       const chinese = inChinese(() => translated(text));
       if (!hasEnglish(chinese)) expect(numbersIn(chinese), chinese).toEqual(numbersIn(text));

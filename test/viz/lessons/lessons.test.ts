@@ -28,7 +28,7 @@ import { checkEnd, checkLesson } from './check_lesson.ts';
 import { simulateRuns } from './simulate_runs.ts';
 import { checkStageText } from './stage_text.ts';
 import { patternOf, technicalTerms } from './technical_terms.ts';
-import { sample } from '../../runs.ts';
+import { isThorough, sample } from '../../runs.ts';
 
 /** The lessons with short runs. all_lessons.long.test.ts covers the others. */
 const short = [...fromZero, election, replication, splitVote, watchResume, leaseExpiry, writeAheadLog, mvcc];
@@ -165,7 +165,8 @@ it('the length of a choice does not give the answer away', () => {
       return lengths.every((length, at) => at === right || length < (lengths[right] ?? 0));
     }).length;
   const wins = (): number[] => [winsOf(1), winsOf(-1)];
-  for (const count of [...wins(), ...inChinese(wins)]) expect.soft(count).toBeLessThan(1.25 * chance);
+  for (const count of [...wins(), ...(isThorough ? inChinese(wins) : [])])
+    expect.soft(count).toBeLessThan(1.25 * chance);
 });
 
 describe('the lessons from zero', () => {
@@ -184,7 +185,7 @@ describe('the lessons from zero', () => {
       ])
       .join('\n');
 
-  it.for(['en', 'zh'] as const)(
+  it.for(sample(['en', 'zh'] as const, (language) => language === 'en'))(
     'define each technical term at its first use, and avoid all others: %s',
     { tags: 'slow' },
     (language, { skip }) => {

@@ -13,6 +13,7 @@ import {
 import type { RunModel } from '../../../viz/model/run_model.ts';
 import { restNs } from '../../../viz/panels/stage.ts';
 import { newsAt } from '../../../viz/panels/stage_news.ts';
+import { isThorough } from '../../runs.ts';
 import { inChinese } from '../languages.ts';
 import { simulateRuns } from './simulate_runs.ts';
 
@@ -88,7 +89,7 @@ export function checkStageText(lesson: Lesson): void {
     for (const { atNs, label, short } of run.flags) {
       const news = newsAt(run, atNs, plain, 'over');
       expect.soft([label, short]).not.toContain(news);
-      expect.soft(inChinese(() => newsAt(run, atNs, plain, 'over'))).not.toBe(news);
+      if (isThorough) expect.soft(inChinese(() => newsAt(run, atNs, plain, 'over'))).not.toBe(news);
       headlines.add(news);
     }
   }

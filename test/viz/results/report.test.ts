@@ -40,7 +40,7 @@ describe('the report of a swarm', () => {
     }
   });
 
-  it('translates the reasons for failure into Chinese', () => {
+  it('translates the reasons for failure into Chinese', { tags: 'long' }, () => {
     expect(inChinese(() => report.campaign?.reasons.map(translatedMessage))).toEqual([
       '4 次运行中有 3 次失败',
       '“leader-isolated”在 3 次运行中从未达到这个目标：“it never did”',
