@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { DocsSite } from '../../cli/docs/site.ts';
 import { DocsSearch, type SearchablePage } from '../../viz/docs/search.ts';
-import { root } from '../tidy/sources.ts';
+import { root } from './sources.ts';
 import { lessons } from '../viz/lessons/course.ts';
-import { detcdHere } from './run_here.ts';
+import { detcdHere } from '../cli/run_here.ts';
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 const page = read('docs/concepts/inside-etcd.md');
