@@ -68,7 +68,7 @@ describePage('the start page', (stage) => {
     expect((await headings.allInnerTexts()).slice(0, -1)).toEqual(Object.values(subjects));
     await page.getByRole('button', { name: subjects.clocks }).click();
     expect(await page.locator('.try a').allInnerTexts()).toEqual(['clock-drift', 'clock-steps']);
-    await page.locator('.find').fill('Freeze wall');
+    await page.locator('.find').fill('Freeze jumps');
     await page.locator('.try a').click();
     await page.waitForURL(/scenario=clock-steps/);
     await page.goBack();
