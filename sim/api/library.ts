@@ -24,7 +24,7 @@ import { withGateway } from '../services/etcd/gateway/gateway.ts';
 import { etcd as etcdCluster, type EtcdOptions, type EtcdService } from '../services/etcd/service.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { KnownFailureCount } from '../trace/known_failure.ts';
-import type { Listener, LoggedError, RunSummary, RunWarning } from '../trace/run_info.ts';
+import type { LoggedError, RunSummary, RunWarning } from '../trace/run_info.ts';
 import type { Obstacle } from '../trace/obstacle.ts';
 import type { CheckResult, Violation } from '../trace/violation.ts';
 import { explainModuleState } from '../pool/confirm.ts';
@@ -132,8 +132,6 @@ export interface Run {
   readonly warnings: readonly RunWarning[];
   /** The distinct errors that the programs logged or threw, each with its count and stack. */
   readonly errors: readonly LoggedError[];
-  /** The TCP ports that the machines listened on, oldest first. Empty unless a service has `ready`. */
-  readonly listeners: readonly Listener[];
   /** The injected faults, in order. */
   readonly faultSchedule: readonly ScheduledFault[];
   /** The names of the strategies that injected them, in the order of their first fault. */
@@ -304,7 +302,6 @@ function resultOf<More extends object>(
     digest,
     warnings = [],
     errors = [],
-    listeners = [],
     obstacles = [],
   } = redactedInfo(request.scenario, file);
   const { passed, violations, knownFailures = [], checks } = verdict;
@@ -325,7 +322,6 @@ function resultOf<More extends object>(
     checks,
     warnings,
     errors,
-    listeners,
     obstacles,
     faultSchedule,
     strategies,

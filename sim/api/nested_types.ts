@@ -1,7 +1,7 @@
 /**
  * Types that occur only inside the exported ones, such as the type of a field. The API reference documents
  * them, but no entry point exports them, so their names can change. To name one, index the type that has it:
- * `Run['listeners'][number]`.
+ * `Run['errors'][number]`.
  */
 export type { AuthenticateResponse } from '../../core/api/auth.ts';
 export type { ErrorResponse, GrpcCode } from '../../core/api/errors.ts';
@@ -124,7 +124,6 @@ export type { KnownFailureCount } from '../trace/known_failure.ts';
 export type { Obstacle } from '../trace/obstacle.ts';
 export type {
   Knobs,
-  Listener,
   LoggedError,
   LongestOutage,
   Outage,

@@ -87,7 +87,7 @@ import {
   watchInvariant,
   withEvidence,
 } from './verdict/properties_hold.ts';
-import { listenersOf, ReadyCheck } from './normal/ready_check.ts';
+import { ReadyCheck } from './normal/ready_check.ts';
 import { Reads } from './properties/reads.ts';
 import { awaitNetwork } from './recovery/deadline.ts';
 import { RecoveryGoals } from './recovery/goals.ts';
@@ -1078,7 +1078,6 @@ export class Run {
       ),
       ...(Object.keys(scenario.links ?? {}).length > 0 && { links: scenario.links }),
       ...(this.bootMsMax > 0 && { bootMs: this.bootMs }),
-      ...(this.awaitsReadiness && { listeners: listenersOf(world) }),
       verdict,
       summary: {
         ...this.summarize(),

@@ -99,8 +99,6 @@ export interface RunInfo {
   readonly links?: Partial<LinkParameters>;
   /** The time from which `options.durationMs` counts (default 0). */
   readonly bootMs?: number;
-  /** The TCP ports that were listened on. Absent unless a process has a readiness condition. */
-  readonly listeners?: readonly Listener[];
   readonly verdict: Verdict;
   readonly summary: RunSummary;
   /** The faults, operations and reads that the run exercised. Absent until the run has been checked. */
@@ -434,14 +432,4 @@ export interface RecordedEvents {
 /** An invalid trace file. The message states what was expected and found. Callers add the file name. */
 export class TraceFormatError extends MessageError {
   override readonly name = 'TraceFormatError';
-}
-
-/** A TCP port that a machine has listened on. */
-export interface Listener {
-  /** The machine's name. */
-  readonly machine: string;
-  /** The port's number. */
-  readonly port: number;
-  /** Whether it was bound only to localhost, so that no other machine could connect. */
-  readonly isLocal: boolean;
 }

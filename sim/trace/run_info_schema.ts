@@ -357,7 +357,6 @@ const runInfo = z.object({
   fingerprint: z.optional(z.record(text, text)),
   links: z.optional(z.record(name, count)),
   bootMs: z.optional(integer),
-  listeners: z.optional(arrayOf(z.object({ machine: text, port: integer, isLocal: z.boolean() }))),
   strategies: z.optional(arrayOf(text)),
   stalledLines: z.optional(arrayOf(text)),
   testStalls: z.optional(

@@ -55,7 +55,6 @@ describe('the boot phase', () => {
     expect(laterMs).toBeGreaterThan(readyMs);
     expect(laterMs).toBeLessThan(readyMs + 500);
     expect(info.faultSchedule).toMatchObject([{ kind: 'kill' }]);
-    expect(info.listeners).toEqual([{ machine: 'api', port: 3000, isLocal: false }]);
   });
 
   it('names the port that the process listens on instead', { tags: 'slow' }, () => {

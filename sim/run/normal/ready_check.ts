@@ -7,13 +7,11 @@
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import type { Listener } from '../../trace/run_info.ts';
 import { isLoopback } from '../../world/ports.ts';
 import { type Script, until } from '../../world/script.ts';
 import { parseHttpUrl } from '../machines/http_exchange.ts';
 import { ProcessMachine } from '../machines/process_machine.ts';
 import type { GatedProcess, ReadyCondition } from '../machines/readiness.ts';
-import { tcpOf } from '../world/tcp_bridge.ts';
 import type { MachineGroup, World } from '../world/world.ts';
 import type { RecoveryGoals } from '../recovery/goals.ts';
 import { readiness as readyProperty } from '../machines/readiness.ts';
@@ -163,14 +161,6 @@ export class ReadyCheck {
       evidence: lines.map(({ event }) => event),
     });
   }
-}
-
-/** Lists the TCP ports that the run's machines have listened on, in the order of their first use. */
-export function listenersOf(world: World): Listener[] {
-  // A Unix socket has a path in place of a port number.
-  return [...tcpOf(world).everBound.values()].flatMap(({ machine, port, isLocal }) =>
-    typeof port === 'number' ? { machine: world.nameOf(machine), port, isLocal } : [],
-  );
 }
 
 function secondsSince({ scheduler }: World, startNs: number): number {
