@@ -43,6 +43,9 @@ function plan(start: string | undefined, options: ScriptOptions = {}, files: Str
 const lineOf = ({ launch, args }: NodeCommand): string =>
   [...launch.execArgv, launch.entry.replace('/app/', ''), ...args].join(' ');
 
+/** Matches a problem by a part of its message, which is all that a user gets. */
+const saying = (part: string) => ({ message: expect.stringContaining(part) as string });
+
 it('`script` can be a command line', () => {
   const { commands } = plan('node a', { script: 'node migrate.js && npm start --', args: ['-v'] });
   expect(commands.map(lineOf)).toEqual(['migrate.js', 'a.js -v']);
@@ -132,31 +135,31 @@ describe('a directory', () => {
   });
 
   it('with a malformed package.json has a problem', () => {
-    expect(plan('', {}, { 'package.json': '{' }).problems).toMatchObject([{ kind: 'invalid-json' }]);
+    expect(plan('', {}, { 'package.json': '{' }).problems).toMatchObject([saying('JSON')]);
   });
 });
 
 it.for([
-  [undefined, { kind: 'no-program' }],
-  ['tsc', { kind: 'no-program' }],
-  ['npm start', { kind: 'no-program', part: 'npm start' }],
-  ['node dist/main.js', { kind: 'not-built', message: expect.stringContaining('npm run build') }],
-  ['node -r ./dist/trace.js a.js', { kind: 'not-built' }],
-  ['node none.js', { kind: 'missing-file' }],
-  ['node --env-file=none a.js', { kind: 'missing-env-file' }],
-  ['node --import none/register a.js', { kind: 'not-installed' }],
-  ['sequelize db:migrate', { kind: 'not-installed' }],
-  ['npm run migrat', { kind: 'missing-script' }],
-  ['./start.sh', { kind: 'not-node' }],
-  ['docker compose up -d && node a.js', { kind: 'not-node', part: 'docker compose up -d' }],
-  ['next dev', { kind: 'not-node' }],
-  ['prisma migrate deploy && node a.js', { kind: 'native-migration', part: 'prisma migrate deploy' }],
-  ['dbmate -e URL up', { kind: 'native-migration' }],
-  ['node a.js & node b.js', { kind: 'several-programs' }],
-  ['concurrently "node a.js" "node b.js"', { kind: 'several-programs' }],
-  ['node a.js "$(cat x)"', { kind: 'shell-syntax' }],
-  ['node a.js ${A%x}', { kind: 'shell-syntax' }],
-  ['node a.js || node b.js', { kind: 'shell-syntax' }],
+  [undefined, saying('no package.json with a `start` script')],
+  ['tsc', saying('starts no Node program')],
+  ['npm start', { ...saying('runs itself'), part: 'npm start' }],
+  ['node dist/main.js', saying('npm run build')],
+  ['node -r ./dist/trace.js a.js', saying('detcd does not build')],
+  ['node none.js', saying('Correct the path')],
+  ['node --env-file=none a.js', saying('The env file')],
+  ['node --import none/register a.js', saying('is not installed')],
+  ['sequelize db:migrate', saying('is not installed')],
+  ['npm run migrat', saying('has no script "migrat"')],
+  ['./start.sh', saying('Node program')],
+  ['docker compose up -d && node a.js', { ...saying('List the containers'), part: 'docker compose up -d' }],
+  ['next dev', saying('A development server')],
+  ['prisma migrate deploy && node a.js', { ...saying('native program'), part: 'prisma migrate deploy' }],
+  ['dbmate -e URL up', saying('native program')],
+  ['node a.js & node b.js', saying('several programs')],
+  ['concurrently "node a.js" "node b.js"', saying('supervises other programs')],
+  ['node a.js "$(cat x)"', saying('needs a shell')],
+  ['node a.js ${A%x}', saying('needs a shell')],
+  ['node a.js || node b.js', saying('needs a shell')],
 ] as const)('reports why %s cannot run', ([line, problem]) => {
   expect(plan(line).problems).toMatchObject([problem]);
 });
@@ -196,7 +199,7 @@ describe('as in sh,', () => {
   it.for(['set -u; node a $NONE', 'set -- x; node a $1', 'echo x > file && node a'])(
     '%j does not run silently',
     (line) => {
-      expect(plan(line).problems).toMatchObject([{ kind: 'shell-syntax' }]);
+      expect(plan(line).problems).toMatchObject([saying('needs a shell')]);
     },
   );
 });

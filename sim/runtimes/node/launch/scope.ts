@@ -12,18 +12,6 @@ export interface ScriptPart {
 
 /** The reason why a part of a script cannot run. */
 export interface ScriptProblem extends ScriptPart {
-  readonly kind:
-    | 'invalid-json'
-    | 'missing-script'
-    | 'missing-file'
-    | 'missing-env-file'
-    | 'not-built'
-    | 'not-installed'
-    | 'not-node'
-    | 'native-migration'
-    | 'several-programs'
-    | 'shell-syntax'
-    | 'no-program';
   /** The problem and its fix, in whole sentences. */
   readonly message: string;
 }
@@ -50,15 +38,8 @@ export interface Shell {
   readonly locals: Record<string, string>;
 }
 
-/** Ends the translation of one part. */
-export class Rejection extends Error {
-  readonly problem: Omit<ScriptProblem, keyof ScriptPart>;
-
-  constructor(kind: ScriptProblem['kind'], message: string) {
-    super(message);
-    this.problem = { kind, message };
-  }
-}
+/** Ends the translation of one part. Its message is that of the `ScriptProblem`. */
+export class Rejection extends Error {}
 
 export const nameTheProgram = "Name the Node program itself, as in node('./server.js', { env, args }).";
 export const useProcesses =
@@ -66,10 +47,7 @@ export const useProcesses =
 const assignment = /^([A-Za-z_]\w*)=(.*)$/s;
 
 export function needsShell(text: string): Rejection {
-  return new Rejection(
-    'shell-syntax',
-    `\`${text}\` needs a shell, which is not simulated. ${nameTheProgram}`,
-  );
+  return new Rejection(`\`${text}\` needs a shell, which is not simulated. ${nameTheProgram}`);
 }
 
 /** Applies the assignments at the start of a command. Returns the new scope and the remaining words. */

@@ -147,7 +147,7 @@ class Planner implements Translator {
     };
     this.attempt(scope, () => {
       for (const file of envFile) {
-        if (!isFile(file)) throw new Rejection('missing-env-file', `The env file ${file} does not exist.`);
+        if (!isFile(file)) throw new Rejection(`The env file ${file} does not exist.`);
         Object.assign(this.fromEnvFiles, this.parse(hostFiles.text(file)));
       }
       // A bare `$` may be part of a password.
@@ -168,7 +168,7 @@ class Planner implements Translator {
     for (const each of this.piped) if (each.onFailure === this.commands.length) delete each.onFailure;
     if (this.commands.length > 0 || this.problems.length > 0) return;
     const message = `It starts no Node program. Name the script that starts the service in \`script\`.`;
-    this.problems.push({ script: script ?? 'start', part: '', kind: 'no-program', message });
+    this.problems.push({ script: script ?? 'start', part: '', message });
   }
 
   /** Returns the module of a directory that has no script to start it, relative to the root. */
@@ -180,7 +180,6 @@ class Planner implements Translator {
     if (entry !== undefined) return relative(this.root, join(folder, entry));
     const scripts = Object.keys(stringsOf(manifest['scripts']));
     throw new Rejection(
-      'no-program',
       `${folder} has no package.json with a \`start\` script, \`main\` or \`bin\`. ` +
         (scripts.length > 0 ? `Set \`script\` to one of: ${scripts.join(', ')}.` : nameTheProgram),
     );
@@ -191,10 +190,9 @@ class Planner implements Translator {
     try {
       return work();
     } catch (error) {
-      if (error instanceof Rejection) this.problems.push({ script, part, ...error.problem });
-      else if (error instanceof SyntaxError)
-        this.problems.push({ script, part, kind: 'invalid-json', message: error.message });
-      else throw error;
+      // A SyntaxError is from a malformed package.json.
+      if (!(error instanceof Rejection || error instanceof SyntaxError)) throw error;
+      this.problems.push({ script, part, message: error.message });
       return undefined;
     }
   }
@@ -230,7 +228,6 @@ class Planner implements Translator {
     // A checkout usually has only the example, which `envFile` then supplies.
     if (text === undefined && isRequired && (this.options.envFile ?? []).length === 0)
       throw new Rejection(
-        'missing-env-file',
         `The env file ${path} does not exist. Create it, or name one to use instead, as in \`envFile: '.env.example'\`.`,
       );
     return this.parse(text ?? '');
@@ -264,8 +261,8 @@ class Planner implements Translator {
     const isOutput =
       step !== undefined || outputDirectory.test(shown) || isFile(join(folder, 'tsconfig.json'));
     return command !== undefined && isOutput && !/\.[cm]?tsx?$/.test(path)
-      ? new Rejection('not-built', `${problem} Run \`${command}\` in ${folder} first: detcd does not build.`)
-      : new Rejection('missing-file', `${problem} Correct the path, or create it.`);
+      ? new Rejection(`${problem} Run \`${command}\` in ${folder} first: detcd does not build.`)
+      : new Rejection(`${problem} Correct the path, or create it.`);
   }
 
   // --- Scripts and lines
@@ -275,20 +272,16 @@ class Planner implements Translator {
     const cwd = packageOf(join(outer.cwd, 'package.json'));
     const file = join(cwd, 'package.json');
     const manifest = readJson(file);
-    if (manifest === undefined)
-      throw new Rejection('missing-script', `${file} does not exist. ${nameTheProgram}`);
+    if (manifest === undefined) throw new Rejection(`${file} does not exist. ${nameTheProgram}`);
     const scripts = stringsOf(manifest['scripts']);
     const names = Object.keys(scripts);
     if (!names.includes(name)) {
       const others = names.length > 0 ? `Its scripts are: ${names.join(', ')}.` : nameTheProgram;
-      throw new Rejection(
-        'missing-script',
-        `${file} has no script "${name}". ${hintFor(name, names, others)}`,
-      );
+      throw new Rejection(`${file} has no script "${name}". ${hintFor(name, names, others)}`);
     }
     const callers = [...outer.callers, join(cwd, name)];
     if (outer.callers.includes(join(cwd, name)))
-      throw new Rejection('no-program', `The script "${name}" runs itself. ${nameTheProgram}`);
+      throw new Rejection(`The script "${name}" runs itself. ${nameTheProgram}`);
     const folder = this.simulatedFolder(cwd);
     for (const script of withHooks ? [`pre${name}`, name, `post${name}`] : [name]) {
       const line = scripts[script];
@@ -328,8 +321,7 @@ class Planner implements Translator {
       const part = formatWords(words);
       const here = { ...scope, part };
       const run = (): Scope | void => {
-        if (operator === '&')
-          throw new Rejection('several-programs', `\`&\` starts several programs at once. ${useProcesses}`);
+        if (operator === '&') throw new Rejection(`\`&\` starts several programs at once. ${useProcesses}`);
         if (operator === '|' && tools.logFormatter.test(part))
           return shell.options.has('pipefail') ? undefined : this.pipe(this.commands.slice(latest));
         if (operator === '||' && /^exit(?: 0| [1-9]\d*)?$/.test(part)) {
@@ -405,19 +397,14 @@ class Planner implements Translator {
     if (runWrapper(this, scope, name, args)) return;
     if (tools.buildCommand.test(text)) return this.skip(scope);
     if (tools.processManager.test(text))
-      throw new Rejection(
-        'several-programs',
-        `${name} starts and supervises other programs. ${useProcesses}`,
-      );
+      throw new Rejection(`${name} starts and supervises other programs. ${useProcesses}`);
     if (tools.developmentServer.test(text))
       throw new Rejection(
-        'not-node',
         'A development server compiles with native code. Build the project, and name the script that serves the build in `script`.',
       );
     const migration = tools.nativeMigrations.find(({ pattern }) => pattern.test(text));
     if (migration !== undefined)
       throw new Rejection(
-        'native-migration',
         `${name} needs a native program. Give the SQL files of the migrations to the database instead, as in postgres({ setup: '${migration.directory}' }).`,
       );
     this.runExecutable(scope, name, args);
@@ -437,22 +424,18 @@ class Planner implements Translator {
       const { dependencies, devDependencies } = readJson(join(folder, 'package.json')) ?? {};
       const packages = Object.keys({ ...stringsOf(dependencies), ...stringsOf(devDependencies) });
       if (packages.some((each) => each.split(/[@/]|-cli$/).includes(name) && name !== 'bun'))
-        throw new Rejection('not-installed', `${name} is not installed. Run \`npm install\` in ${folder}.`);
+        throw new Rejection(`${name} is not installed. Run \`npm install\` in ${folder}.`);
       const advice = name.startsWith('docker')
         ? 'List the containers in `machines` instead, such as postgres() and redis().'
         : 'If a package provides it, install that package.';
       throw new Rejection(
-        'not-node',
         `${name} is not in node_modules/.bin, and only Node programs are simulated. ${advice} ${nameTheProgram}`,
       );
     }
     const file = targetOf(path);
     const flags = shebangFlagsOf(file);
     if (flags === undefined)
-      throw new Rejection(
-        'not-node',
-        `${name} is not a Node program, so it is not simulated. ${nameTheProgram}`,
-      );
+      throw new Rejection(`${name} is not a Node program, so it is not simulated. ${nameTheProgram}`);
     if (name === 'next' && args[0] === 'start' && args.length === 1) this.checkNextBuild(scope);
     this.addCommand(scope, file, splitFlags(flags, nodeValueFlags).flags, args);
   }
@@ -477,7 +460,7 @@ class Planner implements Translator {
     }
     const [entry, ...args] = rest;
     if (entry === undefined || hasFlag(flags, '--test', '--check', '-c'))
-      throw new Rejection('no-program', `It does not run a module. ${nameTheProgram}`);
+      throw new Rejection(`It does not run a module. ${nameTheProgram}`);
     // `node node_modules/.bin/tsx` is a way to give Node flags.
     if (/(?:^|\/)node_modules\/\.bin\//.test(entry))
       return this.run({ ...scope, flags: [...scope.flags, ...flags] }, rest);
@@ -532,7 +515,6 @@ class Planner implements Translator {
     if (isOwn || 'NODE_PATH' in env || name in (this.options.replace ?? {})) return;
     if (findInstalled(scope.cwd, name) === undefined)
       throw new Rejection(
-        'not-installed',
         `The preloaded package ${name} is not installed. Run \`npm install\` in ${folder}.`,
       );
   }

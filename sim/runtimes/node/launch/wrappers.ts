@@ -155,7 +155,6 @@ function runWithEnvFiles(shell: Translator, scope: Scope, tool: string, args: re
   );
   if (tool === 'env-cmd' && hasFlag(flags, '-e', '--environments'))
     throw new Rejection(
-      'shell-syntax',
       `The environments of an .env-cmdrc are not read. Put the variables in \`env\` or \`envFile\`. ${nameTheProgram}`,
     );
   const named = tool === 'dotenv' ? valuesOf(flags, '-e') : valuesOf(flags, '-f', '--file', '--env-file');
@@ -204,7 +203,7 @@ function runPackageManager(shell: Translator, outer: Scope, manager: string, arg
   if (tools.buildScript.test(name) || (!isRun && ['install', 'i', 'ci'].includes(name)))
     return shell.skip(outer);
   if (hasFlag(flags, '--workspaces', '-ws', '-r', '--recursive', '--parallel') || name === 'workspaces')
-    throw new Rejection('several-programs', `It runs in several packages. ${useProcesses}`);
+    throw new Rejection(`It runs in several packages. ${useProcesses}`);
   let scope = valuesOf(flags, ...directoryFlags).reduce((each, to) => shell.changeDirectory(each, to), outer);
   if (workspace !== undefined) {
     const folder = [resolve(scope.cwd, workspace), findInstalled(scope.cwd, workspace) ?? ''].find(
@@ -212,7 +211,6 @@ function runPackageManager(shell: Translator, outer: Scope, manager: string, arg
     );
     if (folder === undefined)
       throw new Rejection(
-        'missing-file',
         `The workspace ${workspace} was not found. Name its directory, as in node('./packages/api', { script: '${name}' }).`,
       );
     scope = shell.changeDirectory(scope, relative(scope.cwd, folder));
@@ -232,7 +230,7 @@ function scriptsOf({ cwd }: Scope): Record<string, string> {
 /** `run-s migrate 'seed:*' 'serve -- --port 80'`. */
 function runInSeries(shell: Translator, scope: Scope, args: readonly string[]): void {
   if (args.includes('-p') || args.includes('--parallel'))
-    throw new Rejection('several-programs', `It starts several programs at once. ${useProcesses}`);
+    throw new Rejection(`It starts several programs at once. ${useProcesses}`);
   for (const [pattern = '', ...rest] of args.filter((each) => !each.startsWith('-')).map(list)) {
     const prefix = pattern.replace(/\*+$/, '');
     const matches = Object.keys(scriptsOf(scope)).filter((name) => name.startsWith(prefix));
