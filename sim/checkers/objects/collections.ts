@@ -19,10 +19,12 @@ export function same(a: unknown, b: unknown): boolean {
   return a === b || (typeof a === 'object' && typeof b === 'object' && dataText(a) === dataText(b));
 }
 
-/**
- * Returns the items of a list or set, or none for any other value. A set that does not exist yet reads as
- * null.
- */
+/** Whether a response is a list, a set or absent. A set that does not exist yet reads as null. */
+export function isList(value: unknown): boolean {
+  return value === undefined || value === null || Array.isArray(value) || value instanceof Set;
+}
+
+/** Returns the items of a list or set, or none for any other value. Check a response with `isList` first. */
 export function listOf(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : value instanceof Set ? [...value] : [];
 }
@@ -213,7 +215,9 @@ export const fastCheckGrowingSet: FastCheck = (operations) => {
     return [{ at, shown: [...new Set(listOf(output).map(dataText))] }];
   });
   const isOther = (operation: ObjectOperation): boolean =>
-    operation.input.f === 'add' ? responseOf(operation) === false : operation.input.f !== 'read';
+    operation.input.f === 'add'
+      ? responseOf(operation) === false
+      : operation.input.f !== 'read' || !isList(responseOf(operation));
   if (operations.some(isOther)) return null;
   reads.sort((a, b) => a.shown.length - b.shown.length || a.at - b.at);
   // Positions alternate: adds first seen by read 0, read 0, adds first seen by read 1, read 1, and so on.

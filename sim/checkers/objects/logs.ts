@@ -75,6 +75,7 @@ function partitionKeyOf(key: string, what: string | number): string {
 
 const kafkaTally: Tally = {
   id: 'object/log',
+  responses: { txn: 'steps', poll: 'steps', send: 'steps' },
   guarantee:
     'A partition has one value at each offset, consumers see all of them in this order, and nothing that was not sent.',
   findViolations: (history) => {
@@ -327,6 +328,7 @@ function differences(watchers: readonly Watcher[]): TallyViolation[] {
 
 const longForkTally: Tally = {
   id: 'object/no-long-fork',
+  responses: { txn: 'steps', read: 'steps' },
   guarantee:
     'If each key is written once, all readers observe the writes in the same order (snapshot isolation).',
   findViolations: (history) => {
@@ -369,6 +371,7 @@ const longForkTally: Tally = {
 
 const sequentialTally: Tally = {
   id: 'object/sequential',
+  responses: { read: 'list' },
   guarantee:
     "A client that reads one process's writes in reverse order, and sees one, also sees all earlier ones.",
   findViolations: (history) =>
@@ -396,6 +399,7 @@ const sequentialTally: Tally = {
 
 const commentsTally: Tally = {
   id: 'object/comments',
+  responses: { read: 'list' },
   needsRealTime: true,
   guarantee: 'A read that sees a write also sees every write that completed before that write was called.',
   findViolations: (history) => {

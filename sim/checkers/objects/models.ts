@@ -23,6 +23,7 @@ import {
   fastCheckGrowingSet,
   fastCheckQueue,
   fastCheckStack,
+  isList,
   listOf,
   same,
 } from './collections.ts';
@@ -34,9 +35,9 @@ import { msg, type StructuredMessage } from '../../base/message.ts';
 /** A built-in model. Its inputs have the form `{ f, value }`, as in Jepsen. */
 export type ObjectModel<State> = Model<State, ObjectCall, unknown>;
 
-const readers = new Set(['read', 'contains', 'peek', 'size']);
+const readers = new Set(['read', 'contains', 'peek']);
 
-/** Thrown if an operation's input is not an `ObjectCall`. */
+/** Thrown if an operation's input is not a call that the model has. */
 class ModelError extends Error {
   override readonly name = 'ModelError';
 }
@@ -53,6 +54,17 @@ const object = {
   describe: describeCall,
 };
 
+/** Returns those functions for a model that rejects any other `f`, which it would take for one of its own. */
+function objectWith(name: string, ...functions: readonly string[]): typeof object {
+  const part = (call: ObjectCall): string => {
+    const key = object.part(call);
+    if (functions.includes(call.f)) return key;
+    const expected = `${functions.slice(0, -1).join(', ')} or ${functions.at(-1)}`;
+    throw new ModelError(`${name} expected \`f\` to be ${expected}, got ${dataText(call)}`);
+  };
+  return { ...object, part };
+}
+
 // --- registers
 
 /**
@@ -61,14 +73,8 @@ const object = {
  */
 export function registerModel(initial: unknown = null): ObjectModel<unknown> {
   return {
-    ...object,
+    ...objectWith('registerModel', 'read', 'write', 'cas'),
     initial,
-    part: (call) => {
-      const key = object.part(call);
-      // Any other function would be taken for a `cas`, and reported as a violation.
-      if (call.f === 'read' || call.f === 'write' || call.f === 'cas') return key;
-      throw new ModelError(`registerModel expected \`f\` to be read, write or cas, got ${dataText(call)}`);
-    },
     step: (held, { f, value }, output) => {
       if (f === 'read') return output === undefined || same(held, output) ? held : impossible;
       if (f === 'write') return value;
@@ -104,6 +110,12 @@ function pairOf(value: unknown): readonly [unknown, unknown] {
  */
 export const multiRegisterModel: ObjectModel<ReadonlyMap<string, unknown>> = {
   ...object,
+  part: (call) => {
+    if (Array.isArray(call.value) && call.value.every(Array.isArray)) return object.part(call);
+    throw new ModelError(
+      `multiRegisterModel expected \`value\` to be steps such as [['r', key, null]], got ${dataText(call)}`,
+    );
+  },
   initial: new Map(),
   step: (held, { value }, output) => {
     // Copy lazily, because most attempted steps only read.
@@ -111,11 +123,11 @@ export const multiRegisterModel: ObjectModel<ReadonlyMap<string, unknown>> = {
     for (const [at, each] of listOf(value).entries()) {
       const [f, key, written] = listOf(each);
       if (isWrite(f)) (next ??= new Map(held)).set(dataText(key), written);
-      else if (
-        output !== undefined &&
-        !same((next ?? held).get(dataText(key)) ?? null, listOf(listOf(output)[at])[2] ?? null)
-      )
-        return impossible;
+      else if (output !== undefined) {
+        const read = listOf(output)[at];
+        if (!Array.isArray(read) || !same((next ?? held).get(dataText(key)) ?? null, read[2] ?? null))
+          return impossible;
+      }
     }
     return next ?? held;
   },
@@ -160,7 +172,7 @@ export interface LockRules {
  */
 export function lockModel({ owned = false, holdsMax = 1 }: LockRules = {}): ObjectModel<LockState> {
   return {
-    ...object,
+    ...objectWith('lockModel', 'acquire', 'release'),
     // Fencing tokens may start at 0.
     initial: { holder: null, holds: 0, fence: null, highest: -1 },
     step: (state, { f, by = '' }, output) => {
@@ -199,7 +211,7 @@ export function lockModel({ owned = false, holdsMax = 1 }: LockRules = {}): Obje
  */
 export function semaphoreModel(permits: number): ObjectModel<ReadonlyMap<string, number>> {
   return {
-    ...object,
+    ...objectWith('semaphoreModel', 'acquire', 'release'),
     initial: new Map(),
     step: (held, { f, value, by = '' }, output) => {
       const count = typeof value === 'number' ? value : 1;
@@ -236,11 +248,11 @@ function heldText(held: CollectionState): StructuredMessage {
  * A generic collection. `pick` selects the index to remove. Removing from an empty collection returns null.
  */
 function collection(
-  puts: string,
+  [name, puts, takes]: readonly [name: string, puts: string, takes: string],
   pick: (held: CollectionState, wanted: unknown) => number,
 ): ObjectModel<CollectionState> {
   return {
-    ...object,
+    ...objectWith(name, puts, takes, 'peek'),
     initial: [],
     step: (held, { f, value }, output) => {
       if (f === puts) return [...held, value];
@@ -256,18 +268,20 @@ function collection(
 
 /** A FIFO queue with `enqueue` and `dequeue`. */
 export const queueModel: ObjectModel<CollectionState> = {
-  ...collection('enqueue', () => 0),
+  ...collection(['queueModel', 'enqueue', 'dequeue'], () => 0),
   fast: fastCheckQueue,
 };
 /** A LIFO stack with `push` and `pop`. */
 export const stackModel: ObjectModel<CollectionState> = {
-  ...collection('push', (held) => held.length - 1),
+  ...collection(['stackModel', 'push', 'pop'], (held) => held.length - 1),
   fast: fastCheckStack,
 };
 
 /** A queue without ordering: `dequeue` may return any item that `enqueue` added. */
 export const bagModel: ObjectModel<CollectionState> = {
-  ...collection('enqueue', (held, wanted) => held.findIndex((each) => same(each, wanted))),
+  ...collection(['bagModel', 'enqueue', 'dequeue'], (held, wanted) =>
+    held.findIndex((each) => same(each, wanted)),
+  ),
   step: (held, call, output) => {
     if (call.f === 'enqueue') return [...held, call.value];
     if (output === null) return held.length === 0 ? held : impossible;
@@ -288,10 +302,11 @@ export const bagModel: ObjectModel<CollectionState> = {
  * changes nothing may return false.
  */
 export const setModel: ObjectModel<ReadonlySet<string>> = {
-  ...object,
+  ...objectWith('setModel', 'add', 'remove', 'contains', 'read'),
   initial: new Set(),
   step: (held, { f, value }, output) => {
     const own = dataText(value);
+    if (f === 'read' && !isList(output)) return impossible;
     if (output === false && f !== 'contains') return held.has(own) === (f === 'add') ? held : impossible;
     if (f === 'add') return held.has(own) ? held : new Set(held).add(own);
     if (f === 'remove') return new Set([...held].filter((each) => each !== own));
@@ -326,7 +341,7 @@ export function counterModel({
   max = Infinity,
 }: CounterRules = {}): ObjectModel<number> {
   return {
-    ...object,
+    ...objectWith('counterModel', 'add', 'read'),
     initial,
     step: (count, { f, value }, output) => {
       if (f === 'read') return output === undefined || output === count ? count : impossible;
@@ -355,7 +370,7 @@ export function bankModel(
   { negativeBalances = false }: BankRules = {},
 ): ObjectModel<ReadonlyMap<string, number>> {
   return {
-    ...object,
+    ...objectWith('bankModel', 'transfer', 'read'),
     initial: new Map([...balances].map(([account, balance]) => [dataText(account), balance])),
     step: (held, { f, value }, output) => {
       if (f === 'read') return output === undefined || sameBalances(held, output) ? held : impossible;

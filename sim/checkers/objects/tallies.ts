@@ -12,7 +12,7 @@ import type { CheckOptions, LinearizabilityReport } from '../linearizability/che
 import { OperationFormatter } from '../linearizability/explanation.ts';
 import { dataText, fullModel } from '../linearizability/model.ts';
 import { type HistoryCheck, virtualTime } from '../linearizability/report.ts';
-import { responseOf, describeCall, listOf, outOfBounds } from './collections.ts';
+import { responseOf, describeCall, isList, listOf, outOfBounds } from './collections.ts';
 import { decimalSum } from './decimal.ts';
 import {
   isMessage,
@@ -31,7 +31,29 @@ export interface TallyViolation {
   readonly operations: readonly ObjectOperation[];
 }
 
+/** The forms of response that a tally can read, each with the violation of a response of another form. */
+const forms = {
+  number: {
+    fits: (response) => typeof response === 'number',
+    text: (context) => msg('object/not-a-number', '{operation}, did not return a number', context),
+  },
+  list: {
+    fits: isList,
+    text: (context) => msg('object/not-a-list', '{operation}, did not return a list', context),
+  },
+  steps: {
+    fits: (response) => Array.isArray(response) && response.every(Array.isArray),
+    text: (context) => msg('object/not-steps', '{operation}, did not return a list of steps', context),
+  },
+  map: {
+    fits: (response) => typeof response === 'object' && response !== null,
+    text: (context) => msg('object/not-a-map', '{operation}, did not return a map', context),
+  },
+} satisfies Record<string, Pick<TallyViolation, 'text'> & { fits(response: unknown): boolean }>;
+
 export interface Tally extends Property {
+  /** By `f`: the form of its responses. `findViolations` would take one of another form for an empty one. */
+  readonly responses?: Readonly<Record<string, keyof typeof forms>>;
   /**
    * Returns the violations in one object's history. If the history cannot be checked, returns a message with
    * the reason instead.
@@ -48,6 +70,7 @@ export interface Tally extends Property {
 
 const setTally: Tally = {
   id: 'object/set',
+  responses: { read: 'list' },
   needsRealTime: true,
   guarantee:
     'The last read contains every element that was added or seen before it, no element that was never added, and no duplicates.',
@@ -107,6 +130,7 @@ function takenBy(take: ObjectOperation): readonly unknown[] {
 
 const totalQueueTally: Tally = {
   id: 'object/total-queue',
+  responses: { drain: 'list' },
   guarantee:
     'Every enqueued item is eventually dequeued, at least as often as it was enqueued, and no other item is.',
   findViolations: (history) => {
@@ -169,32 +193,20 @@ const uniqueIdsTally: Tally = {
 
 const counterBoundsTally: Tally = {
   id: 'object/counter-bounds',
+  responses: { read: 'number' },
   needsRealTime: true,
   guarantee:
     'A read returns at least the sum of the adds that completed before it began, and at most the sum of those that may have taken effect before it returned.',
   findViolations: (history) => {
     const done = history.filter(({ outcome }) => outcome.status !== 'fail');
-    const odd = done.filter(
-      (each) => each.input.f === 'read' && !['number', 'undefined'].includes(typeof responseOf(each)),
-    );
-    return [
-      ...odd.map((read): TallyViolation => ({
-        text: (context) => msg('object/not-a-number', '{operation}, did not return a number', context),
-        operations: [read],
-      })),
-      ...outOfBounds(done, 0).map(({ read, least, most }): TallyViolation => ({
-        text: (context) =>
-          msg(
-            'object/counter-out-of-bounds',
-            '{operation}, but the adds up to that point sum to {expected}',
-            {
-              ...context,
-              expected: rangeText(least, most),
-            },
-          ),
-        operations: [read],
-      })),
-    ];
+    return outOfBounds(done, 0).map(({ read, least, most }): TallyViolation => ({
+      text: (context) =>
+        msg('object/counter-out-of-bounds', '{operation}, but the adds up to that point sum to {expected}', {
+          ...context,
+          expected: rangeText(least, most),
+        }),
+      operations: [read],
+    }));
   },
 };
 
@@ -252,6 +264,7 @@ const bankTally = ({ negativeBalances }: { readonly negativeBalances: boolean })
         id: 'object/bank',
         guarantee: 'All reads show the same sum of all accounts, and no account is ever below zero.',
       }),
+  responses: { read: 'map' },
   findViolations: (history) => {
     const reads = history.flatMap((operation) => {
       const { input, outcome } = operation;
@@ -320,17 +333,28 @@ function repeated(values: readonly unknown[]): string[] {
 
 const violationsMax = 10;
 
+function findMalformed(history: readonly ObjectOperation[], { responses = {} }: Tally): TallyViolation[] {
+  return Object.entries(responses).flatMap(([f, name]) => {
+    const { fits, text } = forms[name];
+    return history
+      .filter((each) => each.input.f === f && responseOf(each) !== undefined && !fits(responseOf(each)))
+      .map((each) => ({ text, operations: [each] }));
+  });
+}
+
 /**
- * Checks each object separately. Returns all violations, or else the reason why some object could not be
- * checked.
+ * Checks each object separately. Returns the malformed responses, or else all violations, or else the reason
+ * why some object could not be checked.
  */
 function checkEachObject(
   history: readonly ObjectOperation[],
-  findViolations: Tally['findViolations'],
+  tally: Tally,
 ): readonly TallyViolation[] | StructuredMessage {
+  const malformed = findMalformed(history, tally);
+  if (malformed.length > 0) return malformed;
   const parts = new Map<string, ObjectOperation[]>();
   for (const operation of history) addTo(parts, operation.input.key ?? '', operation);
-  const all = [...parts.values()].map(findViolations);
+  const all = [...parts.values()].map(tally.findViolations);
   const found = all.flatMap((each) => (isMessage(each) ? [] : each));
   return found.length > 0 ? found : (all.find(isMessage) ?? found);
 }
@@ -338,9 +362,9 @@ function checkEachObject(
 export function checkWithTally(
   tally: Tally,
 ): (history: readonly ObjectOperation[], options: CheckOptions) => LinearizabilityReport {
-  const { id, guarantee, findViolations, needsRealTime = false } = tally;
+  const { id, guarantee, needsRealTime = false } = tally;
   return (history, { time = virtualTime, describe = describeCall, isTimeless = false }) => {
-    const all = checkEachObject(history, findViolations);
+    const all = checkEachObject(history, tally);
     const isOpen = needsRealTime && isTimeless && (isMessage(all) || all.length > 0);
     const found = isOpen
       ? msg('history/no-common-clock', 'the history has no real-time order across processes')

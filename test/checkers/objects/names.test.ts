@@ -157,3 +157,40 @@ it.each<readonly [string, readonly Row[], string, string]>([
   expect(verdict).toBe(wanted);
   expect(violations[0]?.message ?? '').toContain(message);
 });
+
+const check = (name: string, ...rows: readonly Row[]) =>
+  (objects[name] as ObjectChecker)(historyOf(rows), { stepsMax: 10_000 });
+
+it.for([
+  ['set', 'read', 'object/not-a-list'],
+  ['total-queue', 'drain', 'object/not-a-list'],
+  ['sequential', 'read', 'object/not-a-list'],
+  ['comments', 'read', 'object/not-a-list'],
+  ['counter-bounds', 'read', 'object/not-a-number'],
+  ['bank', 'read', 'object/not-a-map'],
+  ['kafka', 'poll', 'object/not-steps'],
+  ['long-fork', 'txn', 'object/not-steps'],
+] as const)('%s does not take a malformed response to %s for an empty one', ([name, f, messageId]) => {
+  expect(check(name, [f, null, 'oops']).violations).toMatchObject([{ messageId, operations: [1] }]);
+});
+
+it('a model does not take a malformed response for an empty one', () => {
+  expect(check('linearizable-set', ['read', null, null]).verdict).toBe('linearizable');
+  expect(check('linearizable-set', ['read', null, { error: 'oops' }]).verdict).toBe('violation');
+  const steps = [['r', 'x', null]];
+  expect(check('multi-register', ['txn', steps, steps]).verdict).toBe('linearizable');
+  expect(check('multi-register', ['txn', steps, 'oops']).verdict).toBe('violation');
+});
+
+it.for([
+  'multi-register',
+  'mutex',
+  'semaphore',
+  'fifo-queue',
+  'unordered-queue',
+  'stack',
+  'linearizable-set',
+  'counter',
+])('%s rejects a call that it does not have', (name) => {
+  expect(() => check(name, ['size', null])).toThrow(expect.objectContaining({ name: 'ModelError' }));
+});
