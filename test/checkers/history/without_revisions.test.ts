@@ -22,3 +22,18 @@ it('does not pass the previous pair of a swap, which a register lacks', () => {
     verdictOf({ kind: 'txn', compares, success, failure: [] }, { kind: 'txn', succeeded: true, results }),
   ).toBe('inconclusive');
 });
+
+it.for(['compacted', 'futureRevision'])('a get of a negative revision cannot fail as %s', (error) => {
+  expect(verdictOf({ kind: 'range', key: 'a', revision: -1 }, { kind: 'error', error })).toBe('failed');
+});
+
+it('a get of a negative revision in a txn can only fail as compacted', () => {
+  const txn = {
+    kind: 'txn',
+    compares: [],
+    success: [{ kind: 'range', key: 'a', revision: -2 }],
+    failure: [],
+  };
+  const verdicts = ['compacted', 'futureRevision'].map((error) => verdictOf(txn, { kind: 'error', error }));
+  expect(verdicts).toEqual(['passed', 'failed']);
+});

@@ -3,6 +3,7 @@
  * and return times alone. None of them may return before an operation that must precede it was called. A
  * "compacted" error needs a compaction that can have happened by then. Leases are checked in lease_order.ts.
  */
+import { assert } from '../../../../../core/base/assert.ts';
 import { partitionPoint } from '../../../../../core/base/binary_search.ts';
 import type { EtcdOperation, EtcdRequest } from '../history/etcd_history.ts';
 import { type IndexedHistory, type PastRead, Role } from './indexed_history.ts';
@@ -250,8 +251,8 @@ class RealTimeCheck {
    */
   private compacted(i: number, input: EtcdRequest): void {
     if (isBelowZero(input)) return;
-    const above = input.kind === 'compact' ? input.compact.revision - 1 : oldestRead(input);
-    if (above === null) return;
+    const above =
+      input.kind === 'compact' ? input.compact.revision - 1 : Math.min(...revisionsBehindError(input));
     const operation = this.operation(i);
     const first = this.compactions.firstAbove(above);
     if (first !== null && !returnedBefore(operation, this.operation(first.after))) return;
@@ -275,8 +276,8 @@ class RealTimeCheck {
 
   /** Checks a "future revision" error: the revision must not have existed yet. */
   private future(i: number, input: EtcdRequest): void {
-    const revision = input.kind === 'compact' ? input.compact.revision : newestRead(input);
-    if (revision === null) return;
+    const revision =
+      input.kind === 'compact' ? input.compact.revision : Math.max(...revisionsBehindError(input));
     const slot = revision - this.slots.initial;
     if (slot > this.slots.count) return;
     if (slot <= 0)
@@ -326,12 +327,8 @@ function isBelowZero(input: EtcdRequest): boolean {
   );
 }
 
-function oldestRead(input: EtcdRequest): number | null {
+function revisionsBehindError(input: EtcdRequest): number[] {
   const revisions = revisionsRead(input);
-  return revisions.length === 0 ? null : revisions.reduce((a, b) => Math.min(a, b));
-}
-
-function newestRead(input: EtcdRequest): number | null {
-  const revisions = revisionsRead(input);
-  return revisions.length === 0 ? null : revisions.reduce((a, b) => Math.max(a, b));
+  assert(revisions.length > 0, 'an error about a revision is malformed unless the request reads one');
+  return revisions;
 }

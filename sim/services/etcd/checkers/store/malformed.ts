@@ -36,16 +36,19 @@ export function describeMalformed({ input, outcome }: EtcdOperation): Structured
   });
 }
 
-function canFail(request: EtcdRequest, error: StoreError): boolean {
+function canFail(request: EtcdRequest, error: StoreError, isInTxn = false): boolean {
   const { kind } = request;
   if (kind === 'txn')
-    return [...request.txn.success, ...request.txn.failure].some((each) => canFail(each, error));
+    return [...request.txn.success, ...request.txn.failure].some((each) => canFail(each, error, true));
   if (error === 'leaseExists') return kind === 'lease_grant';
   if (error === 'leaseNotFound')
     return kind === 'put'
       ? Boolean(request.put.lease)
       : kind === 'lease_revoke' || kind === 'lease_keep_alive';
-  return kind === 'range' ? Boolean(request.range.revision) : kind === 'compact';
+  if (kind !== 'range') return kind === 'compact';
+  const { revision = 0 } = request.range;
+  // A negative revision means the latest, but within a txn it may count as compacted (etcd: checkRequestRange).
+  return revision > 0 || (revision < 0 && isInTxn && error === 'compacted');
 }
 
 function flawOf(request: EtcdRequest, response: EtcdResponse): Flaw | null {
