@@ -123,6 +123,22 @@ describe("reports of etcd's robustness suite", () => {
       });
     expect(check(list(40, 2, [['key1', 'a', 2]]), watch('a'))).toBe('passed');
     expect(check(list(40, 2, [['key1', 'a', 2]]), watch('z'))).toBe('failed');
+    const asProgress = watch('z').replace('"IsProgressNotify":false', '"IsProgressNotify":true');
+    expect(parseRobustnessWatches(asProgress, 'client-2')[0]?.responses[0]?.response.events).toHaveLength(1);
+  });
+
+  it('are rejected if a response has an unknown error, or more results than operations', () => {
+    const failed = list(40, 2, []).replace('"ClientError":""', '"ClientError":"corrupt"');
+    expect(() => parseRobustnessOperations(failed)).toThrow(/Output.ClientError/);
+    const Output = { Txn: { Results: [{ Deleted: 1 }] }, Revision: 1 };
+    const empty = JSON.stringify({
+      ClientId: 1,
+      Input: { Type: 'txn', Txn: {} },
+      Call: 1,
+      Output,
+      Return: 2,
+    });
+    expect(() => parseRobustnessOperations(empty)).toThrow(/Txn.Results/);
   });
 
   it('distinguish 64-bit lease ids, and long values by their hashes', () => {

@@ -156,11 +156,7 @@ function readResponse(input: EtcdRequest, output: Fields): EtcdResponse | null {
   const given = (name: string): string => (output.has(name) ? output.text(name) : '');
   if (given('Error') !== '') return null;
   if (['Persisted', 'PartialResponse'].some((name) => output.has(name) && output.flag(name))) return null;
-  const clientError = given('ClientError');
-  if (clientError !== '') {
-    const error = errorOf(clientError);
-    return error === null ? null : { kind: 'error', error };
-  }
+  if (given('ClientError') !== '') return { kind: 'error', error: readError(output) };
   // The suite writes -1 for a revision that it ignores.
   const revision = output.has('Revision') ? output.integer('Revision') : -1;
   const withHeader = revision !== -1 ? { header: { revision } } : {};
@@ -172,6 +168,8 @@ function readResponse(input: EtcdRequest, output: Fields): EtcdResponse | null {
       const succeeded = !(txn.has('Failure') && txn.flag('Failure'));
       const results = txn.has('Results') ? txn.children('Results') : [];
       const operations = succeeded ? input.txn.success : input.txn.failure;
+      if (results.length > operations.length)
+        txn.fail('Results', 'no longer than the operations that ran', `${results.length} results`);
       const responses = operations.flatMap((each, at) => readResult(each, results[at]));
       return { kind: 'txn', txn: { ...withHeader, succeeded, responses } };
     }
@@ -189,7 +187,7 @@ function readResponse(input: EtcdRequest, output: Fields): EtcdResponse | null {
     case 'compact':
       return { kind: 'compact', compact: withHeader };
     default:
-      return null;
+      throw new Error(`readRequest does not return a ${input.kind}`);
   }
 }
 
@@ -218,10 +216,12 @@ function readPair(fields: Fields, key: ByteString): Pair {
   };
 }
 
-function errorOf(text: string): StoreError | null {
+function readError(output: Fields): StoreError {
+  const text = output.text('ClientError');
   if (/compacted/.test(text)) return 'compacted';
   if (/future rev/.test(text)) return 'futureRevision';
-  return /lease not found/.test(text) ? 'leaseNotFound' : null;
+  if (/lease not found/.test(text)) return 'leaseNotFound';
+  return output.fail('ClientError', 'empty, or about a compacted revision, a future one or a missing lease');
 }
 
 function readWatch(fields: Fields, id: number, client: string): WatchRecord {
@@ -258,7 +258,7 @@ function readWatchResponse(fields: Fields, at: number): ReceivedResponse {
       canceled: fields.has('Error') && fields.text('Error') !== '',
       compact_revision: 0,
       fragment: false,
-      events: progress ? [] : events.length === 0 ? null : events,
+      events: progress || events.length > 0 ? events : null,
     },
   };
 }
