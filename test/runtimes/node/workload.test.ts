@@ -10,11 +10,13 @@ import { type ClientLog, clientLogs } from '../../../scenarios/workloads/client_
 import { project } from './project.ts';
 import { undecidedIn } from '../../run/support.ts';
 
-/** A register that a restart erases. It never responds to `/hang`. */
+/** A register that a restart erases. It never responds to `/hang`, and accepts any upgrade. */
 const store = `let held = 'null';
   require('http').createServer(({ url }, response) => {
     if (url.startsWith('/write/')) held = url.slice(7);
     if (url !== '/hang') response.end(held);
+  }).on('upgrade', (_, socket) => {
+    socket.end('HTTP/1.1 101 Switching Protocols\\r\\nConnection: Upgrade\\r\\nUpgrade: websocket\\r\\n\\r\\n');
   }).listen(80);`;
 
 const prelude = `const { once } = require('events'), { json } = require('stream/consumers');
@@ -100,6 +102,24 @@ it('an operation is ok, refused, or unknown after an error or a timeout', () => 
   ]);
   // The HTTP requests inside the operations are not counted again.
   expect(result).toMatchObject({ violations: [], summary: { operations: { ok: 1, fail: 1, unknown: 2 } } });
+});
+
+it('an operation that opens a WebSocket is served, unless that fails', () => {
+  const { result } = runClients(
+    `const headers = { connection: 'Upgrade', upgrade: 'websocket' };
+    const open = () => once(require('http').get('http://store', { headers }), 'upgrade')
+      .then(([, socket]) => (socket.destroy(), 'open'), () => 'closed');
+    module.exports = async (client) => {
+      for (const ms of [300, 300, 900]) await client.sleep(ms), await client.operation('open', open);
+    };`,
+    {
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(1200);
+        nemesis.kill('store');
+      },
+    },
+  );
+  expect(result.summary.service).toMatchObject({ attempts: 3, served: 2 });
 });
 
 it('overlapping operations are linearizable, and replay exactly', { tags: 'slow' }, () => {

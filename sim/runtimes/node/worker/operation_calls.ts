@@ -14,6 +14,12 @@ interface CallMessage {
 /** The status of each call of one operation, in the order of their starts. It is 0 until a response. */
 type Calls = Map<object, number>;
 
+/**
+ * Whether a call of `node:http` has switched to another protocol, such as WebSocket. No channel reports that
+ * response, and the operation's outcome then depends on the messages that follow.
+ */
+const hasUpgraded = (request: object): boolean => Reflect.get(request, 'upgradeOrConnect') === true;
+
 /** Returns a process's calls. Use it through `process.own`. */
 export const operationCallsOf = (): OperationCalls => new OperationCalls();
 
@@ -47,8 +53,9 @@ class OperationCalls {
    */
   end(calls: Calls, hasFailed: boolean): number | undefined {
     this.running.delete(calls);
-    const responses = [...calls.values()].filter((status) => status > 0);
-    return hasFailed || responses.length === 0 ? [...calls.values()].at(-1) : Math.min(...responses);
+    const statuses = [...calls].flatMap(([request, status]) => (hasUpgraded(request) ? [] : status));
+    const responses = statuses.filter((status) => status > 0);
+    return hasFailed || responses.length === 0 ? statuses.at(-1) : Math.min(...responses);
   }
 }
 
