@@ -65,8 +65,6 @@ const headerSchema = z.object({ file: z.string(), fileHash: z.string(), stamp: z
 export interface TestOutcome extends Pick<SubjectResults, 'status' | 'tally'> {
   /** A summary of the pass or the failure. */
   readonly summary: string;
-  /** The seed that found the bug, in a test with `finds`. */
-  readonly seed?: string;
 }
 
 /** Identifies a test. */

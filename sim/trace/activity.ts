@@ -131,10 +131,9 @@ export interface PropertyRead {
 /** The outcomes of one kind of operation. */
 export interface KindOutcomes {
   readonly kind: string;
-  readonly attempts: number;
   readonly successes: number;
   /**
-   * The reason why the attempts failed, such as an error response that one of them got. Present only if none
+   * The reason why the operations failed, such as an error response that one of them got. Present only if none
    * succeeded.
    */
   readonly failure?: StructuredMessage;

@@ -102,7 +102,6 @@ export const activitySchema = z.object({
   operations: arrayOf(
     z.object({
       kind: text,
-      attempts: count,
       successes: count,
       failure: message.optional(),
     }),

@@ -95,7 +95,7 @@ export function countOperations(
       ? kindOf({ input }, () => generatedKind, operationKind)
       : kindOf(attempt ?? { input }, classify, operationKind);
   return [...groupBy(operations, countedKindOf)].map(([kind, own]) => {
-    const counts = { kind, attempts: own.length, successes: own.filter(isSuccess).length };
+    const counts = { kind, successes: own.filter(isSuccess).length };
     return counts.successes > 0 ? counts : { ...counts, failure: explainFailure(world, own) };
   });
 }

@@ -68,7 +68,6 @@ export interface SupervisedProcess {
   readonly host: ProcessHost | null;
   /** That of its current or last start, if that has a condition. */
   readonly readiness: Readiness | undefined;
-  readonly startCount: number;
   /** Whether it has exited and will not be restarted. */
   readonly isFinished: boolean;
   /** Its last exit by itself, if any. */

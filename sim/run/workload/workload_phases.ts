@@ -86,7 +86,7 @@ export class WorkloadPhases {
   /** Runs the world until the final reads have ended. */
   finalReads(deadlineMs: number): void {
     const { world } = this;
-    const run = this.hasSetupFailed ? null : this.start('finalReads', finalReadsComplete, deadlineMs);
+    const run = this.start('finalReads', finalReadsComplete, deadlineMs);
     if (run === null) return;
     if (!run.hasEnded()) world.run(world.scheduler.nowNs + deadlineMs * nsPerMs, run.hasEnded);
     run.conclude();

@@ -54,7 +54,6 @@ function createTcp(world: World): TcpNetwork {
     }
     return event;
   };
-  /** The event of the last `connect` segment that was delivered. */
   return new TcpNetwork({
     network,
     random: world.random,
