@@ -3,7 +3,7 @@ import { defaultDiskLatency } from '../world/disk/faults.ts';
 import { defaultLinks, type LinkParameters } from '../world/network.ts';
 import type { FaultFamily } from './default_nemesis.ts';
 import type { FaultRegistry } from './registry.ts';
-import type { FaultAction } from './schedule.ts';
+import { type FaultAction, isAnnotation, isSetting, type ScheduledFault } from './schedule.ts';
 
 /** The default nemesis's families, `disk` for the damage that only a script injects, and `upgrade`. */
 export type Family = FaultFamily | 'disk' | 'upgrade';
@@ -54,4 +54,12 @@ export function isRepair(
       entry.syncMeanNs === defaultDiskLatency.syncMeanNs
     );
   return faults.isRepair(entry);
+}
+
+/**
+ * Whether a schedule entry breaks something, as opposed to a note, a repair or a setting of the run. `links`
+ * has the network's parameters without faults.
+ */
+export function isFault(fault: ScheduledFault, registry: FaultRegistry, links: LinkParameters): boolean {
+  return !isAnnotation(fault) && !isSetting(fault) && !isRepair(fault, registry, { links });
 }

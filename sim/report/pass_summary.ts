@@ -1,8 +1,10 @@
 /** The lines that say what the runs of a passing test or swarm did. They are not indented. */
 import { grouped } from '../base/format_values.ts';
+import { groupBy } from '../base/group_by.ts';
 import { singleFaultOf } from '../base/seed.ts';
-import { alwaysEmptySources, closestMatches } from '../run/verdict/tested_something.ts';
+import { checkId } from '../run/properties/reads.ts';
 import { activitiesOf, type SwarmResult } from '../search/swarm.ts';
+import type { Activity, NearMatch } from '../trace/activity.ts';
 import { formatRow, plural } from './format.ts';
 import { abridge } from './verdict.ts';
 
@@ -45,4 +47,21 @@ export function emptyReadLines(results: readonly SwarmResult[]): string[] {
     ...(empty.length === 0 ? [] : [`always empty: ${empty.join(', ')}`]),
     ...closestMatches(activities).map(({ hint }) => hint.message),
   ];
+}
+
+/**
+ * Lists the sources, such as log topics, that were empty whenever `check` read them. They may be misspelt,
+ * even if `check` found data in other sources.
+ */
+function alwaysEmptySources(runs: readonly Activity[]): string[] {
+  const reads = runs.flatMap((run) => run.reads).filter(({ property }) => property === checkId);
+  return [...groupBy(reads, ({ source }) => source)].flatMap(([source, own]) =>
+    own.every(({ isEmpty }) => isEmpty) ? [source] : [],
+  );
+}
+
+/** Picks one similar log line for each topic that a property passed to `none`. */
+function closestMatches(runs: readonly Activity[]): NearMatch[] {
+  const all = runs.flatMap(({ nearMatches = [] }) => nearMatches);
+  return [...groupBy(all, ({ property, topic }) => `${property} ${topic}`).values()].map(([first]) => first);
 }

@@ -12,8 +12,6 @@ import { formatLongestOutage, formatService } from '../trace/service_text.ts';
 import { describeWarning, warningsBesidesObstacles } from './warnings.ts';
 import { templateKey } from '../base/message.ts';
 
-export { verdictNameOf };
-
 /** In the order in which the notes are listed. */
 const labels: Readonly<Record<Note['kind'], string>> = {
   error: 'error',

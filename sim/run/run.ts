@@ -56,7 +56,6 @@ import { type ClientPool, ScriptClients } from './workload/clients.ts';
 import {
   describeStoppedRun,
   propertiesOf,
-  requireSuccess,
   withFailedKinds,
   withoutUnsimulated,
 } from './verdict/tested_something.ts';
@@ -82,7 +81,7 @@ import { ProcessMachine } from './machines/process_machine.ts';
 import {
   checkFinalState,
   checkModel,
-  Liveness,
+  EventuallyGoals,
   reportDeclared,
   watchInvariant,
   withEvidence,
@@ -105,6 +104,7 @@ import {
   type Survey,
   isBaselineRun,
   replacedByBaseline,
+  requireSuccess,
 } from './verdict/works_without_faults.ts';
 import { groupBy } from '../base/group_by.ts';
 import type { RecoveryStep } from './recovery/steps.ts';
@@ -727,7 +727,12 @@ export class Run {
       const hasBooted = this.awaited === null && !this.hasBootFailed;
       const normal = hasBooted ? this.watchRecovery(recoveryMs) : undefined;
       recover('healed');
-      const liveness = new Liveness(world, this.recovery, hasBooted ? scenario.eventually : {}, this.state);
+      const liveness = new EventuallyGoals(
+        world,
+        this.recovery,
+        hasBooted ? scenario.eventually : {},
+        this.state,
+      );
       // With `windDownMs`, the scripts decide when they end.
       if (windDownMs === 0) liveness.awaitWithWorkload();
       normal?.awaitWithWorkload();

@@ -3,11 +3,11 @@
  * miss has a counter of what it hits (`FaultRules.hitCounter`). The fault has reached something if that
  * counter has grown by the time of its repair, or by the end of the run. Counting never changes a run.
  */
-import { isRepair } from '../../faults/classify.ts';
+import { isFault } from '../../faults/classify.ts';
 import type { AnyAction } from '../../faults/fault.ts';
 import { referencesIn } from '../../faults/fields.ts';
 import type { FaultRegistry } from '../../faults/registry.ts';
-import { type FaultAction, isAnnotation, isSetting, type ScheduledFault } from '../../faults/schedule.ts';
+import type { FaultAction, ScheduledFault } from '../../faults/schedule.ts';
 import type { World } from '../world/world.ts';
 
 /** These kinds set parameters, so each one ends the previous one. */
@@ -31,12 +31,7 @@ export class FaultReach {
   watch(fault: ScheduledFault, countHits?: () => number): void {
     // A Go test must pass under any scheduling, so its stalls are no faults.
     const isScheduling = fault.kind === 'preempt' && this.world.lanes[fault.member]?.kind === 'client';
-    if (
-      !isScheduling &&
-      !isAnnotation(fault) &&
-      !isSetting(fault) &&
-      !isRepair(fault, this.registry, this.world)
-    ) {
+    if (!isScheduling && isFault(fault, this.registry, this.world.links)) {
       // Simultaneous entries, such as the directions of a partition, are one fault.
       if (this.lastFaultNs !== fault.atNs) for (const gauge of this.world.gauges) gauge.sample();
       this.lastFaultNs = fault.atNs;

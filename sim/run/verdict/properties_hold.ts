@@ -20,10 +20,12 @@ import {
 } from '../../trace/violation.ts';
 import { describeReturned, evaluate, type Failure } from '../properties/findings.ts';
 import type { Objectives } from '../properties/objectives.ts';
+import { checkId } from '../properties/reads.ts';
 import type { GoalStatus, RecoveryGoal, RecoveryGoals } from '../recovery/goals.ts';
 import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
 import type { CheckReport, Invariant } from '../scenario/service.ts';
 import type { World } from '../world/world.ts';
+import { modelWithoutSuccess } from './tested_something.ts';
 
 const modelStepsMax = 5_000_000;
 
@@ -83,7 +85,7 @@ function requireTrue(result: unknown): unknown {
 }
 
 /** The `eventually` properties of one run. */
-export class Liveness {
+export class EventuallyGoals {
   private readonly world: World;
   private readonly goals: RecoveryGoals;
   private readonly properties: readonly { readonly goal: RecoveryGoal; readonly first: GoalStatus }[];
@@ -232,11 +234,7 @@ function reportWithoutSuccess(report: CheckReport, scenario: CompleteScenario) {
   }
   // With this flag, rule 5 rejects the test if no seed exercised the model, so this run may pass.
   const areSeedsCheckedTogether = scenario.rejectsVacuousPass === true;
-  const detail = msg(
-    'scenario/model-without-response',
-    'no operation succeeded, so the model checked nothing',
-  );
-  const checks = markChecks(areSeedsCheckedTogether ? 'not exercised' : 'unknown', detail);
+  const checks = markChecks(areSeedsCheckedTogether ? 'not exercised' : 'unknown', modelWithoutSuccess);
   return { checks, violations: [], uncheckedIds: checks.map(({ id }) => id) };
 }
 
@@ -248,7 +246,7 @@ export function checkFinalState(
   objectives: Objectives,
 ): CheckReport {
   if (check === undefined) return { checks: [], violations: [] };
-  const { failures, reports } = evaluateProperty(world, 'scenario/check', () => check(state));
+  const { failures, reports } = evaluateProperty(world, checkId, () => check(state));
   // `failures` belong to `check` itself. `reports` come from checkers that it called, one for each property.
   const onlyReturnsReports = failures.length === 0 && reports.length > 0;
   const own = objectives.review(reportOfCheck(world, failures));
@@ -265,7 +263,7 @@ function reportOfCheck({ trace, logs }: World, failures: readonly Failure[]): Pr
   // A read of the whole log has an empty topic, and is shown as `*`.
   const topics = logs.topicsRead.map(({ topic, count }) => `${count} ${topic || '*'}`);
   return {
-    id: 'scenario/check',
+    id: checkId,
     scope: 'scenario',
     guarantee: "The scenario's final assertion holds.",
     ...(topics.length > 0 && { detail: msg('scenario/logs-read', 'log lines read: {topics}', { topics }) }),

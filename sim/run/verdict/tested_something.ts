@@ -14,12 +14,11 @@
  */
 import { groupBy } from '../../base/group_by.ts';
 import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
-import type { Activity, NearMatch, PropertyRead } from '../../trace/activity.ts';
+import type { Activity, PropertyRead } from '../../trace/activity.ts';
 import type { RunInfo, Verdict } from '../../trace/run_info.ts';
 import type { CheckResult, Property } from '../../trace/violation.ts';
 import { findUnusedData, usesData } from '../activity/exercised.ts';
 import { exemptionOf } from '../activity/operation_kinds.ts';
-import { checkId } from '../properties/reads.ts';
 import type { RunFacts } from '../../trace/notes.ts';
 import { fullySimulated } from '../machines/process.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
@@ -36,7 +35,8 @@ export interface InconclusiveReason extends StructuredMessage {
 /** `test`: all seeds of a test or a swarm. `sample`: some of them, such as one that is being reproduced. */
 export type Scope = 'test' | 'sample';
 
-const operationsSucceed: Property = {
+/** The property that a kind of operation without a success leaves undecided. */
+export const operationsSucceed: Property = {
   id: 'workload/operations-succeed',
   guarantee: 'Each kind of operation succeeds at least once.',
 };
@@ -216,23 +216,6 @@ function statusOf(id: string, idsByStatus: NonNullable<RunFacts['checks']>): str
   return 'passed';
 }
 
-/**
- * Lists the sources, such as log topics, that were empty whenever `check` read them. They may be misspelt,
- * even if `check` found data in other sources.
- */
-export function alwaysEmptySources(runs: readonly Activity[]): string[] {
-  const reads = runs.flatMap((run) => run.reads).filter(({ property }) => property === checkId);
-  return [...groupBy(reads, ({ source }) => source)].flatMap(([source, own]) =>
-    own.every(({ isEmpty }) => isEmpty) ? [source] : [],
-  );
-}
-
-/** Picks one similar log line for each topic that a property passed to `none`. */
-export function closestMatches(runs: readonly Activity[]): NearMatch[] {
-  const all = runs.flatMap(({ nearMatches = [] }) => nearMatches);
-  return [...groupBy(all, ({ property, topic }) => `${property} ${topic}`).values()].map(([first]) => first);
-}
-
 /** Adds the kinds of operation that never succeeded to the result of a model that had nothing to check. */
 export function withFailedKinds(
   verdict: Verdict,
@@ -280,7 +263,7 @@ function describeEmptyReads(reads: readonly PropertyRead[]): StructuredMessage {
 }
 
 /** Returns a reason for each kind of operation that never succeeded, not even without faults. */
-function findFailedKinds(runs: readonly Pick<Activity, 'operations'>[]): InconclusiveReason[] {
+export function findFailedKinds(runs: readonly Pick<Activity, 'operations'>[]): InconclusiveReason[] {
   const all = runs.flatMap(({ operations }) => operations);
   return [...groupBy(all, ({ kind }) => kind)]
     .filter(([, counts]) => counts.every(({ successes }) => successes === 0))
@@ -294,25 +277,11 @@ function findFailedKinds(runs: readonly Pick<Activity, 'operations'>[]): Inconcl
     }));
 }
 
-/**
- * Leaves a baseline undecided if none of its operations has succeeded, and returns whether it did. The test
- * then stops, because faults would only hide the cause. A script may be what makes them succeed.
- */
-export function requireSuccess(
-  world: World,
-  { nemesis }: CompleteScenario,
-  operations: Activity['operations'],
-): boolean {
-  const [reason] = findFailedKinds([{ operations }]);
-  if (
-    reason === undefined ||
-    typeof nemesis === 'function' ||
-    operations.some(({ successes }) => successes > 0)
-  )
-    return false;
-  world.leaveUndecided(operationsSucceed, messageOf(reason));
-  return true;
-}
+/** The reason why a model is not exercised. */
+export const modelWithoutSuccess = msg(
+  'scenario/model-without-response',
+  'no operation succeeded, so the model checked nothing',
+);
 
 /** Returns a reason if the model had no successful operation in any run. */
 function findUncheckedModel(runs: readonly Activity[]): InconclusiveReason[] {
@@ -320,9 +289,7 @@ function findUncheckedModel(runs: readonly Activity[]): InconclusiveReason[] {
   const id = runs[0]?.unexercisedModel;
   if (id === undefined) return [];
   if (runs.some(({ unexercisedModel }) => unexercisedModel === undefined)) return [];
-  return [
-    { id, ...msg('scenario/model-without-response', 'no operation succeeded, so the model checked nothing') },
-  ];
+  return [{ id, ...modelWithoutSuccess }];
 }
 
 /** Whether a fault had an effect in the run. */

@@ -1,7 +1,7 @@
 /**
  * Rule 1: it works without faults. A test's baseline is its first seed with an empty fault schedule. If that
- * run does not pass, it takes the place of every seed, so that the failure has a trace without noise. If it
- * passes, it defines the normal service that rule 3 demands.
+ * run does not pass, it takes the place of every seed, so that the failure has a trace without noise. Its report
+ * gets the advice of baseline_advice.ts. If it passes, it defines the normal service that rule 3 demands.
  *
  * The baseline has the scenario's own size and duration, whatever a flag or the shrinker has changed in a
  * run. So a run's verdict depends on no other run, and a replay computes the same baseline again.
@@ -11,7 +11,7 @@
  */
 import { getOrInsert } from '../../../core/base/maps.ts';
 import type { SiteSurvey } from '../../faults/single_faults.ts';
-import { msg } from '../../base/message.ts';
+import { messageOf, msg } from '../../base/message.ts';
 import type { KindOutcomes, TestFileActivity } from '../../trace/activity.ts';
 import { type FailureSelector, selectorOf } from '../../trace/failure.ts';
 import type { Violation } from '../../trace/violation.ts';
@@ -24,6 +24,7 @@ import type { CompleteScenario } from '../scenario/scenario.ts';
 import type { RunParameters } from '../scenario/service.ts';
 import type { World } from '../world/world.ts';
 import { rootCauseFirst } from './root_cause.ts';
+import { findFailedKinds, operationsSucceed } from './tested_something.ts';
 
 /** The places for single faults in a run without faults. */
 export interface Survey {
@@ -121,6 +122,26 @@ function cached<Result>(
   if (cache !== undefined) return cache.get(key, simulate, user);
   const known = getOrInsert(unloaded, scenario, () => new Map<string, unknown>());
   return getOrInsert(known, key, () => simulate().result) as Result;
+}
+
+/**
+ * Leaves a baseline undecided if none of its operations has succeeded, and returns whether it did. The test
+ * then stops, because faults would only hide the cause. A script may be what makes them succeed.
+ */
+export function requireSuccess(
+  world: World,
+  { nemesis }: CompleteScenario,
+  operations: readonly KindOutcomes[],
+): boolean {
+  const [reason] = findFailedKinds([{ operations }]);
+  if (
+    reason === undefined ||
+    typeof nemesis === 'function' ||
+    operations.some(({ successes }) => successes > 0)
+  )
+    return false;
+  world.leaveUndecided(operationsSucceed, messageOf(reason));
+  return true;
 }
 
 /** Returns whether a finished run without faults has passed, apart from the user's properties. */

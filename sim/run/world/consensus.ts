@@ -18,7 +18,7 @@ interface ReportingWorld {
   nameOf(endpoint: number): string;
   declare(property: Property): void;
   report(property: Property, message: StructuredMessage, context: ViolationContext): void;
-  knownFailuresOf(violation: Violation): readonly object[];
+  isNew(violation: Violation): boolean;
   endFaultsEarly(): void;
 }
 
@@ -57,7 +57,7 @@ export class GroupConsensus {
         const violation = world.violations[count];
         if (violation === undefined) return;
         this.violations.set(violation, { member, changeCount: this.changes.length });
-        if (world.knownFailuresOf(violation).length === 0) world.endFaultsEarly();
+        if (world.isNew(violation)) world.endFaultsEarly();
       },
     });
   }
