@@ -102,7 +102,7 @@ function observeBoot(base: RunRequest): RemainingBoot {
   // because `runUntil` does nothing for the current time.
   while (run.isBooting && run.nextNs < run.world.faultsEndNs)
     run.runUntil(Math.max(run.nextNs, run.nowNs + 1));
-  // A script starts 1 ns after a boot that takes any time (`startNemesis` in sim/run/run.ts).
+  // A script starts 1 ns after a boot that takes any time (`startNemesis` in sim/run/phases/faults.ts).
   const scriptStartNs = run.nowNs === 0 ? 0 : run.nowNs + 1;
   run.dispose();
   return new RemainingBoot(boundaries, scriptStartNs);

@@ -1,0 +1,186 @@
+/** The last phase: it checks a run that has ended, or summarizes it as a baseline. */
+import { groupBy } from '../../base/group_by.ts';
+import { messageOf, msg } from '../../base/message.ts';
+import type { SiteSurvey } from '../../faults/single_faults.ts';
+import type { Activity } from '../../trace/activity.ts';
+import type { RunInfo } from '../../trace/run_info.ts';
+import type { Property } from '../../trace/violation.ts';
+import { findExercised } from '../activity/exercised.ts';
+import { countOperations, createKindClassifier, kindOf } from '../activity/operation_kinds.ts';
+import { activityOf, countKinds, triesOf, workloadOperationsOf } from './activity.ts';
+import { findTransactions } from '../activity/sql_transactions.ts';
+import { describeRun } from './description.ts';
+import { findNormalOutcomes } from '../normal/operations.ts';
+import { findNormalExits } from '../normal/processes.ts';
+import { findNormalTraffic } from '../normal/traffic.ts';
+import type { RunParts } from './parts.ts';
+import { checkIncompleteWrites } from '../properties/incomplete_writes.ts';
+import { injectsFaults } from './request.ts';
+import type { CheckReport } from '../scenario/service.ts';
+import { baselineAdvice, withBaselineAdvice } from '../verdict/baseline_advice.ts';
+import { checkFinalState, checkModel, withEvidence } from '../verdict/properties_hold.ts';
+import { rootCauseFirst } from '../verdict/root_cause.ts';
+import { propertiesOf, withFailedKinds } from '../verdict/tested_something.ts';
+import {
+  type Baseline,
+  checkBaseline,
+  isBaselineRun,
+  requireSuccess,
+} from '../verdict/works_without_faults.ts';
+
+const notIdle: Property = {
+  id: 'workload/not-idle',
+  scope: 'workload',
+  guarantee: 'The workload sends at least one request. An idle run tests nothing.',
+};
+
+const noFaultPhase: CheckReport = {
+  violations: [],
+  checks: [
+    {
+      id: 'scenario/fault-phase',
+      scope: 'scenario',
+      guarantee: 'The nemesis gets time to inject faults.',
+      status: 'unknown',
+      detail: msg('scenario/boot-too-long', 'the services were still booting at `durationMs`: increase it'),
+    },
+  ],
+};
+
+/** Ends the run, and returns its description with the verdict. */
+export function checkRun(run: RunParts): RunInfo {
+  const { services, state, world, objectives } = run;
+  const { scenario, faultSchedule } = run.request;
+  const growth = [...world.gauges].flatMap((gauge) => gauge.findGrowth());
+  world.end(run.servers);
+  const [damage] = services.flatMap(({ instance }) => instance.damage?.() ?? []);
+  checkIdleness(run);
+  const historyReports = services.flatMap(({ instance }) => instance.checkHistory?.() ?? []);
+  const modelReport = checkModel(scenario, () => run.clients.history());
+  const finalReport = checkFinalState(world, scenario, state, objectives);
+  const { metrics, error: metricsError } = objectives.metricsOf(scenario, state);
+  warnOfUnfinishedScript(run);
+  run.evaluateGoals();
+  const exercised = checkDataAccess(run);
+  const isBaseline = isBaselineRun(run.request, world) && injectsFaults(scenario);
+  const attempts = run.clients.ended ?? [];
+  if (isBaseline && requireSuccess(world, scenario, countKinds(run)) && world.violations.length === 0) {
+    const [first] = attempts;
+    for (const each of baselineAdvice(world, first?.endNs ?? 0, first)) world.warn(messageOf(each));
+  }
+  const reports: CheckReport[] = [
+    ...historyReports,
+    modelReport,
+    finalReport,
+    ...run.reportsSoFar(),
+    ...(run.bootOutlastedFaults && injectsFaults(scenario) ? [noFaultPhase] : []),
+  ];
+  const checks = reports.flatMap((report) => report.checks);
+  const found = run
+    .violationsOf(reports)
+    .map((each) => withEvidence(world, each))
+    .map((each) => (isBaseline ? withBaselineAdvice(world, each, attempts) : each));
+  // `metrics` may rely on a step that a violation has prevented, or that a smaller run lacks.
+  const isWhole = faultSchedule === undefined && !run.hasSingleFault;
+  if (metricsError && found.length === 0 && isWhole) throw metricsError;
+  const verdict = {
+    passed: found.length === 0 && checks.every(({ status }) => status !== 'violated' && status !== 'unknown'),
+    checks,
+    violations: rootCauseFirst(world, found),
+    ...(damage && { damage }),
+  };
+  const activity = {
+    ...activityOf(run, modelReport),
+    ...(exercised && { exercised }),
+    ...propertiesOf(scenario, [modelReport, finalReport], checks),
+  };
+  const linearizations = reports.flatMap((report) => report.linearizations ?? []);
+  const info = describeRun(
+    run,
+    withFailedKinds(run.knownFailures.applyTo(verdict), activity, modelReport.uncheckedIds),
+    linearizations,
+    metrics,
+  );
+  return {
+    ...info,
+    activity: { ...activity, ...triesOf(run, info) },
+    ...(growth.length > 0 && { growth }),
+  };
+}
+
+/** Returns what a run without faults shows about normal service. `sites` has surveyed it from the start. */
+export function summarizeBaseline(run: RunParts, sites: SiteSurvey): Baseline {
+  const { world, clients } = run;
+  const { scenario } = run.request;
+  const attempts = (clients.ended ?? []).filter(({ isScripted }) => isScripted);
+  const all = workloadOperationsOf(run);
+  const classify = createKindClassifier(clients.ended === undefined ? all : attempts, world);
+  const kinds = groupBy(attempts, (each) => kindOf(each, classify, scenario.operationKind));
+  const operations = countOperations(world, all, classify, scenario.operationKind);
+  requireSuccess(world, scenario, operations);
+  return {
+    latencyNs: run.objectives.workloadEvents().usualNs ?? 0,
+    ...checkBaseline(world, run.verdictSoFar().violations),
+    sites,
+    bootMs: run.bootMs,
+    lengthNs: world.scheduler.nowNs,
+    exits: findNormalExits(world),
+    traffic: findNormalTraffic(world, run.loadedTraffic),
+    classify,
+    outcomes: new Map([...kinds].map(([kind, own]) => [kind, findNormalOutcomes(own)])),
+    operations,
+    tests: run.program?.activity?.().tests ?? [],
+  };
+}
+
+function checkIdleness(run: RunParts): void {
+  if (run.request.scenario.expectsRequests !== true || !isIdle(run) || run.hasBootFailed) return;
+  run.world.leaveUndecided(
+    notIdle,
+    run.program === undefined
+      ? msg('workload/idle', 'no client sent a request: is a yield* missing in the workload?')
+      : run.workloadPhases.operations.length > 0
+        ? msg(
+            'workload/no-operation-in-faults',
+            "the workload's default export performed no operation, so nothing was tested under faults: `setup` and `finalReads` do not count. Put its calls inside client.operation()",
+          )
+        : msg(
+            'workload/no-operation',
+            'no client performed an operation: put each call inside client.operation()',
+          ),
+  );
+}
+
+/** A program that only logs is idle too, unless there is a property that could read its lines. */
+function isIdle(run: RunParts): boolean {
+  if (run.program?.finish !== undefined) return false;
+  const { check, always, eventually } = run.request.scenario;
+  const hasProperties = check !== undefined || Object.keys({ ...always, ...eventually }).length > 0;
+  if (run.program === undefined || hasProperties) return run.state.idle;
+  return !run.clients.hasRequested() && run.options.load === undefined;
+}
+
+function warnOfUnfinishedScript(run: RunParts): void {
+  const { world } = run;
+  if (run.request.scenario.rejectsVacuousPass !== true || !run.isScriptRunning) return;
+  // A failure, or an unfinished step of a service, already says why the script has not ended.
+  if (!run.verdictSoFar().passed || [...world.warnings.values()].some(({ kind }) => kind === 'lostSubject'))
+    return;
+  world.warn(
+    msg(
+      'nemesis/unfinished-script',
+      'the fault phase ended before the nemesis script did. To run the rest, increase `durationMs`',
+    ),
+    { kind: 'leftOut' },
+  );
+}
+
+/** Checks the requests' writes, and returns what the run exercised. Built-in scenarios have neither. */
+function checkDataAccess({ world, clients, request }: RunParts): Activity['exercised'] {
+  const { rejectsVacuousPass, incompleteWrites } = request.scenario;
+  if (rejectsVacuousPass !== true) return undefined;
+  const transactions = findTransactions(world);
+  const exercised = findExercised(world, clients.ended ?? [], transactions);
+  checkIncompleteWrites(world, transactions, (exercised?.routes.length ?? 0) > 0, incompleteWrites);
+  return exercised;
+}

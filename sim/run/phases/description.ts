@@ -1,0 +1,77 @@
+/** Describes a run as the header of its trace. */
+import { version } from '../../../core/version.ts';
+import { faultGroupsOf } from '../../trace/fault_groups.ts';
+import { measureRun } from '../../trace/run_figures.ts';
+import type { RunInfo, RunSummary, Verdict } from '../../trace/run_info.ts';
+import { warningsOf } from '../machines/obstacles.ts';
+import type { RunParts } from './parts.ts';
+
+/** Describes the run so far, without the checks that need its end. */
+export function describeSoFar(run: RunParts): RunInfo {
+  return describeRun(run, run.verdictSoFar(), []);
+}
+
+/** Describes the run with its verdict and its figures. */
+export function describeRun(
+  run: RunParts,
+  verdict: Verdict,
+  linearizations: RunInfo['linearizations'],
+  metrics: RunSummary['metrics'] = {},
+): RunInfo {
+  const {
+    world,
+    injector,
+    options,
+    request: { scenario, seed },
+  } = run;
+  const warnings = warningsOf(world);
+  const unscriptedOperations = [
+    ...(run.clients.unscriptedOperations ?? []),
+    ...run.workloadPhases.operations,
+  ];
+  const testStalls = world.testStalls.summarize();
+  const info: RunInfo = {
+    build: version,
+    scenario: scenario.name,
+    description: scenario.description,
+    seed,
+    options,
+    ...(run.input && { input: run.input.text }),
+    faultSchedule: [...injector.record, ...injector.recoveryFaults],
+    ...(injector.strategies.used.size > 0 && { strategies: [...injector.strategies.used] }),
+    ...(injector.descriptions.size > 0 && {
+      faultDescriptions: Object.fromEntries(injector.descriptions),
+    }),
+    lanes: world.lanes.map((lane) =>
+      world.consensus.has(lane.group ?? '') ? { ...lane, hasTerms: true } : lane,
+    ),
+    ...(Object.keys(scenario.links ?? {}).length > 0 && { links: scenario.links }),
+    ...(run.bootMsMax > 0 && { bootMs: run.bootMs }),
+    verdict,
+    summary: {
+      ...run.summarize(),
+      ...(Object.keys(metrics).length > 0 && { metrics }),
+    },
+    sometimes: [...world.goals].map(([goal, { isOptional }]) => ({
+      goal,
+      reached: world.reachedGoals.has(goal),
+      ...(isOptional && { isOptional }),
+    })),
+    linearizations,
+    ...(unscriptedOperations.length > 0 && { unscriptedOperations }),
+    ...(world.messageTypes.length > 0 && { messageTypes: [...world.messageTypes] }),
+    ...(warnings.length > 0 && { warnings }),
+    ...(world.errors.size > 0 && { errors: [...world.errors.values()] }),
+    ...(world.obstacles.size > 0 && { obstacles: [...world.obstacles.values()] }),
+    ...(world.stalledLines.size > 0 && { stalledLines: [...world.stalledLines] }),
+    ...(testStalls && { testStalls }),
+    digest: world.trace.digestText,
+  };
+  const [file, { faults }] = [{ trace: world.trace, info }, injector];
+  const figures = measureRun(file, faultGroupsOf(file, faults), faults, {
+    faultsEndNs: world.faultsEndNs,
+    selectWorkload: (events) =>
+      run.objectives.workloadEvents(run.program?.isSuite === true ? { ...events, attempts: [] } : events),
+  });
+  return { ...info, summary: { ...info.summary, ...figures } };
+}

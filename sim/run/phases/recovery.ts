@@ -1,0 +1,129 @@
+/** The recovery phase, and the final reads that follow it. */
+import { nsPerMs } from '../../../core/limits.ts';
+import { msg } from '../../base/message.ts';
+import { graceMsMax } from '../../faults/process.ts';
+import type { VirtualMachine } from '../machines/machine.ts';
+import { ProcessMachine } from '../machines/process_machine.ts';
+import { readiness } from '../machines/readiness.ts';
+import { sampleTraffic } from '../normal/traffic.ts';
+import type { RunParts } from './parts.ts';
+import { awaitNetwork } from '../recovery/deadline.ts';
+import type { RecoveryStep } from '../recovery/steps.ts';
+import { EventuallyGoals } from '../verdict/properties_hold.ts';
+import { ReturnToNormal } from '../verdict/returns_to_normal.ts';
+import { ScriptClients } from '../workload/clients.ts';
+import type { World } from '../world/world.ts';
+
+const defaultRecoveryMs = 5000;
+/** How long the recovery phase waits for a boot that is still in progress. */
+const bootTimeoutNs = 60_000 * nsPerMs;
+
+/** Stops the nemesis, and heals all faults. The liveness deadlines count from the end of this. */
+export function endFaults(run: RunParts): void {
+  const { world } = run;
+  world.stopNemesis();
+  run.bootOutlastedFaults = run.awaited !== null;
+  reachServiceGoals(run, 'faulty');
+  heal(run);
+  waitFor(world, () => run.awaited === null, bootTimeoutNs);
+  if (run.awaited !== null)
+    world.report(
+      readiness,
+      msg('service/not-ready', '{service} never became ready', { service: run.awaited }),
+    );
+  world.healedNs = world.scheduler.nowNs;
+}
+
+/**
+ * Runs the world until it is back to normal, first with the workload and then without. Returns the state of
+ * rule 3, or undefined if the run has not booted.
+ */
+export function awaitRecovery(run: RunParts): ReturnToNormal | undefined {
+  const { world, recovery } = run;
+  const { eventually, windDownMs = 0 } = run.request.scenario;
+  // After a failed boot nothing can recover, and a process that keeps restarting costs real time.
+  const hasBooted = run.awaited === null && !run.hasBootFailed;
+  const normal = hasBooted ? watchRecovery(run) : undefined;
+  reachServiceGoals(run, 'healed');
+  const liveness = new EventuallyGoals(world, recovery, hasBooted ? eventually : {}, run.state);
+  // With `windDownMs`, the scripts decide when they end.
+  if (windDownMs === 0) liveness.awaitWithWorkload();
+  normal?.awaitWithWorkload();
+  if (hasBooted) run.program?.finish?.();
+  run.woundDown = run.clients.finish(windDownMs);
+  world.stopMeasuring();
+  run.loadedTraffic = sampleTraffic(world);
+  normal?.awaitWithoutWorkload();
+  recovery.settle();
+  liveness.awaitAgain();
+  return normal;
+}
+
+/** Lets the clients and then the services read the final state. `normal` is from `awaitRecovery`. */
+export function readFinalState(run: RunParts, normal: ReturnToNormal | undefined): void {
+  const { recovery } = run;
+  if (normal !== undefined) {
+    run.workloadPhases.finalReads(Math.max(recovery.defaultMs, recovery.deadlineMs));
+    normal.conclude();
+  }
+  run.program?.report?.();
+  reachServiceGoals(run, 'final');
+  for (const { instance } of run.services) instance.finalReads?.();
+}
+
+function reachServiceGoals({ request, services, recovery }: RunParts, step: RecoveryStep): void {
+  const { eventually = {}, windDownMs = 0 } = request.scenario;
+  const workloadContinues = windDownMs > 0 || Object.keys(eventually).length > 0;
+  for (const { instance } of services) recovery.reach(instance.recoveryGoals?.(step, workloadContinues));
+}
+
+/** Healing follows from the state of the world, so it is not part of the fault schedule. */
+function heal(run: RunParts): void {
+  const { world, injector, services, recovery } = run;
+  const machines = healedByRunner(run);
+  injector.restore();
+  for (const machine of machines) {
+    const { number: member } = machine;
+    injector.restoreMachine(member);
+    if (machine.paused) injector.applyUnrecorded({ kind: 'resume', member });
+    for (const process of [...machine.processNames, ...machine.children.keys()])
+      if (machine.target(process).paused) injector.applyUnrecorded({ kind: 'resume', member, process });
+    if (machine.canStart && machine.incarnation > 0 && !machine.isFinished)
+      injector.applyUnrecorded({ kind: 'restart', member });
+  }
+  for (const { instance } of services) recovery.reach(instance.heal?.());
+  // A process that is still handling SIGTERM restarts once it has exited, at the latest when it is killed.
+  waitFor(world, () => !machines.some(({ isTerminating }) => isTerminating), graceMsMax * nsPerMs);
+  awaitNetwork(world);
+}
+
+/** Returns the machines and clients whose service has no `heal`. The others check their own recovery. */
+function healedByRunner({ services, machines: all }: RunParts): VirtualMachine[] {
+  const others = services.flatMap(({ instance, machines }) => (instance.heal === undefined ? [] : machines));
+  return all.filter(({ number }) => !others.includes(number));
+}
+
+function waitFor(world: World, condition: () => boolean, timeoutNs: number): void {
+  if (!condition()) world.run(world.scheduler.nowNs + timeoutNs, condition);
+}
+
+function watchRecovery(run: RunParts): ReturnToNormal {
+  const { world, services, clients, readyCheck, bootMs, program } = run;
+  const { scenario, draftRecoveryMs = Infinity } = run.request;
+  const { workload, operationKind } = scenario;
+  const neededMs = Math.max(...services.map(({ service }) => service.recoveryMs ?? defaultRecoveryMs));
+  return new ReturnToNormal({
+    world,
+    goals: run.recovery,
+    baseline: world.hasHadFault ? run.baseline : undefined,
+    recoveryMs: Math.min(scenario.recoveryMs ?? neededMs, draftRecoveryMs),
+    machines: healedByRunner(run)
+      .filter((each) => each instanceof ProcessMachine)
+      .filter(({ isClient }) => !isClient),
+    readyCheck,
+    bootMs,
+    clients: workload !== undefined && clients instanceof ScriptClients ? clients : undefined,
+    program,
+    ...(operationKind && { operationKind }),
+  });
+}
