@@ -132,9 +132,6 @@ export interface PropertyRead {
 export interface KindOutcomes {
   readonly kind: string;
   readonly successes: number;
-  /**
-   * The reason why the operations failed, such as an error response that one of them got. Present only if none
-   * succeeded.
-   */
+  /** The reason why none succeeded, such as an error response that one of them got. Absent otherwise. */
   readonly failure?: StructuredMessage;
 }

@@ -1,7 +1,8 @@
 /**
  * Rule 1: it works without faults. A test's baseline is its first seed with an empty fault schedule. If that
- * run does not pass, it takes the place of every seed, so that the failure has a trace without noise. Its report
- * gets the advice of baseline_advice.ts. If it passes, it defines the normal service that rule 3 demands.
+ * run does not pass, it takes the place of every seed, so that the failure has a trace without noise. Its
+ * report gets the advice of baseline_advice.ts. If it passes, it defines the normal service that rule 3
+ * demands.
  *
  * The baseline has the scenario's own size and duration, whatever a flag or the shrinker has changed in a
  * run. So a run's verdict depends on no other run, and a replay computes the same baseline again.

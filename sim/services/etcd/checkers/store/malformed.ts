@@ -47,7 +47,7 @@ function canFail(request: EtcdRequest, error: StoreError, isInTxn = false): bool
       : kind === 'lease_revoke' || kind === 'lease_keep_alive';
   if (kind !== 'range') return kind === 'compact';
   const { revision = 0 } = request.range;
-  // A negative revision means the latest, but within a txn it may count as compacted (etcd: checkRequestRange).
+  // A negative revision means the latest, but in a txn it may count as compacted (etcd: checkRequestRange).
   return revision > 0 || (revision < 0 && isInTxn && error === 'compacted');
 }
 
