@@ -499,6 +499,8 @@ const disruptions: readonly Disruption[] = [
     // The victim stays up, and loses all machines of a service that it calls.
     start(nemesis, victim, targets, peer) {
       const others = targets.filter((each) => !groupAmong(nemesis, victim, targets).includes(each));
+      // During a long outage, its victim is no target.
+      if (others.length === 0) return () => undefined;
       const called = others.find((each) => each === peer) ?? nemesis.random.pick(others);
       return takeDown(nemesis, groupAmong(nemesis, called, others), 'kill');
     },

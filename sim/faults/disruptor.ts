@@ -156,7 +156,7 @@ export class Disruptor {
   private readonly style: Style;
   private readonly focus: Focus;
   private readonly sameVictimPercent: number;
-  /** Whether its storms on connections do nothing else. They then break the most, as a slow leak needs. */
+  /** Whether its storms on connections only interrupt requests, as many as they can. A slow leak needs that. */
   private readonly hasPlainStorms: boolean;
   private lastVictim = 0;
 
@@ -258,7 +258,7 @@ export class Disruptor {
       if (!follows) {
         yield* triggers.sleep(random.between(20, gapMs));
         boundary = yield* rules.isInstant
-          ? triggers.untilMessage(victim, random.below(10), gapMs)
+          ? triggers.untilMessage(victim, random.below(10), isPlain ? staleMs : gapMs)
           : triggers.untilSite(victim, [victim], rules.affinity as Affinity);
       } else if (!isOnDisk) boundary = yield* triggers.untilRecovery([victim], recoveryMs / 2);
       const peer = boundary === null ? undefined : peerAt(nemesis, boundary);
