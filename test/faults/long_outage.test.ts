@@ -108,6 +108,19 @@ describe('the default nemesis', () => {
       expect((end?.atNs ?? 0) - (outage?.atNs ?? 0)).toBeGreaterThanOrEqual(8 * nsPerSecond);
     }
   });
+
+  it('copes with a client whose only dependency is out already', { tags: 'slow' }, () => {
+    const files = {
+      'server.js': "require('net').createServer((s) => s.on('error', () => {}).end()).listen(1);",
+      'client.js':
+        "setInterval(() => require('net').connect(1, 'server').on('error', () => {}).resume(), 500);",
+    };
+    const nemesis: NemesisOptions = { faults: ['kill'], strategies: ['long-outage', 'fault-in-long-outage'] };
+    const scenario = scenarioOf(files, { nemesis, durationMs: 4000, recoveryMs: 0 });
+    const runs = seeds.map((seed) => runScenario({ scenario, seed: String(3 * seed + 2) }).info);
+    expect(runs.filter(({ strategies }) => strategies?.includes('fault-in-long-outage'))).not.toEqual([]);
+    expect(runs.flatMap(({ verdict }) => verdict.violations)).toEqual([]);
+  });
 });
 
 describe('a failure after a long outage', () => {

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { callback, type Machine, type Scenario } from '../../sim/api/browser.ts';
 import { defaultNemesis } from '../../sim/faults/default_nemesis.ts';
+import { attackNames } from '../../sim/faults/role_faults.ts';
 import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
@@ -38,7 +39,7 @@ function elector({ number, members, random, after, send, show }: Machine) {
   };
 }
 
-const seeds = Array.from({ length: runs(9, 60) }, (_, at) => String(at + 1));
+const seeds = Array.from({ length: runs(12, 60) }, (_, at) => String(at + 1));
 const scenarioOf = (more: Scenario) =>
   completeScenario(
     { machines: { raft: callback(elector) }, durationMs: 10_000, recoveryMs: 0, ...more },
@@ -47,7 +48,8 @@ const scenarioOf = (more: Scenario) =>
 const runAll = (more: Scenario = {}): RunInfo[] =>
   seeds.map((seed) => runScenario({ scenario: scenarioOf(more), seed }).info);
 const faultsOf = (infos: readonly RunInfo[]) => infos.flatMap(({ faultSchedule }) => faultSchedule);
-const isAttack = ({ kind }: { readonly kind: string }): boolean => kind === 'release';
+const isAttacked = ({ strategies = [] }: RunInfo): boolean =>
+  strategies.some((name) => attackNames.includes(name));
 
 describe('a group without roles', () => {
   const nemesis = { strategies: ['pause-leader', 'depose-after-response'] };
@@ -95,7 +97,7 @@ describe('the default nemesis', () => {
     { tags: 'slow' },
     () => {
       const infos = runAll();
-      const attacked = infos.filter(({ faultSchedule }) => faultSchedule.some(isAttack));
+      const attacked = infos.filter(isAttacked);
       const isolations = faultsOf(attacked).filter(
         (each) =>
           each.kind === 'partition' && each.trigger?.kind === 'lead' && each.from[0] === each.trigger.machine,
@@ -133,7 +135,7 @@ describe('the default nemesis', () => {
   });
 
   it('leaves a group alone that has an exempt member', { tags: 'slow' }, () => {
-    expect(faultsOf(runAll({ nemesis: { exempt: ['raft-3'] } })).some(isAttack)).toBe(false);
+    expect(runAll({ nemesis: { exempt: ['raft-3'] } }).some(isAttacked)).toBe(false);
   });
 
   it('gives up on a group without elections', { tags: 'slow' }, () => {

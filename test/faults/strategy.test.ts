@@ -205,3 +205,24 @@ it('breaks the connections of one process until its pool is empty', { tags: 'slo
       .find((info) => !info.verdict.passed) ?? expect.unreachable();
   expect([strategies, verdict.violations[0]?.id]).toEqual([['storm'], 'always/has slots']);
 });
+
+it('has storms that wait for the requests of a slow client', { tags: 'slow' }, () => {
+  const files = {
+    'server.js':
+      "require('net').createServer((s) => s.on('error', () => {}).on('data', () => s.write('ok'))).listen(1);",
+    'client.js': `let s;
+(function open() {
+  s = require('net').connect(1, 'server').on('error', () => {}).on('close', () => setTimeout(open, 20)).resume();
+})();
+setInterval(() => s.write('get'), 400);`,
+  };
+  const nemesis = { faults: ['connection' as const], strategies: ['storm'] };
+  const scenario = scenarioOf(files, { nemesis, durationMs: 15_000, recoveryMs: 0 });
+  const schedules = [1, 2, 3, 4, 5, 6].map(
+    (seed) => runScenario({ scenario, seed: String(seed) }).info.faultSchedule,
+  );
+  const atMessages = schedules.filter(
+    (faults) => faults.length > 5 && faults.every(({ trigger }) => trigger !== undefined),
+  );
+  expect(atMessages).not.toEqual([]);
+});

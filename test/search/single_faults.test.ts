@@ -159,6 +159,17 @@ describe('the whole list', () => {
     },
   );
 
+  it('draws the details of each fault separately', { tags: 'slow' }, () => {
+    const files = {
+      'server.js': "require('net').createServer((s) => s.end()).listen(1);",
+      'client.js':
+        "setInterval(() => require('net').connect(1, 'server').on('error', () => {}).resume(), 200);",
+    };
+    const scenario = scenarioOf(files, { nemesis: { faults: ['dns'] }, durationMs: 1500, recoveryMs: 0 });
+    const firstFaults = tryEverySingleFault(scenario).runs.map(({ faultSchedule: [first] }) => first);
+    expect(new Set(firstFaults.map((each) => each?.kind === 'dns' && each.mode)).size).toBeGreaterThan(1);
+  });
+
   it("follows the nemesis's options", () => {
     const machines = { ...logging(false).machines, peer: callback(() => ({}), { count: 1 }) };
     const { runs } = tryAll({
