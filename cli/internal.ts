@@ -36,7 +36,7 @@ export { namesFile } from '../sim/load/loader.ts';
 export { readResults, resultsFiles } from '../sim/files/results_files.ts';
 export { parseTestPath } from '../sim/load/test_file.ts';
 export { UsageError } from '../sim/base/usage_error.ts';
-export { packageOf } from '../sim/runtimes/node/host/mounts.ts';
+export { packageOf } from '../sim/host/mounts.ts';
 export { attemptsDefault } from '../sim/search/shrink.ts';
 export type { FleetResults } from '../sim/trace/results.ts';
 export type { SwarmResult } from '../sim/search/swarm.ts';

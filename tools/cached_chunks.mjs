@@ -6,7 +6,7 @@
 //
 //     NAME.cjs   module.exports = function (url, a) { ...the chunk's code...; return [b]; };
 //
-// In Node, package.json maps `#chunk/*` to sim/runtimes/node/code_cache.ts, which loads the script. A bundler
+// In Node, package.json maps `#chunk/*` to sim/host/code_cache.ts, which loads the script. A bundler
 // gets the script itself, even one for Node: bundlers match the condition `node`, but not `node-addons`.
 //
 // Imports and exports are copied once, so none may be reassigned.

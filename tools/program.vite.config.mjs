@@ -317,7 +317,7 @@ const groups = [
   // `minShareCount` keeps code that only a few commands need out of the shared chunk.
   {
     name: 'simulator',
-    test: /\/(core\/(?!serve\/|host\/)|sim\/(?!(?:api|files|load|pool|report|testing|watchdog)\/|runtimes\/(?:go|node)\/|services\/(?:http_workload|postgres|redis|tests|etcd\/(?:gateway|upstream))\/))/,
+    test: /\/(core\/(?!serve\/|host\/)|sim\/(?!(?:api|files|host|load|pool|report|testing|watchdog)\/|runtimes\/(?:go|node)\/|services\/(?:http_workload|postgres|redis|tests|etcd\/(?:gateway|upstream))\/))/,
     priority: 1,
     minShareCount: 7,
   },

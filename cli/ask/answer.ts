@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { checkInput, UsageError } from '../../sim/base/input.ts';
 import { redactorOf } from '../../sim/report/redaction.ts';
 import { goroutinesOn } from '../../sim/runtimes/go/goroutines.ts';
-import { useProjectPaths } from '../../sim/runtimes/node/project_paths.ts';
+import { useProjectPaths } from '../../sim/host/project_paths.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { lanesNamed, logsOf, periodFilter } from '../../sim/trace/listings.ts';
 import type { Answer, GoroutinesQuestion, LogsQuestion, Question } from '../../sim/trace/question.ts';

@@ -22,7 +22,7 @@ import {
   type TurnBreakpoint,
 } from '../../sim/runtimes/node/breakpoint/hit_collector.ts';
 import { linkedSources, namesPath, plainSources } from '../../sim/runtimes/node/breakpoint/sources.ts';
-import { nameProjectFile } from '../../sim/runtimes/node/project_paths.ts';
+import { nameProjectFile } from '../../sim/host/project_paths.ts';
 import { describeNames } from '../../sim/trace/fingerprint.ts';
 import { lanesNamed, periodFilter } from '../../sim/trace/listings.ts';
 import type { Answer, Hit, ValueQuestion } from '../../sim/trace/question.ts';

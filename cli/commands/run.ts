@@ -25,7 +25,7 @@ import {
 } from '../shared/flags.ts';
 import { prepareRuns, scenarioRequest, withGoArgs } from '../shared/run_selection.ts';
 import { formatRow, seconds, styleFor } from '../../sim/report/format.ts';
-import { saveCodeCache } from '../../sim/runtimes/node/code_cache.ts';
+import { saveCodeCache } from '../../sim/host/code_cache.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatFooter } from '../../sim/report/summary_text.ts';
 import { formatRunReport, runJson } from '../shared/run_report.ts';

@@ -12,7 +12,7 @@ import { formatShortTime } from '../../sim/faults/schedule.ts';
 import { redacted } from '../../sim/report/explained_run.ts';
 import { openRun, type Run, type RunRequest } from '../../sim/run/run.ts';
 import { hitCollectors } from '../../sim/runtimes/node/breakpoint/hit_collector.ts';
-import { nameProjectFile } from '../../sim/runtimes/node/project_paths.ts';
+import { nameProjectFile } from '../../sim/host/project_paths.ts';
 import { withDebugger } from '../../sim/runtimes/node/session.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { RunMoment } from '../../sim/trace/listings.ts';

@@ -9,7 +9,7 @@ import { checkRunsOnUpstream } from '../../sim/services/etcd/service.ts';
 import { builtInScenarios } from '../../scenarios/catalogue.ts';
 import { formatGoAddress, parseGoAddress } from '../../sim/base/go_address.ts';
 import { isGoPattern } from '../../sim/runtimes/go/test_suite.ts';
-import { HostPaths } from '../../sim/runtimes/node/host_paths.ts';
+import { HostPaths } from '../../sim/host/host_paths.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { withoutCombinations } from '../../sim/run/scenario/deployment.ts';
 import { knownIssues } from '../../sim/services/etcd/upstream/known_issues.ts';

@@ -11,7 +11,7 @@ import { readSources } from '../../sim/load/sources.ts';
 import { withoutCombinations } from '../../sim/run/scenario/deployment.ts';
 import { locate } from '../../sim/run/world/location.ts';
 import { bundle } from '../../sim/runtimes/node/bundler.ts';
-import { currentInput } from '../../sim/runtimes/node/host/inputs.ts';
+import { currentInput } from '../../sim/host/inputs.ts';
 import { loader } from '../shared/run_selection.ts';
 import type { BrowserScenario, LoadMessage } from './watched_scenario.ts';
 

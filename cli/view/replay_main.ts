@@ -10,7 +10,7 @@ import { whenLoaded } from '../../sim/load/still_loading.ts';
 import { detailed, redacted } from '../../sim/report/explained_run.ts';
 import { redactorOf } from '../../sim/report/redaction.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import { useProjectPaths } from '../../sim/runtimes/node/project_paths.ts';
+import { useProjectPaths } from '../../sim/host/project_paths.ts';
 import {
   type ReplayRequest,
   rerunPrefix,

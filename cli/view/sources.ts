@@ -7,7 +7,7 @@ import { dirname, join, resolve } from 'node:path';
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
 import { readOpened } from '../../sim/files/opened_file.ts';
 import type { LoadedScenario } from '../../sim/load/loader.ts';
-import { namedPaths, nameProjectFile, readProjectFile } from '../../sim/runtimes/node/project_paths.ts';
+import { namedPaths, nameProjectFile, readProjectFile } from '../../sim/host/project_paths.ts';
 import type { RunSources } from '../../sim/trace/replay_requests.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 

@@ -8,8 +8,8 @@ import type { Worker } from 'node:worker_threads';
 import { printError } from '../../core/host/printing.ts';
 import { startThread } from '../../core/host/threads.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { contentHash } from '../../sim/runtimes/node/disk_cache.ts';
-import { findChanged, type HostInput } from '../../sim/runtimes/node/host/inputs.ts';
+import { contentHash } from '../../sim/host/disk_cache.ts';
+import { findChanged, type HostInput } from '../../sim/host/inputs.ts';
 import { print } from '../shared/command.ts';
 
 /** A scenario, bundled for the viewer's worker. */

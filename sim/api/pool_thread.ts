@@ -5,7 +5,7 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { builtInScenarios } from '../../scenarios/catalogue.ts';
 import { type LoadedScenario, ScenarioLoader, type ScenarioReference } from '../load/loader.ts';
-import { saveCodeCache } from '../runtimes/node/code_cache.ts';
+import { saveCodeCache } from '../host/code_cache.ts';
 import { withUpstream } from '../services/etcd/upstream/service.ts';
 import { candidateResultOf } from '../search/candidates.ts';
 import { simulate } from '../search/replays.ts';

@@ -24,7 +24,7 @@ try {
   installLocale(globalThis);
   installReadlineClock();
   installNetwork();
-  const { useProjectPaths } = await import('../runtimes/node/project_paths.ts');
+  const { useProjectPaths } = await import('../host/project_paths.ts');
   useProjectPaths();
   const { installFs } = await import('../runtimes/node/fs/module.ts');
   installFs();

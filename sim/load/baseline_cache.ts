@@ -3,7 +3,7 @@
  */
 import type { BaselineCache } from '../run/scenario/origin.ts';
 import { hasSameInputs, type RecordedResult, recordInputs } from '../runtimes/node/cached_run.ts';
-import { addInputs, inputsOf } from '../runtimes/node/host/inputs.ts';
+import { addInputs, inputsOf } from '../host/inputs.ts';
 
 const ofObjects = new WeakMap<object, { readonly fields: unknown[]; readonly cache: BaselineCache }>();
 

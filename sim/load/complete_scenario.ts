@@ -8,7 +8,7 @@ import { describeValue, findProblem, UsageError } from '../base/input.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
 import { discardPromise } from '../run/machines/process.ts';
 import type { CompleteScenario, HistoryModel, RunState, Scenario } from '../run/scenario/scenario.ts';
-import { useProjectPaths } from '../runtimes/node/project_paths.ts';
+import { useProjectPaths } from '../host/project_paths.ts';
 import { type CallKind, watched } from '../world/open_call.ts';
 import { nemesisRules } from '../faults/call_rules.ts';
 import { type CallRules, type Script, runUserScript } from '../world/script.ts';

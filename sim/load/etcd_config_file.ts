@@ -1,7 +1,7 @@
 /** Turns `EtcdOptions.configFile` into flags, because the etcd service itself reads no files. */
 import { UsageError } from '../base/usage_error.ts';
-import { hostFiles } from '../runtimes/node/host/inputs.ts';
-import { findProgram } from '../runtimes/node/node.ts';
+import { findProgram } from '../host/host_paths.ts';
+import { hostFiles } from '../host/inputs.ts';
 import type { EtcdOptions } from '../services/etcd/service.ts';
 import { flagRules, plainName } from '../services/etcd/state/flag_table.ts';
 import { argumentsOf } from '../services/etcd/state/flags.ts';

@@ -2,7 +2,7 @@
  * Takes the fingerprint of the tested code (sim/trace/fingerprint.ts). It has two parts:
  *
  *     known at load    detcd's build, the scenario's file with its imports, and the scenario's options
- *     known per run    the modules, files, Go builds and engines that the run used (host/inputs.ts)
+ *     known per run    the modules, files, Go builds and engines that the run used (sim/host/inputs.ts)
  *
  * Every run carries its own fingerprint. Whatever combines runs, such as a test, a resumed swarm or a report
  * on shards, joins those and looks for a conflict. So nothing has to watch the files.
@@ -12,15 +12,8 @@
  */
 import { dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import thread from 'node:process';
-import { contentHash, ownCodeHash } from '../runtimes/node/disk_cache.ts';
-import {
-  currentInput,
-  hostFiles,
-  type HostInput,
-  inputsOf,
-  recordIn,
-  isBuildKind,
-} from '../runtimes/node/host/inputs.ts';
+import { contentHash, ownCodeHash } from '../host/disk_cache.ts';
+import { currentInput, hostFiles, type HostInput, inputsOf, recordIn, isBuildKind } from '../host/inputs.ts';
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import { areInConflict, type Fingerprint, joinValues, ownBuildName } from '../trace/fingerprint.ts';
 import { reportReads } from './vitest_reads.ts';

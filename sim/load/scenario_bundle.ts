@@ -16,7 +16,7 @@ import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../core/host/package_root.ts';
 import { UsageError } from '../base/input.ts';
 import { bundle } from '../runtimes/node/bundler.ts';
-import { contentHash } from '../runtimes/node/disk_cache.ts';
+import { contentHash } from '../host/disk_cache.ts';
 import { ignoringErrors, isRunning } from '../files/leftovers.ts';
 
 const abandonedMs = 24 * 3_600_000;

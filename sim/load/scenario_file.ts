@@ -10,7 +10,7 @@ import { plainFunction, UsageError } from '../base/input.ts';
 import type { CompleteScenario, Scenario } from '../run/scenario/scenario.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { programOf } from '../runtimes/callback/callback.ts';
-import { findChanged, type HostInput } from '../runtimes/node/host/inputs.ts';
+import { findChanged, type HostInput } from '../host/inputs.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { failureReason } from '../files/errors.ts';
 import { applyParameters, parametersOf, splitParameters } from './parameters.ts';

@@ -19,7 +19,7 @@ import {
   type InputLog,
   lookAgain,
   recordIn,
-} from '../runtimes/node/host/inputs.ts';
+} from '../host/inputs.ts';
 import { findTsconfig } from '../runtimes/node/tsconfig.ts';
 import { isOwnFile } from './user_code.ts';
 

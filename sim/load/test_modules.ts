@@ -12,7 +12,7 @@ import thread from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { UsageError } from '../base/usage_error.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
-import { hostFiles, type HostInput } from '../runtimes/node/host/inputs.ts';
+import { hostFiles, type HostInput } from '../host/inputs.ts';
 import type { Fingerprint } from '../trace/fingerprint.ts';
 import { fromSameSources, readSources } from './sources.ts';
 import { bundleTestFile, ownFileHint } from './test_file.ts';

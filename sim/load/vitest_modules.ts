@@ -12,7 +12,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { compileFunction } from 'node:vm';
 import { UsageError } from '../base/usage_error.ts';
 import { substitutesKey } from '../runtimes/node/bundler_scenario.ts';
-import { contentHash } from '../runtimes/node/disk_cache.ts';
+import { contentHash } from '../host/disk_cache.ts';
 import { writeBundleFile } from './scenario_bundle.ts';
 import { fromSameSources, readSources } from './sources.ts';
 import { ownFileHint } from './test_file.ts';

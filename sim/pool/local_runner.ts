@@ -4,7 +4,7 @@
  * The scenario's closures cannot be copied, so state may leak through them from one run to the next. To
  * detect that, the first seed runs twice. To confirm a later failure, both its seed and the first run again.
  */
-import { saveCodeCache } from '../runtimes/node/code_cache.ts';
+import { saveCodeCache } from '../host/code_cache.ts';
 import { type Coverage, withCoverage } from '../runtimes/node/code_coverage/counts.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { verbatim } from '../base/message.ts';

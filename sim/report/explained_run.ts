@@ -2,7 +2,7 @@
 import { dirname, sep } from 'node:path';
 import { explainRun, type ExplainOptions, withDetail } from '../explain/explain.ts';
 import type { RunRequest } from '../run/run.ts';
-import { readProjectFile } from '../runtimes/node/project_paths.ts';
+import { readProjectFile } from '../host/project_paths.ts';
 import type { ShrinkResult } from '../search/shrink.ts';
 import { faultsOf } from '../faults/registry.ts';
 import { countFaultGroups } from '../search/fault_edits.ts';

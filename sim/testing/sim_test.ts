@@ -29,7 +29,7 @@ import { ignoringErrors } from '../files/leftovers.ts';
 import { failuresPathOf, readFailures } from './failures_file.ts';
 import { runsPerStoredFailure } from '../search/neighbourhood.ts';
 import { noteDeclaredTest } from './stored_failures.ts';
-import { pathOfProjectFile, readProjectFile } from '../runtimes/node/project_paths.ts';
+import { pathOfProjectFile, readProjectFile } from '../host/project_paths.ts';
 import { callerOf } from '../load/user_code.ts';
 
 const msPerSeed = 10_000;

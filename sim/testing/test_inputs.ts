@@ -6,7 +6,7 @@ import { readOpened } from '../files/opened_file.ts';
 import { isListingName, isWithin, TestedCode } from '../load/fingerprint.ts';
 import { readSources } from '../load/sources.ts';
 import type { TestReads } from '../load/vitest_reads.ts';
-import { currentInput } from '../runtimes/node/host/inputs.ts';
+import { currentInput } from '../host/inputs.ts';
 import type { Fingerprint } from '../trace/fingerprint.ts';
 import { failuresPathOf } from './failures_file.ts';
 

@@ -16,8 +16,8 @@ import { UsageError } from '../base/usage_error.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
 import { isWithin } from '../load/fingerprint.ts';
 import { pluginKey, type TestReads } from '../load/vitest_reads.ts';
-import { contentHash } from '../runtimes/node/disk_cache.ts';
-import { currentInput, hostFiles } from '../runtimes/node/host/inputs.ts';
+import { contentHash } from '../host/disk_cache.ts';
+import { currentInput, hostFiles } from '../host/inputs.ts';
 import { TestInputs } from './test_inputs.ts';
 
 /** The private parts of `Vitest` that are used. Versions 3 to 5 have them, and no public equivalent. */

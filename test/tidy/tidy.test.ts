@@ -11,6 +11,7 @@ const library = ['watchdog', 'files', 'report', 'load', 'pool', 'testing'].map((
 const nodeOnly = [
   'core/host/',
   'core/serve/',
+  'sim/host/',
   'sim/runtimes/go/',
   'sim/runtimes/node/',
   'sim/runtimes/posix/',
@@ -54,7 +55,16 @@ const generic = ['base', 'world', 'protocols', 'faults', 'trace', 'checkers', 'r
 );
 
 /** The layers above core/, lowest first. */
-const layers = [...generic, 'sim/runtimes/', 'sim/services/', ...library, 'sim/api/', 'cli/', 'fleet/'];
+const layers = [
+  ...generic,
+  'sim/host/',
+  'sim/runtimes/',
+  'sim/services/',
+  ...library,
+  'sim/api/',
+  'cli/',
+  'fleet/',
+];
 
 function hasPrefix(path: string, prefixes: readonly string[]): boolean {
   return prefixes.some((prefix) => path.startsWith(prefix));
@@ -124,6 +134,18 @@ describe('layering', () => {
       .flatMap((source) =>
         importsOf(source)
           .filter((target) => target.startsWith('viz/') || layerOf(target) > layerOf(source.path))
+          .map((target) => `${source.path} imports ${target}`),
+      );
+    expect(lines(wrong)).toBe('');
+  });
+
+  it('no runtime imports another one', () => {
+    const runtimeOf = (path: string): string | undefined => /^sim\/runtimes\/(\w+)\//.exec(path)?.[1];
+    const wrong = all
+      .filter((source) => isUnder(source, 'sim/runtimes/'))
+      .flatMap((source) =>
+        importsOf(source)
+          .filter((target) => ![undefined, runtimeOf(source.path)].includes(runtimeOf(target)))
           .map((target) => `${source.path} imports ${target}`),
       );
     expect(lines(wrong)).toBe('');

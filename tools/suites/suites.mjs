@@ -21,7 +21,7 @@ export const subjects = {
   shared: [
     ...below('core', 'base/ host/ bugs limits ports version raft/message_names'),
     'sim/services/etcd/faults/index',
-    ...below('sim/runtimes/node', 'bundler code_cache disk_cache host/inputs project_paths tsconfig'),
+    ...below('sim/runtimes/node', 'bundler tsconfig'),
     ...below('tools', 'build cached_chunks license_texts program.vite run. sbom scenario_index setup test.'),
     ...below('test', 'compiled long/ quiet seed testdata/ tiers timeouts'),
   ],

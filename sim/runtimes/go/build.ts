@@ -25,8 +25,8 @@ import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'nod
 import { withHeartbeat } from '../../../core/host/heartbeat.ts';
 import { UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/machines/process.ts';
-import { setV8Flags } from '../node/code_cache.ts';
-import { cacheFolder, contentHash, pruneCache, readAndTouch } from '../node/disk_cache.ts';
+import { setV8Flags } from '../../host/code_cache.ts';
+import { cacheFolder, contentHash, pruneCache, readAndTouch } from '../../host/disk_cache.ts';
 import {
   defineBuilds,
   HostCache,
@@ -34,7 +34,7 @@ import {
   type HostInput,
   lookAgain,
   recording,
-} from '../node/host/inputs.ts';
+} from '../../host/inputs.ts';
 import {
   createSdkPatch,
   findAssertions,

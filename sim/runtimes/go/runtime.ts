@@ -1,7 +1,7 @@
 /** The `go` runtime: starts the processes of one build, and reports their panics. */
 import { basename } from 'node:path';
-import { addInputs, inputsOf } from '../node/host/inputs.ts';
-import { Mounts } from '../node/host/mounts.ts';
+import { addInputs, inputsOf } from '../../host/inputs.ts';
+import { Mounts } from '../../host/mounts.ts';
 import { msg, verbatim } from '../../base/message.ts';
 import { fullySimulated, type Process, type ProcessHost, type Runtime } from '../../run/machines/process.ts';
 import type { ConnectionAttempt } from '../supervision.ts';

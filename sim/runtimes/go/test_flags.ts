@@ -1,6 +1,6 @@
 /** Translates the flags of `go test` into those of a test binary. */
 import { UsageError } from '../../base/input.ts';
-import { splitFlags, valuesOf } from '../node/launch/flags.ts';
+import { splitFlags, valuesOf } from '../flags.ts';
 
 /** The meaning of a list of flags. */
 export interface TestFlags {

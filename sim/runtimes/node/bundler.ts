@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { getTsconfig } from 'get-tsconfig';
 import { packageRoot } from '../../../core/host/package_root.ts';
 import { withoutWatchdog } from '../../run/machines/process.ts';
-import { cachedOnDisk, contentHash } from './disk_cache.ts';
+import { cachedOnDisk, contentHash } from '../../host/disk_cache.ts';
 
 /** The entry module to bundle, and the environment in which the result will run. */
 export interface BundleRequest {

@@ -1,12 +1,12 @@
 /**
  * Caches the result of a run of Node programs, such as a database's migrations, under everything that the
- * programs read from the host (host/inputs.ts). That is known only afterwards, so an entry's name covers what
- * is known beforehand, and the entry lists its other inputs.
+ * programs read from the host (sim/host/inputs.ts). That is known only afterwards, so an entry's name covers
+ * what is known beforehand, and the entry lists its other inputs.
  */
 import thread from 'node:process';
 import { withCoverage } from './code_coverage/counts.ts';
-import { cachedOnDisk, ownCodeHash } from './disk_cache.ts';
-import { findChanged, type HostInput, type InputLog, recordIn } from './host/inputs.ts';
+import { cachedOnDisk, ownCodeHash } from '../../host/disk_cache.ts';
+import { findChanged, type HostInput, type InputLog, recordIn } from '../../host/inputs.ts';
 import { isUnderDebugger } from './session.ts';
 
 /** The result of a run, and what its programs read. */

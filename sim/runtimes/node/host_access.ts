@@ -7,8 +7,9 @@
  */
 import thread from 'node:process';
 import { msg, type StructuredMessage } from '../../base/message.ts';
+import { hasFlag } from '../flags.ts';
 import { defineBuiltin, overrideBuiltin } from './builtins.ts';
-import { hasFlag, nodeFlagsOf } from './launch/flags.ts';
+import { nodeFlagsOf } from './launch/flags.ts';
 import { defineGlobal } from './globals.ts';
 import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
 import {

@@ -3,18 +3,18 @@
  * and a worker thread executes the programs' code (see protocol.ts). The world's side is in node, supervisor,
  * system_calls, remote_process, session and workload. The worker's side starts at worker/thread.ts.
  */
-import { posix } from 'node:path';
 import * as z from 'zod';
-import { checkInput, UsageError } from '../../base/input.ts';
+import { checkInput } from '../../base/input.ts';
+import { writeFiles } from '../../host/program_files.ts';
 import { defaultOpenFilesMax } from '../../world/descriptors.ts';
 import { fullySimulated, ProcessHost } from '../../run/machines/process.ts';
 import type { RestartPolicy } from '../../run/machines/process_machine.ts';
 import type { ReadyCondition } from '../../run/machines/readiness.ts';
 import type { AnyService, Service } from '../../run/scenario/service.ts';
-import { FileError } from '../../world/disk/inodes.ts';
 import { forwardPorts } from '../forwarded_ports.ts';
 import { programOptionsSchema } from '../program_options.ts';
-import { HostPaths } from './host_paths.ts';
+import { HostPaths } from '../../host/host_paths.ts';
+import { resolveNodeArgs, resolveReplacements } from './option_paths.ts';
 import { ProgramStart } from './program_start.ts';
 import { sessionOf } from './session.ts';
 import { NodeRuntime } from './supervisor.ts';
@@ -151,8 +151,8 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
     ...others,
     program: paths.find(program),
     ...(envFile && { envFile: [envFile].flat().map((path) => paths.find(path, 'envFile')) }),
-    ...(nodeArgs && { nodeArgs: paths.inNodeArgs(nodeArgs) }),
-    ...(replace && { replace: paths.inReplacements(replace) }),
+    ...(nodeArgs && { nodeArgs: resolveNodeArgs(paths, nodeArgs) }),
+    ...(replace && { replace: resolveReplacements(paths, replace) }),
   };
   const start = new ProgramStart(`node('${program}')`, resolved.program, resolved);
   return {
@@ -189,28 +189,4 @@ export function node(program: string, options: NodeOptions = {}): NodeService {
 /** Whether `node` created this service. */
 export function isNodeService(service: AnyService): service is NodeService {
   return service.kind === 'node';
-}
-
-/** Returns the real path of the `program` that `api` was called with. `stack` locates the calling file. */
-export function findProgram(api: string, program: string, stack: string | undefined): string {
-  return new HostPaths(`${api}('${program}')`, stack).find(program);
-}
-
-/** Puts the `files` of `api` on a machine's disk, relative to `home`. Throws UsageError on a conflict. */
-export function writeFiles(
-  api: string,
-  { files }: ProcessHost,
-  contents: Readonly<Record<string, string>>,
-  home = '/app',
-): void {
-  for (const [name, text] of Object.entries(contents)) {
-    try {
-      files.install(posix.resolve(home, name), new TextEncoder().encode(text));
-    } catch (error) {
-      if (!(error instanceof FileError)) throw error;
-      throw new UsageError(
-        `${api}(): \`files\` has "${name}", but one path cannot be both a file and a directory.`,
-      );
-    }
-  }
 }

@@ -11,11 +11,12 @@ import thread, { nextTick } from 'node:process';
 import { Readable, Writable } from 'node:stream';
 import { formatWithOptions, parseEnv } from 'node:util';
 import type { LogLevel } from '../../../core/ports.ts';
+import { hasFlag, valuesOf } from '../flags.ts';
 import { builtinOf, defineBuiltin, isBuiltin } from './builtins.ts';
 import type { TaskCalls } from './tasks.ts';
 import { reach } from './isolation.ts';
 import { loopOf } from './event_loop.ts';
-import { evalFlags, hasFlag, nodeFlagsOf, valuesOf } from './launch/flags.ts';
+import { evalFlags, nodeFlagsOf } from './launch/flags.ts';
 import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
 import { errnos, signals } from './linux_constants.ts';
 import {

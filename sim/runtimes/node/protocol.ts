@@ -13,7 +13,7 @@
 import type { TurnBreakpoint } from './breakpoint/hit_collector.ts';
 import type { Coverage } from './code_coverage/counts.ts';
 import type { RuntimeWaits } from '../../run/world/snapshot.ts';
-import type { HostInput } from './host/inputs.ts';
+import type { HostInput } from '../../host/inputs.ts';
 import type { Executable, ProgramFiles } from './launch/executable.ts';
 import type { PortMessage } from './task_ports.ts';
 

@@ -16,7 +16,7 @@ import {
   type TurnEvent,
   type WorldCalls,
 } from './protocol.ts';
-import { nameProjectFile } from './project_paths.ts';
+import { nameProjectFile } from '../../host/project_paths.ts';
 import { sessionOf, type WorkerSession } from './session.ts';
 
 let processCount = 0;

@@ -16,7 +16,7 @@ import { withoutWatchdog } from '../../run/machines/process.ts';
 import type { World } from '../../run/world/world.ts';
 import { Channel } from './channel.ts';
 import { type Coverage, currentCoverage } from './code_coverage/counts.ts';
-import { addInputs, type HostInput, type InputLog, inputsOf } from './host/inputs.ts';
+import { addInputs, type HostInput, type InputLog, inputsOf } from '../../host/inputs.ts';
 import type { ProgramFiles } from './launch/executable.ts';
 import type { WorkerCalls, WorldCalls } from './protocol.ts';
 
@@ -64,7 +64,7 @@ class WorkerThread {
         NODE_V8_COVERAGE: '',
         NODE_DEBUG: '',
         DETCD_INSPECT: this.inspectPort ?? '',
-        // The thread cannot see that coverage is on, which turns the code cache off (code_cache.ts).
+        // The thread cannot see that coverage is on, which turns the code cache off (sim/host/code_cache.ts).
         ...(process.env['NODE_V8_COVERAGE'] && { NODE_DISABLE_COMPILE_CACHE: '1' }),
       },
       // See internals.ts.

@@ -15,8 +15,8 @@ import { getTsconfig } from 'get-tsconfig';
 import { msg } from '../../base/message.ts';
 import type { World } from '../../run/world/world.ts';
 import { withoutGuard } from '../../world/guard.ts';
-import { cachedOnDisk } from './disk_cache.ts';
-import { packageOf } from './host/mounts.ts';
+import { cachedOnDisk } from '../../host/disk_cache.ts';
+import { packageOf } from '../../host/mounts.ts';
 
 const outputFlag = /\s(?:--out-?(?:dir|file)|--output-path|--dir|--file|-[do])[= ]["']?([^\s"']+)/i;
 const javaScript = /\.[cm]?js$/;

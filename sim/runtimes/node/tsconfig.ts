@@ -1,7 +1,7 @@
-/** Finds the tsconfig.json of a file, with all that it extends recorded as inputs (host/inputs.ts). */
+/** Finds the tsconfig.json of a file, with all that it extends recorded as inputs (sim/host/inputs.ts). */
 import { dirname } from 'node:path';
 import { getTsconfig, type TsConfigResult } from 'get-tsconfig';
-import { hostFiles } from './host/inputs.ts';
+import { hostFiles } from '../../host/inputs.ts';
 
 /** get-tsconfig asks its cache before each call of `fs`, with a key such as `existsSync:PATH`. */
 class TrackedReads extends Map<string, unknown> {

@@ -14,8 +14,9 @@ import type {
 } from '../../run/workload/clients.ts';
 import { fullySimulated, type ProcessHost } from '../../run/machines/process.ts';
 import type { ProgramClient, WorkloadProgram, WorkloadRuntime } from '../../run/workload/workload_program.ts';
-import { HostPaths } from './host_paths.ts';
+import { HostPaths } from '../../host/host_paths.ts';
 import type { NodeOptions } from './node.ts';
+import { resolveReplacements } from './option_paths.ts';
 import type { CallbackId } from './protocol.ts';
 import type { RemoteProcess } from './remote_process.ts';
 import { sessionOf } from './session.ts';
@@ -63,7 +64,7 @@ export function nodeWorkload(program: string, options: NodeWorkloadOptions = {})
   } = checkInput(optionsSchema, options, `nodeWorkload('${program}')`);
   const paths = new HostPaths(`nodeWorkload('${program}')`, new Error().stack);
   const file = paths.find(program);
-  const replace = paths.inReplacements(options.replace ?? {});
+  const replace = resolveReplacements(paths, options.replace ?? {});
   return {
     runtime: 'node',
     env,

@@ -10,7 +10,7 @@ import thread from 'node:process';
 import { resolveOptional } from '../../../core/host/package_root.ts';
 import { version } from '../../../core/version.ts';
 import { UsageError } from '../../base/input.ts';
-import { defineBuilds } from '../node/host/inputs.ts';
+import { defineBuilds } from '../../host/inputs.ts';
 
 /** The engines that exist. */
 export type EngineName = 'postgres' | 'valkey';

@@ -15,7 +15,7 @@ import type { VirtualMachine } from '../../run/machines/machine.ts';
 import { type ProcessHost, withoutWatchdog } from '../../run/machines/process.ts';
 import { type FileEntry, inodeOf, lowerBytesOf, type LowerLayer, Tree } from '../../world/disk/inodes.ts';
 import type { Node } from '../../world/disk/names.ts';
-import { cachedOnDisk, ownCodeHash } from '../node/disk_cache.ts';
+import { cachedOnDisk, ownCodeHash } from '../../host/disk_cache.ts';
 
 /** A file, a directory or a symbolic link of an image. */
 export interface ImageEntry extends FileEntry {

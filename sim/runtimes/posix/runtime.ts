@@ -3,7 +3,7 @@ import { getOrInsert } from '../../../core/base/maps.ts';
 import { UsageError } from '../../base/input.ts';
 import { type Process, type ProcessHost, type Runtime, withoutWatchdog } from '../../run/machines/process.ts';
 import { FileError } from '../../world/disk/inodes.ts';
-import { inputsOf } from '../node/host/inputs.ts';
+import { inputsOf } from '../../host/inputs.ts';
 import { Signal, type SignalName, SystemError } from './kernel/abi.ts';
 import { clockCalls } from './calls/clocks.ts';
 import { fileCalls } from './calls/files.ts';

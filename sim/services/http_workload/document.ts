@@ -1,7 +1,7 @@
 /** The files of an OpenAPI document, in JSON or YAML, and the `$ref`s between their parts. */
 import { dirname, relative, resolve } from 'node:path';
 import { UsageError } from '../../base/input.ts';
-import { hostFiles } from '../../runtimes/node/host/inputs.ts';
+import { hostFiles } from '../../host/inputs.ts';
 import { libraries } from './libraries.ts';
 
 /** An object of the document. Real documents often break the specification, so no field has a type. */

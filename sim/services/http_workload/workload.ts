@@ -2,10 +2,10 @@
 import * as z from 'zod';
 import { checkInput, UsageError } from '../../base/input.ts';
 import { hintFor } from '../../base/near_name.ts';
+import { findProgram } from '../../host/host_paths.ts';
 import { type HttpTarget, parseHttpUrl } from '../../run/machines/http_exchange.ts';
 import type { WorkloadProgram } from '../../run/workload/workload_program.ts';
-import { hostFiles, inputsOf, recordIn } from '../../runtimes/node/host/inputs.ts';
-import { findProgram } from '../../runtimes/node/node.ts';
+import { hostFiles, inputsOf, recordIn } from '../../host/inputs.ts';
 import { HttpClients } from './http_clients.ts';
 import { libraries } from './libraries.ts';
 import { type Route, routeOfPath, routesOfDocument } from './routes.ts';

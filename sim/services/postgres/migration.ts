@@ -17,9 +17,9 @@ import {
   type RecordedResult,
   recordInputs,
 } from '../../runtimes/node/cached_run.ts';
-import { contentHash } from '../../runtimes/node/disk_cache.ts';
+import { contentHash } from '../../host/disk_cache.ts';
 import { isNodeService } from '../../runtimes/node/node.ts';
-import { addInputs } from '../../runtimes/node/host/inputs.ts';
+import { addInputs } from '../../host/inputs.ts';
 import { decodeImage, encodeImage } from '../../runtimes/posix/file_image.ts';
 import { captureImage, type FileImage, loadEngine } from '../../runtimes/posix/posix.ts';
 import type { Obstacle } from '../../trace/obstacle.ts';

@@ -11,11 +11,11 @@ import * as z from 'zod';
 import { membersMax } from '../../../core/limits.ts';
 import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
+import { findProgram } from '../../host/host_paths.ts';
 import type { Service } from '../../run/scenario/service.ts';
 import { dataAccessOf } from '../../run/machines/data_access.ts';
 import { reportObstacle } from '../../run/machines/obstacles.ts';
-import { inputsOf, recordIn } from '../../runtimes/node/host/inputs.ts';
-import { findProgram } from '../../runtimes/node/node.ts';
+import { inputsOf, recordIn } from '../../host/inputs.ts';
 import { Cluster } from './cluster.ts';
 import {
   lagMsMax,

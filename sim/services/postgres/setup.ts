@@ -10,7 +10,7 @@
 import { join, relative } from 'node:path';
 import { UsageError } from '../../base/input.ts';
 import type { AnyService } from '../../run/scenario/service.ts';
-import { hostFiles } from '../../runtimes/node/host/inputs.ts';
+import { hostFiles } from '../../host/inputs.ts';
 import { cachedImage, type FileImage, loadEngine, Sandbox } from '../../runtimes/posix/posix.ts';
 import type { Obstacle } from '../../trace/obstacle.ts';
 import { type Client, StatementError } from './client.ts';

@@ -1,7 +1,7 @@
 /** Finds a Node project's test files on the host, with the runner and the configuration of each. */
 import { readdirSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
-import { hostFiles } from '../../runtimes/node/host/inputs.ts';
+import { hostFiles } from '../../host/inputs.ts';
 import type { TestSettings } from '../../runtimes/node/launch/executable.ts';
 import {
   findInstalled,

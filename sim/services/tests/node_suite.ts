@@ -4,11 +4,12 @@ import { UsageError } from '../../base/input.ts';
 import { fullySimulated, noFailure } from '../../run/machines/process.ts';
 import type { TestRunner, TestSuite } from '../../run/workload/test_runner.ts';
 import type { World } from '../../run/world/world.ts';
-import { hostFiles } from '../../runtimes/node/host/inputs.ts';
-import type { HostPaths } from '../../runtimes/node/host_paths.ts';
+import { hostFiles } from '../../host/inputs.ts';
+import type { HostPaths } from '../../host/host_paths.ts';
 import type { TestSettings } from '../../runtimes/node/launch/executable.ts';
 import { findInstalled } from '../../runtimes/node/launch/project.ts';
 import type { NodeOptions } from '../../runtimes/node/node.ts';
+import { resolveNodeArgs, resolveReplacements } from '../../runtimes/node/option_paths.ts';
 import { ProgramStart } from '../../runtimes/node/program_start.ts';
 import { sessionOf } from '../../runtimes/node/session.ts';
 import { describeError, NodeRuntime } from '../../runtimes/node/supervisor.ts';
@@ -55,8 +56,8 @@ export function nodeSuite(
   const startOptions = {
     env: options.env,
     envFile: [options.envFile ?? []].flat().map((path) => paths.find(path, 'envFile')),
-    nodeArgs: paths.inNodeArgs(options.nodeArgs ?? []),
-    replace: paths.inReplacements(options.replace ?? {}),
+    nodeArgs: resolveNodeArgs(paths, options.nodeArgs ?? []),
+    replace: resolveReplacements(paths, options.replace ?? {}),
   };
   const givenConfig = options.config && paths.find(options.config, 'config');
   const root = hostFiles.packageOf(found[0] as string);

@@ -1,6 +1,6 @@
 /** The mapping between the host's directories and a program's paths. */
 import { expect, it } from 'vitest';
-import { Mounts } from '../../../sim/runtimes/node/host/mounts.ts';
+import { Mounts } from '../../../sim/host/mounts.ts';
 
 function projectAt(folder: string): Mounts {
   const mounts = new Mounts();

@@ -5,7 +5,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { loader } from '../../../cli/shared/run_selection.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { Scenario } from '../../../sim/run/scenario/scenario.ts';
-import { cacheEntriesMax, HostCache } from '../../../sim/runtimes/node/host/inputs.ts';
+import { cacheEntriesMax, HostCache } from '../../../sim/host/inputs.ts';
 import { node, type NodeOptions } from '../../../sim/runtimes/node/node.ts';
 import { FileSystem } from '../../../sim/world/disk/filesystem.ts';
 import { project } from './project.ts';

@@ -8,9 +8,10 @@
 import type * as NodeFs from 'node:fs';
 import { posix } from 'node:path';
 import { msg } from '../../../base/message.ts';
+import { splitFlags } from '../../flags.ts';
 import { builtinOf, defineBuiltin } from '../builtins.ts';
 import { instantiateBuiltin, internalBinding, requireInternal } from '../internals.ts';
-import { evalName, evalSourceOf, nodeValueFlags, splitFlags } from '../launch/flags.ts';
+import { evalName, evalSourceOf, nodeValueFlags } from '../launch/flags.ts';
 import { childProgram } from '../loader/program.ts';
 import { errno } from '../net/addresses.ts';
 import { TcpHandle } from '../net/socket_handles.ts';

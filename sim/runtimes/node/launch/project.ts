@@ -1,6 +1,6 @@
-/** Finds what a script names in the real project. All reads are inputs of the run (host/inputs.ts). */
+/** Finds what a script names in the real project. All reads are inputs of the run (sim/host/inputs.ts). */
 import { basename, dirname, join, resolve } from 'node:path';
-import { hostFiles } from '../host/inputs.ts';
+import { hostFiles } from '../../../host/inputs.ts';
 
 /** A package.json. Its fields may have any type. */
 export type Manifest = Readonly<Record<string, unknown>>;

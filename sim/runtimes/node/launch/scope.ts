@@ -1,5 +1,5 @@
 /** The state in which a part of a script is translated (script.ts), and the problems that it can have. */
-import type { Flag } from './flags.ts';
+import type { Flag } from '../../flags.ts';
 import type { Variables } from './shell.ts';
 
 /** A command in a script. */

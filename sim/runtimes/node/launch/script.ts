@@ -14,23 +14,20 @@ import { isBuiltin } from 'node:module';
 import { join, posix, relative, resolve, sep } from 'node:path';
 import { parseEnv } from 'node:util';
 import { hintFor } from '../../../base/near_name.ts';
-import { Mounts, packageOf } from '../host/mounts.ts';
-import { placeOfPackage } from '../host/workspace.ts';
-import { hostFiles } from '../host/inputs.ts';
+import { Mounts, packageOf } from '../../../host/mounts.ts';
+import { type Flag, hasFlag, splitFlags, valuesOf } from '../../flags.ts';
+import { placeOfPackage } from './workspace.ts';
+import { hostFiles } from '../../../host/inputs.ts';
 import { hostNameMark, type Launch } from './executable.ts';
 import {
   envFileFlags,
   evalName,
   evalSourceOf,
-  type Flag,
-  hasFlag,
   isTypeScriptHook,
   moduleFlags,
   nodeFlagsOf,
   nodeValueFlags,
   requireFlags,
-  splitFlags,
-  valuesOf,
 } from './flags.ts';
 import {
   binsOf,

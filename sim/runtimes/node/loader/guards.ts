@@ -8,7 +8,7 @@
  */
 import { createRequire } from 'node:module';
 import type { Node } from '@babel/types';
-import { cachedOnDisk, ownCodeHash } from '../disk_cache.ts';
+import { cachedOnDisk, ownCodeHash } from '../../../host/disk_cache.ts';
 import { outsideProcesses } from '../isolation.ts';
 import { sendHeartbeat } from '../process.ts';
 import { babelParser } from './babel_parser.ts';

@@ -7,7 +7,7 @@ import { getOrInsert } from '../../../../core/base/maps.ts';
 import { builtinOf, isBuiltin, readOnlyBuiltinOf } from '../builtins.ts';
 import { AddOnLoader } from './add_on_loader.ts';
 import { coverageCollector } from './coverage_collector.ts';
-import { isWithin, type Mounts } from '../host/mounts.ts';
+import { isWithin, type Mounts } from '../../../host/mounts.ts';
 import { reachGlobals, watchGlobals } from '../isolation.ts';
 import { simulatedPathOfUrl, urlOfSimulatedPath } from '../linux.ts';
 import type { NodeProcess } from '../process.ts';

@@ -8,25 +8,17 @@ import thread from 'node:process';
 import type { Dispatcher } from 'undici';
 import { msg } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
+import { type Flag, hasFlag, valuesOf } from '../../flags.ts';
 import { withAbortTracing } from '../calls.ts';
 import { builtinOf, defineBuiltin, isBuiltin, reachBuiltin } from '../builtins.ts';
-import { Mounts, packageOf } from '../host/mounts.ts';
-import { placeOfPackage } from '../host/workspace.ts';
+import { Mounts, packageOf } from '../../../host/mounts.ts';
+import { placeOfPackage } from '../launch/workspace.ts';
 import { defineGlobal } from '../globals.ts';
 import { closeProcessRoutes } from '../host_access.ts';
-import { HostCache } from '../host/inputs.ts';
+import { HostCache } from '../../../host/inputs.ts';
 import { internalBinding } from '../internals.ts';
 import { installIsolation, reachLanguageCore } from '../isolation.ts';
-import {
-  envFileFlags,
-  type Flag,
-  hasFlag,
-  isTypeScriptHook,
-  loaderFlags,
-  nodeFlagsOf,
-  requireFlags,
-  valuesOf,
-} from '../launch/flags.ts';
+import { envFileFlags, isTypeScriptHook, loaderFlags, nodeFlagsOf, requireFlags } from '../launch/flags.ts';
 import { compileModule } from './compile.ts';
 import { importExtensions, Loader, parseSpecifier } from './loader.ts';
 import { type PeekResult, Resolver } from './resolve.ts';

@@ -10,7 +10,7 @@
  * its mounts are and whatever its machine's disk holds. A boot follows thousands of them, so following one
  * must not build or normalize a path.
  *
- * Each run checks the cached results that it uses against the real disk once (host/inputs.ts).
+ * Each run checks the cached results that it uses against the real disk once (sim/host/inputs.ts).
  */
 import { createRequire } from 'node:module';
 import { dirname, isAbsolute, join, posix, resolve as absolute } from 'node:path';
@@ -19,7 +19,7 @@ import { createPathsMatcher } from 'get-tsconfig';
 import { getOrInsert } from '../../../../core/base/maps.ts';
 import { BoundedMap } from '../../../base/bounded_map.ts';
 import { isBuiltin } from '../builtins.ts';
-import type { Mounts } from '../host/mounts.ts';
+import type { Mounts } from '../../../host/mounts.ts';
 import {
   addInputs,
   cacheEntriesMax,
@@ -29,7 +29,7 @@ import {
   type InputLog,
   isUnchanged,
   recordIn,
-} from '../host/inputs.ts';
+} from '../../../host/inputs.ts';
 import { requireInternal } from '../internals.ts';
 import { outsideProcesses } from '../isolation.ts';
 import { needsSwc, type Source, tsconfigOf } from './compile.ts';

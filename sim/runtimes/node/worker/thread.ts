@@ -15,13 +15,13 @@ import { installAtomics } from '../children/atomics.ts';
 import { installChildProcesses } from '../children/child_process.ts';
 import { installWorkerThreads } from '../children/worker_threads.ts';
 import { Channel } from '../channel.ts';
-import { saveCodeCache } from '../code_cache.ts';
+import { saveCodeCache } from '../../../host/code_cache.ts';
 import { coverageCollector, startCoverage } from '../loader/coverage_collector.ts';
 import { checkProgram, installModules, startProgram } from '../loader/program.ts';
 import { setTurnBreakpoint } from '../loader/program_breakpoint.ts';
 import { outsideProcesses, restoreSharedObjects, switchTo } from '../isolation.ts';
 import { installHostAccess } from '../host_access.ts';
-import { type HostInput, type InputLog, lookAgain, recording } from '../host/inputs.ts';
+import { type HostInput, type InputLog, lookAgain, recording } from '../../../host/inputs.ts';
 import { hasStalePackages } from '../loader/resolve.ts';
 import { installInstrumentation } from '../instrumentation.ts';
 import { handleSignal, installProcessObject } from '../process_object.ts';
@@ -36,7 +36,7 @@ import {
   type Turn,
 } from '../process.ts';
 import type { RuntimeWaits } from '../../../run/world/snapshot.ts';
-import { namedPaths } from '../project_paths.ts';
+import { namedPaths } from '../../../host/project_paths.ts';
 import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from '../protocol.ts';
 import { installBetterSqlite3 } from '../sqlite/better_sqlite3.ts';
 import { installNodeSqlite } from '../sqlite/node_sqlite.ts';

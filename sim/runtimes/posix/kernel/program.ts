@@ -6,7 +6,7 @@
  * GC, so with a new instance for each boot, a swarm would hold the memories of many finished runs.
  */
 import { versions } from 'node:process';
-import { setV8Flags } from '../../node/code_cache.ts';
+import { setV8Flags } from '../../../host/code_cache.ts';
 import { type Block, type LinearMemory, Memory } from './memory.ts';
 
 /**

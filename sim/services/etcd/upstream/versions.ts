@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { UsageError } from '../../../base/usage_error.ts';
 import { buildGo, currentBuildHash, type GoBuild } from '../../../runtimes/go/build.ts';
-import { defineBuilds } from '../../../runtimes/node/host/inputs.ts';
+import { defineBuilds } from '../../../host/inputs.ts';
 import { etcdHooks } from './hooks.ts';
 import { testedReleases } from './releases.ts';
 

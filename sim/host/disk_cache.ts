@@ -23,7 +23,7 @@ import thread from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { deserialize, serialize } from 'node:v8';
 import { threadId } from 'node:worker_threads';
-import { packageRoot } from '../../../core/host/package_root.ts';
+import { packageRoot } from '../../core/host/package_root.ts';
 
 /** Part of every name, so that versions of detcd with different formats do not overwrite each other. */
 const format = 2;

@@ -2,10 +2,10 @@
 import { readFileSync } from 'node:fs';
 import { isAbsolute, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { setSourceFiles } from '../../run/world/location.ts';
-import type { SourceFile } from '../../trace/violation.ts';
-import { packageOf } from './host/mounts.ts';
-import { recordIn } from './host/inputs.ts';
+import { setSourceFiles } from '../run/world/location.ts';
+import type { SourceFile } from '../trace/violation.ts';
+import { packageOf } from './mounts.ts';
+import { recordIn } from './inputs.ts';
 
 const named = new Map<string, SourceFile>();
 

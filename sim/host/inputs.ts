@@ -18,8 +18,8 @@ import real from 'node:fs';
 import { dirname, join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import thread from 'node:process';
-import { getOrInsert } from '../../../../core/base/maps.ts';
-import { BoundedMap } from '../../../base/bounded_map.ts';
+import { getOrInsert } from '../../core/base/maps.ts';
+import { BoundedMap } from '../base/bounded_map.ts';
 
 const buildKinds = ['go', 'patched', 'engine'] as const;
 type BuildKind = (typeof buildKinds)[number];

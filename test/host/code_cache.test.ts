@@ -1,13 +1,13 @@
-/** V8's code cache for the bundle: sim/runtimes/node/code_cache.ts and tools/cached_chunks.mjs. */
+/** V8's code cache for the bundle: sim/host/code_cache.ts and tools/cached_chunks.mjs. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'rolldown';
 import { expect, it } from 'vitest';
-import { writeEntry } from '../../../sim/runtimes/node/disk_cache.ts';
-import { root } from '../../tidy/sources.ts';
-import { project } from './project.ts';
+import { writeEntry } from '../../sim/host/disk_cache.ts';
+import { root } from '../tidy/sources.ts';
+import { project } from '../runtimes/node/project.ts';
 
 const simulation = `import { node, run } from 'detcd';
   console.log(run({ machines: { app: node('./app.cjs') }, nemesis: { faults: [] } }).digest);`;
@@ -63,7 +63,7 @@ it(
   () => {
     // An earlier test may have enabled source maps in this process, which turns the cache off.
     const { folder, run, entries } = cachingProject(`
-    import { evaluateChunk, saveCodeCache } from '${pathToFileURL(join(root, 'dist/sim/runtimes/node/code_cache.js')).href}';
+    import { evaluateChunk, saveCodeCache } from '${pathToFileURL(join(root, 'dist/sim/host/code_cache.js')).href}';
     console.log(...evaluateChunk(new URL('chunk.js', import.meta.url).href, 10));
     saveCodeCache();`);
     const results = [1, 2].map((n) => {

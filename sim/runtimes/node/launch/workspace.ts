@@ -7,7 +7,7 @@
  */
 import { dirname, join, posix, relative, sep } from 'node:path';
 import { BoundedMap } from '../../../base/bounded_map.ts';
-import { cacheEntriesMax, hostFiles, recordIn } from './inputs.ts';
+import { cacheEntriesMax, hostFiles, recordIn } from '../../../host/inputs.ts';
 
 /** The place of one package. */
 export interface PackagePlace {

@@ -23,9 +23,9 @@ import {
   readAndTouch,
   readEntry,
   writeEntry,
-} from '../../../sim/runtimes/node/disk_cache.ts';
-import { root } from '../../tidy/sources.ts';
-import { project } from './project.ts';
+} from '../../sim/host/disk_cache.ts';
+import { root } from '../tidy/sources.ts';
+import { project } from '../runtimes/node/project.ts';
 
 const entryName = (digit: string): string => `${digit.repeat(64)}.entry`;
 
@@ -114,7 +114,7 @@ describe('an entry', () => {
 
   it('is always one whole result while several processes write it', { tags: 'slow' }, async () => {
     const file = entryIn(project({}));
-    const cache = pathToFileURL(join(root, 'dist/sim/runtimes/node/disk_cache.js'));
+    const cache = pathToFileURL(join(root, 'dist/sim/host/disk_cache.js'));
     // Each writer fills its result with its own number, and reads the entry after each write.
     const writer = `import { readEntry, writeEntry } from '${cache.href}';
       const [file, number] = process.argv.slice(1);

@@ -3,8 +3,8 @@
  */
 import { existsSync } from 'node:fs';
 import { join, sep } from 'node:path';
-import { BoundedMap } from '../../../base/bounded_map.ts';
-import type { FileEntry, LowerLayer } from '../../../world/disk/inodes.ts';
+import { BoundedMap } from '../base/bounded_map.ts';
+import type { FileEntry, LowerLayer } from '../world/disk/inodes.ts';
 import { cacheEntriesMax, hostFiles, type InputLog, recordIn } from './inputs.ts';
 
 /** Whether `path` is `ancestor` or lies beneath it. */
