@@ -8,6 +8,12 @@ import type { ProtobufReader, ProtobufWriter } from './protobuf.ts';
 declare const brand: unique symbol;
 type Branded<Base, Name extends string> = Base & { readonly [brand]: Name };
 
+/**
+ * A brand for numbers that come out of typed arrays and arithmetic, where each use would need a cast. It
+ * accepts a plain number, but none with another brand.
+ */
+export type LooselyBranded<Base, Name extends string> = Base & { readonly [brand]?: Name };
+
 /** A Raft node id, below 2^53. 0 means "none". `NodeIdTable` maps etcd's 64-bit ids into this range. */
 export type NodeId = Branded<number, 'NodeId'>;
 

@@ -67,6 +67,7 @@ export type {
 export type { MultiKeyChoice } from '../../scenarios/workloads/multi_key_txns.ts';
 export type { KeyChoice, PaceOptions, TrafficOptions, Weights } from '../../scenarios/workloads/traffic.ts';
 export type { V2Choice } from '../../scenarios/workloads/v2_traffic.ts';
+export type { LaneId } from '../base/lane.ts';
 export type { FieldPath } from '../base/usage_error.ts';
 export type { BitRotOptions } from '../faults/disk.ts';
 export type { BoundaryFilter, RollingUpgradeOptions } from '../faults/nemesis.ts';
@@ -134,6 +135,7 @@ export type {
   ClusterRestore,
 } from '../trace/run_info.ts';
 export type { ViolationMessage, ViolationSubject } from '../trace/subject.ts';
+export type { TracePosition } from '../trace/trace.ts';
 export type { ViolationDetail } from '../trace/violation.ts';
 export type { CrashMode } from '../world/disk/faults.ts';
 export type { LinkParameters } from '../world/network.ts';

@@ -1,11 +1,18 @@
+import type { LooselyBranded } from '../../core/base/ids.ts';
 import { groupBy } from './group_by.ts';
+
+/**
+ * The number of a lane. Lane 0 is the simulation, the machines follow from 1, and then the clients. It is
+ * also the endpoint's number in the network, and the index in a run's `lanes`.
+ */
+export type LaneId = LooselyBranded<number, 'LaneId'>;
 
 /**
  * A row of the timeline, which represents one endpoint of the network (a machine or a client). Lane 0 is the
  * simulation itself, and holds the faults, violations and goals.
  */
 export interface Lane {
-  readonly id: number;
+  readonly id: LaneId;
   /**
    * A `member` is a machine with a role such as leader or follower. A `machine` has no such role. A `client`
    * runs the workload. `world` is lane 0.
@@ -27,7 +34,7 @@ export interface Lane {
 }
 
 /** Returns the numbers of the machines and clients in a zone. It is empty if there is no such zone. */
-export function endpointsInZone(lanes: readonly Lane[], name: unknown): number[] {
+export function endpointsInZone(lanes: readonly Lane[], name: unknown): LaneId[] {
   return typeof name === 'string' ? lanes.filter(({ zone }) => zone === name).map(({ id }) => id) : [];
 }
 

@@ -1,12 +1,10 @@
 /**
  * An action is something that a reader would call one step of a run: a call with its response, a log line, a
  * write to a file. It may span many trace events. An explanation shows a selection of a run's actions.
- *
- * A lane is the number of a machine or a client. An event is an index into the trace. An order is a position
- * among the events: 7.5 is after event 7 and before event 8.
  */
 import { type ByteString, printable, toText } from '../../core/base/bytes.ts';
 import { nsPerMs } from '../../core/limits.ts';
+import type { LaneId } from '../base/lane.ts';
 import type { StructuredMessage } from '../base/message.ts';
 import type { CallSite } from '../run/world/location.ts';
 import type { ByteStream, Moment, Recorder } from '../run/world/recorder.ts';
@@ -14,7 +12,7 @@ import type { Run } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { LocalStep, Payload } from '../trace/explanation.ts';
 import type { LockWait, SqlFacts } from '../trace/sql.ts';
-import type { Trace } from '../trace/trace.ts';
+import type { Trace, TracePosition } from '../trace/trace.ts';
 
 /** A finished replay, with what it captured. */
 export interface Capture extends RunFile, Pick<Run, 'services' | 'world'> {
@@ -49,7 +47,7 @@ export interface Leg extends Moment {
 }
 
 interface ActionBase extends Moment {
-  readonly lane: number;
+  readonly lane: LaneId;
   /** Its trace events, the main one first. */
   readonly events: readonly number[];
   readonly source?: CallSite | undefined;
@@ -66,7 +64,7 @@ interface ActionBase extends Moment {
 /** A call or a one-way message. */
 export interface MessageAction extends ActionBase {
   readonly kind: 'message';
-  readonly to: number;
+  readonly to: LaneId;
   readonly request: Leg;
   readonly response?: Leg | undefined;
   /** The direction of the TCP connection that carries `request`. */
@@ -74,7 +72,7 @@ export interface MessageAction extends ActionBase {
   /** The caller's error, if the call ended without a response. */
   readonly failure?: (Moment & { readonly text: string }) | undefined;
   /** For a client operation, the requests that it sent before `request`. */
-  readonly attempts?: readonly { readonly to: number; readonly request: Leg }[];
+  readonly attempts?: readonly { readonly to: LaneId; readonly request: Leg }[];
   /** Whether it only sets up or probes a connection, which client libraries do of their own accord. */
   readonly isSetup?: boolean | undefined;
   /** Whether no response is paired with it, because it needs none or its protocol is not decoded. */
@@ -134,7 +132,7 @@ export function momentAfter(trace: Trace, atNs: number): Moment {
 }
 
 /** Returns the last trace event at or before an order. Something without an event of its own links to it. */
-export const lastEventAt = (order: number): number => Math.floor(order);
+export const lastEventAt = (order: TracePosition): number => Math.floor(order);
 
 /** Returns an event's cause, which only the recorder knows if a timer of Go lies between them. */
 export function causeOfEvent(
@@ -146,7 +144,7 @@ export function causeOfEvent(
 
 /** Returns the time, the lane and the source line of an action that consists of one trace event. */
 export function actionAt({ trace, recorder }: Capture, event: number): ActionBase {
-  const lane = trace.lanes[event] as number;
+  const lane = trace.lanes[event] as LaneId;
   const cause = causeOfEvent({ trace, recorder }, event);
   return { ...momentOf(trace, event), cause, lane, events: [event], source: recorder.sources.get(event) };
 }
@@ -161,7 +159,8 @@ export function noteAt(
 }
 
 /** Sorts things in the order in which they happened. */
-export const byOrder = (a: { order: number }, b: { order: number }): number => a.order - b.order;
+export const byOrder = (a: { order: TracePosition }, b: { order: TracePosition }): number =>
+  a.order - b.order;
 
 /** Whether an action is one of these events in the life of a process. */
 export function isProcessChange(action: Action, ...kinds: ProcessChange['kind'][]): boolean {
@@ -257,7 +256,7 @@ export function textOrSize(bytes: string): string {
 }
 
 /** Returns the lanes that an action's rows touch. A retried operation also shows its first attempt. */
-export function lanesOf(action: Action): number[] {
+export function lanesOf(action: Action): LaneId[] {
   if (action.kind !== 'message') return [action.lane];
   const first = action.attempts?.[0];
   return first === undefined ? [action.lane, action.to] : [action.lane, first.to, action.to];

@@ -5,12 +5,12 @@
  * are ignored, because a fault shifts all that follows it.
  *
  * An action is something that a program did, and a step is a row of the diagram that shows it. A leg is a
- * request or a response. An action is disrupted if it failed, or was lost or held up.
- * An arrow's fate is whether its leg was delivered, delayed or lost. The evidence is the actions that the
- * violation rests on. A lane is the number of a machine or a client, and `order` sorts a run's actions.
+ * request or a response. An action is disrupted if it failed, or was lost or held up. An arrow's fate is
+ * whether its leg was delivered, delayed or lost. The evidence is the actions that the violation rests on.
  * `endNs` is the time of the violation. In either run, a response that is held up past it counts as missing.
  */
 import { groupBy } from '../base/group_by.ts';
+import type { LaneId } from '../base/lane.ts';
 import { type MessageField, msg, type StructuredMessage } from '../base/message.ts';
 import type { AlignedRow } from '../trace/explanation.ts';
 import {
@@ -39,7 +39,7 @@ const phraseMax = 48;
  * Returns the actions that the user's programs chose to take, by lane. That leaves out built-in services, the
  * pings and handshakes of client libraries, and the loss of data, which is part of the fault.
  */
-function behaviourOf(run: RunActions): Map<number, Action[]> {
+function behaviourOf(run: RunActions): Map<LaneId, Action[]> {
   const own = run.all
     .filter(({ lane, kind }) => !run.internalLanes.has(lane) && kind !== 'service')
     .filter((action) => !isHousekeeping(action) && !isProcessChange(action, 'dataLoss'));
@@ -64,7 +64,7 @@ function isSameBehaviour(a: Action | undefined, b: Action | undefined, endNs: nu
 export function firstDifference(
   failingRun: RunActions,
   passingRun: RunActions,
-  lanes: ReadonlySet<number>,
+  lanes: ReadonlySet<LaneId>,
   endNs: number,
 ): Difference | undefined {
   const failingByLane = behaviourOf(failingRun);

@@ -1,8 +1,6 @@
-/**
- * The life of each TCP connection up to a snapshot: who opened it and what it carried. A
- * lane is the number of a machine or a client, and an order is a position among the trace's events.
- */
+/** The life of each TCP connection up to a snapshot: who opened it and what it carried. */
 import { groupBy } from '../base/group_by.ts';
+import type { LaneId } from '../base/lane.ts';
 import type { RecordedSocket } from '../run/world/recorder.ts';
 import type { Snapshot } from '../run/world/snapshot.ts';
 import type { SocketState } from '../world/tcp_segment.ts';
@@ -11,7 +9,7 @@ import type { RunActions } from './run_actions.ts';
 
 /** One end of a connection. */
 export interface Connection {
-  readonly lane: number;
+  readonly lane: LaneId;
   /** The peer for a reader: `db:5432`, or only the machine if the peer has connected. */
   readonly address: string;
   readonly opened: RecordedSocket;

@@ -6,6 +6,7 @@
  * published state, and `isRecovery` if a restart restored it. The flaw is the change that broke a rule.
  */
 import { nsPerMs } from '../../core/limits.ts';
+import type { LaneId } from '../base/lane.ts';
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import { consensusGuarantees } from '../checkers/consensus/guarantees.ts';
 import type { StateChange } from '../checkers/consensus/published_state.ts';
@@ -14,6 +15,7 @@ import type { GroupConsensus } from '../run/world/consensus.ts';
 import type { Moment } from '../run/world/snapshot.ts';
 import type { World } from '../run/world/world.ts';
 import type { FigureCell, TableFigure } from '../trace/figure.ts';
+import type { TracePosition } from '../trace/trace.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
 import { roundToMs } from './action.ts';
 
@@ -79,7 +81,7 @@ function findDetection(group: GroupConsensus, violation: Violation) {
  * Returns the number by which a change's row is sorted. Changes between the same two trace events can tie,
  * so each gets a small offset that grows with its position in the list.
  */
-function distinctOrderOf(change: Change, changes: readonly Change[]): number {
+function distinctOrderOf(change: Change, changes: readonly Change[]): TracePosition {
   return change.order + (orderSpread * changes.indexOf(change)) / changes.length;
 }
 
@@ -97,7 +99,7 @@ function subjectOf({ fields }: Violation) {
  * Returns the flaw, and the history of the entry or the election that it concerns. The flaw is normally the
  * last change of `reporter`, the member whose published state failed the check.
  */
-function findCause(world: World, violation: Violation, changes: readonly Change[], reporter: number) {
+function findCause(world: World, violation: Violation, changes: readonly Change[], reporter: LaneId) {
   const { index, term, member: voter } = subjectOf(violation);
   // A wrong vote shows only when its candidate wins, so the flaw is not the reporter's.
   if (violation.id === consensusGuarantees.upToDateVotes.id) {
@@ -211,7 +213,7 @@ const lastIndexOf = ({ terms, snapshotIndex }: MemberState): number =>
   Math.max(terms.length - 1, snapshotIndex);
 
 /** Replays a member's changes, and returns its final state. */
-function stateAfter(changes: readonly Change[], member: number): MemberState {
+function stateAfter(changes: readonly Change[], member: LaneId): MemberState {
   // `terms` has each entry's term by log index. Logs start at 1, so index 0 is a placeholder.
   const state: MemberState = { term: 0, vote: noVote, commitIndex: 0, snapshotIndex: 0, terms: [0] };
   for (const change of changes) {
@@ -282,7 +284,7 @@ function logGrid(
 /** Returns the grid of a group that has published no log entry: its terms, and its votes if it has any. */
 function termGrid(
   world: World,
-  members: readonly number[],
+  members: readonly LaneId[],
   changes: readonly Change[],
   endNs: number,
 ): TableFigure {

@@ -8,13 +8,12 @@
  * A long run gets fewer of the optional replays, and each ends at the violation that decides it. The budget
  * counts events and not wall time, so the same run always gets the same explanation.
  *
- * An action is something that a program did, and a step is a row of the diagram. A lane is the number of a
- * machine or a client. A fault group is what a reader sees as one fault, such as all links of a partition.
- * A service, such as etcd, may explain a violation with steps of its own, its account. `passing` is a replay
- * that passes because it lacks one fault group.
- * The detail is extra data for the viewer's timeline. `endNs` is the violation's time in the diagram, and an
- * `order` is a position in the trace.
+ * An action is something that a program did, and a step is a row of the diagram. A fault group is what a
+ * reader sees as one fault, such as all links of a partition. A service, such as etcd, may explain a
+ * violation with steps of its own, its account. `passing` is a replay that passes because it lacks one fault
+ * group. The detail is extra data for the viewer's timeline. `endNs` is the violation's time in the diagram.
  */
+import type { LaneId } from '../base/lane.ts';
 import { messageOf } from '../base/message.ts';
 import { faultsOf } from '../faults/registry.ts';
 import { type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
@@ -274,8 +273,8 @@ function columnsOf(
 }
 
 /** Whether it matters which of a service's machines is called: several are, and a fault affects only some. */
-function needsSeparateColumns(members: readonly number[], { actions, faultGroups }: Selection): boolean {
-  const countMembersIn = (list: readonly number[]): number =>
+function needsSeparateColumns(members: readonly LaneId[], { actions, faultGroups }: Selection): boolean {
+  const countMembersIn = (list: readonly LaneId[]): number =>
     members.filter((member) => list.includes(member)).length;
   const called = actions.filter((action) => action.kind === 'message').map(({ to }) => to);
   const affectsOnlySome = (fault: FaultGroup): boolean => {

@@ -1,4 +1,5 @@
 /** The results of the analysis of a failing run, from which its explanation is selected. */
+import type { LaneId } from '../base/lane.ts';
 import type { FaultGroup } from '../trace/fault_groups.ts';
 import type { Violation } from '../trace/violation.ts';
 import type { Action } from './action.ts';
@@ -25,7 +26,7 @@ export interface Passing {
 
 /** The first actions of one program that differ between the two runs. One of them may be absent. */
 export interface Difference {
-  readonly lane: number;
+  readonly lane: LaneId;
   readonly failing: Action | undefined;
   readonly passing: Action | undefined;
 }

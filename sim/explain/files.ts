@@ -1,11 +1,11 @@
 /**
  * Finds what programs did to their files, and which of it a power loss may have undone. A write is safe once
  * a sync of its file that started after it has completed. A rename or a removal needs a sync of its
- * directory. A lane is the number of a machine, and an action's `order` is the index of its trace event.
- * A change needs a sync of its `syncPath`. An action is disrupted if it failed or may have been
+ * directory. A change needs a sync of its `syncPath`. An action is disrupted if it failed or may have been
  * undone.
  */
 import { toText } from '../../core/base/bytes.ts';
+import type { LaneId } from '../base/lane.ts';
 import { argument, diskErrorNames, Kind } from '../trace/kinds.ts';
 import type { CrashOutcome } from '../world/disk/disk.ts';
 import {
@@ -28,9 +28,9 @@ const isWalIndex = (path: string): boolean => path.endsWith('-shm');
 type FileAction = LocalAction & { readonly kind: 'file' };
 
 /** Returns the file actions of all lanes but the `skipped` ones, and the losses of data at a crash. */
-export function fileActions(capture: Capture, skipped: ReadonlySet<number>): LocalAction[] {
+export function fileActions(capture: Capture, skipped: ReadonlySet<LaneId>): LocalAction[] {
   const { lanes, length } = capture.trace;
-  const disks = new Map<number, DiskActions>();
+  const disks = new Map<LaneId, DiskActions>();
   for (let event = 0; event < length; event++) {
     const lane = lanes[event] as number;
     if (skipped.has(lane)) continue;

@@ -4,6 +4,7 @@
  * a write or a read is its position among those indexes, so the two can be compared: 7.5 is after event 7.
  */
 import { groupBy } from '../base/group_by.ts';
+import type { LaneId } from '../base/lane.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { ByteStream, Moment } from '../run/world/recorder.ts';
 import type { Payload } from '../trace/explanation.ts';
@@ -29,21 +30,21 @@ export function boundedPayload({ title, headers = [], body = '' }: Payload): Pay
   };
 }
 
-const linkKey = (sender: number, receiver: number): string => `${sender} ${receiver}`;
+const linkKey = (sender: LaneId, receiver: LaneId): string => `${sender} ${receiver}`;
 
 /** Finds out whether the messages of a run arrived, and what stood in their way. */
 export class Deliveries {
   private readonly capture: Capture;
   private readonly dropsByLink: Map<string, number[]>;
   /** The events that start, pause, resume or end a process, by lane. */
-  private readonly processEvents: Map<number, number[]>;
+  private readonly processEvents: Map<LaneId, number[]>;
 
   /** Indexes the run's dropped packets, and the events that change whether a process is running. */
   constructor(capture: Capture) {
     const { trace } = capture;
     this.capture = capture;
-    const senderOf = (drop: number): number => trace.arg(drop, argument('drop', 'from'));
-    const receiverOf = (drop: number): number => trace.lanes[drop] as number;
+    const senderOf = (drop: number): LaneId => trace.arg(drop, argument('drop', 'from'));
+    const receiverOf = (drop: number): LaneId => trace.lanes[drop] as number;
     this.dropsByLink = groupBy(eventsOfKind(trace, 'drop'), (drop) =>
       linkKey(senderOf(drop), receiverOf(drop)),
     );
@@ -53,7 +54,7 @@ export class Deliveries {
   }
 
   /** Returns the leg of a packet, given its `send` event and the events that deliver or drop its copies. */
-  packetLeg(send: number, to: number, ends: readonly number[]): Omit<Leg, 'summary'> {
+  packetLeg(send: number, to: LaneId, ends: readonly number[]): Omit<Leg, 'summary'> {
     const { trace } = this.capture;
     const sent = momentOf(trace, send);
     // `requestDrop` is the drop of a client operation's request or response.
@@ -125,7 +126,7 @@ export class Deliveries {
    * Finds whether the receiver of a late or lost message was paused or down when the message was due. Its
    * last start, pause, resumption or end before that time gives its state.
    */
-  private obstacleAtReceiver(receiver: number, sent: Moment, arrival?: Moment): Leg['obstacle'] {
+  private obstacleAtReceiver(receiver: LaneId, sent: Moment, arrival?: Moment): Leg['obstacle'] {
     const isLateOrLost = isSlow(sent, arrival);
     if (!isLateOrLost) return undefined;
     const { trace, world } = this.capture;

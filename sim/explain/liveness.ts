@@ -6,8 +6,6 @@
  *     5.0 s  api        GET archive/: ECONNREFUSED       the failed calls and error lines since
  *     6.0 s  c1 -> api  70 times: GET /export => 429     a repeated one has one row, at its first time
  *     6.0 s  api        waits for a mutex from here on   the waits that began then and never ended (waits.ts)
- *
- * A lane is the number of a machine or a client.
  */
 import { groupBy } from '../base/group_by.ts';
 import { noFailure } from '../run/machines/process.ts';

@@ -12,6 +12,7 @@
  */
 import { fromBytes } from '../../core/base/bytes.ts';
 import { groupBy } from '../base/group_by.ts';
+import type { LaneId } from '../base/lane.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
 import type { ServiceStep } from '../run/scenario/service.ts';
 import { argument, Kind, statusNames } from '../trace/kinds.ts';
@@ -47,7 +48,7 @@ export function messagesOf(capture: Capture): Action[] {
 }
 
 /** Returns the lane that a `send`, `requestSend` or `responseSend` event is addressed to. */
-const receiverOf = (trace: Trace, send: number): number => trace.arg(send, argument('send', 'to'));
+const receiverOf = (trace: Trace, send: number): LaneId => trace.arg(send, argument('send', 'to'));
 
 // --- Datagrams
 

@@ -7,10 +7,11 @@
  * Here the log line and the put are both children of the get. A timer has no event of its own: its callback
  * inherits the cause of the code that armed it.
  *
- * A lane is the number of a machine or a client. An input is a trace event that wakes a process. An order
- * is a position among the trace's events. A service can hide its internals, and its lanes are then internal.
+ * An input is a trace event that wakes a process. A service can hide its internals, and its lanes are then
+ * internal.
  */
 import { groupBy } from '../base/group_by.ts';
+import type { LaneId } from '../base/lane.ts';
 import { msg } from '../base/message.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
 import { parseLogLine } from '../trace/log_formats.ts';
@@ -45,7 +46,7 @@ export class RunActions {
   /** In the order in which they start. */
   readonly all: readonly Action[];
   /** The lanes of services whose internals are hidden: their logs, files and the messages among them. */
-  readonly internalLanes: ReadonlySet<number>;
+  readonly internalLanes: ReadonlySet<LaneId>;
   /** By `lane:event`: the actions that the lane acts on when it handles that event. */
   private readonly byInput = new Map<string, Action[]>();
   private children: Map<Action | undefined, Action[]> | undefined;
@@ -96,7 +97,7 @@ export class RunActions {
    * operation's `returnEvent` wakes its own lane. A request wakes its receiver, and a response its caller.
    */
   private inputKeysOf(action: Action, returnEvent: number | undefined): string[] {
-    const keysOf = (lane: number, inputs: readonly number[]) => inputs.map((event) => `${lane}:${event}`);
+    const keysOf = (lane: LaneId, inputs: readonly number[]) => inputs.map((event) => `${lane}:${event}`);
     const events = returnEvent === undefined ? action.events : [...action.events, returnEvent];
     const ownInputs = events.filter((event) => inputKinds.has(this.capture.trace.kinds[event] as number));
     const wakesSelf = keysOf(action.lane, ownInputs);
@@ -106,12 +107,12 @@ export class RunActions {
     return [...wakesSelf, ...wakesReceiver, ...wakesCaller];
   }
 
-  nameOf(lane: number): string {
+  nameOf(lane: LaneId): string {
     return this.capture.world.nameOf(lane);
   }
 
   /** Returns the lane of the machine that a violation is about, such as the one whose process has crashed. */
-  failedLaneOf({ fields }: Violation): number | undefined {
+  failedLaneOf({ fields }: Violation): LaneId | undefined {
     return this.capture.info.lanes.find(({ name }) => name === fields['machine'])?.id;
   }
 
@@ -266,7 +267,7 @@ function processActions(capture: Capture): LocalAction[] {
 }
 
 /** Returns an action for each election of a leader, and for each event that a service has reported. */
-function serviceActions(capture: Capture, internalLanes: ReadonlySet<number>): LocalAction[] {
+function serviceActions(capture: Capture, internalLanes: ReadonlySet<LaneId>): LocalAction[] {
   const { trace, recorder } = capture;
   const elections = eventsOfKind(trace, 'role')
     .filter((event) => roleNames[trace.arg(event, argument('role', 'role'))] === 'leader')
@@ -280,7 +281,7 @@ function serviceActions(capture: Capture, internalLanes: ReadonlySet<number>): L
 }
 
 /** Returns the action of a `role` event in which a machine becomes the leader. */
-function electionAction(capture: Capture, event: number, internalLanes: ReadonlySet<number>): LocalAction {
+function electionAction(capture: Capture, event: number, internalLanes: ReadonlySet<LaneId>): LocalAction {
   const action = { kind: 'service' as const, ...actionAt(capture, event) };
   const term = capture.trace.arg(event, argument('role', 'term'));
   const hasNoTerms = term === 0;

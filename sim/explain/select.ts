@@ -16,9 +16,8 @@
  * The rules know nothing about any program or service. They decide only what is shown: each row states a fact
  * of the run, whether or not it matters.
  *
- * A lane is the number of a machine or a client, and an order is a position among the trace's events. An
- * action is disrupted if it failed, or was lost or held up. Actions have the same shape if they differ only
- * in numbers and ids. A service may explain a failure with steps of its own, its account.
+ * An action is disrupted if it failed, or was lost or held up. Actions have the same shape if they differ
+ * only in numbers and ids. A service may explain a failure with steps of its own, its account.
  *
  * `cited` is the actions that the violation itself points to. `evidence` also has the actions that its
  * property read, and an account's faulty steps (`flaws`).
@@ -28,6 +27,7 @@
  * `order-17`. A `faultPenalty` lowers the scores of a fault's effects: the less likely the fault, the more.
  */
 import { groupBy } from '../base/group_by.ts';
+import type { LaneId } from '../base/lane.ts';
 import { isMessage, type MessageField } from '../base/message.ts';
 import type { FaultGroup } from '../trace/fault_groups.ts';
 import { Kind } from '../trace/kinds.ts';
@@ -208,12 +208,12 @@ class Selector {
     for (const [position, action] of actions.entries()) this.nominate(action, score - position * penalty);
   }
 
-  private involvedLanes(): Set<number> {
+  private involvedLanes(): Set<LaneId> {
     return new Set([...this.scores.keys()].flatMap(lanesOf));
   }
 
   /** Returns a lane's actions up to the violation. */
-  private actionsOf(lane: number): Action[] {
+  private actionsOf(lane: LaneId): Action[] {
     return this.actions.filter((action) => action.lane === lane);
   }
 
@@ -322,7 +322,7 @@ class Selector {
   }
 
   /** Nominates the causes of a machine's presumed crash, if that machine ran just before the violation. */
-  private addCausesOfCrash(lane: number): void {
+  private addCausesOfCrash(lane: LaneId): void {
     const { trace } = this.run.capture;
     const citedEvents = this.failure.violation.evidence;
     const violationEvent = citedEvents.find((event) => trace.kinds[event] === Kind.violation);
@@ -423,7 +423,7 @@ class Selector {
   }
 
   /** Nominates a program's last actions before a fault interrupted it, and its first ones afterwards. */
-  private addInterruption(fault: FaultGroup, lane: number, faultPenalty: number): void {
+  private addInterruption(fault: FaultGroup, lane: LaneId, faultPenalty: number): void {
     const { event: faultOrder, endNs } = fault;
     const before = this.actionsOf(lane).filter(({ order }) => order < faultOrder);
     // If the fault has no recorded end, everything after its start counts.

@@ -3,11 +3,11 @@
  * happens between its request and its response. Otherwise the response gets a row of its own, and so does a
  * call's failure.
  *
- * A step is one row. A leg is a request or a response, drawn as an arrow. A lane is the number of a machine
- * or a client, and an order is a position among the trace's events, by which the rows are sorted. A leg has
- * no `arrival` if it never arrived, and its `obstacle` is the known cause of its loss or delay.
- * A call's separators are the other rows that give its response its own row if they come between its legs.
+ * A step is one row. A leg is a request or a response, drawn as an arrow. A leg has no `arrival` if it never
+ * arrived, and its `obstacle` is the known cause of its loss or delay. A call's separators are the other rows
+ * that give its response its own row if they come between its legs.
  */
+import type { LaneId } from '../base/lane.ts';
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import type { ServiceAccount } from '../run/scenario/service.ts';
 import type {
@@ -20,6 +20,7 @@ import type {
 } from '../trace/explanation.ts';
 import type { LockWait } from '../trace/sql.ts';
 import type { CallSite } from '../run/world/location.ts';
+import type { TracePosition } from '../trace/trace.ts';
 import type { SourceLine } from '../trace/violation.ts';
 import {
   abridge,
@@ -49,7 +50,7 @@ const jsonBody = / [{[].*/;
 /** A step with its place among the trace's events, and the action that it shows. */
 export interface PlacedStep {
   readonly step: Step;
-  readonly order: number;
+  readonly order: TracePosition;
   readonly action?: Action;
   /** The messages that it draws: a request, a response, or both. */
   readonly legs?: readonly Leg[];
@@ -65,7 +66,7 @@ export class Columns {
    * Creates a column for each of these lanes. A collapsed service has one column for all its machines, unless
    * it is among the `expanded` ones.
    */
-  constructor({ info, services }: Capture, lanes: Iterable<number>, expanded: ReadonlySet<string>) {
+  constructor({ info, services }: Capture, lanes: Iterable<LaneId>, expanded: ReadonlySet<string>) {
     const columns = new Map<string, ExplanationColumn>();
     for (const lane of lanes) {
       const group = services.find(
@@ -75,12 +76,12 @@ export class Columns {
       if (!columns.has(name)) columns.set(name, { name, lanes: group?.machines ?? [lane] });
     }
     // Clients come first. Otherwise the order of first appearance keeps most arrows short.
-    const isClient = (lane: number): boolean => info.lanes[lane]?.kind === 'client';
+    const isClient = (lane: LaneId): boolean => info.lanes[lane]?.kind === 'client';
     this.list = sortByPreference([...columns.values()], (column) => column.lanes.some(isClient));
   }
 
   /** Returns the index of a lane's column, or -1. */
-  indexOf(lane: number): number {
+  indexOf(lane: LaneId): number {
     return this.list.findIndex(({ lanes }) => lanes.includes(lane));
   }
 }
@@ -180,7 +181,11 @@ function withRepeats({ repeats }: Layout, action: Action, rows: PlacedStep[]): P
 }
 
 /** Returns the orders of the rows that split a call into two rows if they come before its response. */
-function separatorsFor(call: Action, actions: readonly Action[], faults: readonly PlacedStep[]): number[] {
+function separatorsFor(
+  call: Action,
+  actions: readonly Action[],
+  faults: readonly PlacedStep[],
+): TracePosition[] {
   // SQL statements overlap all the time, so only a lock wait or a fault splits one.
   const lockWaits = actions.filter(({ lockWait }) => lockWait !== undefined);
   return [...(call.sql === undefined ? actions : lockWaits), ...faults].map(({ order }) => order);
@@ -242,7 +247,7 @@ function describeLockWait(name: string, wait: LockWait, names: ReadonlyMap<numbe
 }
 
 /** Returns an action's rows. A call has its first attempt if it was retried, its arrows, and any error. */
-function stepsOf(layout: Layout, action: Action, separatorOrders: readonly number[]): PlacedStep[] {
+function stepsOf(layout: Layout, action: Action, separatorOrders: readonly TracePosition[]): PlacedStep[] {
   if (action.kind !== 'message') return [localStep(layout, action)];
   // An arrow needs two columns.
   if (action.to === action.lane) return [localCallStep(layout, action)];
@@ -310,7 +315,11 @@ function outcomeLabel(call: string, outcome: string): StructuredMessage {
  * - two rows, if the caller's error or another row (`separatorOrders`) comes before the response
  * - otherwise one row for the round trip
  */
-function arrowSteps(layout: Layout, action: MessageAction, separatorOrders: readonly number[]): PlacedStep[] {
+function arrowSteps(
+  layout: Layout,
+  action: MessageAction,
+  separatorOrders: readonly TracePosition[],
+): PlacedStep[] {
   const { request, failure } = action;
   const { order, atNs } = startOfArrow(action);
   if (atNs > layout.endNs) return [];
@@ -341,7 +350,7 @@ function startOfArrow(call: MessageAction): Pick<Leg, 'order' | 'atNs'> {
   return canRetry ? call.request : call;
 }
 
-function requestArrow(layout: Layout, action: MessageAction, request: Leg, receiver: number): MessageStep {
+function requestArrow(layout: Layout, action: MessageAction, request: Leg, receiver: LaneId): MessageStep {
   const from = layout.columns.indexOf(action.lane);
   const to = layout.columns.indexOf(receiver);
   return { kind: 'message', ...commonFields(layout, action), from, to, ...labelAndFate(layout, request) };

@@ -1,13 +1,14 @@
 /**
- * Estimates which faults have caused a failure. Replays without them then test the likeliest ones. A lane is
- * the number of a machine or a client. A fault's `lanes` are all that it names. Its `targets` are the same,
- * except that for a fault on links they are only the smaller side. `passing` is a replay that passed without
- * one fault. A fault is identified by its trace `event`, and has no `endNs` if no end was recorded.
- * An action is one step of a run: a message, or something local to a machine, such as a write to a file.
- * `actions` are those nominated to explain the violation. `accounts` are the services' own explanations of
- * it, with the steps that led to it and the failpoints that fired.
+ * Estimates which faults have caused a failure. Replays without them then test the likeliest ones. A fault's
+ * `lanes` are all that it names. Its `targets` are the same, except that for a fault on links they are only
+ * the smaller side. `passing` is a replay that passed without one fault. A fault is identified by its trace
+ * `event`, and has no `endNs` if no end was recorded. An action is one step of a run: a message, or something
+ * local to a machine, such as a write to a file. `actions` are those nominated to explain the violation.
+ * `accounts` are the services' own explanations of it, with the steps that led to it and the failpoints that
+ * fired.
  */
 import { nsPerMs } from '../../core/limits.ts';
+import type { LaneId } from '../base/lane.ts';
 import { ordinaryOutageMsMax } from '../faults/outage_length.ts';
 import type { FaultGroup } from '../trace/fault_groups.ts';
 import { type Action, isDisrupted, lanesOf, type MessageAction, momentOf, slowNs } from './action.ts';
@@ -107,7 +108,7 @@ function endOfMessageNs({ request, response, failure }: MessageAction): number {
  * A partition of `a` from `b, c` has the target `a` and all three as `lanes`, so it affects a-b, but neither
  * b-c nor a-d. A fault on links without any `lanes` affects every path.
  */
-function affectsPath({ lanes, targets, isOnLinks }: FaultGroup, endpoints: readonly number[]): boolean {
+function affectsPath({ lanes, targets, isOnLinks }: FaultGroup, endpoints: readonly LaneId[]): boolean {
   const hasTarget = endpoints.some((lane) => targets.includes(lane));
   if (!isOnLinks) return hasTarget;
   const isWholeNetwork = lanes.length === 0;

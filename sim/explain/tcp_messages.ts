@@ -4,11 +4,10 @@
  *
  * A stream is one direction of a connection. A transfer is one write or read, and its `end`, like that of a
  * message, is the offset after its last byte. An exchange is a request with its response, and each of the two
- * is a leg. An order is a position among the trace's events. A lane is the number of a machine or a client.
- * A call's `facts` come from its runtime, and its `event` is its `invoke` if it is a client operation.
- * The protocol `other` is any that cannot be decoded: each write is then a message without a response.
- * An action is an exchange as an explanation shows it. A message's title is its first line, such as `201
- * Created`. `capture` is the recorded replay, and `deliveries` finds what lost or delayed a message.
+ * is a leg. A call's `facts` come from its runtime, and its `event` is its `invoke` if it is a client
+ * operation. The protocol `other` is any that cannot be decoded: each write is then a message without a
+ * response. An action is an exchange as an explanation shows it. A message's title is its first line, such as
+ * `201 Created`. `capture` is the recorded replay, and `deliveries` finds what lost or delayed a message.
  */
 import { type ByteString, toText } from '../../core/base/bytes.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -17,7 +16,7 @@ import { describeGrpc } from '../run/machines/traced_call.ts';
 import type { ByteStream, RecordedCall, Transfer } from '../run/world/recorder.ts';
 import type { Payload } from '../trace/explanation.ts';
 import { argument, Kind, statusNames } from '../trace/kinds.ts';
-import { eventsOfKind, type Trace } from '../trace/trace.ts';
+import { eventsOfKind, type Trace, type TracePosition } from '../trace/trace.ts';
 import {
   abridge,
   type Capture,
@@ -344,7 +343,7 @@ function partialReadOf({ reads }: ByteStream, { start, end }: WireMessage): Leg[
 function oldestUnreadWrite(
   stream: ByteStream,
   message: WireMessage,
-  sentOrder: number,
+  sentOrder: TracePosition,
 ): Transfer | undefined {
   const earlierReadCount = partitionPoint(stream.reads, ({ order }) => order < sentOrder);
   const firstUnreadByte = stream.reads[earlierReadCount - 1]?.end ?? 0;

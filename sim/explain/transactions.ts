@@ -6,11 +6,10 @@
  *                 same rows. Otherwise, the transaction that each piece of evidence follows from
  *     rivals      the last other writer of a suspect's tables, a writer that overlapped with that one, and
  *                 the holders of the locks that a suspect waited for
- *
- * A lane is the number of a machine or a client, and an order is a position among the trace's events.
  */
 import { groupBy } from '../base/group_by.ts';
 import { formatSqlResult, type SqlFacts, tablesUsedBy, tablesWrittenBy } from '../trace/sql.ts';
+import type { TracePosition } from '../trace/trace.ts';
 import { type Action, byOrder } from './action.ts';
 import type { RunActions } from './run_actions.ts';
 
@@ -21,8 +20,8 @@ interface Transaction {
   /** An autocommitted write is preceded by the read that it follows from. */
   readonly statements: readonly Statement[];
   /** The orders of its first statement and of its last result. */
-  readonly start: number;
-  readonly end: number;
+  readonly start: TracePosition;
+  readonly end: TracePosition;
   readonly tables: readonly string[];
   /** Empty if it was rolled back. */
   readonly written: readonly string[];

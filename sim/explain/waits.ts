@@ -1,8 +1,9 @@
 /**
  * Finds the waits that never ended, from the snapshot of the processes at a violation. An idle program waits
- * too, so a wait counts only if it began when the progress stopped, or if nothing idle has one like it.
- * A lane is the number of a machine or a client, and a task is a pending `await` or a blocked goroutine.
+ * too, so a wait counts only if it began when the progress stopped, or if nothing idle has one like it. A
+ * task is a pending `await` or a blocked goroutine.
  */
+import type { LaneId } from '../base/lane.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { BlockedTask, Moment, Snapshot } from '../run/world/snapshot.ts';
 import {
@@ -144,7 +145,7 @@ function deathOf({ capture: { trace } }: RunActions, { lane, address, opened, st
 }
 
 /** Returns the row of a task, and that of the last `Lock` of its mutex if that is known. */
-function rowsOfTask(task: BlockedTask & Moment & { readonly lane: number }): Action[] {
+function rowsOfTask(task: BlockedTask & Moment & { readonly lane: LaneId }): Action[] {
   const { atNs, order, cause, lane, source, inside, lastLock } = task;
   const what = inside
     ? msg('wait/inside', '{what} in {place}', {

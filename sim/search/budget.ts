@@ -6,6 +6,7 @@
  * Work is estimated from a run's events and never from wall time, so one failure always gives one report.
  * The budget limits only optional runs. The few that verify, record and store the result are always made.
  */
+import type { LaneId } from '../base/lane.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { countRead } from '../trace/fingerprint.ts';
 import type { RunInfo } from '../trace/run_info.ts';
@@ -50,7 +51,7 @@ export function eventsOf({ summary }: RunInfo): number {
 
 /** Estimates the work of a run. */
 export function workOf({ info, trace }: RunFile, costOf = shrinkCosts): number {
-  const runsProgram = (lane: number | undefined): boolean => info.lanes[lane ?? 0]?.kind === 'machine';
+  const runsProgram = (lane: LaneId | undefined): boolean => info.lanes[lane ?? 0]?.kind === 'machine';
   const programShare = trace.lanes.subarray(0, trace.length).filter(runsProgram).length / (trace.length || 1);
   const perEvent = 1 + programShare * costOf.programEvent;
   const boots = eventsOfKind(trace, 'boot').filter((event) => runsProgram(trace.lanes[event])).length;

@@ -8,9 +8,9 @@
  *
  * The faults are stored as steps, which sleep, wait for an anchor, name the leader or inject a fault. An
  * anchor describes an I/O boundary, such as "n1 writes to wal/". A stand-in is the machine that takes a
- * stored machine's faults in this run. It is settled once a step has used it, and then cannot change. A lane
- * describes a machine or a client. The coverage records which anchors the runs have passed, and whether one
- * run injected all faults. A failure is unexercised if its runs could not test it.
+ * stored machine's faults in this run. It is settled once a step has used it, and then cannot change. The
+ * coverage records which anchors the runs have passed, and whether one run injected all faults. A failure is
+ * unexercised if its runs could not test it.
  *
  * A neighbour must stay within the faults that the scenario's nemesis allows. The default nemesis has options
  * that say so. A scenario's own nemesis script has none, so its steps are neither repeated nor stretched, and

@@ -30,6 +30,7 @@
  * `search.current`.
  */
 import { nsPerMs } from '../../core/limits.ts';
+import type { LaneId } from '../base/lane.ts';
 import { singleFaultOf } from '../base/seed.ts';
 import { isAnnotation } from '../faults/schedule.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
@@ -581,7 +582,7 @@ function startedOperations({ current, file }: Search, client: number): TimedOper
 }
 
 /** Returns the start times of a client script's operations, without background ones like lease renewals. */
-function invocationTimes({ info, trace }: RunFile, lane: number): number[] {
+function invocationTimes({ info, trace }: RunFile, lane: LaneId): number[] {
   const operation = argument('invoke', 'operation');
   const unscripted = new Set(info.unscriptedOperations);
   const times: number[] = [];

@@ -13,7 +13,7 @@
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
-import type { Lane } from '../base/lane.ts';
+import type { Lane, LaneId } from '../base/lane.ts';
 import { argument, Kind, roleNames, statusNames } from './kinds.ts';
 import type { Trace } from './trace.ts';
 
@@ -79,7 +79,7 @@ export type Measurement = {
 /** An operation or a call in a trace. */
 export interface Attempt {
   readonly event: number;
-  readonly lane: number;
+  readonly lane: LaneId;
   readonly isOfWorkload: boolean;
   readonly startNs: number;
   /** When it returned, or else the last time at which it was known to be pending. */
@@ -109,7 +109,7 @@ export interface ServiceEvents {
   /** The longest latency that the workload has without faults (default: unknown, so the median stands in). */
   readonly usualNs?: number | undefined;
   /** Undefined if no machine was ever a leader. */
-  readonly leaderChanges: readonly { readonly atNs: number; readonly lane: number }[] | undefined;
+  readonly leaderChanges: readonly { readonly atNs: number; readonly lane: LaneId }[] | undefined;
 }
 
 /**
@@ -157,7 +157,7 @@ export function readServiceEvents(
 }
 
 function findLeaderChanges(trace: TraceEvents, lanes: readonly Lane[], roleEvents: readonly number[]) {
-  const changes: { atNs: number; lane: number }[] = [];
+  const changes: { atNs: number; lane: LaneId }[] = [];
   const servicesWithLeader = new Set<string | undefined>();
   // By machine, while it leads. After a restore, the same machine can win the same term again.
   const ledTerms = new Map<number, number>();

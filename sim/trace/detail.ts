@@ -3,6 +3,7 @@
  * events. A replay of a failing run captures it. It is stored as `RunInfo.detail`, and is no part of the
  * digest.
  */
+import type { LaneId } from '../base/lane.ts';
 import type { StructuredMessage } from '../base/message.ts';
 import type { MessageFate, Payload, SourceExcerpt } from './explanation.ts';
 
@@ -39,7 +40,7 @@ export interface ServiceEvent {
   /** The virtual time, in nanoseconds. */
   readonly atNs: number;
   /** The machine on which it happened. */
-  readonly lane: number;
+  readonly lane: LaneId;
   /** The last trace event before it. */
   readonly event: number;
   /** A description of the event. */

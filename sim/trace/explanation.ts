@@ -11,6 +11,7 @@
  * All times are true virtual time in nanoseconds. Credentials are already redacted. Every string may come
  * from the program under test, so a renderer must escape it.
  */
+import type { LaneId } from '../base/lane.ts';
 import type { StructuredMessage } from '../base/message.ts';
 import type { Figure } from './figure.ts';
 import type { SourceLine, Violation } from './violation.ts';
@@ -69,7 +70,7 @@ export interface ExplanationColumn {
   /** The name of the machine or client, or the service's key in `machines`. */
   readonly name: string;
   /** The lanes of the trace that it stands for. */
-  readonly lanes: readonly number[];
+  readonly lanes: readonly LaneId[];
 }
 
 /** One row of the diagram. */

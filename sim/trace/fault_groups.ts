@@ -3,6 +3,7 @@
  * partition with the heal that ends them, or a crash with its restart.
  */
 import { groupBy } from '../base/group_by.ts';
+import type { LaneId } from '../base/lane.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { isRepair } from '../faults/classify.ts';
 import { referencesIn } from '../faults/fields.ts';
@@ -22,13 +23,13 @@ export interface FaultGroup extends ExplainedFault {
   /** When its first link was healed, if that was before `endNs`. An explanation shows it only until then. */
   readonly wholeUntilNs: number | undefined;
   /** The machines and clients that it names. Empty if it affects the whole network. */
-  readonly lanes: readonly number[];
+  readonly lanes: readonly LaneId[];
   /** Whether it acts on links, and not on machines. */
   readonly isOnLinks: boolean;
   /** Whether it drops all messages between two sides, in both directions. */
   readonly isTwoWayPartition: boolean;
   /** The lanes that stand for it in a diagram: its machines, or the smaller side of its links. */
-  readonly targets: readonly number[];
+  readonly targets: readonly LaneId[];
   /** Its entries in the fault schedule, and those of its repairs. */
   readonly entries: readonly ScheduledFault[];
   readonly repairs: readonly ScheduledFault[];
@@ -38,9 +39,9 @@ export interface FaultGroup extends ExplainedFault {
 interface Injection extends TracedFault {
   readonly entry: ScheduledFault | undefined;
   readonly isRepair: boolean;
-  readonly lanes: readonly number[];
+  readonly lanes: readonly LaneId[];
   /** The same lanes, by the field that names them. Only a fault on links has more than one. */
-  readonly sides: readonly (readonly number[])[];
+  readonly sides: readonly (readonly LaneId[])[];
   /** The action without its targets, as JSON. */
   readonly settings: string;
 }

@@ -3,6 +3,7 @@
  * returns a `MachineView` from its `inspect` method, which is called only while the viewer simulates or
  * replays a run. Views are not part of the trace or its digest, and other runs do not pay for them.
  */
+import type { LaneId } from '../base/lane.ts';
 
 /**
  * The state of one machine, as the stage draws it. Every field is optional and has its own drawing.
@@ -167,7 +168,7 @@ export const viewedMachinesMax = 9;
 
 /** A machine's view from one instant until its next sample. */
 export interface ViewSample {
-  readonly lane: number;
+  readonly lane: LaneId;
   readonly atNs: number;
   /** The reading of the machine's monotonic clock at `atNs`. */
   readonly clockMs: number;

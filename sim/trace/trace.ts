@@ -4,7 +4,15 @@
  * on demand, because one loop over the columns is cheaper than folding in every caller.
  */
 import { assert } from '../../core/base/assert.ts';
+import type { LooselyBranded } from '../../core/base/ids.ts';
+import type { LaneId } from '../base/lane.ts';
 import { arityOfKind, Kind } from './kinds.ts';
+
+/**
+ * A position among a trace's events. A whole number is the index of that event. Something that has no event
+ * of its own gets a fraction: 7.5 is after event 7 and before event 8.
+ */
+export type TracePosition = LooselyBranded<number, 'TracePosition'>;
 
 const initialEvents = 4096;
 const initialArguments = 16384;
@@ -40,7 +48,7 @@ export class Trace {
   private foldedLength = 0;
 
   /** Appends an event; arguments beyond the kind's arity are ignored. Returns its index. */
-  add(kind: number, lane: number, cause: number, a0 = 0, a1 = 0, a2 = 0, a3 = 0): number {
+  add(kind: number, lane: LaneId, cause: TracePosition, a0 = 0, a1 = 0, a2 = 0, a3 = 0): TracePosition {
     const index = this.begin(kind, lane, cause);
     const arity = arityOfKind[kind] as number;
     if (arity > 0) this.argument(a0);
@@ -51,7 +59,7 @@ export class Trace {
   }
 
   /** Starts an event. The caller must then call `argument` exactly once for each argument of its kind. */
-  begin(kind: number, lane: number, cause: number): number {
+  begin(kind: number, lane: LaneId, cause: TracePosition): TracePosition {
     const index = this.length;
     if (index === this.kinds.length) this.growEvents();
     const arity = arityOfKind[kind] as number;
@@ -81,7 +89,7 @@ export class Trace {
   }
 
   /** Argument `position` of an event, in the order its kind declares. */
-  arg(index: number, position: number): number {
+  arg(index: TracePosition, position: number): number {
     return this.argumentsFlat[(this.argumentStarts[index] as number) + position] as number;
   }
 
@@ -95,7 +103,7 @@ export class Trace {
   }
 
   /** Returns the string that an argument refers to, or '' if there is none. */
-  text(index: number, position: number): string {
+  text(index: TracePosition, position: number): string {
     return this.strings[this.arg(index, position)] ?? '';
   }
 
@@ -159,7 +167,7 @@ export class Trace {
     }
   }
 
-  private foldRow(into: Digest, index: number): void {
+  private foldRow(into: Digest, index: TracePosition): void {
     const kind = this.kinds[index] as number;
     into.fold(kind | ((this.lanes[index] as number) << 8));
     into.foldInteger(this.timesNs[index] as number);
@@ -187,8 +195,8 @@ function grown<Column extends { set(from: Column): void }>(from: Column, into: C
 }
 
 /** Returns the indexes of all events of one kind, in ascending order. */
-export function eventsOfKind(trace: Trace, kind: keyof typeof Kind): number[] {
-  const found: number[] = [];
+export function eventsOfKind(trace: Trace, kind: keyof typeof Kind): TracePosition[] {
+  const found: TracePosition[] = [];
   const wanted = Kind[kind];
   for (let i = 0; i < trace.length; i++) if (trace.kinds[i] === wanted) found.push(i);
   return found;
@@ -282,7 +290,7 @@ export function hex32(value: number): string {
  * Returns the index of the first event at which two traces differ, by binary search over their prefix
  * digests. If one trace is a prefix of the other, returns the shorter length.
  */
-export function firstDifference(a: Trace, b: Trace): number {
+export function firstDifference(a: Trace, b: Trace): TracePosition {
   let same = 0;
   let end = Math.min(a.length, b.length);
   if (a.digestBefore(end) === b.digestBefore(end)) return end;

@@ -14,6 +14,7 @@ const implementationTypes = [
   'ActionIn',
   'ActionOf',
   'Branded',
+  'LooselyBranded',
   'Comparison',
   'FieldNames',
   'Flat',

@@ -2,6 +2,7 @@
  * The goals of the challenges, as the stage draws them and as a solution's evidence states them. Both are
  * derived from the run. Whether a run violates the property is for the checkers alone to decide.
  */
+import type { LaneId } from '../../sim/base/lane.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import type { CardText, GoalBar, GoalPicture, StageFocus } from '../drawing/ring_frame.ts';
@@ -22,7 +23,7 @@ export interface Evidence {
   readonly fromNs: number;
   readonly toNs: number;
   /** The machines and clients to highlight. */
-  readonly lanes: readonly number[];
+  readonly lanes: readonly LaneId[];
   /** The id of an acknowledged write that was lost. */
   readonly lostWrite?: number;
 }
@@ -38,7 +39,7 @@ export interface GoalView {
 }
 
 const seconds = (ns: number): string => `${(ns / 1e9).toFixed(2)} s`;
-const nameOf = ({ info }: RunModel, lane: number): string => info.lanes[lane]?.name ?? '';
+const nameOf = ({ info }: RunModel, lane: LaneId): string => info.lanes[lane]?.name ?? '';
 
 /** Returns the operations that had begun by `atNs`, in that order. */
 function operationsBy({ operations }: RunModel, atNs: number, method: string): Operation[] {
@@ -206,7 +207,7 @@ export const noLeader: GoalView = {
 
 /** A time range in which a client works, because it has taken the lock. */
 interface Turn {
-  readonly lane: number;
+  readonly lane: LaneId;
   readonly fromNs: number;
   /** Infinity if the client is still at work at the end of the run. */
   readonly toNs: number;

@@ -1,6 +1,7 @@
 /** Pointer input on the timeline: zoom, pan, hit testing, tooltips and selection. */
 import { type D3ZoomEvent, select, zoom, zoomIdentity } from 'd3';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
+import type { LaneId } from '../../sim/base/lane.ts';
 import type { ServiceEvent } from '../../sim/trace/detail.ts';
 import {
   describeTraceEvent,
@@ -157,7 +158,7 @@ export type HitTarget =
   | ({ readonly kind: 'service' } & ServiceEvent)
   | { readonly kind: 'chart'; readonly event: -1; readonly atNs: number; readonly text: string }
   | { readonly kind: 'event'; readonly event: number }
-  | { readonly kind: 'span'; readonly event: number; readonly lane: number; readonly atNs: number };
+  | { readonly kind: 'span'; readonly event: number; readonly lane: LaneId; readonly atNs: number };
 
 const reachPixels = 6;
 

@@ -1,6 +1,7 @@
 /**
  * Draws the stage's clients: a card with the latest request and its response, or with what a watch received.
  */
+import type { LaneId } from '../../sim/base/lane.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import { briefRequest } from '../model/brief_request.ts';
 import { parseClientLog } from '../model/logs.ts';
@@ -75,7 +76,7 @@ export function shortResponse(operation: Operation, plain: BeginnerLevel | null)
 }
 
 /** Returns the last operation that a client had begun by `atNs`, or the one that returns at that instant. */
-export function latestOperation({ operations }: RunModel, lane: number, atNs: number): Operation | undefined {
+export function latestOperation({ operations }: RunModel, lane: LaneId, atNs: number): Operation | undefined {
   const rows = operations.rowsOf(lane);
   const next = firstEndingAfter(rows, operations.columns.endNs, atNs - 1);
   const row = [rows[next], rows[next - 1]].find(
@@ -101,7 +102,7 @@ const notesSearched = 12;
 /** Returns the last change that a client's watch received by `atNs`, or null. */
 export function watchProgress(
   { rare, logs, trace }: RunModel,
-  lane: number,
+  lane: LaneId,
   atNs: number,
 ): WatchProgress | null {
   const [watched, noted] = [rare.get(lane)?.watched, logs.get(lane)].map(
@@ -173,7 +174,7 @@ function drawCard(frame: RingFrame, id: number, name: string): void {
   });
 }
 
-function statusOf({ model, atNs, plain }: RingFrame, lane: number): CardText {
+function statusOf({ model, atNs, plain }: RingFrame, lane: LaneId): CardText {
   const [operation, watch] = [latestOperation(model, lane, atNs), watchProgress(model, lane, atNs)];
   if (watch !== null && (operation === undefined || operation.endNs < watch.atNs)) {
     const { revision, isV2, error } = watch;

@@ -5,6 +5,7 @@
  * response has a hollow head. A dropped message ends in a cross, at the wall if there is one.
  */
 import { messageTypeNames } from '../../core/raft/message_names.ts';
+import type { LaneId } from '../../sim/base/lane.ts';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import type { LogEntryView } from '../../sim/trace/machine_view.ts';
@@ -81,7 +82,7 @@ const crossAt = ({ x, y }: Point, size: number): string =>
   `M${(x - size).toFixed(1)} ${(y - size).toFixed(1)}l${2 * size} ${2 * size}m0 ${-2 * size}l${-2 * size} ${2 * size}`;
 
 /** Returns how far a machine or a client extends from its centre in a direction. */
-function extentOf(frame: RingFrame, lane: number, { x, y }: Point): number {
+function extentOf(frame: RingFrame, lane: LaneId, { x, y }: Point): number {
   const { radius, chipHeight, cardHeight } = frame;
   const cardWidth = frame.cardWidths.get(lane);
   const toBox = (halfWidth: number, depth: number): number =>
@@ -91,7 +92,7 @@ function extentOf(frame: RingFrame, lane: number, { x, y }: Point): number {
   return Math.max(radius + (frame.machines.length > detailedMax ? 1 : rim), belowChips);
 }
 
-const sideOf = ({ network, connections }: RingFrame, lane: number): number => {
+const sideOf = ({ network, connections }: RingFrame, lane: LaneId): number => {
   const own = network.sides.findIndex(({ clients }) => clients.includes(lane));
   const machine = connections.get(lane) ?? lane;
   return own >= 0 ? own : network.sides.findIndex(({ machines }) => machines.includes(machine));

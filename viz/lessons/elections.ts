@@ -2,6 +2,7 @@
  * Lessons on elections: a normal one and a split vote, both as in the Raft paper, and then PreVote as a
  * refinement.
  */
+import type { LaneId } from '../../sim/base/lane.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import { timeouts } from './experiments/timeouts.ts';
@@ -164,7 +165,7 @@ const campaigns = becomes('candidate');
  * Returns the members that become candidates, with their terms, between the event at which a lesson step asks
  * its question and the event that answers it.
  */
-function candidaciesOf({ run, at, shown }: Scene): readonly { lane: number; term: number }[] {
+function candidaciesOf({ run, at, shown }: Scene): readonly { lane: LaneId; term: number }[] {
   const found = [];
   for (let next = campaigns(run, at); next >= 0 && next <= shown; next = campaigns(run, next))
     found.push({ lane: laneOf(run, next), term: arg(run, next, 'role', 'term') });
@@ -285,7 +286,7 @@ const onIsolated =
     return -1;
   };
 const isolatedCampaigns = onIsolated(becomes('candidate'));
-const termOf = (run: RunModel, lane: number, at: number): number => stateOf(run, lane, at).role?.term ?? 0;
+const termOf = (run: RunModel, lane: LaneId, at: number): number => stateOf(run, lane, at).role?.term ?? 0;
 
 export const preVote: Lesson = {
   id: 'prevote',

@@ -5,6 +5,7 @@
  * A technical term is marked with *asterisks* where it is defined, and is not used earlier. Each step has an
  * assertion, which checks that the run really behaves as the text says.
  */
+import type { LaneId } from '../../sim/base/lane.ts';
 import { plainCall } from '../drawing/ring_clients.ts';
 import { Role } from '../model/members.ts';
 import { Status } from '../model/operations.ts';
@@ -74,11 +75,11 @@ function minority(run: RunModel): readonly number[] {
 }
 
 const isolated = (run: RunModel): number => minority(run)[0] ?? 0;
-const names = (run: RunModel, lanes: readonly number[]): string =>
+const names = (run: RunModel, lanes: readonly LaneId[]): string =>
   lanes.map((lane) => nameOf(run, lane)).reduce((before, name) => t`${before} and ${name}`);
 const alive = (run: RunModel, at: number): number =>
   run.members.filter(({ id }) => stateOf(run, id, at).gap?.kind !== 'down').length;
-const termOf = (run: RunModel, lane: number, at: number): number => stateOf(run, lane, at).role?.term ?? 0;
+const termOf = (run: RunModel, lane: LaneId, at: number): number => stateOf(run, lane, at).role?.term ?? 0;
 const succeeded = (run: RunModel, at: number): boolean => operationOf(run, at)?.status === Status.ok;
 
 // --- Lesson: why machines must agree
@@ -464,7 +465,7 @@ const majority: Lesson = {
 // --- Lesson: what the log is
 
 /** Returns the clients' commands in a machine's log right after an event, and how many are committed. */
-function logOf(run: RunModel, lane: number, at: number): { commands: string; committed: number } {
+function logOf(run: RunModel, lane: LaneId, at: number): { commands: string; committed: number } {
   const { entries = [], commitIndex = 0 } = run.views?.at(lane, nsOf(run, at))?.view.log ?? {};
   const written = entries.filter(({ isInternal }) => isInternal !== true);
   return {

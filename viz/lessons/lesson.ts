@@ -5,6 +5,7 @@
  * Steps locate events with composable finders, such as `onItsLane(becomes('follower'))`, not by index.
  * `resolveScenes` throws if a lesson no longer matches its run, and a test checks every lesson.
  */
+import type { LaneId } from '../../sim/base/lane.ts';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { type MessageTypeName, messageTypeNames } from '../../core/raft/message_names.ts';
 import { argument, Kind, type KindName, type RoleName, roleNames } from '../../sim/trace/kinds.ts';
@@ -362,7 +363,7 @@ export function laneNameAt(run: RunModel, at: number): string {
   return nameOf(run, run.trace.lanes[at] as number);
 }
 
-export function nameOf(run: RunModel, lane: number): string {
+export function nameOf(run: RunModel, lane: LaneId): string {
   return run.info.lanes.find(({ id }) => id === lane)?.name ?? `lane ${lane}`;
 }
 
@@ -380,7 +381,7 @@ export function between(run: RunModel, first: number, last: number): string {
 }
 
 /** Returns a member's state right after an event. */
-export function stateOf(run: RunModel, lane: number, at: number): MemberState {
+export function stateOf(run: RunModel, lane: LaneId, at: number): MemberState {
   return memberStateAt(run.trace, run.lives.get(lane), run.progress.get(lane), at);
 }
 
@@ -413,7 +414,7 @@ export function leaderAt(run: RunModel, at: number): number {
 }
 
 /** Returns the last event of a kind on a lane before the event `before`, or -1. */
-export function lastBefore(run: RunModel, kind: KindName, lane: number, before: number): number {
+export function lastBefore(run: RunModel, kind: KindName, lane: LaneId, before: number): number {
   const number = Kind[kind];
   for (let at = before - 1; at >= 0; at--)
     if (run.trace.kinds[at] === number && run.trace.lanes[at] === lane) return at;

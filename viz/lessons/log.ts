@@ -1,5 +1,6 @@
 /** Lessons on the log: how an entry is committed, and two bugs that lose an entry that seemed committed. */
 import { messageTypeNames } from '../../core/raft/message_names.ts';
+import type { LaneId } from '../../sim/base/lane.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { raftLogAt } from '../model/disk.ts';
 import { insideView } from './inside_view.ts';
@@ -202,7 +203,7 @@ export const replication: Lesson = {
 // --- Lesson: responding before fsync loses writes
 
 /** Returns the last log index that a member acknowledged to its leader before the event `before`, or 0. */
-function acknowledged(run: RunModel, lane: number, before: number): number {
+function acknowledged(run: RunModel, lane: LaneId, before: number): number {
   const type = messageTypeNames.indexOf('MsgAppResp');
   for (let at = before - 1; at >= 0; at--) {
     if (run.trace.kinds[at] !== Kind.send || run.trace.lanes[at] !== lane) continue;
@@ -365,7 +366,7 @@ const leadsAgain: EventFinder = thereafter(leads, thereafter(leads, leads));
 const contested = 32;
 
 /** Returns the term of a member's entry at that index right after an event. */
-function contestedTerm(run: RunModel, lane: number, at: number): number | undefined {
+function contestedTerm(run: RunModel, lane: LaneId, at: number): number | undefined {
   return raftLogAt(run, lane, at, Infinity).find(({ index }) => index === contested)?.term;
 }
 
@@ -544,7 +545,7 @@ function firstLeaderAt(run: RunModel, at: number): number {
 }
 
 /** Returns the last index at which a member appended an entry of `term`, up to the event `before`. */
-function lastIndexOfTerm(run: RunModel, lane: number, term: number, before: number): number {
+function lastIndexOfTerm(run: RunModel, lane: LaneId, term: number, before: number): number {
   const appends = event('append', (r, e) => laneOf(r, e) === lane && arg(r, e, 'append', 'term') === term);
   let last = 0;
   for (let at = appends(run, -1); at >= 0 && at <= before; at = appends(run, at))

@@ -3,6 +3,7 @@
  * client or link) from a pointer position or the selected event.
  */
 import { type MessageTypeName, messageTypeNames } from '../../core/raft/message_names.ts';
+import type { LaneId } from '../../sim/base/lane.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { Frame } from '../drawing/frame.ts';
@@ -171,7 +172,7 @@ function link(from: number, to: number, type: number): Target {
   return { kind: 'link', from, to, ...(name === undefined ? {} : { type: name }) };
 }
 
-export function laneTarget(model: RunModel, lane: number, atNs: number): Target {
+export function laneTarget(model: RunModel, lane: LaneId, atNs: number): Target {
   const found = model.info.lanes.find(({ id }) => id === lane);
   if (found !== undefined && isMachine(found))
     return { kind: 'member', member: lane, life: lifeAt(model, lane, atNs) };

@@ -2,6 +2,7 @@
  * Derives everything that the viewer draws from a trace. Runs once per file, and again whenever a live run
  * advances.
  */
+import type { LaneId } from '../../sim/base/lane.ts';
 import type { TraceColumns } from '../../sim/trace/codec.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import { type RunInfo, TraceFormatError } from '../../sim/trace/run_info.ts';
@@ -23,7 +24,7 @@ import { msg } from '../../sim/base/message.ts';
  */
 function placed({ lanes }: RunInfo, columns: TraceColumns): ColumnTrace {
   const trace = new ColumnTrace(columns);
-  const refuse = (event: number, lane: number): never => {
+  const refuse = (event: number, lane: LaneId): never => {
     throw new TraceFormatError(
       msg('trace/unknown-lane', 'expected event {event} to be on one of {lanes} lanes, found {lane}', {
         event,

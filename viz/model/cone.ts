@@ -9,6 +9,7 @@
  * prefix and the future is a suffix. So a cone is two cutoffs per life, and one pass over the causes finds
  * them without vector clocks.
  */
+import type { LaneId } from '../../sim/base/lane.ts';
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import type { RunModel } from './run_model.ts';
 import type { TraceView } from './trace.ts';
@@ -72,9 +73,9 @@ class Walk {
   readonly links: number[] = [];
   private readonly trace: TraceView;
   private readonly walkers = new Map<number, Walker>();
-  private readonly memberLanes: readonly number[];
+  private readonly memberLanes: readonly LaneId[];
 
-  constructor(trace: TraceView, memberLanes: readonly number[]) {
+  constructor(trace: TraceView, memberLanes: readonly LaneId[]) {
     this.trace = trace;
     this.memberLanes = memberLanes;
     this.lifeOfEvent = new Int32Array(trace.length);
@@ -100,13 +101,13 @@ class Walk {
     }
   }
 
-  private begin(lane: number, event: number, link: number): number {
+  private begin(lane: LaneId, event: number, link: number): number {
     this.lanes.push(lane);
     this.starts.push(event);
     return this.links.push(link) - 1;
   }
 
-  private newWalker(lane: number, event: number): Walker {
+  private newWalker(lane: LaneId, event: number): Walker {
     const disk: Disk = { written: -1, durable: -1, files: new Map(), syncing: new Map() };
     const walker: Walker = { life: this.begin(lane, event, -1), disk, next: stillRunning };
     this.walkers.set(lane, walker);
@@ -182,7 +183,7 @@ class Walk {
 }
 
 /** Builds the order in one pass. `memberLanes` lists the members' lanes in order of member number. */
-export function causalOrder(trace: TraceView, memberLanes: readonly number[]): CausalOrder {
+export function causalOrder(trace: TraceView, memberLanes: readonly LaneId[]): CausalOrder {
   const walk = new Walk(trace, memberLanes);
   walk.run();
   return {
@@ -411,7 +412,7 @@ function outsideOf(model: RunModel, order: CausalOrder, cone: Cone): ReadonlyMap
   const { timesNs } = model.trace;
   const outside = new Map<number, number[]>();
   const insideUntil = new Map<number, number>();
-  const inside = (lane: number, startNs: number, endNs: number): void => {
+  const inside = (lane: LaneId, startNs: number, endNs: number): void => {
     const freeNs = insideUntil.get(lane) ?? 0;
     if (startNs > freeNs) outside.get(lane)?.push(freeNs, startNs);
     insideUntil.set(lane, Math.max(freeNs, endNs));

@@ -1,4 +1,5 @@
 /** Formats events and their arguments for tooltips, the inspector and screen readers. */
+import type { LaneId } from '../../sim/base/lane.ts';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import {
   argument,
@@ -21,7 +22,7 @@ import type { RunModel } from './run_model.ts';
 import { eventsOf } from './trace.ts';
 import { plainName, t, translated, translatedMessage } from './text.ts';
 
-export function laneName(model: RunModel, lane: number): string {
+export function laneName(model: RunModel, lane: LaneId): string {
   return model.info.lanes.find((candidate) => candidate.id === lane)?.name ?? t`lane ${lane}`;
 }
 
@@ -74,13 +75,13 @@ function isRestart({ trace }: RunModel, boot: number): boolean {
   return eventsOf(trace, 'boot').some((event) => event < boot && trace.lanes[event] === trace.lanes[boot]);
 }
 
-function isOfEtcd({ info }: RunModel, lane: number): boolean {
+function isOfEtcd({ info }: RunModel, lane: LaneId): boolean {
   const declared = info.lanes[lane];
   return declared !== undefined && isEtcdMember(declared);
 }
 
 /** Names the state of a machine that is not running: "paused", "down", "stopped" or "exited with 0". */
-export function describeGap(model: RunModel, lane: number, { kind, isClean }: GapSpan): string {
+export function describeGap(model: RunModel, lane: LaneId, { kind, isClean }: GapSpan): string {
   if (!isClean) return translated(kind);
   return isOfEtcd(model, lane) ? t`stopped` : t`exited with 0`;
 }
@@ -93,7 +94,7 @@ export function describeRole({ role }: Pick<RoleSpan, 'role'>): string {
 /**
  * Describes a term, such as "term 3". Outside Raft it is an epoch, and '' if the process has published none.
  */
-export function describeTerm(model: RunModel, lane: number, term: number): string {
+export function describeTerm(model: RunModel, lane: LaneId, term: number): string {
   if (isOfEtcd(model, lane)) return t`term ${term}`;
   if (term === 0) return '';
   return model.info.lanes[lane]?.hasTerms === true ? t`term ${term}` : t`epoch ${term}`;
@@ -102,7 +103,7 @@ export function describeTerm(model: RunModel, lane: number, term: number): strin
 /** Describes a running machine's state, such as "follower of n1 in term 3". */
 function describeStatus(
   model: RunModel,
-  lane: number,
+  lane: LaneId,
   status: Pick<RoleSpan, 'role' | 'term' | 'leader'>,
 ): string {
   const leader =
@@ -249,7 +250,7 @@ function shortPath(path: string): string {
 }
 
 /** Describes a member's state at a time, such as "n2 is follower of n1 in term 3 for 1.2 s". */
-export function describeSpan(model: RunModel, lane: number, atNs: number, name: string): string {
+export function describeSpan(model: RunModel, lane: LaneId, atNs: number, name: string): string {
   const life = model.lives.get(lane);
   const gap = life?.gaps.find((candidate) => candidate.startNs <= atNs && candidate.endNs > atNs);
   if (gap !== undefined)
@@ -262,7 +263,7 @@ export function describeSpan(model: RunModel, lane: number, atNs: number, name: 
   );
 }
 
-function describePartition(model: RunModel, lane: number, atNs: number): string {
+function describePartition(model: RunModel, lane: LaneId, atNs: number): string {
   const cut = model.cuts.find((candidate) => candidate.startNs <= atNs && candidate.endNs > atNs);
   return cut?.cutOff.includes(lane) === true ? t`; partition: ${translated(cut.label)}` : '';
 }

@@ -7,7 +7,7 @@
  *                                            |<--- waits for the next sync
  */
 import { argument, Kind } from '../../sim/trace/kinds.ts';
-import type { Lane } from '../../sim/base/lane.ts';
+import type { Lane, LaneId } from '../../sim/base/lane.ts';
 import { type LaneProgress, type MemberLife, memberStateAt } from './members.ts';
 import type { RareEvents } from './rare.ts';
 import { byLane, eventsOf, lowerBound, type TraceView } from './trace.ts';
@@ -202,13 +202,13 @@ interface RunOfDisks {
  * range.
  */
 interface Stay {
-  readonly lane: number;
+  readonly lane: LaneId;
   readonly from: number;
   readonly to: number;
 }
 
 /** Returns the state of a member's disk right after `event`, by replaying the trace's writes and syncs. */
-export function diskStateAt(model: RunOfDisks, lane: number, event: number): DiskState {
+export function diskStateAt(model: RunOfDisks, lane: LaneId, event: number): DiskState {
   const replay = new Replay(model.trace);
   for (const stay of staysOf(model, lane, event)) replay.run(stay);
   return replay.finish();
@@ -218,7 +218,7 @@ export function diskStateAt(model: RunOfDisks, lane: number, event: number): Dis
  * Returns the machines that have held the disk which is in machine `lane` at `event`, oldest first. There is
  * more than one only if a disk swap fault moved the disk.
  */
-function staysOf(model: RunOfDisks, lane: number, event: number): Stay[] {
+function staysOf(model: RunOfDisks, lane: LaneId, event: number): Stay[] {
   const stays: Stay[] = [];
   let at = lane;
   let to = event;
@@ -379,7 +379,7 @@ interface RunOfLogs {
 /** The last entries of a member's log right after `event`, the newest first. */
 export function raftLogAt(
   model: RunOfLogs,
-  lane: number,
+  lane: LaneId,
   event: number,
   entriesMax = 24,
 ): readonly LogEntry[] {
@@ -422,7 +422,7 @@ export function raftLogAt(
  * Returns how durable the entries of the event `append` are right after `event`. They become durable when a
  * WAL sync that started after the append succeeds.
  */
-function durabilityAt(model: RunOfLogs, lane: number, append: number, event: number): Durability {
+function durabilityAt(model: RunOfLogs, lane: LaneId, append: number, event: number): Durability {
   const syncs = model.syncs.get(lane);
   if (syncs === undefined) return 'cached';
   const { trace } = model;

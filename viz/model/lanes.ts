@@ -1,10 +1,7 @@
 /** Classifies lanes. A run can mix services, so the viewer decides what to draw and offer for each lane. */
 import type { Lane } from '../../sim/base/lane.ts';
 
-/**
- * Whether the lane is a machine, whatever service it runs. Machine lanes are numbered from 1, and client
- * lanes follow them.
- */
+/** Whether the lane is a machine, whatever service it runs. */
 export function isMachine({ kind }: Lane): boolean {
   return kind === 'member' || kind === 'machine';
 }

@@ -12,7 +12,7 @@
  */
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { argument, dropReasons, Kind, customMessageTypes } from '../../sim/trace/kinds.ts';
-import type { Lane } from '../../sim/base/lane.ts';
+import type { Lane, LaneId } from '../../sim/base/lane.ts';
 import { isEtcdMember } from './lanes.ts';
 import { translatable, t, translated } from './text.ts';
 import { type Effects, eventsOf, lowerBound, type TraceView } from './trace.ts';
@@ -223,7 +223,6 @@ function fillRow(
   table.sendEvents[row] = send;
   table.endEvents[row] = end;
   table.from[row] = trace.lanes[send] as number;
-  // A lane's id is also its network endpoint number.
   table.to[row] = end < 0 ? trace.arg(send, sendTo) : (trace.lanes[end] as number);
   table.types[row] = type;
   table.groups[row] = typeOf(type).group;
@@ -401,7 +400,7 @@ export function describeMessageRow(
   trace: TraceView,
   messages: MessageTable,
   row: number,
-  nameOf: (lane: number) => string,
+  nameOf: (lane: LaneId) => string,
 ): string {
   const send = messages.sendEvents[row] as number;
   const { label } = typeOf(messages.types[row] as number, messages.ownTypes);

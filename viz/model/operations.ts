@@ -8,6 +8,7 @@
  *     put x = 1   0 |--------------------| 10    earliest 0, latest 6 (the get's): drawn at 3
  *     get x             4 |---| 6                earliest 4, latest 6: drawn at 5
  */
+import type { LaneId } from '../../sim/base/lane.ts';
 import { isServedReturn } from '../../sim/trace/availability.ts';
 import { operationLabel } from '../../sim/trace/operation_label.ts';
 import { argument, operationKindNames, statusNames } from '../../sim/trace/kinds.ts';
@@ -21,7 +22,7 @@ export const Status = { ok: 0, fail: 1, unknown: 2 } as const;
 /** A client's operation from its invocation to its return. */
 export interface Operation {
   readonly id: number;
-  readonly lane: number;
+  readonly lane: LaneId;
   readonly kind: number;
   readonly key: string;
   /**
@@ -163,7 +164,7 @@ export class OperationTable {
   }
 
   /** Rows of a client's operations in the order of their invocation. */
-  rowsOf(lane: number): Int32Array {
+  rowsOf(lane: LaneId): Int32Array {
     return this.columns.rowsByLane.get(lane) ?? noRows;
   }
 

@@ -1,4 +1,5 @@
 /** Indexes the rare, important events that must stay visible when the user zooms out. */
+import type { LaneId } from '../../sim/base/lane.ts';
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import { Role } from './members.ts';
 import { Group, type MessageTable, Outcome } from './messages.ts';
@@ -30,7 +31,7 @@ const roleArg = argument('role', 'role');
 /** Returns the rare events by lane id. The entry with the key -1 combines all lanes. */
 export function rareEvents(trace: TraceView, messages: MessageTable): ReadonlyMap<number, RareEvents> {
   const byLane = new Map<number, Record<RareSort, TimeIndexBuilder>>();
-  const buildersOf = (lane: number): Record<RareSort, TimeIndexBuilder> => {
+  const buildersOf = (lane: LaneId): Record<RareSort, TimeIndexBuilder> => {
     const known = byLane.get(lane);
     if (known !== undefined) return known;
     const fresh = Object.fromEntries(rareSorts.map((sort) => [sort, new TimeIndexBuilder()])) as Record<

@@ -9,6 +9,7 @@
  */
 import type { TraceColumns } from '../../sim/trace/codec.ts';
 import { Kind, type KindName } from '../../sim/trace/kinds.ts';
+import type { TracePosition } from '../../sim/trace/trace.ts';
 
 /** A read-only trace. Both the simulator's `Trace` and the viewer's `ColumnTrace` implement it. */
 export interface TraceView {
@@ -24,9 +25,9 @@ export interface TraceView {
    * Returns argument number `position` of the event at `index`. Each kind of event declares the order of its
    * arguments.
    */
-  arg(index: number, position: number): number;
+  arg(index: TracePosition, position: number): number;
   /** Returns the string that an event's argument refers to in the string table, or '' if there is none. */
-  text(index: number, position: number): string;
+  text(index: TracePosition, position: number): string;
 }
 
 const utf8 = new TextDecoder();
@@ -55,11 +56,11 @@ export class ColumnTrace implements TraceView {
     this.flat = columns.argumentsFlat;
   }
 
-  arg(index: number, position: number): number {
+  arg(index: TracePosition, position: number): number {
     return this.flat[(this.starts[index] as number) + position] as number;
   }
 
-  text(index: number, position: number): string {
+  text(index: TracePosition, position: number): string {
     return this.textOf(this.arg(index, position));
   }
 

@@ -1,4 +1,5 @@
 /** Stores the views that the worker records, and finds the one that a machine had at a given time. */
+import type { LaneId } from '../../sim/base/lane.ts';
 import type { ViewSample } from '../../sim/trace/machine_view.ts';
 
 /** The samples of all machines. It only grows, so the models of a live run share one. */
@@ -25,7 +26,7 @@ export class ViewHistory {
   }
 
   /** Returns a machine's last sample up to and including `atNs`. */
-  at(lane: number, atNs: number): ViewSample | undefined {
+  at(lane: LaneId, atNs: number): ViewSample | undefined {
     const own = this.byLane.get(lane) ?? [];
     let [low, high] = [0, own.length];
     while (low < high) {

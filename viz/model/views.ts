@@ -3,7 +3,7 @@
  * simulates (sim/run/machines/view_recorder.ts). For a run that the viewer cannot replay, only etcd's logs
  * can be derived from the trace.
  */
-import type { Lane } from '../../sim/base/lane.ts';
+import type { Lane, LaneId } from '../../sim/base/lane.ts';
 import type { Countdown, LogView, MachineView } from '../../sim/trace/machine_view.ts';
 import { raftLogAt } from './disk.ts';
 import { isEtcdMember } from './lanes.ts';
@@ -12,7 +12,7 @@ import type { RunModel } from './run_model.ts';
 import { lowerBound } from './trace.ts';
 
 /** Returns how much of a machine's timer is left at `atNs`. */
-export function remainingMs({ views }: RunModel, lane: number, { endMs }: Countdown, atNs: number): number {
+export function remainingMs({ views }: RunModel, lane: LaneId, { endMs }: Countdown, atNs: number): number {
   const sample = views?.at(lane, atNs);
   return sample === undefined ? 0 : Math.max(0, endMs - sample.clockMs - (atNs - sample.atNs) / 1e6);
 }
@@ -29,7 +29,7 @@ export function viewAt(model: RunModel, lane: Lane, atNs: number): MachineView {
 
 const tracedEntries = 24;
 
-function tracedLog(model: RunModel, lane: number, atNs: number): LogView {
+function tracedLog(model: RunModel, lane: LaneId, atNs: number): LogView {
   const { trace, lives, progress } = model;
   const event = lowerBound(trace.timesNs, atNs + 1) - 1;
   const newest = raftLogAt(model, lane, event, tracedEntries);
@@ -43,7 +43,7 @@ function tracedLog(model: RunModel, lane: number, atNs: number): LogView {
 /** Returns a machine's value of a key right after `event`, or undefined if it has none. */
 export function valueAt(
   { views, trace }: RunModel,
-  lane: number,
+  lane: LaneId,
   key: string,
   event: number,
 ): string | undefined {

@@ -3,6 +3,7 @@
  * record the store's changes, so a gap is detected only if some other watch received the missing change.
  * drawing/watches.ts draws the result.
  */
+import type { LaneId } from '../../sim/base/lane.ts';
 import { argument, Kind, type WatchedChange } from '../../sim/trace/kinds.ts';
 import type { RunModel } from './run_model.ts';
 
@@ -26,7 +27,7 @@ interface WatchPoint {
 export interface WatchTrack {
   readonly watch: number;
   /** The client's lane. */
-  readonly lane: number;
+  readonly lane: LaneId;
   readonly points: readonly WatchPoint[];
 }
 
@@ -47,14 +48,14 @@ interface WatchPayload {
 class Track {
   readonly points: WatchPoint[] = [];
   readonly watch: number;
-  readonly lane: number;
+  readonly lane: LaneId;
   readonly opening: WatchPayload;
   /** The next expected revision, or 0 while the start revision is unknown. */
   private next: number;
   private last = 0;
   private readonly received = new Set<string>();
 
-  constructor(watch: number, lane: number, opening: WatchPayload) {
+  constructor(watch: number, lane: LaneId, opening: WatchPayload) {
     this.watch = watch;
     this.lane = lane;
     this.opening = opening;

@@ -1,7 +1,7 @@
 /** Compares two runs on one time axis, and finds the first event at which they differ. */
 import { arityOfKind, kindSchemas, textArguments } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
-import type { Lane } from '../../sim/base/lane.ts';
+import type { Lane, LaneId } from '../../sim/base/lane.ts';
 import { type Child, h } from '../drawing/dom.ts';
 import { attachPointer, type Tooltip } from '../drawing/pointer.ts';
 import { Session } from '../drawing/session.ts';
@@ -273,7 +273,7 @@ export function laneDifferences(
   return found;
 }
 
-function nextOn(trace: ColumnTrace, lane: number, from: number): number {
+function nextOn(trace: ColumnTrace, lane: LaneId, from: number): number {
   for (let i = from; i < trace.length; i++) if (trace.lanes[i] === lane) return i;
   return -1;
 }

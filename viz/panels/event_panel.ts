@@ -2,6 +2,7 @@
  * The inspector's view of the selected event: its arguments, causes, effects and causal cone, and the state
  * of its member, the disk, the network and the clocks.
  */
+import type { LaneId } from '../../sim/base/lane.ts';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import type { MessageFate } from '../../sim/trace/explanation.ts';
 import { Kind, kindSchemas } from '../../sim/trace/kinds.ts';
@@ -383,7 +384,7 @@ const restMs = 80;
  */
 function storageSections(
   session: Session,
-  lane: number,
+  lane: LaneId,
   event: number,
   go: (event: number) => void,
 ): HTMLElement {
@@ -400,7 +401,7 @@ function storageSections(
 /**
  * Shows the tail of a member's log. Durable entries are solid, and those only in the page cache are hatched.
  */
-function logSection(session: Session, lane: number, event: number, go: (event: number) => void): HTMLElement {
+function logSection(session: Session, lane: LaneId, event: number, go: (event: number) => void): HTMLElement {
   const entries = raftLogAt(session.model, lane, event);
   if (entries.length === 0)
     return section(t`Log`, h('p', { class: 'quiet' }, t`no entries in the trace yet`));
@@ -438,7 +439,7 @@ const bytesText = (bytes: number): string =>
   bytes >= 10_000 ? `${(bytes / 1000).toFixed(0)} kB` : `${bytes.toLocaleString('en-US')} B`;
 
 /** Lists the member's files, with the unsynced bytes that a crash could lose. */
-function diskSection(session: Session, lane: number, event: number): HTMLElement {
+function diskSection(session: Session, lane: LaneId, event: number): HTMLElement {
   const { files, lyingSyncs, looseNames } = diskStateAt(session.model, lane, event);
   const lost = files.filter((file) => file.cachedBytes > 0);
   const sum = lost.reduce((total, file) => total + file.cachedBytes, 0);

@@ -2,6 +2,7 @@
  * A table of events that renders only its visible rows. It also serves as the timeline's alternative for
  * screen readers.
  */
+import type { LaneId } from '../../sim/base/lane.ts';
 import { kindSchemas } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
@@ -270,7 +271,7 @@ function gridOf(columns: readonly string[]): string {
 
 /** The table's filters. A `lane` or `kind` of -1 matches all. */
 interface TableFilter {
-  readonly lane: number;
+  readonly lane: LaneId;
   readonly kind: number;
   /**
    * If not null, only these events (in ascending order) can be shown. Used to limit the table to search hits.

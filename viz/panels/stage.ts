@@ -9,6 +9,7 @@
  * two runs may be shown side by side. The URL can set the initial time (`t`, in ns) and hide everything
  * except the stage (`embed`).
  */
+import type { LaneId } from '../../sim/base/lane.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import type { Evidence, GoalView } from '../challenges/goals.ts';
@@ -92,7 +93,7 @@ function isOwnVote({ messages, info, lives }: RunModel, row: number): boolean {
     number,
   ];
   if (info.lanes[from]?.hasTerms !== true || info.lanes[to]?.hasTerms !== true) return false;
-  const roleOf = (lane: number): number | undefined => {
+  const roleOf = (lane: LaneId): number | undefined => {
     const span = lives.get(lane)?.roles.findLast(({ startNs }) => startNs <= sentNs);
     return span !== undefined && sentNs <= span.endNs ? span.role : undefined;
   };
@@ -162,7 +163,7 @@ const [pulledMs, pullMin] = [2, 10];
  * machine `to`. If the user dragged the link, `delayMs` is the delay to inject.
  */
 export interface StageTarget {
-  readonly lane: number;
+  readonly lane: LaneId;
   readonly to?: number;
   readonly delayMs?: number;
   /** The position in the viewport. */

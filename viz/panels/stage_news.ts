@@ -10,6 +10,7 @@
  * Other runs also report violations, goals and the remaining faults, in the simulator's words. Nothing that a
  * program or a script has logged is ever a headline.
  */
+import type { LaneId } from '../../sim/base/lane.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { headlineOf } from '../../sim/trace/headline.ts';
 import { Kind, roleNames } from '../../sim/trace/kinds.ts';
@@ -125,7 +126,7 @@ function linkNews(
 ): string {
   // The fault may come from an untrusted file.
   if (!Array.isArray(from) || !Array.isArray(to)) return '';
-  const [senders, receivers] = [from, to].map((lanes: readonly number[]) =>
+  const [senders, receivers] = [from, to].map((lanes: readonly LaneId[]) =>
     lanes.map((lane) => laneName(model, lane)),
   ) as [string[], string[]];
   if (kind === 'hold')
@@ -133,9 +134,9 @@ function linkNews(
       ? t`Messages to ${receivers[0]} are held back`
       : t`Some messages are held back`;
   const { sides } = networkAt(model, atNs);
-  const sideOf = (lane: number): number =>
+  const sideOf = (lane: LaneId): number =>
     sides.findIndex(({ machines, clients }) => machines.includes(lane) || clients.includes(lane));
-  const [near, far] = [from, to].map((lanes: readonly number[]) => lanes.map(sideOf)) as [number[], number[]];
+  const [near, far] = [from, to].map((lanes: readonly LaneId[]) => lanes.map(sideOf)) as [number[], number[]];
   if (near.some((side) => side < 0 || far.includes(side)) || far.includes(-1))
     return t`Some messages are blocked`;
   const [first, second, ...others] = senders.length <= receivers.length ? senders : receivers;

@@ -4,6 +4,7 @@
  * summary of a pass read it at the end of a run.
  */
 import { getOrInsert } from '../../../core/base/maps.ts';
+import type { LaneId } from '../../base/lane.ts';
 import type { StructuredMessage } from '../../base/message.ts';
 import { Kind } from '../../trace/kinds.ts';
 import type { SqlFacts } from '../../trace/sql.ts';
@@ -11,7 +12,7 @@ import type { ProcessHost } from './process.ts';
 
 /** The lane that has sent a request, and the position in the trace at which it did. */
 export interface RequestOrigin {
-  readonly lane: number;
+  readonly lane: LaneId;
   readonly event: number;
 }
 

@@ -1,4 +1,5 @@
 /** Classifies the errors that JavaScript code throws, and describes a workload's failed assertion. */
+import type { LaneId } from '../../base/lane.ts';
 import { verbatim } from '../../base/message.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
 import { Kind } from '../../trace/kinds.ts';
@@ -34,7 +35,7 @@ export function assertionOf(error: Pick<Error, 'name' | 'message'>): string[] | 
 }
 
 /** Returns the trace events of a client's last two responses. */
-export function lastResponsesOf({ trace }: World, lane: number): number[] {
+export function lastResponsesOf({ trace }: World, lane: LaneId): number[] {
   const evidence: number[] = [];
   for (let event = trace.length - 1; event >= 0 && evidence.length < 2; event--)
     if (trace.kinds[event] === Kind.return && trace.lanes[event] === lane) evidence.unshift(event);
@@ -44,7 +45,7 @@ export function lastResponsesOf({ trace }: World, lane: number): number[] {
 /** Reports the result of `assertionOf` for a client's lane. Its last two responses are the evidence. */
 export function reportAssertion(
   world: World,
-  lane: number,
+  lane: LaneId,
   [first = '', ...diff]: readonly string[],
   stack?: string,
 ): void {

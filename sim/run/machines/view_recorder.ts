@@ -7,6 +7,7 @@ import * as z from 'zod';
 import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import { checkInput } from '../../base/input.ts';
+import type { LaneId } from '../../base/lane.ts';
 import { Kind } from '../../trace/kinds.ts';
 import { type MachineView, viewedMachinesMax, type ViewSample } from '../../trace/machine_view.ts';
 import { ConsensusViews } from './consensus_views.ts';
@@ -53,7 +54,7 @@ export class ViewRecorder {
     for (const lane of touched) this.sample(lane);
   }
 
-  private sample(lane: number): void {
+  private sample(lane: LaneId): void {
     const machine = this.world.endpoints[lane];
     if (!(machine instanceof VirtualMachine)) return;
     // A machine that is down keeps its last view.

@@ -3,6 +3,7 @@
  * each run it creates a `ServiceInstance`, whose optional methods the runner calls in the order of the
  * phases.
  */
+import type { LaneId } from '../../base/lane.ts';
 import type { CallDescription } from '../../protocols/grpc.ts';
 import * as z from 'zod';
 import { syncFunction } from '../../base/input.ts';
@@ -13,6 +14,7 @@ import type { AnyFaultType } from '../../faults/fault.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { ClientLoad, DiskDamage, Knobs, RunInfo, RunOptions, RunSummary } from '../../trace/run_info.ts';
 import type { Figure } from '../../trace/figure.ts';
+import type { TracePosition } from '../../trace/trace.ts';
 import type { CheckResult, Property, Violation } from '../../trace/violation.ts';
 import type { DiskImage } from '../../world/disk/image.ts';
 import type { CallRules, Script } from '../../world/script.ts';
@@ -186,10 +188,9 @@ export interface CheckReport {
  * @internal
  */
 export interface ServiceStep {
-  readonly lane: number;
+  readonly lane: LaneId;
   readonly atNs: number;
-  /** Its trace event, or a fraction if it lies between two events. */
-  readonly order: number;
+  readonly order: TracePosition;
   /** A description of the machine's action, without the machine's name. */
   readonly label: StructuredMessage;
   /** Whether its event is a `send`, which is drawn as an arrow. */

@@ -7,6 +7,7 @@
  */
 import { type ByteString, fromBytes } from '../../../core/base/bytes.ts';
 import { getOrInsert } from '../../../core/base/maps.ts';
+import type { LaneId } from '../../base/lane.ts';
 import type { StructuredMessage } from '../../base/message.ts';
 import { Kind, type statusNames } from '../../trace/kinds.ts';
 import type { LockWait, SqlFacts } from '../../trace/sql.ts';
@@ -20,7 +21,7 @@ import type { Moment, ProcessSnapshot, Snapshot } from './snapshot.ts';
 export type { Moment };
 
 /** Something that happened on one lane. */
-type OnLane<Facts> = Moment & Facts & { readonly lane: number };
+type OnLane<Facts> = Moment & Facts & { readonly lane: LaneId };
 
 /** One end of a connection, from its creation. */
 export interface RecordedSocket extends Moment {
@@ -74,7 +75,7 @@ export interface CallFacts {
 
 /** A call, from its start. */
 export interface RecordedCall extends Moment {
-  readonly lane: number;
+  readonly lane: LaneId;
   /** Its `invoke` event, or -1. */
   readonly event: number;
   source: CallSite | undefined;
@@ -86,11 +87,11 @@ export interface RecordedCall extends Moment {
 
 /** One read by a property: the lines of a log topic, a file, or the result of a SQL query. */
 export type StateRead =
-  { readonly topic: string } | { readonly lane: number; readonly path: string } | { readonly sql: string };
+  { readonly topic: string } | { readonly lane: LaneId; readonly path: string } | { readonly sql: string };
 
 /** Something that a service reported. */
 interface RecordedServiceEvent extends Moment {
-  readonly lane: number;
+  readonly lane: LaneId;
   readonly label: StructuredMessage;
   readonly lockWait?: LockWait;
   /** Set if a `preempt` fault stalled a goroutine. */
@@ -261,7 +262,7 @@ export class Recorder {
     return getOrInsert(this.streams, key, () => ({ from, to, chunks: [], writes: [], reads: [] }));
   }
 
-  private newestInvoke(lane: number): number {
+  private newestInvoke(lane: LaneId): number {
     const { kinds, lanes, length } = this.trace;
     const isNew = this.calls.at(-1)?.event !== length - 1;
     return isNew && kinds[length - 1] === Kind.invoke && lanes[length - 1] === lane ? length - 1 : -1;

@@ -2,16 +2,17 @@
  * The waits of a run's processes at one instant. A recorder takes a snapshot when a liveness
  * property is violated, and sim/explain/waits.ts interprets it. Taking one runs no code of any program.
  */
+import type { LaneId } from '../../base/lane.ts';
+import type { TracePosition } from '../../trace/trace.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import type { SocketState } from '../../world/tcp_segment.ts';
 
 /** The time and order of an occurrence that is not a trace event. */
 export interface Moment {
   readonly atNs: number;
-  /** Its place among the trace's events: 7.5 is after event 7 and before event 8. */
-  readonly order: number;
+  readonly order: TracePosition;
   /** The trace event that the machine was handling. */
-  readonly cause: number;
+  readonly cause: TracePosition;
 }
 
 /** A pending `await`, or a blocked goroutine. */
@@ -41,7 +42,7 @@ export interface RuntimeWaits<Time = Moment> {
 
 /** A running process. */
 export interface ProcessSnapshot extends RuntimeWaits {
-  readonly lane: number;
+  readonly lane: LaneId;
   /** The sockets that it has not closed. */
   readonly sockets: readonly SocketState[];
 }

@@ -15,7 +15,7 @@ import { nsPerMs } from '../../../core/limits.ts';
 import { endAfterExtension } from '../../faults/extension.ts';
 import { Kind, customMessageTypes } from '../../trace/kinds.ts';
 import { type StructuredMessage, templateKey, verbatim } from '../../base/message.ts';
-import type { Lane } from '../../base/lane.ts';
+import type { Lane, LaneId } from '../../base/lane.ts';
 import { Trace } from '../../trace/trace.ts';
 import {
   createViolation,
@@ -215,7 +215,7 @@ export class World implements Topology {
    * `at`, they say what one client was doing at a trace event.
    * @internal
    */
-  describeWorkload: (at?: { readonly lane: number; readonly event: number }) => readonly StructuredMessage[] =
+  describeWorkload: (at?: { readonly lane: LaneId; readonly event: number }) => readonly StructuredMessage[] =
     () => [];
   /** @internal */
   readonly counts = {

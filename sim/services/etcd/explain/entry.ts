@@ -3,6 +3,7 @@
  * and the election of a leader without it. The figure has the members' logs before and after.
  */
 import { EntryType } from '../../../../core/raft/entry.ts';
+import type { LaneId } from '../../../base/lane.ts';
 import { msg, type StructuredMessage, verbatim } from '../../../base/message.ts';
 import type { FigureCell, TableFigure } from '../../../trace/figure.ts';
 import { Kind } from '../../../trace/kinds.ts';
@@ -168,7 +169,7 @@ export function addCommit(account: Account, commit: number, index: number, rank:
 }
 
 /** States which of a member's voters had synced its entry at `index` by `order`. */
-export function describeCopies(past: Past, lane: number, index: number, order: number): StructuredMessage {
+export function describeCopies(past: Past, lane: LaneId, index: number, order: number): StructuredMessage {
   const term = past.termAt(lane, index, order);
   const holds = (each: number): boolean =>
     [term, inSnapshot].includes(past.termAt(each, index, order)) && past.isSynced(each, index, order);
@@ -276,7 +277,7 @@ export function addElection(account: Account, elected: number, missing?: number)
   }
 }
 
-function endOfLog(past: Past, lane: number, order: number) {
+function endOfLog(past: Past, lane: LaneId, order: number) {
   const index = past.statusAt(lane, order)?.lastIndex;
   if (index === undefined) return undefined;
   const term = past.termAt(lane, index, order);
@@ -354,7 +355,7 @@ const range = (first: number, last: number): number[] =>
 export function logGrid(past: Past, index: number, moments: readonly number[]): TableFigure {
   const radius = moments.length > 1 ? 2 : 4;
   const indexes = range(Math.max(1, index - radius), index + radius);
-  const cellOf = (lane: number, at: number, order: number): FigureCell => {
+  const cellOf = (lane: LaneId, at: number, order: number): FigureCell => {
     const term = past.termAt(lane, at, order);
     if (term === absent) return { text: verbatim('') };
     if (term === inSnapshot) return { text: verbatim('S') };

@@ -4,6 +4,7 @@
  */
 import { pageBytes } from '../../../../core/limits.ts';
 import { dbPath } from '../../../../core/server/boot.ts';
+import type { LaneId } from '../../../base/lane.ts';
 import { msg, type StructuredMessage, verbatim } from '../../../base/message.ts';
 import type { ServiceAccount } from '../../../run/scenario/service.ts';
 import type { TableFigure } from '../../../trace/figure.ts';
@@ -34,7 +35,7 @@ export function firingsOf(past: Past): ServiceAccount['firings'] {
 }
 
 /** Adds the last restart or snapshot from which a member got its state by `upTo`. Returns its event or -1. */
-export function addOrigin(account: Account, lane: number, rank: Rank, upTo = account.past.end): number {
+export function addOrigin(account: Account, lane: LaneId, rank: Rank, upTo = account.past.end): number {
   const { past } = account;
   const [boot, install] = [past.lastOn('boot', lane, upTo), past.lastOn('snapshotInstalled', lane, upTo)];
   if (install > boot) addInstall(account, install, rank);
@@ -85,7 +86,7 @@ function addInstall(account: Account, install: number, rank: Rank): void {
 }
 
 /** Adds a member's last restart up to `upTo`, and what it was doing to its database before. */
-export function addRestart(account: Account, lane: number, upTo: number, rank: Rank): void {
+export function addRestart(account: Account, lane: LaneId, upTo: number, rank: Rank): void {
   const { past } = account;
   const boot = past.lastOn('boot', lane, upTo);
   const load = past
@@ -124,7 +125,7 @@ export function describeRestart(
 }
 
 /** Adds the last database commit, defragmentation and end of a compaction between two moments. */
-export function addDatabaseWork(account: Account, lane: number, from: number, to: number, rank: Rank): void {
+export function addDatabaseWork(account: Account, lane: LaneId, from: number, to: number, rank: Rank): void {
   const sites = account.past
     .records('site', lane)
     .filter(({ order, site }) => order > from && order < to && site !== 'raftBeforeWALSaveSnapshot');
@@ -149,7 +150,7 @@ export function addSite(account: Account, site: JournalRecord<'site'>, rank: Ran
 }
 
 /** Adds the last disk faults of a member up to `upTo`, in the files whose paths include `file`. */
-export function addDiskFaults(account: Account, lane: number, upTo: number, file = ''): void {
+export function addDiskFaults(account: Account, lane: LaneId, upTo: number, file = ''): void {
   const { trace } = account.past;
   for (const event of account.past
     .all('diskFault', lane)
@@ -172,7 +173,7 @@ const fileName = (path: string): string =>
   path.replace(/^member\//, '').replaceAll(/\b0{4,}(?=[\da-f])/g, '');
 
 /** Adds the life of the files that the violation names on a member. Returns false if it names none. */
-export function followFiles(account: Account, lane: number): boolean {
+export function followFiles(account: Account, lane: LaneId): boolean {
   const { past } = account;
   const { trace } = past;
   const words = new Set(past.strings.flatMap((text) => text.split(/[\s:,]+/)));
@@ -388,7 +389,7 @@ function addMove(account: Account, event: number, rank: Rank): void {
  * Adds the message that a member was handling when an invariant failed, and what it sent and logged. Returns
  * whether the input was a message.
  */
-export function followLastInput(account: Account, lane: number): boolean {
+export function followLastInput(account: Account, lane: LaneId): boolean {
   const { past } = account;
   const { trace, violation } = past;
   const mark =

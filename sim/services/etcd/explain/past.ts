@@ -2,6 +2,7 @@
 import type { Entry } from '../../../../core/raft/entry.ts';
 import { type MessageTypeName, messageTypeNames } from '../../../../core/raft/message_names.ts';
 import { groupBy } from '../../../base/group_by.ts';
+import type { LaneId } from '../../../base/lane.ts';
 import { isMessage, type MessageField, type StructuredMessage } from '../../../base/message.ts';
 import { argument, Kind, type KindName, roleNames } from '../../../trace/kinds.ts';
 import type { Trace } from '../../../trace/trace.ts';
@@ -44,7 +45,7 @@ export class Past {
   readonly cluster: ExplainedCluster;
   readonly trace: Trace;
   readonly journal: Journal;
-  readonly members: readonly number[];
+  readonly members: readonly LaneId[];
   readonly violation: Violation;
   /** The order of the last moment that belongs to the violation. */
   readonly end: number;
@@ -80,24 +81,24 @@ export class Past {
 
   // --- Events and records
 
-  all(kind: KindName, lane?: number): number[] {
+  all(kind: KindName, lane?: LaneId): number[] {
     const events = this.events.get(Kind[kind]) ?? [];
     return events.filter((event) => event <= this.end && (lane === undefined || this.laneOf(event) === lane));
   }
 
   /** Returns the last event of a kind on a lane up to `upTo`, or -1. */
-  lastOn(kind: KindName, lane: number, upTo = this.end): number {
+  lastOn(kind: KindName, lane: LaneId, upTo = this.end): number {
     const events = this.events.get(Kind[kind]) ?? [];
     return events.findLast((event) => event <= upTo && this.laneOf(event) === lane) ?? -1;
   }
 
-  records<Name extends RecordKind>(kind: Name, lane?: number): JournalRecord<Name>[] {
+  records<Name extends RecordKind>(kind: Name, lane?: LaneId): JournalRecord<Name>[] {
     return this.journal
       .all(kind)
       .filter((record) => record.order <= this.end && (lane === undefined || record.lane === lane));
   }
 
-  laneOf(event: number): number {
+  laneOf(event: number): LaneId {
     return this.trace.lanes[event] as number;
   }
 
@@ -118,7 +119,7 @@ export class Past {
     return { ...this.placeOf(event), order: event + 1e-8 };
   }
 
-  nameOf(lane: number): string {
+  nameOf(lane: LaneId): string {
     return this.cluster.world.shared.nameOf(lane);
   }
 
@@ -139,7 +140,7 @@ export class Past {
   }
 
   /** The lanes among `lanes` that the violation's fields name, in the order of the fields. */
-  named(lanes: readonly number[]): number[] {
+  named(lanes: readonly LaneId[]): LaneId[] {
     return [...new Set(this.strings.flatMap((name) => lanes.filter((lane) => this.nameOf(lane) === name)))];
   }
 
@@ -163,7 +164,7 @@ export class Past {
   }
 
   /** Returns a member's status after the last input that it had finished by `order`. */
-  statusAt(lane: number, order = this.end): MemberStatus | undefined {
+  statusAt(lane: LaneId, order = this.end): MemberStatus | undefined {
     return this.journal.all('status').findLast((each) => each.order <= order && each.lane === lane)?.status;
   }
 
@@ -178,13 +179,13 @@ export class Past {
     return this.timeOf(this.lastOn('boot', this.laneOf(event), event)) === this.timeOf(event);
   }
 
-  isUp(lane: number, order = this.end): boolean {
+  isUp(lane: LaneId, order = this.end): boolean {
     const ends = (['crash', 'failed', 'stopped'] as const).map((kind) => this.lastOn(kind, lane, order));
     return this.lastOn('boot', lane, order) > Math.max(...ends);
   }
 
   /** Returns the event that put the entry at `index` into a member's log as it was at `order`, or -1. */
-  sourceOf(lane: number, index: number, order: number): number {
+  sourceOf(lane: LaneId, index: number, order: number): number {
     const { trace } = this;
     const changes = this.logChanges.get(lane) ?? [];
     for (let at = changes.findLastIndex((event) => event <= order); at >= 0; at--) {
@@ -210,13 +211,13 @@ export class Past {
   }
 
   /** Returns the entry at `index` in a member's log, if the journal has it. */
-  entryAt(lane: number, index: number, order: number): Entry | undefined {
+  entryAt(lane: LaneId, index: number, order: number): Entry | undefined {
     const entries = this.logged.get(this.sourceOf(lane, index, order));
     return entries?.[index - (entries[0]?.index ?? 0)];
   }
 
   /** Returns the term of the entry at `index` in a member's log, or `absent` or `inSnapshot`. */
-  termAt(lane: number, index: number, order: number): number {
+  termAt(lane: LaneId, index: number, order: number): number {
     const source = this.sourceOf(lane, index, order);
     if (source < 0) return absent;
     const isAppend = this.trace.kinds[source] === Kind.append;
@@ -224,14 +225,14 @@ export class Past {
   }
 
   /** Whether the member had completed a WAL sync of its entry at `index` by `order`. */
-  isSynced(lane: number, index: number, order: number): boolean {
+  isSynced(lane: LaneId, index: number, order: number): boolean {
     const { trace } = this;
     const source = this.sourceOf(lane, index, order);
     return trace.kinds[source] === Kind.append ? this.hasSyncedWal(lane, source, order) : source >= 0;
   }
 
   /** Whether the member has completed a WAL sync by `order` that it started no earlier than `since`. */
-  hasSyncedWal(lane: number, since: number, order: number): boolean {
+  hasSyncedWal(lane: LaneId, since: number, order: number): boolean {
     const { trace } = this;
     return (this.events.get(Kind.syncDone) ?? []).some((done) => {
       if (done < since || done > order || this.laneOf(done) !== lane) return false;
@@ -249,13 +250,13 @@ export class Past {
   }
 
   /** Returns the `send` events of a type of Raft message, from one member or from all. */
-  sends(type: MessageTypeName, lane?: number): number[] {
+  sends(type: MessageTypeName, lane?: LaneId): number[] {
     const number = messageTypeNames.indexOf(type);
     return this.all('send', lane).filter((send) => this.trace.arg(send, 1) === number);
   }
 
   /** Returns the deliveries to a member of a type of Raft message. */
-  deliveries(type: MessageTypeName, lane: number): number[] {
+  deliveries(type: MessageTypeName, lane: LaneId): number[] {
     const number = messageTypeNames.indexOf(type);
     return [...this.all('deliver', lane), ...this.all('duplicate', lane)]
       .filter((event) => this.trace.arg(event, 1) === number)

@@ -4,6 +4,7 @@
  * first state that differs is where members diverged, however much later a check notices it.
  */
 import type { ByteString } from '../../../../core/base/bytes.ts';
+import type { LaneId } from '../../../base/lane.ts';
 import { msg, type StructuredMessage, verbatim } from '../../../base/message.ts';
 import type { TableFigure } from '../../../trace/figure.ts';
 import { type JournalRecord, type Replica, requestOf } from '../state/journal.ts';
@@ -201,7 +202,7 @@ export function addApply(account: Account, apply: Apply, rank: Rank, hasSize = f
 /** Adds the last `count` entries with which a member changed one of the keys before `upTo`. */
 export function addKeyChanges(
   account: Account,
-  lane: number,
+  lane: LaneId,
   keys: ReadonlySet<ByteString>,
   upTo: number,
   count: number,

@@ -2,6 +2,8 @@
  * The life of a cluster that makes no progress. Its members keep repeating the same requests, so the last
  * round shows why: each request, and the response or the silence that followed it.
  */
+import { nodeId } from '../../../../core/base/ids.ts';
+import type { LaneId } from '../../../base/lane.ts';
 import { msg } from '../../../base/message.ts';
 import { Kind, roleNames } from '../../../trace/kinds.ts';
 import { type Account, Rank } from './account.ts';
@@ -104,7 +106,7 @@ export function followStall(account: Account, stuck: readonly number[]): void {
   if (lagging[0] !== undefined) followChanges(account, lagging[0], Rank.stage);
 }
 
-function addLastRoleChange(account: Account, lane: number): void {
+function addLastRoleChange(account: Account, lane: LaneId): void {
   const statuses = account.past.records('status', lane);
   const at = statuses.findLastIndex(({ status }) => status.role !== statuses.at(-1)?.status.role);
   const [before, after] = [statuses[at]?.status.role, statuses[at + 1]];
@@ -118,9 +120,9 @@ function addLastRoleChange(account: Account, lane: number): void {
 }
 
 /** Adds the state in which the leader keeps a follower, unless that is normal replication. */
-function addReplication(account: Account, lane: number): void {
+function addReplication(account: Account, lane: LaneId): void {
   const { past } = account;
-  const progress = past.records('progress').findLast(({ id }) => id === lane);
+  const progress = past.records('progress').findLast(({ id }) => id === nodeId(lane));
   if (progress === undefined || progress.state === 'replicate') return;
   const { state, match, pendingSnapshot, order } = progress;
   const member = past.nameOf(lane);

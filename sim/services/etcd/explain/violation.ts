@@ -18,6 +18,7 @@
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
 import { entryName } from '../../../../core/server/apply.ts';
 import type { KeyValue } from '../../../../core/store/mvcc/revision.ts';
+import type { LaneId } from '../../../base/lane.ts';
 import { msg } from '../../../base/message.ts';
 import type { ServiceAccount } from '../../../run/scenario/service.ts';
 import { Kind } from '../../../trace/kinds.ts';
@@ -106,7 +107,7 @@ function breaksRaftRule({ scope, subject }: Violation): boolean {
 }
 
 /** Follows the entry that the violation names. Without a term, it is the one that `members` have there. */
-function followEntries(account: Account, members: readonly number[]): boolean {
+function followEntries(account: Account, members: readonly LaneId[]): boolean {
   const { past } = account;
   const { index, term } = past.violation.fields;
   if (typeof index !== 'number') return false;
@@ -118,7 +119,7 @@ function followEntries(account: Account, members: readonly number[]): boolean {
 }
 
 /** Follows the first entry in which two members' logs differ. */
-function followDifference(account: Account, members: readonly number[]): void {
+function followDifference(account: Account, members: readonly LaneId[]): void {
   const { past } = account;
   const termsAt = (index: number): number[] => members.map((lane) => past.termAt(lane, index, past.end));
   const differs = (index: number): boolean => new Set(termsAt(index).filter((term) => term > 0)).size > 1;
@@ -129,7 +130,7 @@ function followDifference(account: Account, members: readonly number[]): void {
 }
 
 /** Follows the entry that a member was applying when it panicked, and the keys that the entry affects. */
-function followUnapplied(account: Account, lane: number): void {
+function followUnapplied(account: Account, lane: LaneId): void {
   const { past } = account;
   const applied = Math.max(
     past.statusAt(lane)?.applied ?? 0,
@@ -148,7 +149,7 @@ function followUnapplied(account: Account, lane: number): void {
   addKeyChanges(account, lane, new Set(pairs.filter(affects).map(({ key }) => key)), past.end, 5, Rank.stage);
 }
 
-function followMembers(account: Account, lane: number, others: readonly number[]): void {
+function followMembers(account: Account, lane: LaneId, others: readonly number[]): void {
   const { past } = account;
   const { subject, fields } = past.violation;
   const kind = subject?.kind;

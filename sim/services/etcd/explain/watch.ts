@@ -5,6 +5,7 @@
  */
 import type { ByteString } from '../../../../core/base/bytes.ts';
 import { keyRange, type KeyRange } from '../../../../core/store/mvcc/revision.ts';
+import type { LaneId } from '../../../base/lane.ts';
 import { msg, type StructuredMessage, verbatim } from '../../../base/message.ts';
 import type { TableFigure } from '../../../trace/figure.ts';
 import { argument } from '../../../trace/kinds.ts';
@@ -180,7 +181,7 @@ function addCreation(account: Account, record: JournalRecord<'watchRequest'>, ra
   );
 }
 
-function addCompaction(account: Account, lane: number, since: number, wrong: Comparison | undefined): void {
+function addCompaction(account: Account, lane: LaneId, since: number, wrong: Comparison | undefined): void {
   const { past } = account;
   const compaction = past
     .records('apply', lane)

@@ -22,9 +22,10 @@ import type { ClusterMember, MemberState } from '../../../../core/server/state.t
 import type { Lease } from '../../../../core/store/lease/lease.ts';
 import type { KeyRange, LeaseId, RevisionRecord } from '../../../../core/store/mvcc/revision.ts';
 import type { Watcher } from '../../../../core/store/watch/watch_stream.ts';
+import type { LaneId } from '../../../base/lane.ts';
 import type { RoleName } from '../../../trace/kinds.ts';
 import type { StructuredMessage } from '../../../base/message.ts';
-import type { Trace } from '../../../trace/trace.ts';
+import type { Trace, TracePosition } from '../../../trace/trace.ts';
 
 /** A member's position in Raft and in its store. */
 export interface MemberStatus {
@@ -111,11 +112,11 @@ interface Contents {
   progress: Pick<Progress, 'id' | 'state' | 'match' | 'pendingSnapshot'>;
 }
 
-/** The time and the machine of a record. `order` is as in `Moment`, and whole if it has a trace event. */
+/** The time and the machine of a record. `order` is whole if the record has a trace event. */
 export interface Place {
-  readonly lane: number;
+  readonly lane: LaneId;
   readonly atNs: number;
-  readonly order: number;
+  readonly order: TracePosition;
 }
 
 export type RecordKind = keyof Contents;
@@ -139,7 +140,7 @@ export class Journal {
   }
 
   /** Adds a record. It describes a trace event, or else lies between the newest event and the next. */
-  add<Kind extends RecordKind>(kind: Kind, lane: number, contents: Contents[Kind], event?: number): void {
+  add<Kind extends RecordKind>(kind: Kind, lane: LaneId, contents: Contents[Kind], event?: number): void {
     if (event === undefined) this.lastOrder = Math.max(this.lastOrder, this.trace.length - 1) + orderStep;
     const record = { lane, atNs: this.trace.nowNs, order: event ?? this.lastOrder, ...contents };
     if (this.records.get(kind)?.push(record) === undefined) this.records.set(kind, [record]);
@@ -159,7 +160,7 @@ const recordedSites =
 /** Writes the journal's records about one process of a member. */
 export class JournalWriter {
   private readonly journal: Journal;
-  private readonly lane: number;
+  private readonly lane: LaneId;
   private readonly member: Member;
   private readonly clock: { nowNs(): number };
   private status: MemberStatus | undefined;
@@ -175,7 +176,7 @@ export class JournalWriter {
   private readonly renewals = new Map<number, LeaseId>();
   private readonly progress = new Map<number, string>();
 
-  constructor(journal: Journal, lane: number, member: Member, clock: JournalWriter['clock']) {
+  constructor(journal: Journal, lane: LaneId, member: Member, clock: JournalWriter['clock']) {
     this.journal = journal;
     this.lane = lane;
     this.member = member;

@@ -98,7 +98,7 @@ export class GrpcTransport implements ClientTransport {
         observer.onResponse(response);
         if (progress.mayBeEarly(response) && this.issues.avoids('earlyProgress')) return call.take(1);
         if (response.fragment) this.world.onTrigger('fragment', member);
-        this.world.journal?.add('watchResponse', member, { client, response });
+        this.world.journal?.add('watchResponse', Number(member), { client, response });
         receive({ kind: 'response', response });
       },
       onClosed: () => {
