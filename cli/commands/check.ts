@@ -71,7 +71,7 @@ interface CheckFlags extends RunFlags {
 export function defineCheck(command: CliCommand): void {
   command
     .explain(
-      "Checks histories recorded from etcd or another store, and prints a verdict for each file. It reads detcd's JSON lines (`detcd run --history`), Jepsen's logs and EDN, Porcupine's key-value logs, and report folders of etcd's robustness suite (client-N/operations.json, watch.json). A recipe's history is checked against that recipe. FILE may be gzipped, and - is standard input. An unreadable file does not stop the others from being checked. See docs/how-to/check-a-history.md.\n\nWith --determinism, runs the scenario twice in this process and once in a new one, and compares the digests of all events.",
+      "Checks histories recorded from etcd or another store, and prints a verdict for each file. It reads detcd's JSON lines (`detcd run --history`), Jepsen's logs and EDN, Porcupine's key-value logs, and report folders of etcd's robustness suite (client-N/operations.json, watch.json). FILE may be gzipped, and - is standard input. An unreadable file does not stop the others from being checked. See docs/how-to/check-a-history.md.\n\nWith --determinism, runs the scenario twice in this process and once in a new one, and compares the digests of all events.",
     )
     .argument('<FILE...>', 'histories, or one scenario with --determinism')
     .addOption(

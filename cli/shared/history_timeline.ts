@@ -63,7 +63,6 @@ export function historyTimeline(
 }
 
 function describeOperations(recorded: ParsedHistory, model: string): readonly DescribedOperation[] {
-  if ('recipe' in recorded) return [];
   if ('jepsen' in recorded)
     return callsOf(recorded.jepsen, model).map((operation) => {
       const { input, outcome } = operation;

@@ -4,7 +4,7 @@
  * nemesis.
  */
 import type { EtcdClient, Outcome, Task } from '../../core/client/api.ts';
-import type { RecipeViolation } from '../../sim/checkers/objects/recipe_form.ts';
+import type { RecipeViolation } from '../../sim/checkers/objects/recipe.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { EtcdScenario, EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import { usualDisk } from '../../sim/faults/nemesis.ts';

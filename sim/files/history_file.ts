@@ -5,7 +5,7 @@
 import { checkEtcd } from '../services/etcd/checkers/etcd_checks.ts';
 import type { EtcdHistory, EtcdOperation } from '../services/etcd/checkers/history/etcd_history.ts';
 import { mapsIn } from '../checkers/history/edn.ts';
-import { excerpt, HistoryFormatError, parseLine } from '../checkers/history/file_reading.ts';
+import { excerpt, HistoryFormatError } from '../checkers/history/file_reading.ts';
 import {
   initialValuesOf,
   callsOf,
@@ -38,60 +38,24 @@ import type { Budget, SearchVerdict } from '../checkers/linearizability/model.ts
 import { type HistoryCheck, lineOfLog } from '../checkers/linearizability/report.ts';
 import { checkTextStore } from '../checkers/linearizability/texts.ts';
 import { type ObjectChecker, objects } from '../checkers/objects/models.ts';
-import { barrierRecipes } from '../services/etcd/checkers/recipes/barriers.ts';
-import { discoveryRecipes } from '../services/etcd/checkers/recipes/discovery.ts';
-import { ownerRecipes } from '../services/etcd/checkers/recipes/exclusion.ts';
-import { followerRecipes } from '../services/etcd/checkers/recipes/followers.ts';
-import { membershipRecipes } from '../services/etcd/checkers/recipes/membership.ts';
-import { permissionRecipes } from '../services/etcd/checkers/recipes/permissions.ts';
-import { queueRecipes } from '../checkers/objects/queues.ts';
-import type { FormHistory, RecipeForm } from '../checkers/objects/recipe_form.ts';
-import { transactionRecipes } from '../services/etcd/checkers/recipes/transactions.ts';
-import { checkSessions, sessionGuarantees } from '../services/etcd/checkers/sessions.ts';
 import { describeMalformed } from '../services/etcd/checkers/store/malformed.ts';
 import { checkLevel, levelNames, type CycleDiagram } from '../checkers/transactions/levels.ts';
 import type { KeyOrder } from '../checkers/transactions/versions.ts';
-import { v2Recipes } from '../services/etcd/checkers/v2/form.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { Violation } from '../trace/violation.ts';
-import { countText, counted, withRemark } from '../checkers/history/messages.ts';
+import { countText } from '../checkers/history/messages.ts';
 import { toKvOperation } from '../services/etcd/checkers/register_conversion.ts';
 import { violationMessageOf } from '../trace/subject.ts';
-
-/**
- * All recipe formats, in the order in which the CLI lists them. Each is defined next to its checker. To add a
- * recipe, add it to one of these lists.
- */
-const recipeForms: readonly RecipeForm[] = [
-  ...queueRecipes,
-  ...ownerRecipes,
-  ...barrierRecipes,
-  ...transactionRecipes,
-  ...discoveryRecipes,
-  ...followerRecipes,
-  ...permissionRecipes,
-  ...membershipRecipes,
-  ...v2Recipes,
-];
-
-export const recipeNames: readonly string[] = recipeForms.map(({ recipe }) => recipe);
 
 /**
  * The valid values of `model`:
  *
  * - `store`: etcd's whole key space, checked by revisions.
  * - `registers`: single keys, checked by values.
- * - `sessions`: a client never observes a state older than one that it has read or written.
  * - `texts`: keys whose values can be appended to.
- * - The others are Jepsen's workloads, etcd recipes and transaction isolation levels.
+ * - The others are Jepsen's workloads and transaction isolation levels.
  */
-export const modelNames: readonly string[] = [
-  'store',
-  'sessions',
-  ...jepsenModels,
-  ...recipeNames,
-  ...levelNames.map(modelOf),
-];
+export const modelNames: readonly string[] = ['store', ...jepsenModels, ...levelNames.map(modelOf)];
 
 /** Converts a level such as `snapshot isolation` to its model name, `snapshot-isolation`. */
 function modelOf(level: string): string {
@@ -103,15 +67,13 @@ export type ParsedHistory =
       readonly form: 'detcd JSON lines' | "etcd's robustness report";
       readonly history: EtcdHistory;
     }
-  | { readonly form: "Jepsen's log" | "Jepsen's EDN" | "Jepsen's JSON"; readonly jepsen: JepsenHistory }
-  | { readonly form: 'JSON lines of a recipe'; readonly recipe: RecipeHistory };
+  | { readonly form: "Jepsen's log" | "Jepsen's EDN" | "Jepsen's JSON"; readonly jepsen: JepsenHistory };
 
 /** Parses a history, detecting its format from the first line. Throws HistoryFormatError. */
 export function parseRecorded(recorded: string, onProgress?: OnProgress): ParsedHistory {
   // Strip a byte order mark.
   const text = recorded.replace(/^\uFEFF/, '');
   const [first = ''] = /\S[^\n]*/.exec(text) ?? [];
-  if (isRecipeLines(first)) return { form: 'JSON lines of a recipe', recipe: parseRecipeLines(text) };
   if (isJsonLines(first)) return { form: 'detcd JSON lines', history: parseJsonLines(text) };
   if (isJepsenLog(first)) return { form: "Jepsen's log", jepsen: readJepsenLog(text, onProgress) };
   const maps = mapsIn(text);
@@ -225,8 +187,6 @@ export function checkParsedHistory(
 }
 
 function hasResponse(recorded: ParsedHistory): boolean {
-  // A recipe's records are not all requests, so its checker decides what counts.
-  if ('recipe' in recorded) return true;
   if ('jepsen' in recorded) return recorded.jepsen.operations.some(({ outcome }) => outcome.status === 'ok');
   const { operations, watches, auth = [] } = recorded.history;
   return (
@@ -241,7 +201,6 @@ function modelsFor(jepsen: JepsenHistory): string[] {
 }
 
 function isEmpty(recorded: ParsedHistory): boolean {
-  if ('recipe' in recorded) return recorded.recipe.operations === 0;
   if ('jepsen' in recorded) return recorded.jepsen.operations.length === 0;
   const { operations, watches } = recorded.history;
   return operations.length + watches.length === 0;
@@ -264,14 +223,8 @@ function checkByFormat(recorded: ParsedHistory, options: HistoryCheckOptions): M
   const { model, keys, ...budget } = options;
   if ('jepsen' in recorded) return checkJepsen(recorded, options);
   rejectKeysOption(keys);
-  if ('recipe' in recorded) {
-    const { form, recipe } = recorded;
-    requireModel(recorded, model, [recipe.form.recipe]);
-    return checkRecipe(form, recipe, budget);
-  }
-  requireModel(recorded, model, ['store', 'registers', 'sessions']);
+  requireModel(recorded, model, ['store', 'registers']);
   const { history } = recorded;
-  if (model === 'sessions') return checkSessionHistory(recorded.form, history);
   if (model !== 'registers') return checkEtcdHistory(recorded.form, history, budget);
   // The store check reports a malformed response before it looks at the revisions.
   if (history.operations.some(describeMalformed)) return checkEtcdHistory(recorded.form, history, budget);
@@ -335,23 +288,6 @@ function checkJepsenRegisters(jepsen: JepsenHistory, options: CheckOptions): Lin
   }
 }
 
-function checkRecipe(
-  form: ParsedHistory['form'],
-  { form: { recipe, id, guarantee }, operations, check: checkRecipeHistory }: RecipeHistory,
-  budget: Budget,
-): ModelResult {
-  const { verdict, violations, more, checks } = checkRecipeHistory(budget);
-  const status = verdict === 'violation' ? 'violated' : verdict === 'unknown' ? 'unknown' : 'passed';
-  const check = {
-    id,
-    guarantee,
-    status,
-    detail: withRemark(counted(operations, 'operation'), more),
-  } as const;
-  const reported = violations.map((each) => ({ id, ...each }));
-  return { form, model: recipe, verdict, operations, checks: checks ?? [check], violations: reported };
-}
-
 function checkIsolationLevel(
   form: ParsedHistory['form'],
   transactions: readonly Transaction[],
@@ -374,18 +310,6 @@ function checkIsolationLevel(
     checks: [check],
     violations: reported,
   };
-}
-
-function checkSessionHistory(form: ParsedHistory['form'], { operations }: EtcdHistory): ModelResult {
-  const { checks, violations } = checkSessions(operations);
-  const reported = violations.map((each) => ({
-    id: sessionGuarantees[each.guarantee].id,
-    ...violationMessageOf(each),
-    details: [],
-    data: each,
-  }));
-  const verdict = violations.length > 0 ? 'violation' : 'linearizable';
-  return { form, model: 'sessions', verdict, operations: operations.length, checks, violations: reported };
 }
 
 function requireModel({ form }: ParsedHistory, model: string | undefined, possible: readonly string[]): void {
@@ -462,29 +386,4 @@ function checkEtcdHistory(form: ParsedHistory['form'], history: EtcdHistory, bud
     checks,
     violations: reported,
   };
-}
-
-interface RecipeHistory extends FormHistory {
-  readonly form: RecipeForm;
-}
-
-function isRecipeLines(first: string): boolean {
-  return /^\s*\{\s*"type"\s*:\s*"recipe"/.test(first);
-}
-
-/**
- * Parses a recipe history, whose first line names the recipe. Throws HistoryFormatError with the line and
- * field.
- */
-function parseRecipeLines(text: string): RecipeHistory {
-  const lines = text
-    .split('\n')
-    .flatMap((content, at) => (content.trim() === '' ? [] : [parseLine(at + 1, content)]));
-  const [head, ...rest] = lines;
-  if (head === undefined) throw new HistoryFormatError(1, 'a recipe', 'an empty file');
-  head.oneOf('type', ['recipe']);
-  const name = head.oneOf('recipe', recipeNames);
-  const form = recipeForms.find(({ recipe }) => recipe === name) as RecipeForm;
-  head.refuseOthers(['type', 'recipe', ...form.head]);
-  return { form, ...form.read(head, rest) };
 }

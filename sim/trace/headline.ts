@@ -146,11 +146,8 @@ function ofProperty(id: string): StructuredMessage | undefined {
     case 'history/isolation':
     case 'multiraft/serializability':
       return msg('headline/isolation', 'Transactions show an anomaly that their isolation level forbids.');
-    case 'session/monotonic-reads':
     case 'zookeeper/monotonic-reads':
       return msg('headline/monotonic-reads', 'A client read an older state than it had already seen.');
-    case 'session/read-your-writes':
-      return msg('headline/read-your-writes', 'A client did not see its own acknowledged write.');
     // Objects
     case 'object/log':
       return msg('headline/log', 'The clients of a log disagree about its messages.');
@@ -176,8 +173,6 @@ function ofProperty(id: string): StructuredMessage | undefined {
     case 'multiraft/balance-conservation':
       return msg('headline/balances', 'A read of the accounts showed impossible balances.');
     case 'object/total-queue':
-    case 'recipe/queue':
-    case 'recipe/priority-queue':
     case 'queue/fifo':
     case 'queue/exactly-once':
       return msg('headline/queue', 'A queue lost, repeated, invented or reordered an item.');
@@ -302,7 +297,6 @@ function ofProperty(id: string): StructuredMessage | undefined {
     case 'api/permissions':
     case 'auth/linearizability':
     case 'auth/permissions-enforced':
-    case 'recipe/permissions':
       return msg('headline/permissions', 'A response contradicts the users’ permissions.');
     // Leases
     case 'lease/no-early-expiry':
@@ -365,28 +359,22 @@ function ofProperty(id: string): StructuredMessage | undefined {
       return msg('headline/client-retries', 'A client mishandled a failed attempt of a request.');
     // Recipes
     case 'lock/single-holder':
-    case 'recipe/mutual-exclusion':
     case 'zookeeper/mutual-exclusion':
       return msg('headline/lock', 'A lock did not keep its holders apart.');
     case 'lock/fencing':
       return msg('headline/fencing', 'A resource accepted a stale fencing token.');
     case 'election/single-leader':
-    case 'recipe/election':
       return msg('headline/election', 'An election did not yield one leader at a time.');
     case 'election/observer-order':
       return msg('headline/observer-order', 'An observer saw the leaders or their values out of order.');
-    case 'recipe/barrier':
     case 'barrier/enter-together':
     case 'barrier/leave-together':
     case 'barrier/blocks-while-held':
       return msg('headline/barrier', 'A client passed a barrier too early.');
-    case 'recipe/discovery':
     case 'discovery/timely-removal':
       return msg('headline/discovery', 'An instance left the service list too early or too late.');
-    case 'recipe/stm':
     case 'stm/serializability':
       return msg('headline/stm', 'Transactions on the same keys interfered with each other.');
-    case 'recipe/prefix-followers':
     case 'config/convergence':
     case 'metadata/agreement':
     case 'mirror/consistent-copy':

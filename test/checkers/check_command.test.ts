@@ -62,11 +62,10 @@ beforeAll(() => {
   writeFileSync(file('packed.jsonl.gz'), gzipSync(whole));
   writeFileSync(file('huge.jsonl'), `${head}{"type":"operation","x":"${'y'.repeat(5_000_000)}"}\n`);
   writeFileSync(
-    file('long.jsonl'),
-    `{"type":"recipe","recipe":"queue","drained":true}\n{"type":"enqueue","value":"${'y'.repeat(100_000)}","call":0,"return":1}\n`,
+    file('long.edn'),
+    `{:process 0, :type :invoke, :f :read, :value nil}\n{:process 0, :type :ok, :f :read, :value "${'y'.repeat(100_000)}"}\n`,
   );
   writeFileSync(file('head.jsonl'), head);
-  writeFileSync(file('queue.jsonl'), '{"type":"recipe","recipe":"queue","drained":true}\n');
   writeFileSync(file('nemesis.edn'), '{:process :nemesis, :type :info, :f :start, :value nil}\n');
   writeFileSync(file('part.json'), '{"ClientId":1,"Input":{}}\n');
   writeFileSync(file('late.jsonl'), writeJsonLines({ operations: good.slice(-20), watches: [] }));
@@ -192,14 +191,13 @@ describe('detcd check FILE...', () => {
     [['half.edn'], 'half.edn: line 1: expected "}", found the end of the file'],
     [['empty'], "empty: expected a report of etcd's robustness suite"],
     [['head.jsonl'], 'head.jsonl: expected operations to check, found none (detcd JSON lines)'],
-    [['queue.jsonl'], 'queue.jsonl: expected operations to check, found none'],
     [['nemesis.edn'], 'nemesis.edn: expected operations to check, found none'],
     [['part.json'], "found one file of an etcd robustness report (check the report's directory"],
     [['good.jsonl', '--seed', '3'], '--seed applies only with --determinism'],
     [['jepsen.log', '--model', 'store'], "--model store: Jepsen's log can only be checked as registers"],
     [
       ['good.jsonl', '--model', 'pile'],
-      "'--model <NAME>' argument 'pile' is invalid. Allowed choices are store, sessions, ",
+      "'--model <NAME>' argument 'pile' is invalid. Allowed choices are store, kafka, ",
     ],
     [['good.jsonl', '--model', 'registers'], 'the history has multi-key operations'],
   ])('rejects %j with a message and exit code 2', ([name, ...flags], message) => {
@@ -274,7 +272,7 @@ describe('detcd check of unusual files', () => {
   });
 
   it('truncates very long messages', () => {
-    const { code, out } = detcdHere('check', file('long.jsonl'));
+    const { code, out } = detcdHere('check', file('long.edn'));
     expect(code).toBe(1);
     expect(out).toContain('(100,');
     expect(out.length).toBeLessThan(5000);
@@ -299,61 +297,6 @@ describe('detcd run --history', () => {
     expect(detcdHere(...args, '--no-out', '--history', path).code).toBe(0);
     expect(detcdHere('check', path)).toMatchObject({ code: 0 });
     expect(detcdHere('check', path, '--model', 'registers')).toMatchObject({ code: 0 });
-  });
-});
-
-describe('detcd check of sessions and recipes', () => {
-  const written = (name: string, lines: readonly object[]): string => {
-    writeFileSync(file(name), lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
-    return file(name);
-  };
-
-  it('can check only the session guarantees', () => {
-    expect(detcdHere('check', file('good.jsonl'), '--model', 'sessions')).toMatchObject({ code: 0 });
-    const { code, out } = detcdHere('check', file('bad.jsonl'), '--model', 'sessions');
-    expect(code).toBe(1);
-    expect(out).toMatch(/in the same\s+session/);
-  });
-
-  it.each([
-    [
-      { recipe: 'queue', drained: true },
-      [
-        { type: 'enqueue', value: 'a', call: 0, return: 1 },
-        { type: 'dequeue', value: 'a', call: 2, return: 3 },
-      ],
-      { type: 'dequeue', value: 'a', call: 4, return: 5 },
-      'a was taken twice',
-    ],
-    [
-      { recipe: 'lock' },
-      [
-        { type: 'hold', resource: 'l', owner: 'x', token: 5, call: 0, return: 1, released: 2 },
-        { type: 'use', resource: 'l', token: 5, at: 1, accepted: true },
-        { type: 'hold', resource: 'l', owner: 'y', token: 7, call: 1, return: 4, released: null },
-      ],
-      { type: 'hold', resource: 'l', owner: 'z', token: 7, call: 5, return: 6 },
-      'y and z both got l with token 7',
-    ],
-    [
-      { recipe: 'permissions' },
-      [
-        { type: 'change', user: 'u', key: 'k', access: 'read', allowed: true, call: 0, return: 1 },
-        { type: 'attempt', user: 'u', key: 'k', access: 'read', succeeded: true, call: 2, return: 3 },
-      ],
-      { type: 'attempt', user: 'u', key: 'k', access: 'write', succeeded: true, call: 2, return: 3 },
-      'u could write k although',
-    ],
-  ])('checks a recipe: %j', (head, lines, invalid, message) => {
-    const first = { type: 'recipe', ...head };
-    const { recipe } = head;
-    const path = written(`${recipe}.jsonl`, [first, ...lines]);
-    expect(detcdHere('check', path, '--model', recipe)).toMatchObject({ code: 0, err: '' });
-    const mutated = detcdHere('check', written(`${recipe}-bad.jsonl`, [first, ...lines, invalid]));
-    expect(mutated.code).toBe(1);
-    expect(mutated.out.replace(/\s+/g, ' ')).toContain(message);
-    expect(detcdHere('check', path, '--model', 'store').err).toContain(`can only be checked as ${recipe}`);
-    expect(detcdHere('check', written('odd.jsonl', [first, { type: 'x' }])).code).toBe(2);
   });
 });
 

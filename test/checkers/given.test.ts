@@ -11,7 +11,6 @@ it.each([
   ['lease_ran_out_twice.jsonl', 'passed'],
   ['watcher_received_no_change.jsonl', 'passed'],
   ['a_page_hides_that_there_is_more.jsonl', 'failed'],
-  ['queue_skips_the_first.jsonl', 'failed'],
   ['response_for_another_key.jsonl', 'failed'],
   ['lease_granted_twice_as_a_lost_put_shows.jsonl', 'failed'],
   ['key_went_though_its_lease_was_renewed.jsonl', 'failed'],

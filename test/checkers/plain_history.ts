@@ -15,7 +15,6 @@ import { Fields } from '../../sim/checkers/history/file_reading.ts';
 import * as json from '../../sim/services/etcd/checkers/history/json_lines.ts';
 import type { Operation } from '../../sim/checkers/history/operation.ts';
 import * as leases from '../../sim/services/etcd/checkers/leases.ts';
-import * as sessions from '../../sim/services/etcd/checkers/sessions.ts';
 import * as store from '../../sim/services/etcd/checkers/store/check.ts';
 import * as watching from '../../sim/services/etcd/checkers/watches.ts';
 
@@ -340,10 +339,5 @@ export const checkLeases = (
   options: Parameters<typeof leases.checkLeases>[1],
 ): ReturnType<typeof leases.checkLeases> =>
   leases.checkLeases({ operations: operations.map(operationOf) }, options);
-
-export const checkSessions = (
-  operations: readonly EtcdOperation[],
-  options?: sessions.SessionOptions,
-): ReturnType<typeof sessions.checkSessions> => sessions.checkSessions(operations.map(operationOf), options);
 
 export const writeJsonLines = (plain: EtcdHistory): string => json.writeJsonLines(historyOf(plain));

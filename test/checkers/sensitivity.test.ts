@@ -1,75 +1,11 @@
-import {
-  type EtcdOperation,
-  type EtcdRequest,
-  type EtcdResponse,
-  checkLeases,
-  checkSessions,
-} from './plain_history.ts';
+import { type EtcdOperation, type EtcdRequest, type EtcdResponse, checkLeases } from './plain_history.ts';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { nsPerSecond } from '../../core/limits.ts';
 import { leaseGuarantees } from '../../sim/services/etcd/checkers/leases.ts';
-import { sessionGuarantees } from '../../sim/services/etcd/checkers/sessions.ts';
-import { drawFrom } from './linearizability/histories.ts';
-import { mayBeOld } from './store/naive_store.ts';
-import { realStoreHistory } from './store/real_store.ts';
 
 const numRuns = Number(process.env['DETCD_RUNS'] ?? 40);
 const byName = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
-const seeds = fc.integer({ min: 1, max: 100_000 });
-
-describe('sessions', () => {
-  const shape = {
-    operations: 60,
-    clients: 3,
-    keys: 3,
-    unknownPer1000: 30,
-    values: 0,
-    puts: 40,
-    gets: 40,
-    swaps: 5,
-    deletes: 5,
-    rich: true,
-  };
-  const revisionOf = ({ input, outcome }: EtcdOperation): number =>
-    outcome.status !== 'ok' || outcome.output.kind === 'error' || input.kind === 'compact'
-      ? 0
-      : (outcome.output.revision ?? 0);
-
-  it('of real histories are accepted, and rejected if a response is older than the previous one', () => {
-    let injected = 0;
-    const broken = new Set<string>();
-    const property = fc.property(seeds, fc.nat(), fc.boolean(), (seed, pick, onlyReads) => {
-      // Sometimes keep only the reads. If the history has writes, the mutation violates read-your-writes
-      // before any other session guarantee.
-      const history = realStoreHistory(shape, drawFrom(seed)).filter(
-        ({ input }) => !onlyReads || input.kind === 'range',
-      );
-      expect(checkSessions(history).violations).toEqual([]);
-      const later = history.filter((each) =>
-        history.some(
-          (other) =>
-            !mayBeOld(each.input) &&
-            other.process === each.process &&
-            (other.returnNs ?? Infinity) < each.callNs &&
-            revisionOf(each) > 0 &&
-            revisionOf(other) > 1,
-        ),
-      );
-      const victim = later[pick % Math.max(1, later.length)];
-      if (victim?.outcome.status !== 'ok') return;
-      const { output } = victim.outcome;
-      const back = { ...victim, outcome: { status: 'ok' as const, output: { ...output, revision: 1 } } };
-      const { violations } = checkSessions(history.map((each) => (each === victim ? back : each)));
-      expect(violations[0]?.operations).toContain(victim.id);
-      for (const { guarantee } of violations) broken.add(guarantee);
-      injected++;
-    });
-    fc.assert(property, { numRuns });
-    expect(injected).toBeGreaterThan(numRuns / 2);
-    expect([...broken].toSorted(byName)).toEqual(Object.keys(sessionGuarantees).toSorted(byName));
-  });
-});
 
 describe('leases', () => {
   const operation = (

@@ -99,8 +99,6 @@ const foreignHistories = [
   'INFO  jepsen.util - 0\t:invoke\t:write\t3\nINFO  jepsen.util - 0\t:ok\t:write\t3\nINFO  jepsen.util - 1\t:invoke\t:cas\t[3 4]\n',
   '{:process 0, :type :invoke, :f :write, :value 3}\n{:process 0, :type :ok, :f :write, :value 3}\n',
   '{:process 0, :type :invoke, :f :put, :key "0", :value "x"}\n{:process 0, :type :ok, :f :put, :key "0", :value "x"}\n',
-  '{"type":"recipe","recipe":"lock"}\n{"type":"hold","resource":"l","owner":"x","token":5,"call":0,"return":1,"released":2}\n',
-  '{"type":"recipe","recipe":"queue","drained":true}\n{"type":"enqueue","value":"x","call":0,"return":1}\n',
 ].map((text) => Buffer.from(text));
 
 export const readers = {

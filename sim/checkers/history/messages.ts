@@ -13,7 +13,6 @@ const units = {
   violation: [msg('unit/violation', 'violation'), msg('unit/violations', 'violations')],
   lease: [msg('unit/lease', 'lease'), msg('unit/leases', 'leases')],
   pair: [msg('unit/pair', 'pair'), msg('unit/pairs', 'pairs')],
-  session: [msg('unit/session', 'session'), msg('unit/sessions', 'sessions')],
   event: [msg('unit/event', 'event'), msg('unit/events', 'events')],
   time: [msg('unit/time', 'time'), msg('unit/times', 'times')],
   hold: [msg('unit/hold', 'hold'), msg('unit/holds', 'holds')],

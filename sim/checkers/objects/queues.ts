@@ -10,93 +10,9 @@
  */
 import { partitionPoint } from '../../../core/base/binary_search.ts';
 import { addTo } from '../../../core/base/maps.ts';
-import type { Fields } from '../history/file_reading.ts';
-import type { Operation } from '../history/operation.ts';
-import {
-  type CheckOptions,
-  checkAgainstModel,
-  type LinearizabilityReport,
-} from '../linearizability/check.ts';
-import { impossible, type Model } from '../linearizability/model.ts';
-import {
-  withSourceLines,
-  isOver,
-  formReport,
-  reportFromSearch,
-  type RecipeForm,
-  type RecipeViolation,
-  type Span,
-  span,
-} from './recipe_form.ts';
+import { isOver, type RecipeViolation, type Span } from './recipe.ts';
 import { msg } from '../../base/message.ts';
 import { about } from '../../trace/subject.ts';
-
-const queueForm: RecipeForm = {
-  recipe: 'queue',
-  id: 'recipe/queue',
-  guarantee:
-    'Each dequeued item was enqueued and is dequeued once, in FIFO order; a non-empty queue is never reported empty; a drained queue lost nothing.',
-  head: ['drained'],
-  read: (head, lines) => {
-    const drained = head.flag('drained');
-    const operations = lines.map((fields) => queueOperation(fields, []));
-    return {
-      operations: operations.length,
-      check: (budget) => {
-        if (!isPutAgain(operations))
-          return formReport(withSourceLines(checkQueue(operations, drained), { items: operations, lines }));
-        const equal = operations.map((each) => ({ ...each, priority: 0 }));
-        return reportFromSearch(
-          searchPriorityQueue(equal, drained, { ...budget, describe: formatQueueOperation }),
-        );
-      },
-    };
-  },
-};
-
-const priorityQueueForm: RecipeForm = {
-  recipe: 'priorityQueue',
-  id: 'recipe/priority-queue',
-  guarantee:
-    'Each dequeued item was enqueued and is dequeued once, by priority and then in FIFO order; a non-empty queue is never reported empty; a drained queue lost nothing.',
-  head: ['drained'],
-  read: (head, lines) => {
-    const drained = head.has('drained') && head.flag('drained');
-    const operations = lines.map((fields): PriorityOperation => ({
-      ...queueOperation(fields, ['priority']),
-      // A dequeue that found the queue empty has no priority.
-      priority: fields.has('priority') || fields.has('value') ? fields.integer('priority') : 0,
-    }));
-    return {
-      operations: operations.length,
-      check: (budget) => {
-        const found = isPutAgain(operations)
-          ? []
-          : [...withoutOrder(checkQueue(operations, drained)), ...checkPriorities(operations)];
-        if (found.length > 0) return formReport(withSourceLines(found, { items: operations, lines }));
-        return reportFromSearch(searchPriorityQueue(operations, drained, budget));
-      },
-    };
-  },
-};
-
-/** Whether a value is enqueued twice. It then no longer identifies its enqueue, so a search is needed. */
-function isPutAgain(operations: readonly QueueOperation[]): boolean {
-  const put = operations.flatMap(({ kind, value }) => (kind === 'enqueue' ? [value] : []));
-  return new Set(put).size < put.length;
-}
-
-function formatQueueOperation({ kind, value }: QueueOperation): string {
-  return value === null ? `${kind}()` : `${kind}(${JSON.stringify(value)})`;
-}
-
-export const queueRecipes: readonly RecipeForm[] = [queueForm, priorityQueueForm];
-
-function queueOperation(fields: Fields, more: readonly string[]): QueueOperation {
-  fields.refuseOthers(['type', 'value', 'call', 'return', ...more]);
-  const kind = fields.oneOf('type', ['enqueue', 'dequeue']);
-  return { kind, value: fields.has('value') ? fields.text('value') : null, ...span(fields) };
-}
 
 export interface QueueOperation extends Span {
   readonly kind: 'enqueue' | 'dequeue';
@@ -328,11 +244,6 @@ function nothingLost(
   return [{ rule: 'nothing lost', ...summary, involved: [left] }];
 }
 
-/** Drops FIFO violations, leaving the rules that also apply to a priority queue. */
-function withoutOrder(violations: readonly RecipeViolation<QueueRule>[]): RecipeViolation<QueueRule>[] {
-  return violations.filter(({ rule }) => rule !== orderRule);
-}
-
 /** Checks only FIFO order. */
 function onlyOrder(operations: readonly QueueOperation[]): RecipeViolation<typeof orderRule>[] {
   return checkQueue(operations, false).flatMap(({ rule, ...found }) =>
@@ -409,59 +320,3 @@ function mostUrgentFirst(operations: readonly PriorityOperation[]): RecipeViolat
     return [{ rule: 'most urgent first', ...summary, involved: [at, passedOver.at] }];
   });
 }
-
-/**
- * Searches for a linearization of a priority queue. The rules above miss some violations. This check is
- * exact, but may run out of steps.
- */
-export function searchPriorityQueue(
-  operations: readonly PriorityOperation[],
-  drained: boolean,
-  options: CheckOptions,
-): LinearizabilityReport {
-  const all = operations.map((input, at): Operation<PriorityOperation, null> => ({
-    id: at + 1,
-    process: at + 1,
-    input,
-    callNs: input.callNs,
-    callSequence: 0,
-    returnNs: input.returnNs,
-    returnSequence: 1,
-    outcome: input.returnNs === null ? { status: 'unknown' } : { status: 'ok', output: null },
-  }));
-  const end = { kind: 'dequeue', value: null, priority: 0, callNs: Infinity, returnNs: Infinity } as const;
-  const last = {
-    id: 0,
-    process: 0,
-    input: end,
-    callNs: Infinity,
-    callSequence: 2,
-    returnNs: Infinity,
-    returnSequence: 3,
-  };
-  const history = drained ? [...all, { ...last, outcome: { status: 'ok', output: null } } as const] : all;
-  return checkAgainstModel(history, priorityQueueModel, options);
-}
-
-/** The state is the queue's content in insertion order. */
-const priorityQueueModel: Model<readonly PriorityOperation[], PriorityOperation, null> = {
-  initial: [],
-  key: (held) => held.map(({ value, priority }) => JSON.stringify([value, priority])).join(),
-  step: (held, operation) => {
-    if (operation.kind === 'enqueue') return [...held, operation];
-    const [first, ...others] = held;
-    if (first === undefined)
-      return operation.value === null && operation.returnNs !== null ? held : impossible;
-    const next = others.reduce((a, b) => (b.priority < a.priority ? b : a), first);
-    // A dequeue without a response matches any item.
-    const isRight =
-      operation.value === next.value || (operation.value === null && operation.returnNs === null);
-    return isRight ? held.filter((each) => each !== next) : impossible;
-  },
-  describe: ({ kind, value, priority }) =>
-    value === null ? `${kind}()` : `${kind}(${JSON.stringify(value)}, priority ${priority})`,
-  describeState: (held) =>
-    held.length === 0
-      ? msg('state/queue-empty', 'the queue is empty')
-      : msg('state/queue', 'the queue holds {items}', { items: held.map(({ value }) => value).join(', ') }),
-};

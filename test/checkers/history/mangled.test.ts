@@ -41,49 +41,9 @@ const watch = {
 };
 const lines = (values: readonly object[]): string =>
   values.map((each) => `${JSON.stringify(each)}\n`).join('');
-const node = { key: '/k', value: 'v', createdIndex: 3, modifiedIndex: 3 };
 
 const texts: readonly string[] = [
   writeJsonLines({ operations: realStoreHistory(shape, drawFrom(5)), watches: [watch] }),
-  lines([
-    { type: 'recipe', recipe: 'v2', settled: 3 },
-    {
-      type: 'set',
-      key: '/k',
-      value: 'v',
-      ttl: 2,
-      call: 0,
-      return: 1,
-      node,
-      prevNode: { key: '/k', value: 'w' },
-    },
-    {
-      type: 'get',
-      key: '/',
-      recursive: true,
-      call: 2,
-      return: 3,
-      node: { key: '/', dir: true, nodes: [node] },
-    },
-    {
-      type: 'watch',
-      key: '/k',
-      waitIndex: 3,
-      etcdIndex: 3,
-      call: 1,
-      events: [{ action: 'set', node, at: 2 }],
-    },
-  ]),
-  lines([
-    { type: 'recipe', recipe: 'lock' },
-    { type: 'hold', resource: 'l', owner: 'x', token: 5, call: 0, return: 1, released: 2 },
-    { type: 'use', resource: 'l', token: 5, at: 1, accepted: true },
-  ]),
-  lines([
-    { type: 'recipe', recipe: 'stm', sum: 3 },
-    { type: 'commit', revision: 3, reads: [{ key: 'a', modRevision: 2 }], writes: ['a'] },
-    { type: 'balance', revision: 3, amounts: [1, 2] },
-  ]),
   'INFO  jepsen.util - 0\t:invoke\t:write\t3\nINFO  jepsen.util - 0\t:ok\t:write\t3\nINFO  jepsen.util - 1\t:invoke\t:cas\t[3 4]\n',
   '{:process 0, :type :invoke, :f :write, :value 3}\n{:process 0, :type :ok, :f :write, :value 3}\n',
   '{:process 0, :type :invoke, :f :put, :key "0", :value "x"}\n{:process 0, :type :ok, :f :put, :key "0", :value "x"}\n',

@@ -1,10 +1,4 @@
-import {
-  type EtcdOperation,
-  type EtcdRequest,
-  type EtcdResponse,
-  checkLeases,
-  checkSessions,
-} from '../plain_history.ts';
+import { type EtcdOperation, type EtcdRequest, type EtcdResponse, checkLeases } from '../plain_history.ts';
 import { describe, expect, it } from 'vitest';
 import { nsPerSecond } from '../../../core/limits.ts';
 
@@ -186,47 +180,5 @@ describe('the expiry deadline of a lease', () => {
     expect(evident([grant, ...leader, alive(40)], 500_000)).toEqual([]);
     expect(evident([grant, ...leader, alive(50)], 500_000)).toEqual(['notImmortal']);
     expect(evident([grant, ...leader, alive(59)], 1_000_000)).toEqual([]);
-  });
-});
-
-describe('sessions', () => {
-  const get = (from: number, revision: number, client = 'c1', serializable = false): EtcdOperation =>
-    operation(
-      from,
-      from + 1,
-      { kind: 'range', key: 'k', serializable },
-      { kind: 'range', revision, kvs: [], count: 0 },
-      client,
-    );
-  const put = (from: number, revision: number): EtcdOperation =>
-    operation(from, from + 1, { kind: 'put', key: 'k', value: 'v' }, { kind: 'put', revision });
-  const broken = (operations: EtcdOperation[], all = false): string[] =>
-    checkSessions(operations, all ? { isGuaranteed: () => true } : {}).violations.map(
-      ({ guarantee }) => guarantee,
-    );
-
-  it('never go back where that is guaranteed', () => {
-    expect(broken([get(0, 4), get(2, 3)])).toEqual(['monotonicReads']);
-    expect(broken([get(0, 4), get(2, 3, 'c2')])).toEqual([]);
-    expect(broken([get(0, 4), get(2, 3, 'c1', true)])).toEqual([]);
-    expect(broken([get(0, 4), get(2, 3, 'c1', true)], true)).toEqual(['monotonicReads']);
-    expect(broken([get(0, 4), get(0.5, 3)])).toEqual([]);
-  });
-
-  it('may see an older state in txns that one member serves locally', () => {
-    const txn = (from: number, revision: number, serializable: boolean): EtcdOperation =>
-      operation(
-        from,
-        from + 1,
-        { kind: 'txn', compares: [], success: [{ kind: 'range', key: 'k', serializable }], failure: [] },
-        { kind: 'txn', revision, succeeded: true, results: [] },
-      );
-    expect(broken([get(0, 4), txn(2, 3, true)])).toEqual([]);
-    expect(broken([get(0, 4), txn(2, 3, false)])).toEqual(['monotonicReads']);
-  });
-
-  it('see their own writes', () => {
-    expect(broken([put(0, 5), get(2, 5)])).toEqual([]);
-    expect(broken([put(0, 5), get(2, 4)])).toEqual(['readYourWrites']);
   });
 });

@@ -61,7 +61,7 @@ const choicesMax = 7;
  * Generates a small history from the reference object, with some lost responses. In half of the histories,
  * one operation is then corrupted.
  */
-function smallHistory<State, Input, Output>(
+export function smallHistory<State, Input, Output>(
   { initial, transitions, inputs, corrupt }: Sample<State, Input, Output>,
   draw: Draw,
   lostPer10: number,

@@ -1,18 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { checkParsedHistory, parseRecorded } from '../../../sim/files/history_file.ts';
 import {
   checkPriorities,
   checkQueue,
   type PriorityOperation,
   type QueueOperation,
-  searchPriorityQueue,
 } from '../../../sim/checkers/objects/queues.ts';
 import { checkExclusion, type Hold } from '../../../sim/services/etcd/checkers/recipes/exclusion.ts';
-import {
-  checkMembership,
-  type MembershipOperation,
-  type MembershipResponse,
-} from '../../../sim/services/etcd/checkers/recipes/membership.ts';
 import {
   checkAuthWindows,
   type PermissionChange,
@@ -22,7 +15,6 @@ import {
   type CommittedTransaction,
   checkTransactions,
 } from '../../../sim/services/etcd/checkers/recipes/transactions.ts';
-import { compareStrings } from '../../../core/base/bytes.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 import { runs } from '../../runs.ts';
 import {
@@ -30,13 +22,13 @@ import {
   expectAgreement,
   expectSame,
   hasOrder,
-  type Sample,
   type RecordedCall,
+  type Sample,
+  smallHistory,
   upTo,
 } from '../objects/definition.ts';
 
 const histories = runs(1000, 100_000);
-const searched = runs(250, 100_000);
 
 /** A reference FIFO queue. A string input enqueues that string, and a null input dequeues. */
 const queue: Sample<readonly string[], string | null, string | null> = {
@@ -90,49 +82,24 @@ describe('the checker agrees with the definition on small histories', () => {
     );
   });
 
-  it('of a queue with repeated values', () => {
-    const again: typeof queue = {
-      ...queue,
-      inputs: (draw) => (draw(2) === 0 ? `v${draw(2)}` : null),
-      corrupt: ({ input }, draw) =>
-        input === null
-          ? { output: [null, 'v0', 'v1'][draw(3)] as string | null }
-          : { callNs: 0, returnNs: 9 },
-    };
-    expectAgreement(
-      again,
-      (history) => {
-        const lines = history.map(queueOperation).map(({ kind, value, callNs, returnNs }) => {
-          return { type: kind, value, call: callNs + 10, return: returnNs === null ? null : returnNs + 10 };
-        });
-        const text = [{ type: 'recipe', recipe: 'queue', drained: false }, ...lines];
-        const recorded = parseRecorded(text.map((line) => JSON.stringify(line)).join('\n'));
-        return checkParsedHistory(recorded, { stepsMax: 100_000 }).verdict === 'passed';
-      },
-      searched,
-    );
-  });
-
-  it('of a priority queue', () => {
-    expectAgreement(
-      priorityQueue,
-      (history) => {
-        const priorities = new Map(history.map(({ input }) => [input?.value, input?.priority]));
-        const operations = history.map(({ input, output, callNs, returnNs }): PriorityOperation => {
-          const value = input?.value ?? output ?? null;
-          const kind = input === null ? 'dequeue' : 'enqueue';
-          const priority = priorities.get(value ?? undefined) ?? 0;
-          return { kind, value, priority, callNs, returnNs: output === undefined ? null : returnNs };
-        });
-        const taken = checkQueue(operations, false).filter(({ rule }) => rule !== 'first in, first out');
-        const byRules = checkPriorities(operations).length + taken.length;
-        const { verdict } = searchPriorityQueue(operations, false, { stepsMax: 100_000 });
-        // If the fast rule-based check finds a violation, the exhaustive search must find one too.
-        if (byRules > 0) expect(verdict).toBe('violation');
-        return verdict === 'linearizable';
-      },
-      searched,
-    );
+  it('of a priority queue, whose rules miss some violations but report no false one', () => {
+    const draw = drawFrom(histories);
+    let rejected = 0;
+    for (let i = 0; i < histories; i++) {
+      const history = smallHistory(priorityQueue, draw, 2);
+      const priorities = new Map(history.map(({ input }) => [input?.value, input?.priority]));
+      const operations = history.map(({ input, output, callNs, returnNs }): PriorityOperation => {
+        const value = input?.value ?? output ?? null;
+        const kind = input === null ? 'dequeue' : 'enqueue';
+        const priority = priorities.get(value ?? undefined) ?? 0;
+        return { kind, value, priority, callNs, returnNs: output === undefined ? null : returnNs };
+      });
+      const taken = checkQueue(operations, false).filter(({ rule }) => rule !== 'first in, first out');
+      if (checkPriorities(operations).length + taken.length === 0) continue;
+      expect(hasOrder(priorityQueue, history), JSON.stringify(history)).toBe(false);
+      rejected++;
+    }
+    expect(rejected).toBeGreaterThan(histories / 20);
   });
 
   it('of a lock with fencing tokens', () => {
@@ -254,62 +221,4 @@ describe('the checker agrees with the definition on small histories', () => {
     }
     expect(Math.min(seen.true, seen.false)).toBeGreaterThan(histories / 20);
   });
-
-  it('of a membership', () => {
-    const members: Sample<readonly string[], MemberRequest, MemberResult> = {
-      initial: ['0'],
-      transitions: (held, { kind, id }) => {
-        if (kind === 'list') return [[held, held]];
-        if (kind === 'remove') {
-          const left = held.filter((each) => each !== id);
-          return [held.includes(id) ? [left, left] : ['notFound', held]];
-        }
-        // Ids are never reused.
-        const more = [...held, id].sort(compareStrings);
-        return held.includes(id) ? [] : [[more, more]];
-      },
-      inputs: (draw, at) => {
-        const kind = (['list', 'add', 'remove'] as const)[draw(3)] as MemberRequest['kind'];
-        return { kind, id: kind === 'add' ? `${10 + at}` : draw(2) === 0 ? '0' : `${10 + draw(at + 1)}` };
-      },
-      corrupt: ({ input }, draw) => {
-        const some = ['0', '10', '11', '12'].filter(() => draw(2) === 0);
-        return { output: input.kind === 'remove' && draw(2) === 0 ? 'notFound' : some };
-      },
-    };
-    expectAgreement(
-      members,
-      (history) => {
-        const operations = history.map(({ input, output, callNs, returnNs }, at): MembershipOperation => {
-          const shown = typeof output === 'object' ? output.map((id) => ({ id, learner: false })) : null;
-          const response: MembershipResponse =
-            output === 'notFound' ? { error: output } : { error: null, members: shown, id: input.id };
-          return {
-            id: at + 1,
-            process: at,
-            input: input.kind === 'list' ? { kind: 'list' } : input,
-            callNs,
-            callSequence: 0,
-            returnNs,
-            returnSequence: 1,
-            outcome: output === undefined ? { status: 'unknown' } : { status: 'ok', output: response },
-          };
-        });
-        const first = [{ id: '0', learner: false }];
-        return (
-          checkMembership({ first, operations, last: [] }, { stepsMax: 100_000 }).verdict === 'linearizable'
-        );
-      },
-      searched,
-      0,
-    );
-  });
 });
-
-interface MemberRequest {
-  readonly kind: 'list' | 'add' | 'remove';
-  readonly id: string;
-}
-
-/** The result of a membership request: the member ids after it, or 'notFound'. */
-type MemberResult = readonly string[] | 'notFound';

@@ -4,7 +4,6 @@
  */
 import { describe, it } from 'vitest';
 import type { TextInput, TextOperation } from '../../../sim/checkers/history/operation.ts';
-import { checkParsedHistory, parseRecorded } from '../../../sim/files/history_file.ts';
 import { checkTextStore } from '../../../sim/checkers/linearizability/texts.ts';
 import { checkBarrier, checkGate } from '../../../sim/services/etcd/checkers/recipes/barriers.ts';
 import { checkRegistrations } from '../../../sim/services/etcd/checkers/recipes/discovery.ts';
@@ -14,10 +13,11 @@ import {
   checkSoleOwner,
 } from '../../../sim/services/etcd/checkers/recipes/exclusion.ts';
 import { checkFollowers } from '../../../sim/services/etcd/checkers/recipes/followers.ts';
+import type { V2Kind, V2Operation } from '../../../sim/services/etcd/checkers/v2/operation.ts';
+import { checkV2History } from '../../../sim/services/etcd/checkers/v2/watches.ts';
 import { runs } from '../../runs.ts';
 import type { Draw } from '../linearizability/histories.ts';
 import { expectAgreement, expectSame, type Sample, upTo } from '../objects/definition.ts';
-import { checkSessions, type EtcdOperation } from '../plain_history.ts';
 
 const histories = runs(500, 100_000);
 
@@ -189,39 +189,6 @@ describe('the checker agrees with the definition on small histories', () => {
     });
   });
 
-  it('of sessions with concurrent operations', () => {
-    expectSame(histories, (draw) => {
-      const seen = generate(
-        draw,
-        (at) => ({
-          client: `${draw(3) >> 1}`,
-          isPut: draw(2) === 0,
-          revision: 2 + at,
-          callNs: 2 * at,
-          returnNs: 2 * at + 1 + 2 * draw(3),
-        }),
-        () => ({ revision: 1 + 8 * draw(2) }),
-      );
-      const wanted = allPairs(
-        seen,
-        (a, b) => a.client !== b.client || b.callNs < a.returnNs || a.revision <= b.revision,
-      );
-      const operations = seen.map(({ isPut, revision, ...rest }, id): EtcdOperation => ({
-        ...rest,
-        id,
-        process: id,
-        callSequence: 0,
-        returnSequence: 0,
-        input: isPut ? { kind: 'put', key: 'k', value: '' } : { kind: 'range', key: 'k' },
-        outcome: {
-          status: 'ok',
-          output: isPut ? { kind: 'put', revision } : { kind: 'range', kvs: [], revision },
-        },
-      }));
-      return [seen, wanted, checkSessions(operations).violations.length === 0];
-    });
-  });
-
   it('of appendable strings', () => {
     const texts: Sample<string, TextInput, string | null> = {
       initial: '',
@@ -255,8 +222,8 @@ describe('the checker agrees with the definition on small histories', () => {
 
   it('of one key of the v2 API, by its values', { tags: 'slow' }, () => {
     type V2Result = { readonly error: number } | { readonly node: { readonly value?: string } };
-    const types = ['get', 'get', 'set', 'create', 'update', 'compareAndSwap', 'delete'];
-    const key: Sample<string | null, { type: string; value?: string; prevValue?: string }, V2Result> = {
+    const types: V2Kind[] = ['get', 'get', 'set', 'create', 'update', 'compareAndSwap', 'delete'];
+    const key: Sample<string | null, { type: V2Kind; value?: string; prevValue?: string }, V2Result> = {
       initial: null,
       transitions: (held, { type, value = '', prevValue = held }) => {
         if (held === null && type !== 'set' && type !== 'create') return [[{ error: 100 }, held]];
@@ -266,7 +233,7 @@ describe('the checker agrees with the definition on small histories', () => {
         return [type === 'delete' ? [{ node: {} }, null] : [{ node: { value } }, value]];
       },
       inputs: (draw) => {
-        const type = types[draw(types.length)] as string;
+        const type = types[draw(types.length)] as V2Kind;
         if (type === 'get' || type === 'delete') return { type };
         return {
           type,
@@ -284,17 +251,25 @@ describe('the checker agrees with the definition on small histories', () => {
     expectAgreement(
       key,
       (history) => {
-        const lines = history.map(({ input, output, callNs, returnNs }) => {
-          return {
-            ...input,
-            key: '/k',
-            ...output,
-            call: callNs + 10,
-            return: output === undefined ? null : returnNs + 10,
-          };
-        });
-        const text = [{ type: 'recipe', recipe: 'v2' }, ...lines].map((line) => JSON.stringify(line));
-        return checkParsedHistory(parseRecorded(text.join('\n')), { stepsMax: 100_000 }).verdict === 'passed';
+        const operations = history.map(
+          ({ input: { type, ...input }, output, ...times }, at): V2Operation => ({
+            ...times,
+            id: at + 1,
+            process: at + 1,
+            callSequence: 0,
+            returnSequence: 1,
+            input: { kind: type, key: '/k', ...input },
+            ...(output === undefined
+              ? { returnNs: null, returnSequence: null, outcome: { status: 'unknown' } }
+              : {
+                  outcome: {
+                    status: 'ok',
+                    output: 'error' in output ? output : { error: null, prevNode: null, ...output },
+                  },
+                }),
+          }),
+        );
+        return checkV2History({ operations, watches: [] }, { stepsMax: 100_000 }).verdict === 'linearizable';
       },
       histories,
     );

@@ -1,20 +1,34 @@
 import { describe, expect, it } from 'vitest';
 import { nsPerMs } from '../../../core/limits.ts';
-import { checkParsedHistory, parseRecorded } from '../../../sim/files/history_file.ts';
+import { v2WatchGuarantees } from '../../../sim/services/etcd/checkers/v2/evidence.ts';
+import type {
+  V2Action,
+  V2NodeView,
+  V2Operation,
+  V2Request,
+  V2Watch,
+  V2WatchEvent,
+} from '../../../sim/services/etcd/checkers/v2/operation.ts';
+import { checkV2History } from '../../../sim/services/etcd/checkers/v2/watches.ts';
 import { EtcdProcess, hasEtcd } from '../../etcd_process.ts';
 import { type Draw, drawFrom } from '../linearizability/histories.ts';
 import { waitUntil } from '../../timeouts.ts';
 
-type Line = Record<string, unknown>;
-type Body = {
+interface Body {
   readonly errorCode?: number;
-  readonly node?: { readonly modifiedIndex: number };
-  readonly prevNode?: unknown;
-};
+  readonly action: V2Action;
+  readonly node: V2NodeView & { readonly key: string; readonly modifiedIndex: number };
+  readonly prevNode?: V2NodeView;
+}
+type OpenWatch = { -readonly [Field in keyof V2Watch]: V2Watch[Field] };
 
-/** Records the clients and watchers of a real etcd in the v2 history format. */
+/** Records the clients and watchers of a real etcd. */
 class Recorder {
-  readonly lines: Line[] = [];
+  readonly operations: V2Operation[] = [];
+  readonly watches: OpenWatch[] = [];
+  /** The highest index in any response. */
+  lastIndex = 0;
+  private ids = 0;
   private readonly etcd: EtcdProcess;
   private readonly end = new AbortController();
 
@@ -33,28 +47,30 @@ class Recorder {
       const key = keys[draw(keys.length)] as string;
       const value = `${client}.${number}`;
       const kind = draw(8);
-      if (kind < 4) await this.send({ type: 'set', key, value }, 'PUT', { value });
-      else if (kind === 4) await this.send({ type: 'set', key, value, ttl: 1 }, 'PUT', { value, ttl: '1' });
+      if (kind < 4) await this.send({ kind: 'set', key, value }, 'PUT', { value });
+      else if (kind === 4) await this.send({ kind: 'set', key, value, ttl: 1 }, 'PUT', { value, ttl: '1' });
       else if (kind === 5)
-        await this.send({ type: 'update', key, value }, 'PUT', { value, prevExist: 'true' });
-      else if (kind === 6) await this.send({ type: 'get', key }, 'GET', { quorum: 'true' });
-      else await this.send({ type: 'delete', key, recursive: true }, 'DELETE', { recursive: 'true' });
+        await this.send({ kind: 'update', key, value }, 'PUT', { value, prevExist: 'true' });
+      else if (kind === 6) await this.send({ kind: 'get', key }, 'GET', { quorum: 'true' });
+      else await this.send({ kind: 'delete', key, recursive: true }, 'DELETE', { recursive: 'true' });
     }
   }
 
-  private async send(line: Line, method: string, fields: Record<string, string>): Promise<void> {
+  private async send(input: V2Request, method: string, fields: Record<string, string>): Promise<void> {
     const form = new URLSearchParams(fields).toString();
-    const path = `/v2/keys${line['key'] as string}`;
-    const call = this.now();
+    const path = `/v2/keys${input.key}`;
+    const callNs = this.now();
     const isPut = method === 'PUT';
     const headers = { 'content-type': 'application/x-www-form-urlencoded' };
     const { body } = isPut
       ? await this.etcd.request(method, path, form, headers)
       : await this.etcd.request(method, `${path}?${form}`);
-    const { errorCode, ...reply } = JSON.parse(body) as Body;
-    const reported =
-      errorCode === undefined ? { node: reply.node, prevNode: reply.prevNode } : { error: errorCode };
-    this.lines.push({ ...line, call, return: this.now(), ...reported });
+    const { errorCode, node = null, prevNode = null } = JSON.parse(body) as Partial<Body>;
+    const id = ++this.ids;
+    const output = errorCode === undefined ? { error: null, node, prevNode } : { error: errorCode };
+    const times = { callNs, callSequence: 0, returnNs: this.now(), returnSequence: 1 };
+    this.operations.push({ id, process: id, ...times, input, outcome: { status: 'ok', output } });
+    this.lastIndex = Math.max(this.lastIndex, node?.modifiedIndex ?? 0);
   }
 
   /**
@@ -62,23 +78,27 @@ class Recorder {
    * stream, after its first event.
    */
   async watch(key: string, fields: Record<string, string>): Promise<void> {
-    const call = this.now();
+    const callNs = this.now();
     const query = new URLSearchParams({ wait: 'true', ...fields }).toString();
-    const events: Line[] = [];
-    const line: Line = {
-      type: 'watch',
+    const events: V2WatchEvent[] = [];
+    const id = ++this.ids;
+    const watch: OpenWatch = {
+      id,
+      client: `watcher ${id}`,
       key,
-      call,
-      return: null,
+      callNs,
+      returnNs: null,
       events,
       recursive: fields['recursive'] === 'true',
       stream: fields['stream'] === 'true',
-      ...(fields['waitIndex'] === undefined ? {} : { waitIndex: Number(fields['waitIndex']) }),
+      waitIndex: Number(fields['waitIndex'] ?? 0),
+      etcdIndex: null,
+      refused: null,
     };
-    this.lines.push(line);
+    this.watches.push(watch);
     try {
       const response = await fetch(`${this.etcd.url}/v2/keys${key}?${query}`, { signal: this.end.signal });
-      line['etcdIndex'] = Number(response.headers.get('x-etcd-index'));
+      watch.etcdIndex = Number(response.headers.get('x-etcd-index'));
       const decoder = new TextDecoder();
       let text = '';
       for await (const part of response.body ?? []) {
@@ -86,12 +106,13 @@ class Recorder {
         const whole = text.split('\n');
         text = whole.pop() ?? '';
         for (const each of whole) {
-          const { errorCode, ...event } = JSON.parse(each) as Body;
-          if (errorCode === undefined) events.push({ prevNode: null, ...event, at: this.now() });
-          else line['error'] = errorCode;
+          const { errorCode, action, node, prevNode = null } = JSON.parse(each) as Body;
+          if (errorCode === undefined)
+            events.push({ index: node.modifiedIndex, action, node, prevNode, atNs: this.now() });
+          else watch.refused = errorCode;
         }
       }
-      line['return'] = this.now();
+      watch.returnNs = this.now();
     } catch (error) {
       if (!this.end.signal.aborted) throw error;
     }
@@ -106,9 +127,7 @@ class Recorder {
 
   /** Waits until etcd has registered every watch, which it shows by sending the headers. */
   untilWatching(): Promise<void> {
-    return waitUntil('the watches start', () =>
-      this.lines.every((line) => line['type'] !== 'watch' || 'etcdIndex' in line),
-    );
+    return waitUntil('the watches start', () => this.watches.every(({ etcdIndex }) => etcdIndex !== null));
   }
 
   /** Waits until every key with a TTL has expired. Directory listings omit the hidden key. */
@@ -122,15 +141,9 @@ class Recorder {
   stop(): void {
     this.end.abort();
   }
-
-  get lastIndex(): number {
-    let last = 0;
-    for (const { node } of this.lines as Body[]) last = Math.max(last, node?.modifiedIndex ?? 0);
-    return last;
-  }
 }
 
-async function record(etcd: EtcdProcess, seed: number): Promise<readonly Line[]> {
+async function record(etcd: EtcdProcess, seed: number): Promise<Recorder> {
   const recorder = new Recorder(etcd);
   const draw = drawFrom(seed);
   const watching = [
@@ -152,39 +165,42 @@ async function record(etcd: EtcdProcess, seed: number): Promise<readonly Line[]>
   }
   await recorder.untilWatching();
   await recorder.untilExpired();
-  const history = (): Line[] => [
-    { type: 'recipe', recipe: 'v2', settled: recorder.lastIndex },
-    ...recorder.lines,
-  ];
   // The checker reports events that are still on their way as missing.
-  await expect.poll(() => verdictOf(history()).violations, { interval: 200 }).toEqual([]);
+  await expect.poll(() => check(recorder).violations, { interval: 200 }).toEqual([]);
   recorder.stop();
   await Promise.all(watching);
-  return history();
+  return recorder;
 }
 
-const verdictOf = (lines: readonly Line[]) =>
-  checkParsedHistory(parseRecorded(lines.map((line) => `${JSON.stringify(line)}\n`).join('')), {
-    stepsMax: 5_000_000,
-  });
+const check = (
+  { operations, watches: recorded, lastIndex }: Recorder,
+  watches: readonly V2Watch[] = recorded,
+) => checkV2History({ operations, watches }, { stepsMax: 5_000_000, settled: lastIndex });
 
 describe.runIf(hasEtcd)('watches of the v2 API of a real etcd', () => {
   it('are accepted, and rejected with one event removed', async () => {
     const etcd = await EtcdProcess.start({ args: ['--enable-v2'] });
     try {
-      const lines = await record(etcd, 7);
-      const { violations, verdict } = verdictOf(lines);
+      const recorder = await record(etcd, 7);
+      const { violations, store, verdict } = check(recorder);
       expect(
-        violations.map((each) => [each.message, ...each.details.map((line) => line.message)].join('\n')),
+        [...store.violations, ...violations].map((each) =>
+          [each.message, ...each.details.map((line) => line.message)].join('\n'),
+        ),
       ).toEqual([]);
-      expect(verdict).toBe('passed');
-      const root = lines.find(({ type, key }) => type === 'watch' && key === '/') as Line;
-      const events = root['events'] as Line[];
+      expect(verdict).toBe('linearizable');
+      const root = recorder.watches.find(({ key }) => key === '/') as V2Watch;
+      const { events } = root;
       expect(events.length).toBeGreaterThan(50);
       const at = events.findIndex(({ action }, index) => index > 20 && action === 'set');
       const mutated = { ...root, events: events.toSpliced(at, 1) };
-      const found = verdictOf(lines.map((line) => (line === root ? mutated : line)));
-      expect(found.violations.map(({ id }) => id)).toContain('v2-watch/reliable');
+      const found = check(
+        recorder,
+        recorder.watches.map((watch) => (watch === root ? mutated : watch)),
+      );
+      expect(found.violations.map(({ guarantee }) => v2WatchGuarantees[guarantee].id)).toContain(
+        'v2-watch/reliable',
+      );
     } finally {
       await etcd.end();
     }
@@ -203,15 +219,13 @@ describe.runIf(hasEtcd)('watches of the v2 API of a real etcd', () => {
         recorder.watch('/', { recursive: 'true', waitIndex: String(waitIndex) }),
       );
       await Promise.all(requested);
-      const watches = recorder.lines.map(({ error }) => error);
-      expect(watches).toEqual([401, undefined]);
-      const head = { type: 'recipe', recipe: 'v2' };
-      const checks = (lines: readonly Line[]): string[] =>
-        verdictOf([head, ...lines])
-          .violations.map(({ id }) => id)
-          .filter((check) => check === 'v2-watch/history-window');
-      expect(checks(recorder.lines)).toEqual([]);
-      const [refused, received] = recorder.lines as [Line, Line];
+      expect(recorder.watches.map(({ refused }) => refused)).toEqual([401, null]);
+      const checks = (watches: readonly V2Watch[]): string[] =>
+        check(recorder, watches)
+          .violations.map(({ guarantee }) => v2WatchGuarantees[guarantee].id)
+          .filter((id) => id === 'v2-watch/history-window');
+      expect(checks(recorder.watches)).toEqual([]);
+      const [refused, received] = recorder.watches as [V2Watch, V2Watch];
       expect(checks([{ ...refused, waitIndex: index - 999 }, received])).toHaveLength(1);
       expect(checks([refused, { ...received, waitIndex: index - 1000 }])).toHaveLength(1);
     } finally {

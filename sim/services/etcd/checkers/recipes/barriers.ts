@@ -7,53 +7,8 @@
  */
 import { compareNumbers } from '../../../../../core/base/bytes.ts';
 import { getOrInsert } from '../../../../../core/base/maps.ts';
-import {
-  withSourceLines,
-  formReport,
-  maybeNs,
-  ofType,
-  onlyTypes,
-  type RecipeForm,
-  type RecipeViolation,
-  span,
-  type Span,
-} from '../../../../checkers/objects/recipe_form.ts';
+import type { RecipeViolation, Span } from '../../../../checkers/objects/recipe.ts';
 import { msg } from '../../../../base/message.ts';
-
-const barrierForm: RecipeForm = {
-  recipe: 'barrier',
-  id: 'recipe/barrier',
-  guarantee:
-    'No participant passes a round before the required number of distinct participants have arrived, and none passes a closed gate.',
-  head: ['count'],
-  read: (head, lines) => {
-    const count = head.integer('count');
-    if (count < 1) head.fail('count', 'at least 1');
-    onlyTypes(lines, ['pass', 'close', 'cross']);
-    const passages = ofType(lines, 'pass', (fields): Passage => {
-      fields.refuseOthers(['type', 'round', 'participant', 'call', 'return']);
-      return { round: fields.text('round'), participant: fields.text('participant'), ...span(fields) };
-    });
-    const closures = ofType(lines, 'close', (fields): Closure => {
-      fields.refuseOthers(['type', 'gate', 'call', 'return', 'released']);
-      return { gate: fields.text('gate'), ...span(fields), releasedNs: maybeNs(fields, 'released') };
-    });
-    const crossings = ofType(lines, 'cross', (fields): Crossing => {
-      fields.refuseOthers(['type', 'gate', 'participant', 'call', 'return']);
-      return { gate: fields.text('gate'), participant: fields.text('participant'), ...span(fields) };
-    });
-    return {
-      operations: lines.length,
-      check: () =>
-        formReport([
-          ...withSourceLines(checkBarrier(passages.items, count), passages),
-          ...withSourceLines(checkGate(closures.items, crossings.items), crossings),
-        ]),
-    };
-  },
-};
-
-export const barrierRecipes: readonly RecipeForm[] = [barrierForm];
 
 /** A participant arrives at a barrier (the call) and is let through (the return). */
 export interface Passage extends Span {

@@ -5,57 +5,9 @@
  *     service a   renews its 5 s lease at 10 s
  *     a watcher   sees a removed at 12 s               <- violation: it must stay until 15 s
  */
-import {
-  withSourceLines,
-  formReport,
-  maybeNs,
-  ofType,
-  onlyTypes,
-  type RecipeForm,
-  type RecipeViolation,
-} from '../../../../checkers/objects/recipe_form.ts';
+import type { RecipeViolation } from '../../../../checkers/objects/recipe.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 import { about } from '../../../../trace/subject.ts';
-
-const discoveryForm: RecipeForm = {
-  recipe: 'discovery',
-  id: 'recipe/discovery',
-  guarantee:
-    'No instance is removed from the list before its time to live has passed, and a crashed instance is removed soon after.',
-  head: ['calm', 'slack'],
-  read: (head, lines) => {
-    const limits = { calmNs: maybeNs(head, 'calm'), slackNs: maybeNs(head, 'slack') ?? 0 };
-    onlyTypes(lines, ['registration', 'sighting']);
-    const registrations = ofType(lines, 'registration', (fields): Registration => {
-      fields.refuseOthers(['type', 'instance', 'ttl', 'renewed', 'crashed', 'left']);
-      return {
-        instance: fields.text('instance'),
-        ttlNs: fields.integer('ttl'),
-        renewedNs: fields.integer('renewed'),
-        crashedNs: maybeNs(fields, 'crashed'),
-        leftNs: maybeNs(fields, 'left'),
-      };
-    });
-    const sightings = ofType(lines, 'sighting', (fields): Sighting => {
-      fields.refuseOthers(['type', 'watcher', 'instance', 'listed', 'at']);
-      return {
-        watcher: fields.text('watcher'),
-        instance: fields.text('instance'),
-        listed: fields.flag('listed'),
-        ns: fields.integer('at'),
-      };
-    });
-    return {
-      operations: lines.length,
-      check: () =>
-        formReport(
-          withSourceLines(checkRegistrations(registrations.items, sightings.items, limits), sightings),
-        ),
-    };
-  },
-};
-
-export const discoveryRecipes: readonly RecipeForm[] = [discoveryForm];
 
 /** One registration of a service instance, from its owner's point of view. */
 export interface Registration {

@@ -5,43 +5,8 @@
  *
  *     follower 1   has {x: 1} at revision 4, then {x: 0} at revision 3      <- violation: it went back
  */
-import {
-  withSourceLines,
-  formReport,
-  ofType,
-  onlyTypes,
-  type RecipeForm,
-  type RecipeViolation,
-  texts,
-} from '../../../../checkers/objects/recipe_form.ts';
+import type { RecipeViolation } from '../../../../checkers/objects/recipe.ts';
 import { msg } from '../../../../base/message.ts';
-
-const followersForm: RecipeForm = {
-  recipe: 'followers',
-  id: 'recipe/prefix-followers',
-  guarantee:
-    'No follower goes back, followers at the same revision have the same content, and all converge to the final content (mirrors, configurations).',
-  head: ['last', 'followers'],
-  read: (head, lines) => {
-    const isEnded = head.has('last');
-    const last = isEnded ? { content: head.text('last'), followers: texts(head, 'followers') } : null;
-    onlyTypes(lines, ['view']);
-    const views = ofType(lines, 'view', (fields): View => {
-      fields.refuseOthers(['type', 'follower', 'revision', 'content']);
-      return {
-        follower: fields.text('follower'),
-        revision: fields.integer('revision'),
-        content: fields.text('content'),
-      };
-    });
-    return {
-      operations: lines.length,
-      check: () => formReport(withSourceLines(checkFollowers(views.items, last), views)),
-    };
-  },
-};
-
-export const followerRecipes: readonly RecipeForm[] = [followersForm];
 
 /** A snapshot of one follower's content. */
 export interface View {

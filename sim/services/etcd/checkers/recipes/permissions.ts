@@ -6,56 +6,9 @@
  *     bob                                         put(x, 1): ok |---|      <- violation: already revoked
  */
 import { addTo } from '../../../../../core/base/maps.ts';
-import type { Fields } from '../../../../checkers/history/file_reading.ts';
-import {
-  withSourceLines,
-  isOver,
-  formReport,
-  ofType,
-  onlyTypes,
-  type RecipeForm,
-  type RecipeViolation,
-  span,
-  type Span,
-} from '../../../../checkers/objects/recipe_form.ts';
+import { isOver, type RecipeViolation, type Span } from '../../../../checkers/objects/recipe.ts';
 import { msg } from '../../../../base/message.ts';
 import { about } from '../../../../trace/subject.ts';
-
-const permissionsForm: RecipeForm = {
-  recipe: 'permissions',
-  id: 'recipe/permissions',
-  guarantee:
-    'No user reads or changes a key without having had permission at some moment of the attempt; a serializable read may use permissions as old as the state that it returns.',
-  head: [],
-  read: (_head, lines) => {
-    onlyTypes(lines, ['change', 'attempt']);
-    const changes = ofType(lines, 'change', (fields): PermissionChange => ({
-      ...permission(fields, ['allowed']),
-      allowed: fields.flag('allowed'),
-    }));
-    const attempts = ofType(lines, 'attempt', (fields): Attempt => ({
-      ...permission(fields, ['succeeded', 'serializable']),
-      succeeded: fields.flag('succeeded'),
-      ...fields.maybeFlag('serializable'),
-    }));
-    return {
-      operations: lines.length,
-      check: () => formReport(withSourceLines(checkAuthWindows(changes.items, attempts.items), attempts)),
-    };
-  },
-};
-
-export const permissionRecipes: readonly RecipeForm[] = [permissionsForm];
-
-function permission(fields: Fields, more: readonly string[]): Omit<PermissionChange, 'allowed'> {
-  fields.refuseOthers(['type', 'user', 'key', 'access', 'call', 'return', ...more]);
-  return {
-    user: fields.text('user'),
-    key: fields.text('key'),
-    access: fields.oneOf('access', ['read', 'write']),
-    ...span(fields),
-  };
-}
 
 /**
  * A change that grants or revokes a user's access to a key, for example by changing the user's roles or by

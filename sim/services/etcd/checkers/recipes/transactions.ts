@@ -9,52 +9,8 @@
  */
 import { compareNumbers } from '../../../../../core/base/bytes.ts';
 import { addTo } from '../../../../../core/base/maps.ts';
-import {
-  withSourceLines,
-  integers,
-  formReport,
-  maybeNs,
-  ofType,
-  onlyTypes,
-  type RecipeForm,
-  type RecipeViolation,
-  texts,
-} from '../../../../checkers/objects/recipe_form.ts';
+import type { RecipeViolation } from '../../../../checkers/objects/recipe.ts';
 import { msg } from '../../../../base/message.ts';
-
-const stmForm: RecipeForm = {
-  recipe: 'stm',
-  id: 'recipe/stm',
-  guarantee:
-    "No key changes between a transaction's read of it and the commit; transfers preserve the total, and no account is overdrawn.",
-  head: ['sum'],
-  read: (head, lines) => {
-    const sum = maybeNs(head, 'sum');
-    onlyTypes(lines, sum === null ? ['commit'] : ['commit', 'balance']);
-    const commits = ofType(lines, 'commit', (fields): CommittedTransaction => {
-      fields.refuseOthers(['type', 'revision', 'reads', 'writes']);
-      const reads = fields.children('reads').map((read) => {
-        read.refuseOthers(['key', 'modRevision']);
-        return { key: read.text('key'), modRevision: read.integer('modRevision') };
-      });
-      return { revision: fields.integer('revision'), reads, writes: texts(fields, 'writes') };
-    });
-    const balances = ofType(lines, 'balance', (fields): Balance => {
-      fields.refuseOthers(['type', 'revision', 'amounts']);
-      return { revision: fields.integer('revision'), amounts: integers(fields, 'amounts') };
-    });
-    return {
-      operations: lines.length,
-      check: () =>
-        formReport([
-          ...withSourceLines(checkTransactions(commits.items), commits),
-          ...(sum === null ? [] : withSourceLines(checkBalances(balances.items, sum), balances)),
-        ]),
-    };
-  },
-};
-
-export const transactionRecipes: readonly RecipeForm[] = [stmForm];
 
 /** A transaction whose commit was acknowledged. */
 export interface CommittedTransaction {

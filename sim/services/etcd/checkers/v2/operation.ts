@@ -4,24 +4,18 @@
  */
 import type { Operation } from '../../../../checkers/history/operation.ts';
 
-export const v2Kinds = [
-  'get',
-  'set',
-  'create',
-  'createInOrder',
-  'update',
-  'refresh',
-  'compareAndSwap',
-  'compareAndDelete',
-  'delete',
-] as const;
-
-/**
- * The kind of a v2 operation. `expire` is not a client request: it models a node's TTL elapsing.
- *
- * @useDeclaredType
- */
-export type V2Kind = (typeof v2Kinds)[number] | 'expire';
+/** The kind of a v2 operation. `expire` is not a client request: it models a node's TTL elapsing. */
+export type V2Kind =
+  | 'get'
+  | 'set'
+  | 'create'
+  | 'createInOrder'
+  | 'update'
+  | 'refresh'
+  | 'compareAndSwap'
+  | 'compareAndDelete'
+  | 'delete'
+  | 'expire';
 
 /** A request to etcd's v2 keys API. */
 export interface V2Request {
@@ -74,21 +68,9 @@ export type V2Response =
 /** A v2 request and its outcome, from call to response. */
 export type V2Operation = Operation<V2Request, V2Response>;
 
-export const v2Actions = [
-  'create',
-  'set',
-  'update',
-  'delete',
-  'compareAndSwap',
-  'compareAndDelete',
-  'expire',
-] as const;
-
-/**
- * The kind of change that a v2 watch event reports.
- * @useDeclaredType
- */
-export type V2Action = (typeof v2Actions)[number];
+/** The kind of change that a v2 watch event reports. */
+export type V2Action =
+  'create' | 'set' | 'update' | 'delete' | 'compareAndSwap' | 'compareAndDelete' | 'expire';
 
 /** A change as a watcher received it. Omitted fields are not checked. */
 export interface V2WatchEvent {
