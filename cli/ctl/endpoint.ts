@@ -7,6 +7,7 @@ import { quote } from '../../core/api/json.ts';
 import * as schema from '../../core/api/maintenance.ts';
 import type { HashKVResponse, StatusResponse } from '../../core/api/maintenance.ts';
 import { type ByteString, emptyByteString, fromText, toText } from '../../core/base/bytes.ts';
+import { hexId } from '../data_directory/readable.ts';
 import { CallFailure, type CtlClient } from './client.ts';
 import type { Ctl, CtlCommand } from './command.ts';
 import { defragmentDirectory } from './data_directory.ts';
@@ -15,7 +16,7 @@ import { boolFlag, int64Flag, textFlag } from './flags.ts';
 import { parseUint64 } from './go_values.ts';
 import { fieldLine, headerFields, join, lines, quotedFieldLine, type CtlOutput, tableOf } from './output.ts';
 import { messageToGoJson } from './go_json.ts';
-import { goDuration, hexId, humanBytes } from './go_format.ts';
+import { goDuration, humanBytes } from './go_format.ts';
 import { readValue } from './arguments.ts';
 
 const clusterFlag = boolFlag('cluster', 'use all endpoints from the member list');

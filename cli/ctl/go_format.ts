@@ -1,5 +1,6 @@
 /** Strings, ids, sizes and durations, formatted as Go formats them. */
 import { type ByteString, fromText, toText } from '../../core/base/bytes.ts';
+import { hexEscape, hexId } from '../data_directory/readable.ts';
 
 const shortEscapes: ReadonlyMap<number, string> = new Map([
   [7, '\\a'],
@@ -22,7 +23,7 @@ export function goQuote(bytes: ByteString): ByteString {
     const text = toText(bytes.slice(at, at + length) as ByteString);
     const point = text.codePointAt(0) ?? 0;
     const byte = bytes.charCodeAt(at);
-    if (length === 1 && byte >= 0x80) out += hexByte(byte);
+    if (length === 1 && byte >= 0x80) out += hexEscape(byte);
     else out += escaped(point, text);
     at += length;
   }
@@ -42,25 +43,16 @@ function escaped(point: number, text: string): string {
   const short = shortEscapes.get(point);
   if (short !== undefined) return short;
   if (printable.test(text)) return fromText(text);
-  if (point < 0x20 || point === 0x7f) return hexByte(point);
+  if (point < 0x20 || point === 0x7f) return hexEscape(point);
   if (point < 0x10000) return `\\u${point.toString(16).padStart(4, '0')}`;
   return `\\U${point.toString(16).padStart(8, '0')}`;
-}
-
-function hexByte(byte: number): string {
-  return `\\x${byte.toString(16).padStart(2, '0')}`;
 }
 
 /** Escapes every byte, as in `\x66\x6f`, for --hex. */
 export function allHex(bytes: ByteString): ByteString {
   let out = '';
-  for (let at = 0; at < bytes.length; at++) out += hexByte(bytes.charCodeAt(at));
+  for (let at = 0; at < bytes.length; at++) out += hexEscape(bytes.charCodeAt(at));
   return out as ByteString;
-}
-
-/** An id as etcdctl prints it. */
-export function hexId(id: bigint): string {
-  return BigInt.asUintN(64, id).toString(16);
 }
 
 /** Formats a lease id as 16 hex digits. */

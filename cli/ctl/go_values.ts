@@ -1,5 +1,5 @@
 /** Parses integers, booleans and durations with Go's syntax and error messages. */
-import { booleanLiterals } from '../../core/server/flag_values.ts';
+import { booleanLiterals, unitMs } from '../../core/server/flag_values.ts';
 
 /** A parse error, with Go's message. */
 export class ValueError extends Error {
@@ -44,17 +44,6 @@ export function parseBool(text: string): boolean {
   if (value === undefined) throw new ValueError(`strconv.ParseBool: parsing ${quoted(text)}: invalid syntax`);
   return value;
 }
-
-const unitMs: Readonly<Record<string, number>> = {
-  ns: 1e-6,
-  us: 1e-3,
-  µs: 1e-3,
-  μs: 1e-3,
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-};
 
 /** Parses a duration such as `1m30s` or `250ms` into milliseconds. Throws ValueError. */
 export function parseDuration(text: string): number {

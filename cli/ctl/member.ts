@@ -9,6 +9,7 @@ import type {
   MemberUpdateResponse,
 } from '../../core/api/cluster.ts';
 import { type ByteString, fromText, toText } from '../../core/base/bytes.ts';
+import { hexId } from '../data_directory/readable.ts';
 import type { CtlClient } from './client.ts';
 import type { CtlCommand } from './command.ts';
 import { badArgs, ctlExit, CtlFailure } from './failure.ts';
@@ -23,7 +24,6 @@ import {
   messageOutput,
   tableOf,
 } from './output.ts';
-import { hexId } from './go_format.ts';
 import { memberIdOf } from './arguments.ts';
 
 /**

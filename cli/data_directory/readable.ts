@@ -70,7 +70,7 @@ function controlEscape(character: string, bytes: Uint8Array): string {
   return Array.from(bytes, hexEscape).join('');
 }
 
-function hexEscape(byte: number): string {
+export function hexEscape(byte: number): string {
   return `\\x${byte.toString(16).padStart(2, '0')}`;
 }
 

@@ -10,6 +10,7 @@ import { enumNumber, ProtobufError, ProtobufReader, ProtobufWriter } from '../ba
 import {
   type ClientRequest,
   type RequestKind,
+  requestKinds,
   type Rpc,
   rpcs,
   type SuccessResponse,
@@ -366,3 +367,6 @@ export function encodeWatchRequest(request: WatchRequest): Uint8Array {
 export function decodeWatchResponse(bytes: Uint8Array): WatchResponse {
   return decodeMessage(watchRpc.response, bytes);
 }
+
+/** The kind of request that each gRPC path stands for. */
+export const kindsByPath = new Map(requestKinds.map((kind) => [rpcOf(kind).grpcPath, kind]));

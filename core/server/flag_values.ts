@@ -64,10 +64,12 @@ export function checkValue(kind: FlagKind, value: string, place: string): void {
   throw new ConfigError(`invalid value "${value}" for ${place}: expected ${expectations[kind]}`);
 }
 
-const unitMs: Readonly<Record<string, number>> = {
+/** The units of a Go duration. Go accepts both the micro sign and the Greek mu. */
+export const unitMs: Readonly<Record<string, number>> = {
   ns: 1e-6,
   us: 1e-3,
   µs: 1e-3,
+  μs: 1e-3,
   ms: 1,
   s: 1000,
   m: 60_000,

@@ -444,7 +444,7 @@ function parseMember(text: string): MemberFields {
   };
 }
 
-function stringsOf(value: unknown): readonly string[] {
+export function stringsOf(value: unknown): readonly string[] {
   return Array.isArray(value) ? value.filter((item): item is string => typeof item === 'string') : [];
 }
 

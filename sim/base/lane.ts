@@ -43,3 +43,8 @@ export function formatZones(lanes: readonly Lane[]): string {
   const zones = [...groupBy(lanes, ({ zone }) => zone ?? null)];
   return zones.map(([zone, own]) => `${zone} (${own.map(({ name }) => name).join(' ')})`).join(', ');
 }
+
+/** Whether the lane is a machine, whatever service it runs. */
+export function isMachine({ kind }: Lane): boolean {
+  return kind === 'member' || kind === 'machine';
+}

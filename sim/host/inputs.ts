@@ -309,3 +309,7 @@ export class HostCache<Result> {
     }
   }
 }
+
+export const isFile = (path: string): boolean => hostFiles.entry(path)?.isDirectory === false;
+
+export const isDirectory = (path: string): boolean => hostFiles.entry(path)?.isDirectory === true;

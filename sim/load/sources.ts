@@ -17,6 +17,7 @@ import {
   hostFiles,
   type HostInput,
   type InputLog,
+  isFile,
   lookAgain,
   recordIn,
 } from '../host/inputs.ts';
@@ -65,8 +66,6 @@ function importsOf(path: string): string[] {
     return ignoringErrors(() => findPackage(request, path)) ?? [];
   });
 }
-
-const isFile = (path: string): boolean => hostFiles.entry(path)?.isDirectory === false;
 
 function findFile(path: string): string | undefined {
   const candidates = [

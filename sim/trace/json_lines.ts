@@ -6,7 +6,14 @@
 import { printable } from '../../core/base/bytes.ts';
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import type { RunFile } from './codec.ts';
-import { argumentNames, customMessageTypes, Kind, kindSchemas, textArguments } from './kinds.ts';
+import {
+  argumentNames,
+  customMessageTypes,
+  Kind,
+  kindSchemas,
+  textArguments,
+  textPositions,
+} from './kinds.ts';
 import { parseUntrustedJson } from './untrusted_input.ts';
 import { type RecordedEvents, type RecordedRun, type RunInfo, TraceFormatError } from './run_info.ts';
 import { Trace } from './trace.ts';
@@ -90,10 +97,6 @@ function detailFields({ detail }: RunInfo, event: number): string {
   const json = JSON.stringify({ source: excerpt && `${excerpt.file}:${excerpt.line}`, request, response });
   return json === '{}' ? '' : `,${json.slice(1, -1)}`;
 }
-
-const textPositions = kindSchemas.map(({ args }) =>
-  args.flatMap((name, position) => (textArguments.has(name) ? [position] : [])),
-);
 
 /** Whether collecting the events' strings in order of first use rebuilds the same string table. */
 function isInOrder(trace: RecordedEvents): boolean {

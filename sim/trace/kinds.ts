@@ -172,3 +172,8 @@ export const argumentNames: Readonly<Record<string, readonly string[]>> = {
 
 /** The range of message type numbers that services and programs can name themselves. */
 export const customMessageTypes = { first: 64, count: 128 } as const;
+
+/** For each kind, the positions of its string arguments. */
+export const textPositions = kindSchemas.map((kind) =>
+  kind.args.flatMap((name: string, position: number) => (textArguments.has(name) ? [position] : [])),
+);

@@ -4,7 +4,7 @@
  * them.
  */
 import { groupBy } from '../base/group_by.ts';
-import type { Lane } from '../base/lane.ts';
+import { isMachine } from '../base/lane.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { familyOf } from '../faults/classify.ts';
 import type { FaultRegistry } from '../faults/registry.ts';
@@ -186,8 +186,6 @@ function followMachines(trace: TraceEvents, groups: readonly FaultGroup[], runEn
   for (const fault of down.values()) upAgainNs.set(fault, runEndNs);
   return { onLeader, upAgainNs };
 }
-
-const isMachine = ({ kind }: Lane): boolean => kind === 'member' || kind === 'machine';
 
 function labelOf(
   { kind, effect, entries, lanes, targets, isTwoWayPartition }: FaultGroup,

@@ -52,7 +52,7 @@ function covers(bound: string, ip: string): boolean {
 const firstEphemeralPort = 32_768;
 const ephemeralPorts = 28_000;
 
-const keyOf = ({ machine, port }: SocketAddress): string => `${machine}:${port}`;
+export const portKeyOf = ({ machine, port }: SocketAddress): string => `${machine}:${port}`;
 
 /** The bound sockets of one protocol, on all machines. */
 export class PortTable<Owner> {
@@ -62,27 +62,27 @@ export class PortTable<Owner> {
   /** Returns a free ephemeral port. */
   allocate(machine: number): number {
     const port = firstEphemeralPort + (this.ephemeralCount++ % ephemeralPorts);
-    return this.bound.has(keyOf({ machine, port })) ? this.allocate(machine) : port;
+    return this.bound.has(portKeyOf({ machine, port })) ? this.allocate(machine) : port;
   }
 
   /** Returns false if the address is in use (EADDRINUSE). */
   bind(address: SocketAddress, owner: Owner, { ip = '::', isShared = false }: BindOptions): boolean {
-    const others = this.bound.get(keyOf(address)) ?? [];
+    const others = this.bound.get(portKeyOf(address)) ?? [];
     if (others.some((each) => (covers(each.ip, ip) || covers(ip, each.ip)) && !(isShared && each.isShared)))
       return false;
-    this.bound.set(keyOf(address), [...others, { ip, isShared, owner }]);
+    this.bound.set(portKeyOf(address), [...others, { ip, isShared, owner }]);
     return true;
   }
 
   unbind(address: SocketAddress, owner: Owner): void {
-    const left = this.bound.get(keyOf(address))?.filter((each) => each.owner !== owner) ?? [];
-    if (left.length > 0) this.bound.set(keyOf(address), left);
-    else this.bound.delete(keyOf(address));
+    const left = this.bound.get(portKeyOf(address))?.filter((each) => each.owner !== owner) ?? [];
+    if (left.length > 0) this.bound.set(portKeyOf(address), left);
+    else this.bound.delete(portKeyOf(address));
   }
 
   /** Returns the sockets that can receive what is sent to this address, oldest first. */
   find(address: SocketAddress): Owner[] {
-    const all = this.bound.get(keyOf(address)) ?? [];
+    const all = this.bound.get(portKeyOf(address)) ?? [];
     return all.filter(({ ip }) => covers(ip, ipOf(address))).map(({ owner }) => owner);
   }
 }

@@ -18,7 +18,14 @@
 import { getOrInsert } from '../../core/base/maps.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { type DropReason, otherTraffic } from './network.ts';
-import { type BindOptions, isLoopback, PortTable, type SocketAddress, sourceFor } from './ports.ts';
+import {
+  type BindOptions,
+  isLoopback,
+  portKeyOf,
+  PortTable,
+  type SocketAddress,
+  sourceFor,
+} from './ports.ts';
 import type { RandomStream } from './random.ts';
 import type {
   ConnectionEnd,
@@ -55,8 +62,6 @@ interface Transit {
 
 /** The first bytes of a segment arrive at most this long before its last, so a slow link stays slow. */
 const spreadNsMax = 10 * nsPerMs;
-
-const keyOf = ({ machine, port }: SocketAddress): string => `${machine}:${port}`;
 
 /** The ports and connections of all machines in one simulation. */
 export class TcpNetwork {
@@ -101,12 +106,12 @@ export class TcpNetwork {
 
   /** Sends each new connection to a port, on any of its machine's addresses, to `target()` if it has one. */
   forward(address: SocketAddress, target: () => SocketAddress | undefined): void {
-    this.forwards.set(keyOf(address), target);
+    this.forwards.set(portKeyOf(address), target);
   }
 
   /** Returns the target of a forwarded port, or undefined for any other. */
   forwardOf(address: SocketAddress): SocketAddress | undefined {
-    return this.forwards.size === 0 ? undefined : this.forwards.get(keyOf(address))?.();
+    return this.forwards.size === 0 ? undefined : this.forwards.get(portKeyOf(address))?.();
   }
 
   /**
@@ -122,7 +127,7 @@ export class TcpNetwork {
     const forwarded = this.forwardOf(address);
     if (forwarded !== undefined || address.machine !== from) return forwarded;
     const [machineOf, other] = this.published.get(address.port)?.values() ?? [];
-    if (machineOf === undefined || other !== undefined || this.everBound.has(keyOf(address)))
+    if (machineOf === undefined || other !== undefined || this.everBound.has(portKeyOf(address)))
       return undefined;
     return { machine: machineOf(), port: address.port };
   }
@@ -130,7 +135,7 @@ export class TcpNetwork {
   /** Whether the address has had a listener that the machine `from` could connect to. */
   wasReachable(address: SocketAddress, from: number): boolean {
     const target = this.redirectOf(address, from);
-    const bound = this.everBound.get(keyOf(target ?? address));
+    const bound = this.everBound.get(portKeyOf(target ?? address));
     return bound !== undefined && (!bound.isLocal || from === address.machine || target?.ip !== undefined);
   }
 
@@ -367,9 +372,9 @@ export class TcpSockets {
     if (!ports.bind(address, binding, options)) return null;
     const isLocal =
       isLoopback(options.ip ?? '::') &&
-      everBound.get(keyOf(address))?.isLocal !== false &&
+      everBound.get(portKeyOf(address))?.isLocal !== false &&
       this.tcp.forwardOf(address)?.ip === undefined;
-    everBound.set(keyOf(address), { ...address, isLocal });
+    everBound.set(portKeyOf(address), { ...address, isLocal });
     const listener: TcpListener = {
       port: address.port,
       close: () => {

@@ -2,6 +2,7 @@
  * Draws one frame of the timeline as a stack of layers. The background, grid and other simple layers are
  * defined here. The remaining layers have their own modules.
  */
+import { isMachine } from '../../sim/base/lane.ts';
 import { type RareSort, rareSorts } from '../model/rare.ts';
 import { visitColumns } from '../model/trace.ts';
 import { drawCharts } from './charts.ts';
@@ -16,7 +17,6 @@ import { addCross, type Pen, roundedRect } from './pen.ts';
 import type { Row } from './rows.ts';
 import { drawServiceEvents } from './service_events.ts';
 import { drawWatches } from './watches.ts';
-import { isMachine } from '../model/lanes.ts';
 
 /** The functions that each draw one layer, in order from back to front. */
 const layers: readonly ((frame: Frame) => void)[] = [

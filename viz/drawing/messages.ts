@@ -1,11 +1,11 @@
 /** Draws messages as arrows. The data comes from model/messages.ts. */
+import { isMachine } from '../../sim/base/lane.ts';
 import { Role, spanAt } from '../model/members.ts';
 import { Group, groupNames, messageChip, Outcome, typeOf, visibleEndNs } from '../model/messages.ts';
 import { font, type Frame, messageAlpha, xOf } from './frame.ts';
 import { cross, LabelSlots, type Pen, textWidth } from './pen.ts';
 import { bandHeight, operationBarHeight, type Row } from './rows.ts';
 import { groupColor } from './theme.ts';
-import { isMachine } from '../model/lanes.ts';
 
 interface ArrowLine {
   readonly x0: number;

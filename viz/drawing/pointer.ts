@@ -1,7 +1,7 @@
 /** Pointer input on the timeline: zoom, pan, hit testing, tooltips and selection. */
 import { type D3ZoomEvent, select, zoom, zoomIdentity } from 'd3';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
-import type { LaneId } from '../../sim/base/lane.ts';
+import { isMachine, type LaneId } from '../../sim/base/lane.ts';
 import type { ServiceEvent } from '../../sim/trace/detail.ts';
 import {
   describeTraceEvent,
@@ -25,7 +25,6 @@ import { diskY, operationBarHeight, type Row } from './rows.ts';
 import { serviceEventNear } from './service_events.ts';
 import type { Session } from './session.ts';
 import type { Timeline } from './timeline.ts';
-import { isMachine } from '../model/lanes.ts';
 
 /**
  * Attaches the timeline's pointer controls: the wheel zooms, dragging pans, hovering shows a tooltip and

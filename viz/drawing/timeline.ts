@@ -1,5 +1,6 @@
 /** The timeline component. */
 import { axisTop, type ScaleLinear, scaleLinear, select, type Selection } from 'd3';
+import { isMachine } from '../../sim/base/lane.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { describeGap, describeRole } from '../model/describe_event.ts';
@@ -27,7 +28,7 @@ import {
 } from './rows.ts';
 import type { Session } from './session.ts';
 import { palettes, type Theme } from './theme.ts';
-import { isEtcdMember, isMachine } from '../model/lanes.ts';
+import { isEtcdMember } from '../model/lanes.ts';
 
 const axisHeight = 30;
 /**

@@ -3,7 +3,7 @@
  * client or link) from a pointer position or the selected event.
  */
 import { type MessageTypeName, messageTypeNames } from '../../core/raft/message_names.ts';
-import type { LaneId } from '../../sim/base/lane.ts';
+import { isMachine, type LaneId } from '../../sim/base/lane.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { Frame } from '../drawing/frame.ts';
@@ -11,7 +11,6 @@ import { pick, type HitTarget } from '../drawing/pointer.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated } from '../model/text.ts';
 import type { MenuAction, LifeState, Target } from './acts.ts';
-import { isMachine } from '../model/lanes.ts';
 
 /** The position at which to open the menu: at a point, next to a rectangle, or centred (null). */
 export type MenuPlace = { readonly x: number; readonly y: number } | DOMRect | null;

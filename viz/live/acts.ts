@@ -5,11 +5,11 @@
 import type { ClientCall } from '../../sim/services/etcd/faults/client.ts';
 import { type FaultAction } from '../../sim/faults/schedule.ts';
 import type { MessageTypeName } from '../../core/raft/message_names.ts';
-import type { Lane } from '../../sim/base/lane.ts';
+import { isMachine, type Lane } from '../../sim/base/lane.ts';
 import { translatable, t, translated, translatedMessage } from '../model/text.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import type { MenuTarget as FaultTarget } from '../../sim/faults/fault.ts';
-import { hasEtcdClients, isEtcdMember, isMachine } from '../model/lanes.ts';
+import { hasEtcdClients, isEtcdMember } from '../model/lanes.ts';
 
 /** A context menu entry. Choosing it injects its `actions` (faults or client requests) together, in order. */
 export interface MenuAction {

@@ -7,8 +7,7 @@ import { Kind } from '../../sim/trace/kinds.ts';
 import { parseClientLog } from './logs.ts';
 import { fieldsOf } from './operations.ts';
 import { eventsOf, type TraceView } from './trace.ts';
-import { isMachine } from './lanes.ts';
-import type { Lane } from '../../sim/base/lane.ts';
+import { isMachine, type Lane } from '../../sim/base/lane.ts';
 import type { NameOf } from '../../sim/faults/fault.ts';
 import { groupBy } from '../../sim/base/group_by.ts';
 

@@ -1,10 +1,5 @@
 /** Classifies lanes. A run can mix services, so the viewer decides what to draw and offer for each lane. */
-import type { Lane } from '../../sim/base/lane.ts';
-
-/** Whether the lane is a machine, whatever service it runs. */
-export function isMachine({ kind }: Lane): boolean {
-  return kind === 'member' || kind === 'machine';
-}
+import { isMachine, type Lane } from '../../sim/base/lane.ts';
 
 /**
  * Whether the lanes are those of a recorded history, as `detcd check` draws it. A history has no machines,

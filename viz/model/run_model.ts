@@ -2,7 +2,7 @@
 import { type ServiceEvents, workloadEventsOf } from '../../sim/trace/availability.ts';
 import type { TraceColumns } from '../../sim/trace/codec.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import type { Lane } from '../../sim/base/lane.ts';
+import { isMachine, type Lane } from '../../sim/base/lane.ts';
 import type { LaneSyncs } from './disk.ts';
 import type { CutSpan } from './faults.ts';
 import { measureRun, type RunFigures } from '../../sim/trace/run_figures.ts';
@@ -15,7 +15,7 @@ import type { RareEvents } from './rare.ts';
 import { ColumnTrace, type Groups, Effects, type TimeIndex } from './trace.ts';
 import type { ViewHistory } from './view_history.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
-import { isEtcdMember, isMachine, isRecordedHistory } from './lanes.ts';
+import { isEtcdMember, isRecordedHistory } from './lanes.ts';
 
 /**
  * Everything that the viewer draws, as plain data. Large data is in typed arrays, so that a worker can

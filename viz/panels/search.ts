@@ -5,7 +5,7 @@
  * description. Instead it matches each search term once against the names of event kinds, lanes and message
  * types, against the trace's string table, and against the detail that was captured for a failing run.
  */
-import { argument, Kind, kindSchemas, textArguments } from '../../sim/trace/kinds.ts';
+import { argument, Kind, kindSchemas, textPositions } from '../../sim/trace/kinds.ts';
 import { button, h } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import { searchableDetail } from '../model/detail.ts';
@@ -171,10 +171,6 @@ function matchesAny(patterns: readonly string[], text: string): boolean {
 const inBothLanguages = (english: string): string[] => [english, translated(english)];
 
 const messageTypesMax = 256;
-/** For each kind, the positions of its string arguments. */
-const textPositions = kindSchemas.map((kind) =>
-  kind.args.flatMap((name: string, position: number) => (textArguments.has(name) ? [position] : [])),
-);
 const termPositions = kindSchemas.map((kind) => (kind.args as readonly string[]).indexOf('term'));
 /** For each event kind, the position of the argument that holds an operation id, or -1 if it has none. */
 const operationPositions = kindSchemas.map((kind) => (kind.args as readonly string[]).indexOf('operation'));

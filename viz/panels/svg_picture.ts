@@ -2,6 +2,7 @@
  * Exports the timeline as an image. The usual drawing code runs again with a `Pen` that records SVG instead
  * of painting a canvas. The SVG can then be rasterized to PNG.
  */
+import { isMachine } from '../../sim/base/lane.ts';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { font, type Frame } from '../drawing/frame.ts';
@@ -10,7 +11,6 @@ import type { Pen } from '../drawing/pen.ts';
 import type { Session } from '../drawing/session.ts';
 import { momentNs, rowName, stateText } from '../drawing/timeline.ts';
 import { t, tickText } from '../model/text.ts';
-import { isMachine } from '../model/lanes.ts';
 
 const gutterWidth = 124;
 const headHeight = 34;

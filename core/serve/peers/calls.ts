@@ -10,7 +10,7 @@ import { type ByteString, fromText, toText } from '../../base/bytes.ts';
 import { type NodeIdTable, noNode, type RequestId, requestId } from '../../base/ids.ts';
 import { ProtobufError, ProtobufReader, ProtobufWriter } from '../../base/protobuf.ts';
 import type { PeerResponse, PeerCall } from '../../server/ports.ts';
-import { type ClusterMember, memberJson } from '../../server/state.ts';
+import { type ClusterMember, memberJson, stringsOf } from '../../server/state.ts';
 import type { KnownMember } from '../config/member_config.ts';
 import { sendJson, sendText, BodyReader } from '../endpoints/reply.ts';
 import type { PeerHandler } from '../host/network.ts';
@@ -340,10 +340,6 @@ export function parseMemberList(text: string): readonly ListedMember[] | null {
     });
   }
   return members;
-}
-
-function stringsOf(value: unknown): readonly string[] {
-  return Array.isArray(value) ? value.filter((item): item is string => typeof item === 'string') : [];
 }
 
 /** Builds the client's response to a promotion that was forwarded to the leader. */

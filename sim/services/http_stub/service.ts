@@ -7,6 +7,7 @@
 import * as z from 'zod';
 import { nsPerMs } from '../../../core/limits.ts';
 import { checkInput, plainFunction, wholeNumber } from '../../base/input.ts';
+import { parseJson } from '../../base/parse_json.ts';
 import { aDuration, type MachineRef } from '../../faults/fields.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import { discardPromise, type ProcessHost, ScenarioCodeError } from '../../run/machines/process.ts';
@@ -301,14 +302,6 @@ function requestOf(
     from: host.world.nameOf(from),
     atMs: host.world.scheduler.nowNs / nsPerMs,
   };
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 function wireOf({ status = 200, headers = {}, body = {} }: StubResponse): WireResponse {

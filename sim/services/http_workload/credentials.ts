@@ -1,7 +1,8 @@
 /** The account that the workload makes up, and the tokens, keys and cookies that the server gives it. */
+import { parseJson } from '../../base/parse_json.ts';
 import { headerOf } from '../../protocols/hpack.ts';
 import type { RandomStream } from '../../world/random.ts';
-import { type Fields, fieldsOf, parseJson } from './document.ts';
+import { type Fields, fieldsOf } from './document.ts';
 import type { HttpResponse } from './open_request.ts';
 import type { Route, RouteRequest } from './routes.ts';
 

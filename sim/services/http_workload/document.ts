@@ -1,6 +1,7 @@
 /** The files of an OpenAPI document, in JSON or YAML, and the `$ref`s between their parts. */
 import { dirname, relative, resolve } from 'node:path';
 import { UsageError } from '../../base/input.ts';
+import { parseJson } from '../../base/parse_json.ts';
 import { hostFiles } from '../../host/inputs.ts';
 import { libraries } from './libraries.ts';
 
@@ -13,15 +14,6 @@ export const fieldsOf = (value: unknown): Fields =>
 
 /** Returns the value if it is an array, and otherwise an empty one. */
 export const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
-
-/** Returns undefined if the text is not JSON. */
-export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-}
 
 /** swagger-ui-express serves its document only within the options of the script swagger-ui-init.js. */
 function embeddedDocument(script: string): unknown {

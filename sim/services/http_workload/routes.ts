@@ -1,8 +1,9 @@
 /** The routes that `httpWorkload` requests: plain paths, and the operations of an OpenAPI document. */
 import type { Arbitrary } from 'fast-check';
+import { parseJson } from '../../base/parse_json.ts';
 import { generateFrom } from '../../run/workload/input.ts';
 import type { RandomStream } from '../../world/random.ts';
-import { type Fields, fieldsOf, listOf, OpenApiDocument, parseJson } from './document.ts';
+import { type Fields, fieldsOf, listOf, OpenApiDocument } from './document.ts';
 import type { KnownIds } from './known_ids.ts';
 import { libraries } from './libraries.ts';
 import { Schemas } from './schemas.ts';

@@ -10,7 +10,7 @@
 import { join, relative } from 'node:path';
 import { UsageError } from '../../base/input.ts';
 import type { AnyService } from '../../run/scenario/service.ts';
-import { hostFiles } from '../../host/inputs.ts';
+import { hostFiles, isDirectory } from '../../host/inputs.ts';
 import { cachedImage, type FileImage, loadEngine, Sandbox } from '../../runtimes/posix/posix.ts';
 import type { Obstacle } from '../../trace/obstacle.ts';
 import { type Client, StatementError } from './client.ts';
@@ -183,8 +183,6 @@ function isRollback(path: string, all: readonly string[]): boolean {
     (other) => other.endsWith('.sql') && !isSuspect(other) && versionOf(other) === versionOf(path),
   );
 }
-
-const isDirectory = (path: string): boolean => hostFiles.entry(path)?.isDirectory === true;
 
 function pathsBelow(folder: string): string[] {
   return hostFiles

@@ -1,15 +1,9 @@
 /** Finds a Node project's test files on the host, with the runner and the configuration of each. */
 import { readdirSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
-import { hostFiles } from '../../host/inputs.ts';
+import { hostFiles, isDirectory, isFile } from '../../host/inputs.ts';
 import type { TestSettings } from '../../runtimes/node/launch/executable.ts';
-import {
-  findInstalled,
-  isDirectory,
-  isFile,
-  readJson,
-  stringsOf,
-} from '../../runtimes/node/launch/project.ts';
+import { findInstalled, readJson, stringsOf } from '../../runtimes/node/launch/project.ts';
 
 type Runner = TestSettings['runner'];
 

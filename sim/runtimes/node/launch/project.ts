@@ -1,14 +1,11 @@
 /** Finds what a script names in the real project. All reads are inputs of the run (sim/host/inputs.ts). */
 import { basename, dirname, join, resolve } from 'node:path';
-import { hostFiles } from '../../../host/inputs.ts';
+import { hostFiles, isFile } from '../../../host/inputs.ts';
 
 /** A package.json. Its fields may have any type. */
 export type Manifest = Readonly<Record<string, unknown>>;
 
 const extensions = ['', '.js', '.ts', '.tsx', '.mjs', '.cjs', '.json'];
-
-export const isFile = (path: string): boolean => hostFiles.entry(path)?.isDirectory === false;
-export const isDirectory = (path: string): boolean => hostFiles.entry(path)?.isDirectory === true;
 
 /** Returns the fields of an object that are strings. Any other value has none. */
 export function stringsOf(value: unknown): Record<string, string> {

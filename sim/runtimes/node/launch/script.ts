@@ -17,7 +17,7 @@ import { hintFor } from '../../../base/near_name.ts';
 import { Mounts, packageOf } from '../../../host/mounts.ts';
 import { type Flag, hasFlag, splitFlags, valuesOf } from '../../flags.ts';
 import { placeOfPackage } from './workspace.ts';
-import { hostFiles } from '../../../host/inputs.ts';
+import { hostFiles, isDirectory, isFile } from '../../../host/inputs.ts';
 import { hostNameMark, type Launch } from './executable.ts';
 import {
   envFileFlags,
@@ -36,8 +36,6 @@ import {
   targetOf,
   findInstalled,
   findModule,
-  isDirectory,
-  isFile,
   readJson,
   stringsOf,
 } from './project.ts';

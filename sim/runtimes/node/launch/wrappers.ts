@@ -3,10 +3,11 @@
  * runners and watchers. Each is replaced by its effect on that command, so none has to be installed.
  */
 import { join, posix, relative, resolve } from 'node:path';
+import { isDirectory } from '../../../host/inputs.ts';
 import { packageOf } from '../../../host/mounts.ts';
 import { type Flag, hasFlag, splitFlags, valuesOf } from '../../flags.ts';
 import { nodeValueFlags } from './flags.ts';
-import { findInstalled, isDirectory, type Manifest, readJson, stringsOf } from './project.ts';
+import { findInstalled, type Manifest, readJson, stringsOf } from './project.ts';
 import { assign, nameTheProgram, Rejection, type Scope, useProcesses } from './scope.ts';
 import { expandText, type Variables } from './shell.ts';
 import * as tools from './tools.ts';

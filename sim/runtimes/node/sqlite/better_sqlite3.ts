@@ -10,6 +10,7 @@ import { type Callback, current, notSimulatedStub } from '../process.ts';
 import {
   Backup,
   Connection,
+  isTooBig,
   OpenMode,
   type SqlFunction,
   type SqlValue,
@@ -37,8 +38,6 @@ function toSql(value: unknown): SqlValue | undefined {
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
   return ['number', 'bigint', 'string'].includes(typeof value) ? (value as SqlValue) : undefined;
 }
-
-const isTooBig = (value: unknown): boolean => typeof value === 'bigint' && BigInt.asIntN(64, value) !== value;
 
 /** The argument of a method such as `pluck`, which defaults to true. */
 function toggleOf(args: readonly unknown[]): boolean {

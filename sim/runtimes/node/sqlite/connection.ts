@@ -539,3 +539,6 @@ export class Backup {
     this.source.dependents.delete(this.close);
   };
 }
+
+export const isTooBig = (value: unknown): boolean =>
+  typeof value === 'bigint' && BigInt.asIntN(64, value) !== value;

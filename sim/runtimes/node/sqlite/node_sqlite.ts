@@ -12,6 +12,7 @@ import { type Callback, current, notSimulatedStub } from '../process.ts';
 import {
   Backup,
   Connection,
+  isTooBig,
   OpenMode,
   type SqlFunction,
   type SqlValue,
@@ -87,7 +88,6 @@ function toSql(value: unknown): SqlValue | undefined {
     : undefined;
 }
 
-const isTooBig = (value: unknown): boolean => typeof value === 'bigint' && BigInt.asIntN(64, value) !== value;
 const withoutPrototype = <Fields extends object>(fields: Fields): Fields =>
   Object.setPrototypeOf(fields, null);
 

@@ -1,5 +1,4 @@
 /** Describes the gRPC messages between a program and etcd for the trace and for explanations. */
-import { requestKinds } from '../../../../core/api/rpcs.ts';
 import { watchRequest } from '../../../../core/api/watch.ts';
 import {
   bodyOf,
@@ -7,7 +6,7 @@ import {
   decodeRequest,
   decodeResponse,
   decodeWatchResponse,
-  rpcOf,
+  kindsByPath,
 } from '../../../../core/api/wire.ts';
 import { type ByteString, toText } from '../../../../core/base/bytes.ts';
 import type { CallDescription, MessageDescription } from '../../../protocols/grpc.ts';
@@ -19,7 +18,6 @@ import {
   isOneKey,
 } from '../checkers/history/etcd_history.ts';
 
-const kindsByPath = new Map(requestKinds.map((kind) => [rpcOf(kind).grpcPath, kind]));
 const watchPath = '/etcdserverpb.Watch/Watch';
 const lockPaths = /^\/v3(?:lock|election)pb\.\w+\//;
 

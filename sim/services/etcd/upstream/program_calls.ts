@@ -11,13 +11,14 @@
  * The JSON gateway is a gRPC client of its own member, so its calls are recorded under the member's name. A
  * call that may change the store and cannot be recorded is a gap in the history (`CallHistory.gaps`).
  */
-import { type ClientResponse, type RequestKind, requestKinds, watchRpc } from '../../../../core/api/rpcs.ts';
+import { type ClientResponse, type RequestKind, watchRpc } from '../../../../core/api/rpcs.ts';
 import { bytes, message, messageSchema } from '../../../../core/api/schema.ts';
 import {
   decodeMessage,
   decodeRequest,
   decodeResponse,
   decodeWatchResponse,
+  kindsByPath,
   requestOf,
   rpcOf,
   zeroMessage,
@@ -35,8 +36,6 @@ import { clientPort } from '../service.ts';
 import { errorOf, isOfChannel } from './channel.ts';
 import { statusOf } from './grpc_connection.ts';
 import { type CallObserver, type ConnectionObserver, type GrpcHeaders, GrpcTap } from './grpc_tap.ts';
-
-const kindsByPath = new Map(requestKinds.map((kind) => [rpcOf(kind).grpcPath, kind]));
 
 /** The services that can change keys, leases or users. A later release may add methods to them. */
 const writingServices = /^\/(?:v3lockpb|v3electionpb|etcdserverpb\.(?:KV|Lease|Auth))\b/;
