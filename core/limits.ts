@@ -173,11 +173,6 @@ export const batchOperationsMax = 10_000;
  */
 export const compactionBatchLimit = 1000;
 export const compactionPauseMs = 10;
-/**
- * The number of recent compactions whose data hash a member keeps. Comparing these hashes between members
- * detects corruption (etcd: hashStorageMaxSize).
- */
-export const compactionHashesKept = 10;
 /** Size of the cache of decoded key-value pairs: about 300,000 small pairs. */
 export const pairCacheBytesMax = 64 * 1024 * 1024;
 /** WAL frames are padded to 8 bytes so that a length field never straddles a sector. */

@@ -11,12 +11,11 @@
  * entries are kept.
  */
 import { assert } from '../../base/assert.ts';
-import { type ByteString, fromBytes, fromText, toBytes } from '../../base/bytes.ts';
-import { compactionHashesKept } from '../../limits.ts';
+import { type ByteString, emptyByteString, fromBytes, fromText, toBytes } from '../../base/bytes.ts';
 import type { BatchTx, BackendReader } from '../../storage/backend/backend.ts';
 import { Buckets } from '../../storage/backend/bucket_names.ts';
-import { decodeKey, KvHasher, MvccError, notCompacted, parseRevisionKey, revisionKey } from './revision.ts';
-import type { Compaction, CompactionProgress, RevisionError, StoreState } from './state.ts';
+import { decodeKey, MvccError, notCompacted, parseRevisionKey, revisionKey } from './revision.ts';
+import type { Compaction, RevisionError, StoreState } from './state.ts';
 import { keeps } from './key_index.ts';
 
 /**
@@ -27,14 +26,14 @@ export function scheduleCompaction(state: StoreState, revision: number): Revisio
   assert(state.batch === null, 'cannot compact inside a write transaction');
   if (revision <= state.compactRevision) return 'compacted';
   if (revision > state.revision) return 'future';
-  const { backend, compactRevision: previous } = state;
+  const { backend } = state;
   state.compactRevision = revision;
   writeCompactRevision(backend.lockForApply(), scheduledCompactKey, revision);
   backend.unlock();
   state.failpoint('compactBeforeCommitScheduledCompact');
   backend.commit();
   state.failpoint('compactAfterCommitScheduledCompact');
-  state.compactions.push({ revision, previous, resumed: false, progress: null });
+  state.compactions.push({ revision, next: null });
   return null;
 }
 
@@ -46,9 +45,10 @@ export function compactStep(state: StoreState, entriesMax: number): boolean {
   assert(state.batch === null, 'cannot compact inside a write transaction');
   const compaction = state.compactions[0];
   if (compaction === undefined) return false;
-  compaction.progress ??= begin(state, compaction);
+  if (compaction.next === null)
+    state.index.compact(compaction.revision, tombstonesFrom(state, compaction.revision));
   const { backend } = state;
-  const { scanned, removed } = scan(state, compaction, compaction.progress, entriesMax);
+  const { scanned, removed } = scan(state, compaction, entriesMax);
   const tx = backend.lock();
   for (const key of removed) tx.delete(Buckets.key, key);
   const finished = scanned < entriesMax;
@@ -67,20 +67,7 @@ export function compactStep(state: StoreState, entriesMax: number): boolean {
   }
   state.finishedCompactRevision = compaction.revision;
   state.compactions.shift();
-  if (!compaction.resumed) {
-    state.compactionHashes.push(compaction.progress.hasher.finish());
-    if (state.compactionHashes.length > compactionHashesKept) state.compactionHashes.shift();
-  }
   return state.compactions.length > 0;
-}
-
-function begin(state: StoreState, { revision, previous }: Compaction): CompactionProgress {
-  state.index.compact(revision, tombstonesFrom(state, revision));
-  return {
-    next: '' as ByteString,
-    hasher: new KvHasher(previous, revision),
-    keysExist: state.index.hasKeysAt(revision),
-  };
 }
 
 /**
@@ -92,11 +79,10 @@ function tombstonesFrom({ bugs }: StoreState, compactRevision: number): number {
   return dropsItsOwn ? compactRevision + 1 : compactRevision;
 }
 
-/** Reads and hashes the next batch, and collects the entries to delete. */
+/** Reads the next batch, and collects the entries to delete. */
 function scan(
   state: StoreState,
   compaction: Compaction,
-  progress: CompactionProgress,
   entriesMax: number,
 ): { readonly scanned: number; readonly removed: readonly ByteString[] } {
   const removed: ByteString[] = [];
@@ -105,17 +91,14 @@ function scan(
   const end = revisionKey({ main: compaction.revision + 1, sub: 0 });
   const keptTombstones = tombstonesFrom(state, compaction.revision);
   const view = state.backend.read();
-  view.visit(Buckets.key, progress.next, end, (key, value) => {
+  view.visit(Buckets.key, compaction.next ?? emptyByteString, end, (key, value) => {
     scanned++;
     const stored = parseRevisionKey(key);
     const history = index.find(decodeKey(value));
     const kept =
       history !== undefined && keeps(history, stored.revision, compaction.revision, keptTombstones);
     if (!kept) removed.push(key);
-    // Normally only the kept entries are hashed. If no key exists at the compact revision, etcd hashes every
-    // entry that the previous compaction left, so detcd does too (see `hashKv` in store.ts).
-    progress.hasher.add(key, value, stored, () => kept || !progress.keysExist);
-    progress.next = `${key}\0` as ByteString;
+    compaction.next = `${key}\0` as ByteString;
     return scanned < entriesMax;
   });
   view.end();

@@ -70,7 +70,7 @@ export function restoreState(
   state.finishedCompactRevision = finished;
   state.compactRevision = Math.max(finished, scheduled);
   if (scheduled > finished) {
-    state.compactions.push({ revision: scheduled, previous: finished, resumed: true, progress: null });
+    state.compactions.push({ revision: scheduled, next: null });
   }
   // Attach keys to leases only after the replay, when each key's final lease is known.
   state.index.visitLive((key, index) => {

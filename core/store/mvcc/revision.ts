@@ -15,10 +15,8 @@
  */
 import { AssertionError } from '../../base/assert.ts';
 import { type ByteString, emptyByteString, fromBytes, toHex, toBytes } from '../../base/bytes.ts';
-import { crc32c } from '../../base/crc32c.ts';
 import { ProtobufError, ProtobufReader, type ProtobufWriter } from '../../base/protobuf.ts';
 import { SortedMap } from '../../base/sorted_map.ts';
-import { Buckets } from '../../storage/backend/bucket_names.ts';
 
 /**
  * A lease id (int64). It is a bigint because etcd's lease ids use all 63 bits and must round-trip through a
@@ -322,41 +320,6 @@ export interface KvHash {
   readonly compactRevision: number;
   /** The newest revision included in the hash. */
   readonly revision: number;
-}
-
-/**
- * etcd's HashKV: CRC-32C over the bucket name, then over the raw keys and values with main <= revision, in
- * order. At or below the compact revision, only pairs visible at `revision` are hashed, so the result does
- * not depend on the compaction's progress.
- */
-export class KvHasher {
-  private hash = crc32c(0, toBytes(Buckets.key));
-  private readonly compactRevision: number;
-  private readonly revision: number;
-
-  constructor(compactRevision: number, revision: number) {
-    this.compactRevision = compactRevision;
-    this.revision = revision;
-  }
-
-  /**
-   * Adds the bucket's next entry. `survives` returns whether to hash an entry at or below the compact
-   * revision.
-   */
-  add(
-    key: ByteString,
-    value: Uint8Array,
-    { revision, tombstone }: StoredRevision,
-    survives: () => boolean,
-  ): void {
-    if (revision.main > this.revision) return;
-    if (revision.main <= this.compactRevision && (tombstone || !survives())) return;
-    this.hash = crc32c(crc32c(this.hash, toBytes(key)), value);
-  }
-
-  finish(): KvHash {
-    return { hash: this.hash, compactRevision: this.compactRevision, revision: this.revision };
-  }
 }
 
 /**

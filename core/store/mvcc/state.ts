@@ -24,8 +24,6 @@ import {
   firstRevision,
   type KeyRange,
   type KeyValue,
-  type KvHash,
-  type KvHasher,
   type LeaseId,
   newStateDigest,
   notCompacted,
@@ -52,8 +50,6 @@ export interface StoreState {
   readonly digest: StateDigest;
   /** Unfinished compactions, oldest first. */
   readonly compactions: Compaction[];
-  /** Hashes of the most recent finished compactions, oldest first. */
-  readonly compactionHashes: KvHash[];
   /** The backend batch of the open write transaction, or null. */
   batch: BatchTx | null;
 }
@@ -77,7 +73,6 @@ export function newStoreState(
     pairs: new PairCache(cacheBytesMax),
     digest: newStateDigest(),
     compactions: [],
-    compactionHashes: [],
     batch: null,
   };
 }
@@ -99,22 +94,8 @@ export const noAttachments: LeaseAttachments = { attach: () => {}, detach: () =>
 /** A compaction that is queued or in progress. */
 export interface Compaction {
   readonly revision: number;
-  /** The previous compact revision. That compaction finishes before this one starts. */
-  readonly previous: number;
-  /**
-   * True if it was resumed after a restart. Some entries may be deleted already, so its hash is not recorded.
-   */
-  readonly resumed: boolean;
-  /** Null until the first step. */
-  progress: CompactionProgress | null;
-}
-
-export interface CompactionProgress {
-  /** The key at which the next scan starts. */
-  next: ByteString;
-  readonly hasher: KvHasher;
-  /** Whether any key exists at the compact revision. */
-  readonly keysExist: boolean;
+  /** The key at which the next scan starts. Null until the first step. */
+  next: ByteString | null;
 }
 
 /** The compaction failpoints, in order and with etcd's names. */

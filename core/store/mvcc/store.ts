@@ -13,7 +13,8 @@
  * There is no rollback: the caller must validate the whole request before it writes.
  */
 import { assert } from '../../base/assert.ts';
-import type { ByteString } from '../../base/bytes.ts';
+import { type ByteString, toBytes } from '../../base/bytes.ts';
+import { crc32c } from '../../base/crc32c.ts';
 import { ProtobufWriter } from '../../base/protobuf.ts';
 import { type BugSwitches, noBugs } from '../../bugs.ts';
 import { compactionBatchLimit, pairCacheBytesMax, sharedEntries, sharedEntryBytesMax } from '../../limits.ts';
@@ -34,7 +35,6 @@ import {
   keyRange,
   type KeyValue,
   type KvHash,
-  KvHasher,
   type LeaseId,
   noLease,
   type PairHash,
@@ -226,14 +226,6 @@ export class MvccStore implements ReadView {
     const { backend, index } = this.state;
     return hashKv(backend, index, this.compactRevision, revision === 0 ? this.currentRevision : revision);
   }
-
-  /**
-   * For each of the last `compactionHashesKept` compactions, the hash of the history up to its revision,
-   * taken while it ran. Oldest first. Compactions that were resumed after a restart have none.
-   */
-  get compactionHashes(): readonly KvHash[] {
-    return this.state.compactionHashes;
-  }
 }
 
 /**
@@ -393,22 +385,28 @@ function isSamePair(a: KeyValue, b: KeyValue): boolean {
   );
 }
 
-/** Computes HashKV up to and including a readable revision by scanning the history. */
+/**
+ * Computes etcd's HashKV up to and including a readable revision: CRC-32C over the bucket name, then over the
+ * raw keys and values in order. The result does not depend on a compaction's progress.
+ */
 function hashKv(backend: Backend, index: TreeIndex, compactRevision: number, revision: number): KvHash {
-  const hasher = new KvHasher(compactRevision, revision);
+  let hash = crc32c(0, toBytes(Buckets.key));
   // Of the entries at or below the compact revision, etcd hashes those visible at `revision`. If no key
   // exists at `revision`, it hashes those visible at the compact revision instead.
   const foundAt = index.hasKeysAt(revision) ? revision : compactRevision;
+  const isVisible = (value: Uint8Array, stored: Revision): boolean => {
+    const history = index.find(decodeKey(value));
+    const found = history === undefined ? undefined : findRevision(history, foundAt);
+    return found !== undefined && compareRevisions(found, stored) === 0;
+  };
   const view = backend.read();
   view.visit(Buckets.key, '' as ByteString, undefined, (key, value) => {
-    const stored = parseRevisionKey(key);
-    hasher.add(key, value, stored, () => {
-      const history = index.find(decodeKey(value));
-      const found = history === undefined ? undefined : findRevision(history, foundAt);
-      return found !== undefined && compareRevisions(found, stored.revision) === 0;
-    });
-    return stored.revision.main <= revision;
+    const { revision: stored, tombstone } = parseRevisionKey(key);
+    if (stored.main > revision) return false;
+    if (stored.main > compactRevision || (!tombstone && isVisible(value, stored)))
+      hash = crc32c(crc32c(hash, toBytes(key)), value);
+    return true;
   });
   view.end();
-  return hasher.finish();
+  return { hash, compactRevision, revision };
 }

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { AssertionError } from '../../../core/base/assert.ts';
-import { compactionBatchLimit, compactionHashesKept } from '../../../core/limits.ts';
+import { compactionBatchLimit } from '../../../core/limits.ts';
 import { ConsistentIndex } from '../../../core/storage/backend/backend.ts';
 import { Buckets } from '../../../core/storage/backend/bucket_names.ts';
 import { keyRange, revisionKey } from '../../../core/store/mvcc/revision.ts';
 import { checkRevision } from '../../../core/store/mvcc/state.ts';
 import { MvccStore } from '../../../core/store/mvcc/store.ts';
 import { StorageBench } from '../../storage/backend/support.ts';
-import { compactAll, everything, newStore, put, remove, StoreBench, text } from './support.ts';
+import { compactAll, everything, put, remove, StoreBench, text } from './support.ts';
 
 /** The stored revisions, such as `2 3 x5`, where x marks a tombstone. */
 function stored(bench: StoreBench): string {
@@ -207,45 +207,16 @@ describe('compaction progress', () => {
   });
 });
 
-describe('compaction hashes', () => {
-  it('equal HashKV just before each of the last ten compactions', () => {
-    const store = newStore();
-    const wanted: unknown[] = [];
-    for (let round = 0; round < compactionHashesKept + 3; round++) {
-      for (const key of ['a', 'b', 'a', 'c']) put(store, key, `${round}`);
-      if (round % 3 === 1) remove(store, 'a');
-      // With every key deleted, the hash covers what the previous compaction left.
-      if (round % 5 === 4) for (const key of ['a', 'b', 'c']) remove(store, key);
-      wanted.push(store.hashKv());
-      expect(store.compact(store.currentRevision)).toBeNull();
-      while (store.compactStep(3));
-    }
-    expect(store.compactionHashes).toEqual(wanted.slice(-compactionHashesKept));
-  });
-
-  it('exclude a tombstone at the previous compact revision, even if no key is left', () => {
-    const { store } = filled();
-    const hashes: unknown[] = [];
-    for (const key of ['b', 'c']) {
-      put(store, key);
-      for (const one of ['b', 'c']) remove(store, one);
-      hashes.push(store.hashKv());
-      store.compact(store.currentRevision);
-      compactAll(store);
-    }
-    expect(store.compactionHashes).toEqual(hashes);
-  });
-
-  it('are not recorded for a compaction that was resumed after a restart', () => {
-    const bench = filled();
-    bench.store.compact(7);
-    bench.store.compactStep(2);
-    const store = bench.reopen();
+describe('HashKV after a compaction', () => {
+  it('excludes a tombstone at the compact revision, even if no key is left', () => {
+    const bench = new StoreBench();
+    const { store } = bench;
+    const ofNothing = store.hashKv().hash;
+    put(store, 'a');
+    remove(store, 'a');
+    expect(store.compact(3)).toBeNull();
     compactAll(store);
-    expect(store.compactionHashes).toEqual([]);
-    put(store, 'b');
-    store.compact(8);
-    compactAll(store);
-    expect(store.compactionHashes).toMatchObject([{ compactRevision: 7, revision: 8 }]);
+    expect(stored(bench)).toBe('x3');
+    expect(store.hashKv().hash).toBe(ofNothing);
   });
 });
