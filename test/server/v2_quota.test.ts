@@ -4,6 +4,7 @@ import { type ByteString, fromText } from '../../core/base/bytes.ts';
 import { v2HistoryBytesMax, v2TreeBytesMax } from '../../core/limits.ts';
 import { applyV2, bytesAddedBy, makeV2Request, type V2Request } from '../../core/store/v2/request.ts';
 import { V2Store } from '../../core/store/v2/store.ts';
+import { Keyspace } from '../../core/store/v2/tree.ts';
 import { LocalCluster } from './local_cluster.ts';
 
 function request(method: string, path: string, value = '', more: Partial<V2Request> = {}): V2Request {
@@ -66,7 +67,9 @@ it(
           applyV2(store, next, 0n);
           expect(store.treeBytes).toBeLessThanOrEqual(foreseen);
         }
-        expect(store.treeBytes).toBe(store.clone().treeBytes);
+        const recounted = new Keyspace([]);
+        recounted.reset(store['keys'].root, 0);
+        expect(store.treeBytes).toBe(recounted.bytes);
       }),
     );
   },

@@ -4,7 +4,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { type ByteString, emptyByteString, fromText, toText } from '../../base/bytes.ts';
-import { ProtobufError, ProtobufReader, ProtobufWriter } from '../../base/protobuf.ts';
+import { ProtobufReader, ProtobufWriter } from '../../base/protobuf.ts';
 import { V2Error, type V2Event } from './event.ts';
 import type { Expiry, V2Store } from './store.ts';
 import type { V2Watcher } from './watchers.ts';
@@ -122,39 +122,6 @@ function readField(reader: ProtobufReader, draft: Draft): void {
 
 function flag(reader: ProtobufReader): boolean {
   return reader.uint64() !== 0n;
-}
-
-const methods: ReadonlySet<string> = new Set(['PUT', 'POST', 'DELETE', 'QGET', 'SYNC']);
-
-/**
- * Whether a normal entry's data is a v2 request. Any other non-empty data is an InternalRaftRequest.
- *
- * etcd treats data as v2 if it fails to decode as an InternalRaftRequest. Checking the method name is
- * equivalent: field 2 is the method name in a v2 request, but a nested message in an InternalRaftRequest, and
- * none of the five logged method names parses as such a message.
- */
-export function isV2Request(data: Uint8Array): boolean {
-  try {
-    return (
-      methods.has(firstText(new ProtobufReader(data)) ?? '') && methods.has(decodeV2Request(data).method)
-    );
-  } catch (error) {
-    if (error instanceof ProtobufError) return false;
-    throw error;
-  }
-}
-
-/**
- * Returns field 2, which is a v2 request's method, if no field other than field 1 precedes it. Otherwise
- * returns null. This cheaply rules out most entries that are not v2 requests.
- */
-function firstText(reader: ProtobufReader): ByteString | null {
-  if (!reader.next()) return null;
-  if (reader.field === 1) {
-    reader.uint64();
-    if (!reader.next()) return null;
-  }
-  return reader.field === 2 ? reader.byteString() : null;
 }
 
 /** The result of applying a v2 log entry. */

@@ -20,7 +20,6 @@ import {
   type DirectoryNode,
   isDirectory,
   makeDirectory,
-  type Owner,
   pathParts,
   rootPath,
   sortedChildren,
@@ -87,9 +86,8 @@ const currentFormat = 2;
  */
 export function recoverStore(bytes: Uint8Array, namespaces: readonly ByteString[]): SavedStore {
   const whole = JsonCursor.parse(bytes);
-  const owner: Owner = {};
   return {
-    root: readRoot(whole.field('Root'), owner, namespaces),
+    root: readRoot(whole.field('Root'), namespaces),
     history: readHistory(whole.field('WatcherHub')),
     currentIndex: whole.field('CurrentIndex').count(0),
     stats: readStats(whole.field('Stats')),
@@ -97,21 +95,21 @@ export function recoverStore(bytes: Uint8Array, namespaces: readonly ByteString[
   };
 }
 
-function readRoot(place: JsonCursor, owner: Owner, namespaces: readonly ByteString[]): DirectoryNode {
-  const root = readNode(place, rootPath, owner);
+function readRoot(place: JsonCursor, namespaces: readonly ByteString[]): DirectoryNode {
+  const root = readNode(place, rootPath);
   if (!isDirectory(root)) throw place.field('Children').fail('the children of the root');
   for (const path of namespaces) {
     const name = pathParts(path)[0] ?? emptyByteString;
-    if (!root.children.has(name)) root.children.set(name, makeDirectory(owner, path, 0, null));
+    if (!root.children.has(name)) root.children.set(name, makeDirectory(path, 0, null));
   }
   return root;
 }
 
 /** Reads a node and its descendants without recursion, because directories can nest arbitrarily deep. */
-function readNode(place: JsonCursor, path: ByteString, owner: Owner): TreeNode {
+function readNode(place: JsonCursor, path: ByteString): TreeNode {
   const open: { readonly node: TreeNode; readonly below: JsonCursor }[] = [];
   const read = (at: JsonCursor, ownPath: ByteString): TreeNode => {
-    const node = readOne(at, ownPath, owner);
+    const node = readOne(at, ownPath);
     if (isDirectory(node)) open.push({ node, below: at.field('Children') });
     return node;
   };
@@ -122,11 +120,10 @@ function readNode(place: JsonCursor, path: ByteString, owner: Owner): TreeNode {
   return whole;
 }
 
-function readOne(place: JsonCursor, path: ByteString, owner: Owner): TreeNode {
+function readOne(place: JsonCursor, path: ByteString): TreeNode {
   const written = place.field('Path').text(path);
   if (written !== path) throw place.field('Path').fail(JSON.stringify(path));
   return {
-    owner,
     path,
     createdIndex: place.field('CreatedIndex').count(0),
     modifiedIndex: place.field('ModifiedIndex').count(0),
@@ -252,12 +249,6 @@ export class V2Stats {
 
   add(name: StatName): void {
     this.set(name, this.get(name) + 1);
-  }
-
-  clone(): V2Stats {
-    const copy = new V2Stats();
-    for (const name of statNames) copy.set(name, this.get(name));
-    return copy;
   }
 
   /** The JSON for `/v2/stats/store`. `watchers` is the current watcher count, and always 0 in a snapshot. */

@@ -262,16 +262,6 @@ export class V2Store {
     this.formatVersion = saved.version;
   }
 
-  /** A store with the same contents and no watchers. Nodes are shared until one side changes them. */
-  clone(): V2Store {
-    const copy = new V2Store(this.namespaces);
-    copy.keys.copyFrom(this.keys);
-    copy.hub.history.restore(this.hub.history.state());
-    copy.stats = this.stats.clone();
-    copy.formatVersion = this.formatVersion;
-    return copy;
-  }
-
   private refused(counter: StatName, code: V2Code, reason: ByteString): V2Error {
     this.stats.add(counter);
     return new V2Error(code, reason, this.currentIndex);

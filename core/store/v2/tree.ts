@@ -1,10 +1,4 @@
-/**
- * The v2 store's tree: nodes by path, and their expiry order.
- *
- * A store and its clone share nodes copy-on-write. Each node has an owner. A tree modifies only nodes that it
- * owns, and first copies any others on the path from the root. Cloning shares the root and gives both trees a
- * new owner.
- */
+/** The v2 store's tree: nodes by path, and their expiry order. */
 import { assert } from '../../base/assert.ts';
 import { type ByteString, compareStrings, emptyByteString } from '../../base/bytes.ts';
 import { SortedMap } from '../../base/sorted_map.ts';
@@ -79,16 +73,11 @@ export class Keyspace {
     return bytes;
   }
 
-  /** Adopts another tree's root. Its nodes are copied before any change. */
+  /** Replaces all nodes, as with those of a snapshot. */
   reset(root: DirectoryNode, index: number): void {
     this.tree.reset(root);
     this.index = index;
     this.known = null;
-  }
-
-  /** Makes this keyspace a copy of `other`. Nodes are shared until one side changes them. */
-  copyFrom(other: Keyspace): void {
-    this.reset(other.tree.share(), other.index);
   }
 
   /** Creates a node and any missing parents at the next index. */
@@ -104,9 +93,8 @@ export class Keyspace {
       this.forget(existing);
     }
     const until = expireNs !== null && expireNs < expireNsMin ? null : expireNs;
-    const node = this.tree.put((owner) =>
-      dir ? makeDirectory(owner, path, next, until) : makeFile(owner, path, value, next, until),
-    );
+    const node = dir ? makeDirectory(path, next, until) : makeFile(path, value, next, until);
+    this.tree.put(node);
     this.expiries().add(node);
     this.index = next;
     return node;
@@ -115,7 +103,8 @@ export class Keyspace {
   /** Updates an existing node at the next index. For a directory, only the expiry changes. */
   change(path: ByteString, value: ByteString, expireNs: bigint | null): TreeNode {
     this.index++;
-    const node = this.tree.change(path);
+    const node = this.tree.find(path);
+    assert(!isLookupFailure(node), 'the node to change must exist');
     this.expiries().remove(node);
     node.expireNs = expireNs;
     this.expiries().add(node);
@@ -181,15 +170,14 @@ function nodeBytes({ path, value }: Pick<TreeNode, 'path' | 'value'>): number {
 class Tree {
   /** Approximate snapshot size of all nodes. */
   bytes = 0;
-  private owner: Owner = {};
   private top: DirectoryNode;
 
   constructor(namespaces: readonly ByteString[]) {
-    this.top = makeDirectory(this.owner, rootPath, 0, null);
+    this.top = makeDirectory(rootPath, 0, null);
     for (const path of namespaces) {
       const name = pathParts(path)[0];
       assert(name !== undefined && pathParts(path).length === 1, 'a namespace must be a child of the root');
-      this.top.children.set(name, makeDirectory(this.owner, path, 0, null));
+      this.top.children.set(name, makeDirectory(path, 0, null));
     }
     this.reset(this.top);
   }
@@ -198,20 +186,9 @@ class Tree {
     return this.top;
   }
 
-  /** Adopts another tree's root. Its nodes are copied before any change. */
   reset(root: DirectoryNode): void {
-    this.owner = {};
     this.top = root;
     this.bytes = postOrderNodes(root).reduce((sum, node) => sum + nodeBytes(node), 0);
-  }
-
-  /**
-   * Returns the root for sharing with another tree. From now on this tree also copies nodes before changing
-   * them.
-   */
-  share(): DirectoryNode {
-    this.owner = {};
-    return this.top;
   }
 
   find(path: ByteString): TreeNode | LookupFailure {
@@ -226,43 +203,25 @@ class Tree {
   }
 
   /**
-   * Returns a writable directory, creating it and missing parents at `index`. If a file is in the way,
+   * Returns a directory, creating it and missing parents at `index`. If a file is in the way,
    * returns a failure and creates nothing.
    */
   makeDirectories(path: ByteString, index: number): DirectoryNode | LookupFailure {
-    let node = this.ownTop();
+    let node = this.top;
     for (const name of pathParts(path)) {
       const child = node.children.get(name);
       if (child !== undefined && !isDirectory(child)) return { kind: 'notDirectory', at: child.path };
-      const next =
-        child === undefined
-          ? makeDirectory(this.owner, childPath(node.path, name), index, null)
-          : this.owned(child);
-      if (child === undefined) this.bytes += nodeBytes(next);
-      if (next !== child) node.children.set(name, next);
+      const next = child ?? makeDirectory(childPath(node.path, name), index, null);
+      if (child === undefined) this.put(next, node);
       node = next;
     }
     return node;
   }
 
   /** Inserts a new node. Its parent directory must exist. */
-  put(make: (owner: Owner) => TreeNode): TreeNode {
-    const node = make(this.owner);
+  put(node: TreeNode, parent = this.parentOf(node.path)): void {
     this.bytes += nodeBytes(node);
-    this.parentOf(node.path).children.set(lastName(node.path), node);
-    return node;
-  }
-
-  /** Returns a writable version of the node at this path. */
-  change(path: ByteString): TreeNode {
-    if (path === rootPath) return this.ownTop();
-    const parent = this.parentOf(path);
-    const name = lastName(path);
-    const node = parent.children.get(name);
-    assert(node !== undefined, 'the node to change must exist');
-    const own = this.owned(node);
-    if (own !== node) parent.children.set(name, own);
-    return own;
+    parent.children.set(lastName(node.path), node);
   }
 
   remove(path: ByteString): void {
@@ -271,25 +230,13 @@ class Tree {
   }
 
   private parentOf(path: ByteString): DirectoryNode {
-    let node = this.ownTop();
+    let node = this.top;
     for (const name of pathParts(path).slice(0, -1)) {
       const child = node.children.get(name);
       assert(child !== undefined && isDirectory(child), 'the parent directory must exist');
-      const own = this.owned(child);
-      if (own !== child) node.children.set(name, own);
-      node = own;
+      node = child;
     }
     return node;
-  }
-
-  private ownTop(): DirectoryNode {
-    this.top = this.owned(this.top);
-    return this.top;
-  }
-
-  private owned<Node extends TreeNode>(node: Node): Node {
-    if (node.owner === this.owner) return node;
-    return { ...node, owner: this.owner, children: node.children === null ? null : new Map(node.children) };
   }
 }
 
@@ -297,11 +244,7 @@ function lastName(path: ByteString): ByteString {
   return path.slice(path.lastIndexOf('/') + 1) as ByteString;
 }
 
-/** Identifies the tree that may modify a node. Other trees must copy the node first. */
-export type Owner = object;
-
 export interface TreeNode {
-  readonly owner: Owner;
   readonly path: ByteString;
   readonly createdIndex: number;
   modifiedIndex: number;
@@ -319,32 +262,13 @@ export function isDirectory(node: TreeNode): node is DirectoryNode {
   return node.children !== null;
 }
 
-function makeFile(
-  owner: Owner,
-  path: ByteString,
-  value: ByteString,
-  index: number,
-  expireNs: bigint | null,
-): TreeNode {
-  return { owner, path, createdIndex: index, modifiedIndex: index, expireNs, value, children: null };
+function makeFile(path: ByteString, value: ByteString, index: number, expireNs: bigint | null): TreeNode {
+  return { path, createdIndex: index, modifiedIndex: index, expireNs, value, children: null };
 }
 
-export function makeDirectory(
-  owner: Owner,
-  path: ByteString,
-  index: number,
-  expireNs: bigint | null,
-): DirectoryNode {
+export function makeDirectory(path: ByteString, index: number, expireNs: bigint | null): DirectoryNode {
   const children = new Map<ByteString, TreeNode>();
-  return {
-    owner,
-    path,
-    createdIndex: index,
-    modifiedIndex: index,
-    expireNs,
-    value: emptyByteString,
-    children,
-  };
+  return { path, createdIndex: index, modifiedIndex: index, expireNs, value: emptyByteString, children };
 }
 
 /** Children sorted by name. etcd iterates a Go map in random order; detcd sorts for determinism. */

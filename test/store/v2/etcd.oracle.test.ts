@@ -24,13 +24,7 @@ import {
   raftAttributesJson,
   raftAttributesKey,
 } from '../../../core/store/v2/membership_keys.ts';
-import {
-  applyV2,
-  decodeV2Request,
-  encodeV2Request,
-  isV2Request,
-  readV2,
-} from '../../../core/store/v2/request.ts';
+import { applyV2, decodeV2Request, encodeV2Request, readV2 } from '../../../core/store/v2/request.ts';
 import { keysNamespace, V2Store } from '../../../core/store/v2/store.ts';
 import { EtcdProcess, hasEtcd } from '../../etcd_process.ts';
 import { latest, type Operation, operation, requestOf, urlOf, watching } from './operations.ts';
@@ -211,7 +205,6 @@ describe.runIf(hasEtcd)('the v2 store compared with a real etcd', () => {
       const recovered = new V2Store();
       recovered.recovery(data);
       expect(toText(fromBytes(recovered.save()))).toBe(theirs);
-      expect(toText(fromBytes(recovered.clone().save()))).toBe(theirs);
     }
     const all = log.storeAt(Infinity);
     expect(log.expired).toBe(2);
@@ -253,7 +246,6 @@ class LogOfEtcd {
       this.addMember(data);
       return;
     }
-    expect(isV2Request(data)).toBe(true);
     const request = decodeV2Request(data);
     expect(encodeV2Request(request)).toEqual(data);
     this.methods.add(request.method);

@@ -1,12 +1,11 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type ByteString, fromBytes } from '../../../core/base/bytes.ts';
-import { ProtobufError, ProtobufWriter } from '../../../core/base/protobuf.ts';
+import { ProtobufError } from '../../../core/base/protobuf.ts';
 import { membershipWriteOf } from '../../../core/store/v2/membership_keys.ts';
 import {
   decodeV2Request,
   encodeV2Request,
-  isV2Request,
   makeV2Request,
   type V2Request,
 } from '../../../core/store/v2/request.ts';
@@ -66,29 +65,11 @@ describe('v2 requests in the log', () => {
       fc.property(request, (one) => {
         const data = encodeV2Request(one);
         expect(decodeV2Request(data)).toEqual(one);
-        expect(isV2Request(data)).toBe(true);
       }),
     );
   });
 
-  it('are distinguished from other kinds of entries', () => {
-    const put = new ProtobufWriter();
-    // InternalRaftRequest {header {ID: 5}, put {key, value}}
-    put.message(4, null, (writer) => {
-      writer.bytes(1, Uint8Array.of(0x66));
-      writer.bytes(2, Uint8Array.of(0x62));
-    });
-    put.message(100, null, (writer) => writer.varint(1, 5));
-    const wrapped = new ProtobufWriter();
-    const inner = encodeV2Request(makeV2Request({ method: bytes('PUT'), path: bytes('/1/a') }));
-    wrapped.varint(1, 7);
-    wrapped.bytes(2, inner);
-    const cutShort = encodeV2Request(makeV2Request({ method: bytes('PUT') })).subarray(0, -1);
-    expect(isV2Request(cutShort)).toBe(false);
-    for (const data of [put.finish(), wrapped.finish(), new Uint8Array(0), Uint8Array.of(0x12, 9, 80)]) {
-      expect(isV2Request(data)).toBe(false);
-    }
-    expect(isV2Request(encodeV2Request(makeV2Request({ method: bytes('PATCH') })))).toBe(false);
+  it('are rejected if they are cut short', () => {
     expect(() => decodeV2Request(Uint8Array.of(0x12, 9, 80))).toThrow(ProtobufError);
   });
 

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { type ByteString, fromBytes, fromText, toBytes } from '../../../core/base/bytes.ts';
 import { V2SnapshotError } from '../../../core/store/v2/json.ts';
-import { V2Store } from '../../../core/store/v2/store.ts';
 import { Bench, bytes } from './support.ts';
 
 const nothing = 'null,'.repeat(999);
@@ -152,26 +151,5 @@ describe('the v2 store in a snapshot', () => {
     const wrong = bytes('{"Root":{"Children":{"1":{"Children":{}}}},"Stats":{"getsFail":"x"}}');
     expect(() => bench.store.recovery(toBytes(wrong))).toThrow('Stats.getsFail');
     expect(bench.saved()).toBe(before);
-  });
-
-  it('a clone and its original change independently', () => {
-    const bench = new Bench();
-    bench.put('/d/a', '1', bench.ttl(5n));
-    bench.put('/d/b', '2');
-    const watcher = bench.watch('/d', { recursive: true, stream: true });
-    const clone = new Bench(bench.store.clone());
-    const before = bench.saved();
-    bench.put('/d/a', '3');
-    bench.put('/d/c', '4', { dir: true });
-    bench.apply('DELETE', '/d/b');
-    bench.sync(5n);
-    expect(clone.saved()).toBe(before);
-    const after = bench.saved();
-    clone.put('/d/a', 'clone');
-    clone.sync(5n);
-    clone.apply('DELETE', '/d', '', { recursive: true });
-    expect(bench.saved()).toBe(after);
-    expect([watcher.take()?.node.value, clone.store.watcherCount]).toEqual(['3', 0]);
-    expect(new V2Store().clone().hasExpiringKeys()).toBe(false);
   });
 });

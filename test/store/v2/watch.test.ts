@@ -228,29 +228,21 @@ describe('properties of the v2 store', () => {
     );
   });
 
-  it(
-    'the same requests produce the same bytes in a store, its restored copy and its clone',
-    { tags: 'slow' },
-    () => {
-      fc.assert(
-        fc.property(many, many, (before, after) => {
-          const store = new V2Store();
-          applyAll(store, before);
-          const bytesBefore = saved(store);
-          const clone = store.clone();
-          const recovered = new V2Store();
-          recovered.recovery(toBytes(bytesBefore as ByteString));
-          expect(saved(recovered)).toBe(bytesBefore);
+  it('the same requests produce the same bytes in a store and its restored copy', { tags: 'slow' }, () => {
+    fc.assert(
+      fc.property(many, many, (before, after) => {
+        const store = new V2Store();
+        applyAll(store, before);
+        const bytesBefore = saved(store);
+        const recovered = new V2Store();
+        recovered.recovery(toBytes(bytesBefore as ByteString));
+        expect(saved(recovered)).toBe(bytesBefore);
 
-          applyAll(store, after);
-          expect(saved(clone)).toBe(bytesBefore);
-          applyAll(recovered, after);
-          applyAll(clone, after);
-          expect(saved(recovered)).toBe(saved(store));
-          expect(saved(clone)).toBe(saved(store));
-        }),
-        { numRuns: 40 },
-      );
-    },
-  );
+        applyAll(store, after);
+        applyAll(recovered, after);
+        expect(saved(recovered)).toBe(saved(store));
+      }),
+      { numRuns: 40 },
+    );
+  });
 });
