@@ -6,9 +6,9 @@ import type {
   EtcdRequest,
   EtcdResponse,
 } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
-import { checkLeases } from '../../sim/services/etcd/checkers/leases.ts';
 import { checkStore } from '../../sim/services/etcd/checkers/store/check.ts';
 import { toKvOperation } from '../../sim/services/etcd/checkers/register_conversion.ts';
+import { livesOf } from '../../sim/services/etcd/checkers/store/lease_lives.ts';
 
 /** Regression tests from malformed requests. The checkers must treat edge cases exactly as etcd does. */
 
@@ -71,8 +71,7 @@ it('a lease in a txn branch that was not taken does not count as alive', () => {
     [{ kind: 'lease_grant', lease_grant: { ID: 7n, TTL: 2 } }, granted],
     ...Array.from({ length: 20 }, () => [txn([never], [attach]), txnResponse(false, 1)] as const),
   );
-  const options = { clockErrorNs: 0, graceNs: 1e9 };
-  expect(checkLeases({ operations }, options).violations).toEqual([]);
+  expect(livesOf(operations).get(7n)?.alive).toEqual([]);
 });
 
 it('keys that are not valid UTF-8 are not converted to registers, because two may look equal', () => {

@@ -47,13 +47,12 @@ const attach = (from: number, found: boolean): EtcdOperation =>
 const revoke = (from: number): EtcdOperation =>
   operation(from, from + 1, { kind: 'leaseRevoke', lease: '7' }, { kind: 'leaseRevoke', revision: 3 });
 
-const check = (operations: EtcdOperation[], clockErrorNs = 0, graceNs = 2 * nsPerSecond): string[] =>
-  checkLeases({ operations }, { clockErrorNs, graceNs }).violations.map(({ guarantee }) => guarantee);
+const check = (operations: EtcdOperation[]): string[] =>
+  checkLeases({ operations }, {}).violations.map(({ guarantee }) => guarantee);
 
 describe('leases', () => {
   it('name the clients in a violation, and leave the operations to its details', () => {
-    const violationOf = (...operations: EtcdOperation[]) =>
-      checkLeases({ operations }, { graceNs: 0 }).violations[0];
+    const violationOf = (...operations: EtcdOperation[]) => checkLeases({ operations }, {}).violations[0];
     const early = violationOf(grant, renew(8, 10), { ...attach(12, false), client: 'c2' });
     expect(early?.message).toBe(
       'c2 found lease 7 gone by 13 s, but the renewal that c1 requested at 8 s guaranteed it until 18 s',
@@ -62,14 +61,12 @@ describe('leases', () => {
     expect(violationOf(grant, attach(2, false))?.fields).toMatchObject({
       request: { messageId: 'lease/grant' },
     });
-    expect(violationOf(grant, attach(30, true))?.fields).toMatchObject({ client: 'c1' });
   });
 
-  it('do not expire before their TTL, apart from the declared clock error', () => {
+  it('do not expire before their TTL', () => {
     expect(check([grant, attach(5, true), attach(12, false)])).toEqual([]);
     expect(check([grant, attach(5, false)])).toEqual(['notEarly']);
     expect(check([grant, attach(8, false)])).toEqual(['notEarly']);
-    expect(check([grant, attach(8, false)], 2 * nsPerSecond)).toEqual([]);
     expect(check([grant, revoke(3), attach(5, false)])).toEqual([]);
   });
 
@@ -77,14 +74,6 @@ describe('leases', () => {
     expect(check([grant, renew(8, 10), attach(15, true)])).toEqual([]);
     expect(check([grant, renew(8, 10), attach(15, false)])).toEqual(['renewed']);
     expect(check([grant, renew(8, null), attach(15, false)])).toEqual([]);
-  });
-
-  it('eventually expire', () => {
-    expect(check([grant, attach(12, true)])).toEqual([]);
-    expect(check([grant, attach(14, true)])).toEqual(['notImmortal']);
-    expect(check([grant, attach(14, true)], nsPerSecond * 5)).toEqual([]);
-    expect(check([grant, renew(9, null), attach(14, true)])).toEqual([]);
-    expect(check([grant, attach(14, true)], 0, Infinity)).toEqual([]);
   });
 });
 
@@ -133,6 +122,7 @@ describe('the expiry deadline of a lease', () => {
     const offender = alive(30);
     const [found] = checkLeases({ operations: [grant, ...leader, offender] }, {}).violations;
     expect(found?.operations[0]).toBe(offender.id);
+    expect(found?.fields).toMatchObject({ client: 'c1' });
     expect(found?.message).toContain(
       'found lease 7 alive at 30 s, but it should have expired by 17.01 s, and the leader of term 1 has been active for',
     );

@@ -187,9 +187,6 @@ describe('histories of the v2 store', () => {
     const gone = (ns: number): V2Operation => at(2, ns, { kind: 'get', key: '/k' }, { error: 100 });
     expect(checkV2([set, gone(2 * second)], options).verdict).toBe('linearizable');
     expect(checkV2([set, gone(2 * second - 100)], options).verdict).toBe('violation');
-    expect(checkV2([set, gone(2 * second - 100)], { ...options, clockErrorNs: 1000 }).verdict).toBe(
-      'linearizable',
-    );
     // A refresh restarts the TTL.
     const renewed = at(
       3,

@@ -1,5 +1,5 @@
 /**
- * Checks when leases may and must expire (etcd: Lease API), given a declared bound on clock error.
+ * Checks when leases may and must expire (etcd: Lease API), given a bound on clock drift.
  *
  *     client 1   grant lease 7 for 2 s, from 0 ms to 10 ms
  *     client 2   put with lease 7: lease not found, at 1,500 ms      <- violation: it lasts until 2,000 ms
@@ -18,14 +18,6 @@ import { counted, groupedCount, indented } from '../../../checkers/history/messa
 import { nsPerMs } from '../../../../core/limits.ts';
 
 interface LeaseOptions {
-  /** How far a member's clock may be off over the life of a lease, in nanoseconds. */
-  readonly clockErrorNs?: number;
-  /**
-   * How long a lease may still exist after its TTL has run out, in nanoseconds. The default is Infinity. Late
-   * expiry is then reported only if responses prove that one leader was active long enough to expire the
-   * lease.
-   */
-  readonly graceNs?: number;
   /**
    * The maximum clock drift, in parts per million. A fast clock lets a lease expire early, and a slow one
    * lets it last longer. If a clock may run below half speed, late expiry is not checked.
@@ -53,20 +45,19 @@ interface LeaseReport {
 const million = 1_000_000;
 
 /**
- * Checks lease expiry. A lease granted or renewed by a call at time c must not expire before c + ttl - error.
- * If its last renewal returned at r, it must be gone by r + ttl + error + grace.
+ * Checks lease expiry. A lease granted or renewed by a call at time c must not expire before c + ttl on
+ * the fastest clock. It must be gone once the responses prove that one leader had enough time to expire it.
  */
 export function checkLeases(history: Pick<EtcdHistory, 'operations'>, options: LeaseOptions): LeaseReport {
-  const { clockErrorNs = 0, graceNs = Infinity, fastPpm = 0, slowPpm = 0, time = virtualTime } = options;
+  const { fastPpm = 0, slowPpm = 0, time = virtualTime } = options;
   const lives = livesOf(history.operations);
   const formatter = new StoreFormatter(time);
   const violations: LeaseViolation[] = [];
   const electionNs = (options.electionMs ?? 1000) * nsPerMs;
-  const limits = new LeaseDeadlines(history.operations, lives.size, { clockErrorNs, slowPpm, electionNs });
+  const limits = new LeaseDeadlines(history.operations, lives.size, { slowPpm, electionNs });
   for (const life of lives.values()) {
     const found =
-      early(life, (ns) => Math.floor((ns / (million + fastPpm)) * million) - clockErrorNs, formatter) ??
-      immortal(life, clockErrorNs + graceNs, formatter) ??
+      early(life, (ns) => Math.floor((ns / (million + fastPpm)) * million), formatter) ??
       outlived(life, limits, formatter);
     if (found !== null) violations.push(found);
   }
@@ -76,7 +67,7 @@ export function checkLeases(history: Pick<EtcdHistory, 'operations'>, options: L
       ...leaseGuarantees[guarantee],
       status: broken > 0 ? 'violated' : 'passed',
       detail:
-        guarantee === 'notImmortal' && graceNs === Infinity
+        guarantee === 'notImmortal'
           ? msg(
               'lease/checked',
               '{leases}, {bounded} of them with an expiry deadline that the responses prove',
@@ -122,40 +113,6 @@ function early(
         ),
       );
     }
-  }
-  return null;
-}
-
-/** Reports a lease that was found alive after its TTL and the fixed grace period. */
-function immortal(
-  { lease, holds, maybeRenewed, alive }: LeaseLife,
-  slackNs: number,
-  formatter: StoreFormatter,
-): LeaseViolation | null {
-  // Without a grace bound there is no deadline.
-  if (slackNs === Infinity) return null;
-  for (const found of alive) {
-    let until = -Infinity;
-    let last = holds[0]?.operation as EtcdOperation;
-    for (const { operation, forNs } of holds) {
-      if (operation.returnNs === null || operation.callNs > found.callNs) continue;
-      if (operation.returnNs + forNs > until) [until, last] = [operation.returnNs + forNs, operation];
-    }
-    // A renewal without a response may take effect at any time after its call.
-    if (maybeRenewed.some(({ callNs }) => callNs <= (found.returnNs ?? Infinity))) continue;
-    if (found.callNs <= until + slackNs) continue;
-    return violation('notImmortal', lease, found, last, formatter, (context) =>
-      msg(
-        'lease/outlived-grace',
-        '{client} found lease {lease} alive at {time}, but it should have expired by {deadline}',
-        {
-          ...context,
-          lease: String(lease),
-          time: formatter.time(found.callNs),
-          deadline: formatter.time(until + slackNs),
-        },
-      ),
-    );
   }
   return null;
 }

@@ -282,11 +282,7 @@ export class LeaseDeadlines {
   boundedCount = 0;
   private readonly reigns: ReadonlyMap<number, Leadership>;
   private readonly leases: number;
-  private readonly options: {
-    readonly clockErrorNs: number;
-    readonly slowPpm: number;
-    readonly electionNs: number;
-  };
+  private readonly options: { readonly slowPpm: number; readonly electionNs: number };
 
   constructor(operations: readonly EtcdOperation[], leases: number, options: LeaseDeadlines['options']) {
     this.reigns = leases === 0 || options.slowPpm > slowestPpm ? new Map() : reignsOf(operations);
@@ -341,12 +337,11 @@ export class LeaseDeadlines {
   }
 
   private dueNs({ ttlNs }: LeaseLife, heldNs: number): number {
-    const { clockErrorNs } = this.options;
     const spreadNs = spreadMsOf(this.leases) * nsPerMs;
     const { electionNs } = this.options;
     // etcd's minimum TTL is one and a half election timeouts.
     const lastsNs = Math.max(ttlNs, 1.5 * electionNs) + electionNs + spreadNs;
-    return heldNs + this.longestNs(lastsNs) + clockErrorNs;
+    return heldNs + this.longestNs(lastsNs);
   }
 
   private workedNs(reign: Leadership, fromNs: number, toNs: number): number {

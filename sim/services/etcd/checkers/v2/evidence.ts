@@ -35,22 +35,17 @@ interface ResolvedHistory {
   readonly violations: readonly V2WatchViolation[];
 }
 
-interface EvidenceOptions {
-  readonly clockErrorNs: number;
-  readonly time: TimeText;
-}
-
 export function settle(
   operations: readonly V2Operation[],
   changes: KnownChanges,
-  options: EvidenceOptions,
+  time: TimeText,
 ): ResolvedHistory {
   const violations: V2WatchViolation[] = [];
-  const owners = resolve(operations, changes, violations, options.time);
+  const owners = resolve(operations, changes, violations, time);
   const expired = new Map<number, WatchedEvent>();
   for (const change of changes.all) {
     if (change.action !== 'expire' || change.watched === null) continue;
-    const found = expiry(change, change.watched, operations, changes, owners, options);
+    const found = expiry(change, change.watched, operations, changes, owners, time);
     if (found === null) continue;
     if ('guarantee' in found) violations.push(found);
     else expired.set(found.id, change.watched);
@@ -174,11 +169,11 @@ function expiry(
   operations: readonly V2Operation[],
   changes: KnownChanges,
   owners: ReadonlyMap<number, V2Operation>,
-  { clockErrorNs, time }: EvidenceOptions,
+  time: TimeText,
 ): V2Operation | V2WatchViolation | null {
   const { prevNode } = watched.event;
   const endNs = ({ callNs, input: { ttl } }: V2Operation): number =>
-    ttl === undefined ? Infinity : callNs + ttl * nsPerSecond - clockErrorNs;
+    ttl === undefined ? Infinity : callNs + ttl * nsPerSecond;
   // The modified index identifies the operation that set the TTL. That does not work for a directory, which
   // keeps its index when its TTL changes.
   const index = prevNode?.dir === true ? undefined : prevNode?.modifiedIndex;

@@ -39,15 +39,13 @@ export const v2Guarantee = {
 } as const;
 
 interface V2Options extends CheckOptions {
-  /** How much earlier than its time to live a node may expire because clocks differ, in nanoseconds. */
-  readonly clockErrorNs?: number;
   /** Observed expiry events, keyed by the id of the operation that set the TTL. */
   readonly expired?: ReadonlyMap<number, WatchedEvent>;
 }
 
 export function checkV2(
   history: readonly V2Operation[],
-  { clockErrorNs = 0, expired, ...options }: V2Options,
+  { expired, ...options }: V2Options,
 ): LinearizabilityReport {
   const relevant = history.filter(
     ({ input, outcome }) => outcome.status === 'ok' || (outcome.status === 'unknown' && input.kind !== 'get'),
@@ -55,7 +53,7 @@ export function checkV2(
   let id = 0;
   for (const each of history) id = Math.max(id, each.id);
   const operations = relevant.flatMap((operation, at) =>
-    withExpiry(operation, at, ++id, clockErrorNs, expired?.get(operation.id) ?? null),
+    withExpiry(operation, at, ++id, expired?.get(operation.id) ?? null),
   );
   const model: Model<V2State, V2Request, V2Response> = {
     ...v2Model,
@@ -163,7 +161,6 @@ function withExpiry(
   operation: V2Operation,
   at: number,
   expiryId: number,
-  clockErrorNs: number,
   watched: WatchedEvent | null,
 ): V2Operation[] {
   const { input, callNs, callSequence } = operation;
@@ -177,7 +174,7 @@ function withExpiry(
     process: -1,
     client: 'its time to live',
     input: { kind: 'expire', key: made, owner: operation.id },
-    callNs: callNs + input.ttl * nsPerSecond - clockErrorNs,
+    callNs: callNs + input.ttl * nsPerSecond,
     callSequence,
     ...(watched === null ? neverSeen : expiredBy(watched)),
   };

@@ -6,11 +6,7 @@
  *     wait for /a from index 7   received set(/a, "2") of index 8      <- violation: index 7 was skipped
  */
 import type { CheckOptions, LinearizabilityReport } from '../../../../checkers/linearizability/check.ts';
-import {
-  type HistoryCheck,
-  type TimeText,
-  virtualTime,
-} from '../../../../checkers/linearizability/report.ts';
+import { type TimeText, virtualTime } from '../../../../checkers/linearizability/report.ts';
 import {
   formatV2Change,
   difference,
@@ -19,7 +15,6 @@ import {
   KnownChanges,
   settle,
   type V2WatchGuarantee,
-  v2WatchGuarantees,
   type V2WatchViolation,
 } from './evidence.ts';
 import {
@@ -33,7 +28,6 @@ import {
 } from './operation.ts';
 import { checkV2 } from './store.ts';
 import { msg, type PendingMessage } from '../../../../base/message.ts';
-import { counted, groupedCount } from '../../../../checkers/history/messages.ts';
 import { about } from '../../../../trace/subject.ts';
 
 export interface V2History {
@@ -42,8 +36,6 @@ export interface V2History {
 }
 
 export interface V2HistoryOptions extends CheckOptions {
-  /** How much earlier than its time to live a node may expire because clocks differ, in nanoseconds. */
-  readonly clockErrorNs?: number;
   /**
    * The store index up to which every watch that stayed open had time to receive all changes. 0 if unknown.
    */
@@ -52,7 +44,6 @@ export interface V2HistoryOptions extends CheckOptions {
 
 export interface V2HistoryReport {
   readonly verdict: LinearizabilityReport['verdict'];
-  readonly checks: readonly HistoryCheck[];
   /** The first violation of each watch, then the events that no operation explains. */
   readonly violations: readonly V2WatchViolation[];
   readonly store: LinearizabilityReport;
@@ -65,47 +56,20 @@ export interface V2HistoryReport {
  */
 export function checkV2History(
   { operations, watches }: V2History,
-  { clockErrorNs = 0, settled = 0, time = virtualTime, ...budget }: V2HistoryOptions,
+  { settled = 0, time = virtualTime, ...budget }: V2HistoryOptions,
 ): V2HistoryReport {
   const changes = new KnownChanges(operations, watches);
-  const found = settle(operations, changes, { clockErrorNs, time });
-  const store = checkV2(found.operations, { ...budget, clockErrorNs, expired: found.expired, time });
+  const found = settle(operations, changes, time);
+  const store = checkV2(found.operations, { ...budget, expired: found.expired, time });
   const violations = [
     ...watches.flatMap((watch) => new V2WatchReader(watch, changes, { settled, time }).read() ?? []),
     ...found.violations,
   ];
   return {
     verdict: violations.length > 0 ? 'violation' : store.verdict,
-    checks: [...store.checks, ...(watches.length > 0 ? watchChecks(watches, violations) : [])],
     violations,
     store,
   };
-}
-
-function watchChecks(
-  watches: readonly V2Watch[],
-  violations: readonly V2WatchViolation[],
-): readonly HistoryCheck[] {
-  let events = 0;
-  for (const watch of watches) events += watch.events.length;
-  const seen = msg('v2/watch-events', '{events} of {watches}', {
-    events: counted(events, 'event'),
-    watches:
-      watches.length === 1
-        ? msg('watch/one', '1 watch')
-        : msg('watch/count', '{count} watches', { count: groupedCount(watches.length) }),
-  });
-  return (Object.keys(v2WatchGuarantees) as V2WatchGuarantee[]).map((guarantee): HistoryCheck => {
-    const broken = violations.filter((each) => each.guarantee === guarantee).length;
-    return {
-      ...v2WatchGuarantees[guarantee],
-      status: broken > 0 ? 'violated' : 'passed',
-      detail:
-        broken > 0
-          ? msg('v2/watch-violations', '{seen}; broken {times}', { seen, times: counted(broken, 'time') })
-          : seen,
-    };
-  });
 }
 
 /** The size of etcd's event history (etcd: v2 API, "the last 1000 events across all keys"). */
