@@ -38,7 +38,10 @@ export function runCtl(args: readonly string[], io: CtlIo): Promise<number> {
   return exitCodeOf(dispatch(args, io), io);
 }
 
-/** Like `runCtl`, for a given command and the arguments after its name. */
+/**
+ * Like `runCtl`, for a given command and the arguments after its name.
+ * @internal
+ */
 export function runKnown(command: CtlCommand, args: readonly string[], io: CtlIo): Promise<number> {
   return exitCodeOf(runParsed(command, args, io), io);
 }

@@ -19,7 +19,7 @@ import {
 } from './rpcs.ts';
 import type { AnySchema, MessageSchema, NamedField, RawMessage, ValueType } from './schema.ts';
 import type { WatchRequest } from './watch.ts';
-import { bodyOf, requestOf, responseOf, rpcOf, zeroMessage } from './wire.ts';
+import { bodyOf, requestOf, rpcOf, zeroMessage } from './wire.ts';
 
 const kindByPath: ReadonlyMap<string, RequestKind> = new Map(
   requestKinds.flatMap((kind) => rpcs[kind].httpPaths.map((path) => [path, kind] as const)),
@@ -35,15 +35,6 @@ export function routeOf(path: string): RequestKind | 'watch' | 'snapshot' | null
 /** Decodes a message from the gateway's JSON format. Throws JsonError on invalid input. */
 export function requestFromJson(kind: RequestKind, text: string): ClientRequest {
   return requestOf(kind, messageFromJson(rpcOf(kind).request, text));
-}
-
-export function requestToJson(request: ClientRequest): string {
-  return messageToJson(rpcOf(request.kind).request, bodyOf(request));
-}
-
-/** Decodes a message from the gateway's JSON format. Throws JsonError on invalid input. */
-export function responseFromJson(kind: RequestKind, text: string): SuccessResponse {
-  return responseOf(kind, messageFromJson(rpcOf(kind).response, text, Infinity));
 }
 
 /** Encodes a response body. Wrap LeaseKeepAlive responses with `streamLine`, because that RPC is a stream. */

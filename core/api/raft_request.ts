@@ -226,7 +226,7 @@ export function readRaftEntry(bytes: Uint8Array): RaftEntry {
   }
 }
 
-function readFields(bytes: Uint8Array): RaftEntry {
+export function readFields(bytes: Uint8Array): RaftEntry {
   const reader = new ProtobufReader(bytes);
   let header: RequestHeader = { ID: 0 };
   let request: RaftRequest | null = null;
@@ -272,14 +272,4 @@ function readHeader(reader: ProtobufReader): RequestHeader {
 /** Maps request ids above 2^53 to 0. The protobuf reader returns such ids as clamped or negative numbers. */
 function knownId(id: number): number {
   return id > 0 && id < Number.MAX_SAFE_INTEGER ? id : 0;
-}
-
-/** Decodes an entry that must be a v3 request. Throws ProtobufError on anything else. */
-export function decodeRaftRequest(bytes: Uint8Array): InternalRaftRequest {
-  const entry = readFields(bytes);
-  if (entry.kind === 'v3') return { header: entry.header, request: entry.request };
-  if (entry.kind === 'v2') throw new ProtobufError('InternalRaftRequest: a v2 request');
-  throw new ProtobufError(
-    `InternalRaftRequest: no request in it${entry.fields.length > 0 ? `, fields ${entry.fields.join(', ')}` : ''}`,
-  );
 }

@@ -349,11 +349,6 @@ export function decodeRequest(kind: RequestKind, bytes: Uint8Array): ClientReque
   return requestOf(kind, decodeMessage(rpcOf(kind).request, bytes));
 }
 
-/** Encodes a successful response. Errors are sent in gRPC trailers instead. */
-export function encodeResponse(response: SuccessResponse): Uint8Array {
-  return encodeMessage(rpcOf(response.kind).response, bodyOf(response));
-}
-
 /** Decodes a response body. Throws ProtobufError on malformed input. */
 export function decodeResponse(kind: RequestKind, bytes: Uint8Array): SuccessResponse {
   return responseOf(kind, decodeMessage(rpcOf(kind).response, bytes));

@@ -86,12 +86,6 @@ export function readEntry(reader: ProtobufReader): Entry {
   return { term, index, type, data };
 }
 
-function writeHardState(writer: ProtobufWriter, state: HardState): void {
-  writer.varint(1, state.term);
-  writer.varint(2, state.vote);
-  writer.varint(3, state.commit);
-}
-
 function readHardState(reader: ProtobufReader): HardState {
   let term = 0;
   let vote = noNode;
@@ -117,7 +111,7 @@ function readNodeId(reader: ProtobufReader, ids: Ids): NodeId {
   return ids === null ? (reader.uint() as NodeId) : ids.read(reader);
 }
 
-function writeConfState(writer: ProtobufWriter, state: ConfState, ids: Ids = null): void {
+export function writeConfState(writer: ProtobufWriter, state: ConfState, ids: Ids = null): void {
   const lists = [state.voters, state.learners, state.votersOutgoing, state.learnersNext];
   for (const [i, list] of lists.entries()) {
     for (const id of inForeignOrder(list, ids)) writeNodeId(writer, i + 1, id, ids);
@@ -136,7 +130,7 @@ function inForeignOrder(list: readonly NodeId[], ids: Ids): readonly NodeId[] {
   });
 }
 
-function readConfState(reader: ProtobufReader, ids: Ids = null): ConfState {
+export function readConfState(reader: ProtobufReader, ids: Ids = null): ConfState {
   const lists: [NodeId[], NodeId[], NodeId[], NodeId[]] = [[], [], [], []];
   let autoLeave = false;
   while (reader.next()) {
@@ -259,28 +253,8 @@ export function decodeEntry(bytes: Uint8Array): Entry {
   return readEntry(new ProtobufReader(bytes));
 }
 
-export function encodeHardState(state: HardState): Uint8Array {
-  return encodeWith(writeHardState, state);
-}
-
 export function decodeHardState(bytes: Uint8Array): HardState {
   return readHardState(new ProtobufReader(bytes));
-}
-
-export function encodeConfState(state: ConfState): Uint8Array {
-  return encodeWith((writer, value: ConfState) => writeConfState(writer, value), state);
-}
-
-export function decodeConfState(bytes: Uint8Array): ConfState {
-  return readConfState(new ProtobufReader(bytes));
-}
-
-export function encodeSnapshot(snapshot: Snapshot): Uint8Array {
-  return encodeWith((writer, value: Snapshot) => writeSnapshot(writer, value), snapshot);
-}
-
-export function decodeSnapshot(bytes: Uint8Array): Snapshot {
-  return readSnapshot(new ProtobufReader(bytes));
 }
 
 export function encodeConfChange(change: ConfChange, ids: Ids = null): Uint8Array {

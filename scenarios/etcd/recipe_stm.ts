@@ -105,9 +105,8 @@ function* transfer(txn: StmTransaction, from: ByteString, to: ByteString, amount
   return null;
 }
 
-function bankFacts(observed: WorkloadRecord): { readonly conflicts: number; readonly balances: number } {
-  const conflicts = logged(observed, 'bank-committed').reduce((sum, { data }) => sum + data.conflicts, 0);
-  return { conflicts, balances: logged(observed, 'bank-balance').length };
+function countConflicts(observed: WorkloadRecord): number {
+  return logged(observed, 'bank-committed').reduce((sum, { data }) => sum + data.conflicts, 0);
 }
 
 function checkStmRecipe(observed: WorkloadRecord): PropertyReport[] {
@@ -121,7 +120,7 @@ function checkStmRecipe(observed: WorkloadRecord): PropertyReport[] {
       },
       msg('stm/checked', '{transactions} transactions, {conflicts} conflicts', {
         transactions: transactions.length,
-        conflicts: bankFacts(observed).conflicts,
+        conflicts: countConflicts(observed),
       }),
       checkTransactions(transactions.map(({ data }) => data)),
       (position) => transactions[position]?.ns ?? 0,
@@ -151,7 +150,7 @@ export const recipeStm: EtcdScenario = {
   workload: bankWorkload(),
   nemesis: recipeNemesis,
   sometimes: {
-    'transactions conflicted and were retried': atEnd((observed) => bankFacts(observed).conflicts > 0),
+    'transactions conflicted and were retried': atEnd((observed) => countConflicts(observed) > 0),
     'a transaction had an unknown outcome': atEnd(
       ({ services }) => services.etcd.facts.unknownOperations > 0,
     ),

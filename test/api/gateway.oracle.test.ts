@@ -4,17 +4,16 @@ import {
   errorToJson,
   httpStatusOf,
   requestFromJson,
-  requestToJson,
-  responseFromJson,
   responseToJson,
   streamLine,
 } from '../../core/api/json.ts';
 import { encodeRaftRequest, isRaftRequest, readRaftEntry } from '../../core/api/raft_request.ts';
 import { type ClientRequest, requestKinds, rpcs, validateRequest } from '../../core/api/rpcs.ts';
-import { decodeResponse, encodeRequest, encodeResponse } from '../../core/api/wire.ts';
+import { decodeResponse, encodeRequest } from '../../core/api/wire.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { GrpcSession } from '../etcd_grpc.ts';
 import { EtcdProcess, hasEtcd } from '../etcd_process.ts';
+import { encodeResponse, requestToJson, responseFromJson } from './codecs.ts';
 import { type Call, calls, rootCalls } from './gateway_calls.ts';
 import { hex, normalEntries, withoutHeader } from './oracle.ts';
 

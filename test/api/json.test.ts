@@ -8,8 +8,6 @@ import {
   parseJson,
   messageToJson,
   requestFromJson,
-  requestToJson,
-  responseFromJson,
   responseToJson,
   streamLine,
   watchRequestFromJson,
@@ -17,6 +15,7 @@ import {
 import { type RequestKind, snapshotRpc, watchRpc } from '../../core/api/rpcs.ts';
 import { decodeBase64Loosely, encodeBase64 } from '../../core/base/base64.ts';
 import { type ByteString, fromText } from '../../core/base/bytes.ts';
+import { requestToJson, responseFromJson } from './codecs.ts';
 
 const member = '"cluster_id":"6012025715201963436","member_id":"6662698563040693991"';
 

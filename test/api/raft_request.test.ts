@@ -1,7 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
-  decodeRaftRequest,
   encodeRaftRequest,
   isRaftRequest,
   raftFields,
@@ -12,6 +11,7 @@ import {
 import { type ClientRequest, requestKinds } from '../../core/api/rpcs.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { ProtobufError } from '../../core/base/protobuf.ts';
+import { decodeRaftRequest } from './codecs.ts';
 import { messageOf, type Schema } from './schemas.ts';
 
 const bytes = (hex: string): Uint8Array => Uint8Array.from(Buffer.from(hex, 'hex'));

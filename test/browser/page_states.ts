@@ -137,12 +137,6 @@ export const pageStates: readonly PageState[] = [
   { name: 'report of a swarm', link: 'results=traces/results.jsonl', ready: '.results' },
 ];
 
-export function pageState(name: string): PageState {
-  const found = pageStates.find((state) => state.name === name);
-  if (found === undefined) throw new Error(`no state "${name}" in the table of states`);
-  return found;
-}
-
 /** Brings a page that was opened with the state's link into that state. */
 export async function enterState(page: Page, { ready, keys, waitsFor, act }: PageState): Promise<void> {
   await waitFor(page, ready);

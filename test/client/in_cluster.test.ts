@@ -76,7 +76,7 @@ describe('a lease that is kept alive', () => {
       })(holder.workloadClient),
     );
     runMs(cluster, 6000);
-    const client = cluster.endpointOfClient(2);
+    const client = cluster.world.shared.endpointOfClient(2);
     cluster.injector.apply({ kind: 'partition', from: [client], to: [1, 2, 3] });
     while (keyIsThere(cluster)) runMs(cluster, 50);
     expect(lostNs).toBeGreaterThan(0);

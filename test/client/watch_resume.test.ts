@@ -82,7 +82,7 @@ describe.each(seeds)('watches, seed %s', (seed) => {
     for (let round = 0; round < 6; round++) {
       runMs(cluster, 500);
       const member = (round % 3) + 1;
-      const clients = logs.map((_, i) => cluster.endpointOfClient(2 + i));
+      const clients = logs.map((_, i) => cluster.world.shared.endpointOfClient(2 + i));
       if (round % 2 === 0) cluster.injector.apply({ kind: 'partition', from: [member], to: clients });
       else
         cluster.injector.apply({

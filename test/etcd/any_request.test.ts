@@ -10,13 +10,9 @@ import { wholeApiAlone } from '../../scenarios/etcd/whole_api_alone.ts';
 import { run } from '../../sim/api/library.ts';
 import { ExchangeLog } from '../../sim/services/etcd/checkers/api/exchanges.ts';
 import { WatchStream } from '../../sim/services/etcd/checkers/api/watch_streams.ts';
-import {
-  anyClientRequest,
-  anyRequest,
-  anyV2Request,
-  entryOf,
-} from '../../sim/services/etcd/workload/any_request.ts';
+import { anyClientRequest, anyRequest, anyV2Request } from '../../sim/services/etcd/workload/any_request.ts';
 import { RandomStream } from '../../sim/world/random.ts';
+import { entryOf } from './raft_entry.ts';
 
 const requests = { ...rpcs, watch: watchRpc, snapshot: snapshotRpc };
 

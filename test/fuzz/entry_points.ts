@@ -9,7 +9,7 @@
  * reach deep code paths.
  */
 import { gzipSync } from 'node:zlib';
-import { messageToJson, requestToJson } from '../../core/api/json.ts';
+import { messageToJson } from '../../core/api/json.ts';
 import type { RequestOp } from '../../core/api/kv.ts';
 import {
   type RequestKind,
@@ -23,13 +23,10 @@ import { bodyOf, encodeMessage, rpcOf } from '../../core/api/wire.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { ProtobufWriter } from '../../core/base/protobuf.ts';
 import { MessageType } from '../../core/raft/message.ts';
-import {
-  type AnyKind,
-  anyClientRequest,
-  anyRequest,
-  entryOf,
-} from '../../sim/services/etcd/workload/any_request.ts';
+import { type AnyKind, anyClientRequest, anyRequest } from '../../sim/services/etcd/workload/any_request.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
+import { requestToJson } from '../api/codecs.ts';
+import { entryOf } from '../etcd/raft_entry.ts';
 import { largeStore } from './large_store.ts';
 import { hostileNumbers, hostileStrings, mutateBytes, mutatedJson } from './mutate.ts';
 

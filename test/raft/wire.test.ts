@@ -31,19 +31,21 @@ import {
 import {
   decodeConfChange,
   decodeConfChangeV2,
-  decodeConfState,
   decodeEntry,
   decodeHardState,
   decodeMessage,
-  decodeSnapshot,
   encodeConfChange,
   encodeConfChangeV2,
-  encodeConfState,
   encodeEntry,
-  encodeHardState,
   encodeMessage,
-  encodeSnapshot,
 } from '../../core/raft/wire.ts';
+import {
+  decodeConfState,
+  decodeSnapshot,
+  encodeConfState,
+  encodeHardState,
+  encodeSnapshot,
+} from './codecs.ts';
 
 function hex(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');

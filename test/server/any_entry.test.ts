@@ -18,10 +18,10 @@ import {
   type AnyKind,
   anyRequest,
   anyV2Request,
-  entryOf,
   usualKinds,
 } from '../../sim/services/etcd/workload/any_request.ts';
 import { RandomStream } from '../../sim/world/random.ts';
+import { entryOf } from '../etcd/raft_entry.ts';
 import { runs } from '../runs.ts';
 import { LocalCluster } from './local_cluster.ts';
 import type { LocalMember } from './local_member.ts';

@@ -1,10 +1,10 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { decodeRaftRequest } from '../../core/api/raft_request.ts';
 import { type NodeId, nodeId } from '../../core/base/ids.ts';
 import type { RawNode } from '../../core/raft/node.ts';
 import { firstMemberId, WideIds } from '../../core/serve/config/member_config.ts';
 import { ProposalIds, proposalPrefix, Proposer } from '../../core/server/pending.ts';
+import { decodeRaftRequest } from '../api/codecs.ts';
 import { runs } from '../runs.ts';
 
 describe('a member’s proposal id prefix', () => {

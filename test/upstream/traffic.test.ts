@@ -7,7 +7,7 @@ import { emptySnapshot, EntryType, makeEntry } from '../../core/raft/entry.ts';
 import { type Message, MessageType } from '../../core/raft/message.ts';
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { AppendEncoder, encodePeerMessage, MessageEncoder } from '../../core/raft/peer_streams.ts';
-import { encodeEntry, encodeHardState, encodeWith } from '../../core/raft/wire.ts';
+import { encodeEntry, encodeWith } from '../../core/raft/wire.ts';
 import { FrameWriter, RecordType, writeSnapshotMark } from '../../core/storage/wal/record.ts';
 import type { ProcessHost } from '../../sim/run/machines/process.ts';
 import { ProcessMachine } from '../../sim/run/machines/process_machine.ts';
@@ -22,6 +22,7 @@ import { eventsOfKind } from '../../sim/trace/trace.ts';
 import { Dns } from '../../sim/world/dns.ts';
 import { defaultLinks } from '../../sim/world/network.ts';
 import type { TcpSocket } from '../../sim/world/tcp_socket.ts';
+import { encodeHardState } from '../raft/codecs.ts';
 
 const ids = new NodeIdTable();
 const idOf = (machine: number) => ids.local(0xf000000000000000n + BigInt(machine));

@@ -14,10 +14,13 @@ import { Kind } from '../../sim/trace/kinds.ts';
 import type { Outage, RunFault } from '../../sim/trace/run_info.ts';
 import { describeOutage, formatSpan } from '../../sim/trace/service_text.ts';
 import { describeTerm, laneName } from './describe_event.ts';
-import { type Flag, severeFamilies } from './flags.ts';
+import type { Flag } from './flags.ts';
 import { Role } from './members.ts';
 import type { RunModel } from './run_model.ts';
 import { t, translated, translatedMessage } from './text.ts';
+
+/** The families of the faults that stop a machine or partition it. */
+const severeFamilies = new Set(['crash', 'kill', 'stop', 'upgrade', 'pause', 'partition']);
 
 /** A fault, or something that the system did. */
 export interface Incident {

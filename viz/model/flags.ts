@@ -33,13 +33,7 @@ export interface Flag {
 }
 
 /** The fault that a flag stands for. */
-export interface FlaggedFault extends Pick<RunFault, 'family' | 'endNs' | 'targets'> {
-  /** Whether it stops a machine or partitions it. Such a fault is shown before all others. */
-  readonly isSevere: boolean;
-}
-
-/** The families of the faults that stop a machine or partition it. */
-export const severeFamilies = new Set(['crash', 'kill', 'stop', 'upgrade', 'pause', 'partition']);
+export type FlaggedFault = Pick<RunFault, 'family' | 'endNs' | 'targets'>;
 
 /** Returns the flags for faults, reached goals, violations and notes, in time order. */
 export function flagsOf(
@@ -96,7 +90,6 @@ function faultFlag(
     ...(kind === 'fault' && {
       fault: {
         family,
-        isSevere: severeFamilies.has(family),
         endNs: atNs,
         targets: [],
       },

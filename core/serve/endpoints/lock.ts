@@ -187,7 +187,7 @@ export async function leaderOf(client: SessionClient, { name }: LeaderRequest): 
 
 export async function resign(client: SessionClient, { leader }: ResignRequest): Promise<HeaderResponse> {
   if (leader === undefined) throw missingLeader();
-  const { header } = await dequeue(client, leader.key, leader.rev);
+  const header = await dequeue(client, leader.key, leader.rev);
   return { header };
 }
 
@@ -324,13 +324,13 @@ async function dequeue(
   client: SessionClient,
   key: ByteString,
   createRevision: number,
-): Promise<{ readonly header: ResponseHeader; readonly wasThere: boolean }> {
-  const { header, succeeded } = await client.call('txn', {
+): Promise<ResponseHeader> {
+  const { header } = await client.call('txn', {
     compare: [{ target: 'CREATE', result: 'EQUAL', key, create_revision: createRevision }],
     success: [{ kind: 'delete_range', delete_range: { key } }],
     failure: [],
   });
-  return { header, wasThere: succeeded };
+  return header;
 }
 
 /**

@@ -66,11 +66,6 @@ export function keyRange(key: ByteString, rangeEnd?: ByteString): KeyRange {
   return { kind: 'span', low: key, high: rangeEnd === '\0' ? null : rangeEnd };
 }
 
-export function rangeCovers(range: KeyRange, key: ByteString): boolean {
-  if (range.kind === 'point') return key === range.key;
-  return key >= range.low && (range.high === null || key < range.high);
-}
-
 /** Whether one of the keys is in the range. */
 export function coversAny(range: KeyRange, keys: SortedMap<ByteString, unknown>): boolean {
   if (range.kind === 'point') return keys.get(range.key) !== undefined;

@@ -59,14 +59,6 @@ export function isVector(value: Edn | undefined): value is readonly Edn[] {
   return Array.isArray(value) && !sets.has(value);
 }
 
-/** Reads one value. Throws HistoryFormatError. */
-export function parseEdn(line: number, text: string): Edn {
-  const reader = new EdnReader(line, text, 'the end of the line');
-  const value = reader.value();
-  reader.end();
-  return value;
-}
-
 /** Parses the value at the start of a line. The rest of the line, after whitespace, need not be EDN. */
 export function parseEdnStart(line: number, text: string): { readonly value: Edn; readonly rest: string } {
   const reader = new EdnReader(line, text, 'the end of the line');

@@ -219,18 +219,6 @@ export class Fields {
     return value.map((each, at) => new Fields(this.line, each, this, name, at));
   }
 
-  /** Reads a list item by item. `read` returns null for an invalid item. */
-  list<Item>(name: string, expected: string, read: (value: unknown) => Item | null): Item[] {
-    const value = this.object[name];
-    if (!Array.isArray(value)) return this.fail(name, expected);
-    return value.map((each) => read(each) ?? this.fail(name, expected));
-  }
-
-  /** Quotes the object with its line: `line 7: {"type":"use"}`. */
-  quote(): string {
-    return `line ${this.line}: ${JSON.stringify(this.object)}`;
-  }
-
   /** Reads a timestamp: `[ns, sequence]`. */
   timestamp(name: string): readonly [number, number] {
     const value = this.object[name];
@@ -248,10 +236,6 @@ export class Fields {
 
   maybeInteger<Name extends string>(name: Name): { readonly [key in Name]?: number } {
     return (this.has(name) ? { [name]: this.integer(name) } : {}) as { readonly [key in Name]?: number };
-  }
-
-  maybeFlag<Name extends string>(name: Name): { readonly [key in Name]?: boolean } {
-    return (this.has(name) ? { [name]: this.flag(name) } : {}) as { readonly [key in Name]?: boolean };
   }
 }
 

@@ -51,7 +51,10 @@ function findManifest(name: EngineName): string | undefined {
   return existsSync(built) ? realpathSync(built) : undefined;
 }
 
-/** Returns whether the engine is installed or built. */
+/**
+ * Returns whether the engine is installed or built.
+ * @internal
+ */
 export function hasEngine(name: EngineName): boolean {
   return findManifest(name) !== undefined;
 }

@@ -8,7 +8,7 @@
  *     kernel/                      processes, threads, signals, memory and descriptors
  */
 export type { SignalName } from './kernel/abi.ts';
-export { type EngineName, hasEngine, type InstalledEngine, loadEngine } from './engine.ts';
+export { type EngineName, type InstalledEngine, loadEngine } from './engine.ts';
 export { cachedImage, captureImage, FileImage, type ImageEntry } from './file_image.ts';
 export type { Command, PosixObserver } from './kernel/kernel.ts';
 export { type Engine, type PosixOptions, PosixProcess, PosixRuntime } from './runtime.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseEdn } from '../../../sim/checkers/history/edn.ts';
+import { parseEdnStart } from '../../../sim/checkers/history/edn.ts';
 import { readJepsenMaps, registersOf } from '../../../sim/checkers/history/jepsen.ts';
 import {
   joinClients,
@@ -177,7 +177,7 @@ describe("reports of etcd's robustness suite", () => {
 
 describe('EDN', () => {
   it('is parsed in the subset that Jepsen writes', () => {
-    expect(parseEdn(1, '{:a [1 -2 nil] :b "x y", :c #{true} :d :k}')).toEqual(
+    expect(parseEdnStart(1, '{:a [1 -2 nil] :b "x y", :c #{true} :d :k}').value).toEqual(
       new Map<string, unknown>([
         [':a', [1, -2, null]],
         [':b', { text: 'x y' }],
@@ -185,7 +185,7 @@ describe('EDN', () => {
         [':d', ':k'],
       ]),
     );
-    expect(() => parseEdn(3, '{:a [1}')).toThrow('line 3');
+    expect(() => parseEdnStart(3, '{:a [1}').value).toThrow('line 3');
   });
 
   it('of registers is checked, plain or as tuples with versions', () => {

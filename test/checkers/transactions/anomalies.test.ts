@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { parseEdn } from '../../../sim/checkers/history/edn.ts';
+import { parseEdnStart } from '../../../sim/checkers/history/edn.ts';
 import { transactionsOf } from '../../../sim/checkers/history/jepsen.ts';
 import {
   type HistoryCheckOptions,
@@ -210,8 +210,11 @@ describe('detcd check', () => {
       '[]',
       '[1 2 3 45]',
     ];
-    const values = lists.map((list) => parseEdn(1, `[:r 5 ${list} :r 5 ${list}]`));
-    const together = parseEdn(1, `[${lists.map((list) => `[:r 5 ${list} :r 5 ${list}]`).join(' ')}]`);
+    const values = lists.map((list) => parseEdnStart(1, `[:r 5 ${list} :r 5 ${list}]`).value);
+    const together = parseEdnStart(
+      1,
+      `[${lists.map((list) => `[:r 5 ${list} :r 5 ${list}]`).join(' ')}]`,
+    ).value;
     expect(together).toEqual(values);
     expect(values[4]).toEqual([':r', 5, [1, 2, 3, 4], ':r', 5, [1, 2, 3, 4]]);
   });

@@ -6,12 +6,13 @@ import { ServerResponse } from 'node:http';
 import { connect } from 'node:http2';
 import { Duplex } from 'node:stream';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { requestToJson, responseToJson } from '../../../core/api/json.ts';
+import { responseToJson } from '../../../core/api/json.ts';
 import type { RequestOp } from '../../../core/api/kv.ts';
 import { rpcs, type SuccessResponse, watchRpc } from '../../../core/api/rpcs.ts';
-import { encodeRequest, encodeResponse, encodeWatchRequest } from '../../../core/api/wire.ts';
+import { encodeRequest, encodeWatchRequest } from '../../../core/api/wire.ts';
 import { fromText } from '../../../core/base/bytes.ts';
 import type { KeyValue } from '../../../core/store/mvcc/revision.ts';
+import { encodeResponse, requestToJson } from '../../api/codecs.ts';
 import { InProcessDetcd } from './in_process_detcd.ts';
 
 const [key, value] = [fromText('large'), fromText('x'.repeat(300_000))];

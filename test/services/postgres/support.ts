@@ -1,12 +1,9 @@
 import { join } from 'node:path';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
-import type { RunRequest } from '../../../sim/run/run.ts';
 import type { CompleteScenario, Machines, Scenario } from '../../../sim/run/scenario/scenario.ts';
 import { node, type NodeOptions, type NodeService } from '../../../sim/runtimes/node/node.ts';
 import { root } from '../../tidy/sources.ts';
 import { project } from '../../runtimes/node/project.ts';
-
-export type FaultSchedule = NonNullable<RunRequest['faultSchedule']>;
 
 export const second = 1_000_000_000;
 

@@ -3,7 +3,6 @@ import { describe, expect, it } from 'vitest';
 import { crc32c } from '../../../core/base/crc32c.ts';
 import { nodeId, NodeIdTable } from '../../../core/base/ids.ts';
 import { emptyConfState } from '../../../core/raft/entry.ts';
-import { encodeSnapshot } from '../../../core/raft/wire.ts';
 import {
   decodeSnapFile,
   encodeSnapFile,
@@ -13,6 +12,7 @@ import {
   parseSnapName,
   SnapError,
 } from '../../../core/storage/snap/snapshotter.ts';
+import { encodeSnapshot } from '../../raft/codecs.ts';
 import { snapshot } from './support.ts';
 
 const ids = new NodeIdTable();

@@ -118,7 +118,3 @@ export function user(
 export function done(error: string | null): void {
   if (error !== null) throw new Error(`refused: ${error}`);
 }
-
-export function hexOf(content: string): string {
-  return Buffer.from(content, 'latin1').toString('hex');
-}

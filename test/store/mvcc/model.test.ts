@@ -1,15 +1,9 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ByteString } from '../../../core/base/bytes.ts';
-import {
-  digestNumber,
-  hashPair,
-  keyRange,
-  type KeyValue,
-  rangeCovers,
-} from '../../../core/store/mvcc/revision.ts';
+import { digestNumber, hashPair, keyRange, type KeyValue } from '../../../core/store/mvcc/revision.ts';
 import { digestOf, historyOfWrites, rangeOfKeys } from './arbitraries.ts';
-import { applyTo, type Change, Model } from './model.ts';
+import { applyTo, type Change, Model, rangeCovers } from './model.ts';
 import { newStore } from './support.ts';
 
 describe('the MVCC store compared with a model', () => {

@@ -1,11 +1,5 @@
 import { type ByteString, compareStrings } from '../../../core/base/bytes.ts';
-import {
-  type KeyRange,
-  type KeyValue,
-  type LeaseId,
-  noLease,
-  rangeCovers,
-} from '../../../core/store/mvcc/revision.ts';
+import { type KeyRange, type KeyValue, type LeaseId, noLease } from '../../../core/store/mvcc/revision.ts';
 import type { MvccStore } from '../../../core/store/mvcc/store.ts';
 
 export type Change =
@@ -89,4 +83,9 @@ export function applyTo(store: MvccStore, changes: readonly Change[]): void {
     else txn.deleteRange(one.range);
   }
   txn.end();
+}
+
+export function rangeCovers(range: KeyRange, key: ByteString): boolean {
+  if (range.kind === 'point') return key === range.key;
+  return key >= range.low && (range.high === null || key < range.high);
 }

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { type ByteString, fromText } from '../../../core/base/bytes.ts';
-import { keyRange, rangeCovers } from '../../../core/store/mvcc/revision.ts';
+import { keyRange } from '../../../core/store/mvcc/revision.ts';
 import { addPut, addTombstone, TreeIndex } from '../../../core/store/mvcc/key_index.ts';
+import { rangeCovers } from './model.ts';
 
 function visited(index: TreeIndex, low: string, end: string, atRevision: number, most = 99): string {
   const seen: string[] = [];

@@ -1,6 +1,7 @@
 import { expect } from 'vitest';
-import { type KeyRange, type KeyValue, rangeCovers } from '../../../core/store/mvcc/revision.ts';
+import type { KeyRange, KeyValue } from '../../../core/store/mvcc/revision.ts';
 import type { WatchEvent, WatchResponse } from '../../../core/store/watch/messages.ts';
+import { rangeCovers } from '../mvcc/model.ts';
 import { type Change, text } from './support.ts';
 
 /** The whole history: what every revision changed, and the state after it. */

@@ -221,10 +221,6 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
     return this.world.roster.learners.includes(member);
   }
 
-  endpointOfClient(client: number): number {
-    return this.world.shared.endpointOfClient(client);
-  }
-
   leader(): number {
     let leader = 0;
     let term = 0;
