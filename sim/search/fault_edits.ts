@@ -31,23 +31,3 @@ export function withoutFaultGroup(
   const others = rest.filter((entry) => !faultGroup.repairs.includes(entry));
   return others.every((entry) => isAnnotation(entry) || isSetting(entry)) ? others : rest;
 }
-
-/**
- * Returns the schedule with the group moved by `byNs`. A triggered fault loses its trigger, so that it lands
- * at that very time. A repair that also ends another fault stays.
- */
-export function withFaultGroupMoved(
-  schedule: readonly ScheduledFault[],
-  faultGroup: FaultGroup,
-  faultGroups: readonly FaultGroup[],
-  byNs: number,
-): ScheduledFault[] {
-  const shared = faultGroups.filter((other) => other !== faultGroup).flatMap(({ repairs }) => repairs);
-  const moved = [...faultGroup.entries, ...faultGroup.repairs.filter((entry) => !shared.includes(entry))];
-  return schedule
-    .map((entry) => {
-      const { atNs, trigger: _, ...action } = entry;
-      return moved.includes(entry) ? { ...action, atNs: atNs + byNs } : entry;
-    })
-    .sort((a, b) => a.atNs - b.atNs);
-}
