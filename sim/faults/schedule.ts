@@ -53,6 +53,7 @@ export const genericFaults = [
 /**
  * The fault types that are known at compile time. A service adds its own by augmenting this interface. At run
  * time a fault schedule may also contain other kinds, so code must not assume that it has handled them all.
+ * @public
  */
 export interface KnownFaults {
   readonly generic: typeof genericFaults;
