@@ -2,7 +2,7 @@
 import { failpointSitesOf } from '../../sim/services/etcd/upstream/service.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';
 import { type ScheduledFault, withoutRecovery } from '../../sim/faults/schedule.ts';
-import { ForkError, forkRun } from '../../sim/search/timeline.ts';
+import { ForkError, forkRun } from '../../sim/search/fork.ts';
 import { type Fork, type ForkContinuation, forkContinuations } from '../../sim/trace/fork.ts';
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';

@@ -22,8 +22,6 @@ const initialArguments = 16384;
  */
 export const digestStride = 1024;
 
-type Columns = Float64Array | Uint8Array | Uint16Array | Int32Array | Uint32Array;
-
 export class Trace {
   length = 0;
   timesNs = new Float64Array(initialEvents);
@@ -140,24 +138,12 @@ export class Trace {
       other.digestBefore(this.length) === this.digestBefore(this.length),
       'the shared trace must have the same prefix',
     );
-    this.takeColumns(other, (column) => column);
-  }
-
-  /**
-   * Undoes `shareColumns` by copying the arrays, so that this trace can diverge from the traces that share
-   * them.
-   */
-  unshareColumns(): void {
-    this.takeColumns(this, (column) => column.slice() as typeof column);
-  }
-
-  private takeColumns(from: Trace, taken: <Column extends Columns>(column: Column) => Column): void {
-    this.timesNs = taken(from.timesNs);
-    this.kinds = taken(from.kinds);
-    this.lanes = taken(from.lanes);
-    this.causes = taken(from.causes);
-    this.argumentStarts = taken(from.argumentStarts);
-    this.argumentsFlat = taken(from.argumentsFlat);
+    this.timesNs = other.timesNs;
+    this.kinds = other.kinds;
+    this.lanes = other.lanes;
+    this.causes = other.causes;
+    this.argumentStarts = other.argumentStarts;
+    this.argumentsFlat = other.argumentsFlat;
   }
 
   private foldNewRows(): void {

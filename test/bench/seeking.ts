@@ -1,23 +1,23 @@
 import { nsPerMs } from '../../core/limits.ts';
 import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
-import { Timeline } from '../../sim/search/timeline.ts';
+import { Keyframes } from '../../sim/search/keyframes.ts';
 import { cpuSecondsOf, type Figure } from './measure.ts';
 
 const seeks = 50;
 
 /**
- * Measures the time to seek to points across a run. Between seeks, the timeline rebuilds its paused copies of
- * the simulation (`refill`), which is not timed. The slowest seek is one that triggers a full GC.
+ * Measures the time to seek to points across a run. Between seeks, `refill` rebuilds the paused copies of the
+ * simulation, which is not timed. The slowest seek is one that triggers a full GC.
  */
 export function benchSeeking(scenario: EtcdScenario): Figure[] {
-  const timeline = new Timeline({ scenario, seed: '1' }, { clock: () => performance.now() });
-  while (timeline.refill());
+  const keyframes = new Keyframes({ scenario, seed: '1' }, { clock: () => performance.now() });
+  while (keyframes.refill());
   const megabytes = (process.memoryUsage().heapUsed + process.memoryUsage().arrayBuffers) / 1e6;
   const found = Array.from({ length: seeks }, (_, i) => {
     // Visit every part of the run once, in scattered order: 21 and 50 are coprime.
     const atMs = (((i * 21) % seeks) + 0.5) * (scenario.durationMs / seeks);
-    const ms = 1000 * cpuSecondsOf(() => void timeline.seek(atMs * nsPerMs));
-    while (timeline.refill());
+    const ms = 1000 * cpuSecondsOf(() => void keyframes.seek(atMs * nsPerMs));
+    while (keyframes.refill());
     return ms;
   }).toSorted((a, b) => a - b);
   const name = `seeking anywhere in ${scenario.durationMs / 1000} s of that`;
@@ -30,6 +30,6 @@ export function benchSeeking(scenario: EtcdScenario): Figure[] {
       lower: true,
     },
     { name: `${name}, the median`, unit: 'CPU ms', value: found[seeks >> 1] ?? 0 },
-    { name: `the ${timeline.copyCount} worlds for that`, unit: 'MB', value: megabytes },
+    { name: `the ${keyframes.copyCount} worlds for that`, unit: 'MB', value: megabytes },
   ];
 }

@@ -8,7 +8,7 @@ import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { isUsageError } from '../../sim/base/usage_error.ts';
 import { openRun, runScenario } from '../../sim/run/run.ts';
 import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
-import { forkRun } from '../../sim/search/timeline.ts';
+import { forkRun } from '../../sim/search/fork.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import { etcd, type EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import { Kind } from '../../sim/trace/kinds.ts';

@@ -10,7 +10,7 @@ import { resultOf } from '../../sim/search/swarm.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { ServiceContext } from '../../sim/run/scenario/service.ts';
 import { shrink } from '../../sim/search/shrink.ts';
-import { forkRun } from '../../sim/search/timeline.ts';
+import { forkRun } from '../../sim/search/fork.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 
 const peer = callback(

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { type ScheduledFault, withoutRecovery } from '../../sim/faults/schedule.ts';
-import { forkRun } from '../../sim/search/timeline.ts';
+import { forkRun } from '../../sim/search/fork.ts';
 import { GrowingTrace } from '../../viz/live/live_run.ts';
 import type { LiveState, RunSpec } from '../../viz/model/worker_protocol.ts';
 import { LiveSession } from '../../viz/worker/live_session.ts';

@@ -10,7 +10,7 @@ import type { WatchableStore } from '../../core/store/watch/watchable_store.ts';
 import type { Run } from '../../sim/run/run.ts';
 import type { Cluster } from '../../sim/services/etcd/builtin/cluster.ts';
 import { clusterOf } from '../../sim/services/etcd/service.ts';
-import { Timeline } from '../../sim/search/timeline.ts';
+import { Keyframes } from '../../sim/search/keyframes.ts';
 import { prefixHash } from '../model/trace.ts';
 import type {
   KeyInspection,
@@ -30,7 +30,7 @@ import { msg, MessageError } from '../../sim/base/message.ts';
  * backwards resumes from a keyframe, and so replays at most an eighth of the run. Each keyframe holds a whole
  * cluster in memory.
  */
-const keyframes = 8;
+const keyframesMax = 8;
 const sliceNs = 200_000_000;
 
 /**
@@ -38,7 +38,7 @@ const sliceNs = 200_000_000;
  * `prepare` has built the keyframes (copies of the simulation, paused at different times).
  */
 export class MemberInspector {
-  private timeline: Timeline | null = null;
+  private keyframes: Keyframes | null = null;
   private run = '';
 
   /**
@@ -47,14 +47,11 @@ export class MemberInspector {
    */
   inspect({ spec, member, atNs }: InspectRequest): MemberInspection {
     const run = JSON.stringify(spec);
-    if (this.timeline === null || run !== this.run) {
-      this.timeline = new Timeline(requestOf(spec), {
-        keyframesMax: keyframes,
-        clock: () => performance.now(),
-      });
+    if (this.keyframes === null || run !== this.run) {
+      this.keyframes = new Keyframes(requestOf(spec), { keyframesMax, clock: () => performance.now() });
       this.run = run;
     }
-    const moment = this.timeline.seek(atNs);
+    const moment = this.keyframes.seek(atNs);
     return stateAt(moment.run, member, atNs);
   }
 
@@ -63,7 +60,7 @@ export class MemberInspector {
    * when there is no work left.
    */
   prepare(): boolean {
-    return this.timeline?.refill(sliceNs) ?? false;
+    return this.keyframes?.refill(sliceNs) ?? false;
   }
 }
 

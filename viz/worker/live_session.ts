@@ -6,7 +6,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { openRun, type Run, type RunRequest, runScenario } from '../../sim/run/run.ts';
 import { ViewRecorder } from '../../sim/run/machines/view_recorder.ts';
-import { requestBeforeFork, checkSameBeginning } from '../../sim/search/timeline.ts';
+import { requestBeforeFork, checkSameBeginning } from '../../sim/search/fork.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import type { ForkPoint, LiveState, RunSpec, TraceSlice } from '../model/worker_protocol.ts';

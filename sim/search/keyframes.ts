@@ -1,8 +1,8 @@
 /**
- * Seeks to any time of a run, and forks it there.
+ * Seeks to any time of a run.
  *
  * A world cannot be cloned, because scripts are generators and members hold closures, but it is cheap to run
- * again. So the timeline keeps keyframes: copies of the run that are paused at different times. A seek
+ * again. So this module keeps keyframes: copies of the run that are paused at different times. A seek
  * consumes the nearest earlier keyframe and runs it forward. `refill` rebuilds that keyframe incrementally
  * when the caller is idle.
  *
@@ -12,15 +12,11 @@
  *                       k'                         and refill later replaces it
  *
  * The survey is a first complete run. It measures the work, in wall time or in events, of each step of
- * virtual time, which decides where the keyframes go. A fork equals the run up to some time, and then adds
- * faults. Its `rest` says which other faults follow: the recorded ones, the nemesis's, or none.
+ * virtual time, which decides where the keyframes go.
  */
 import { assert } from '../../core/base/assert.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import { faultsEndNsOf, type ScheduledFault } from '../faults/schedule.ts';
 import { openRun, type Run, type RunRequest } from '../run/run.ts';
-import type { RunFile } from '../trace/codec.ts';
-import type { Fork, ForkContinuation } from '../trace/fork.ts';
 
 /** More keyframes make seeks slower: they are all live memory, and GC pauses dominate the slowest seeks. */
 const defaultKeyframes = 48;
@@ -41,7 +37,7 @@ const bytesPerDiskByte = 1.6;
 /** The number of times that the survey samples the work done so far. */
 const surveySteps = 1024;
 
-export interface TimelineOptions {
+export interface KeyframeOptions {
   /** The maximum number of keyframes (default 48). More make seeks faster and use more memory. */
   readonly keyframesMax?: number;
   /**
@@ -90,8 +86,8 @@ interface Keyframe {
  * Random access to the states of a run. `refill` first surveys the whole run, then spaces the keyframes
  * evenly by work rather than by time. A second of an election storm costs ten times as much as a quiet one.
  */
-export class Timeline {
-  readonly request: RunRequest;
+export class Keyframes {
+  private readonly request: RunRequest;
   private readonly keyframesMax: number;
   private readonly spacingMin: number;
   private readonly clock: (run: Run) => number;
@@ -107,13 +103,13 @@ export class Timeline {
   private endNs: number;
 
   /** Prepares the survey, which `refill` runs. */
-  constructor(request: RunRequest, options: TimelineOptions = {}) {
+  constructor(request: RunRequest, options: KeyframeOptions = {}) {
     const { keyframesMax = defaultKeyframes, clock = ({ trace }) => trace.length } = options;
     const { spacingMin = defaultMsApart, megabytes = defaultMegabytes } = options;
     this.spacingMin = spacingMin;
     assert(
       keyframesMax >= 1 && this.spacingMin > 0,
-      'a timeline needs at least one keyframe and a positive keyframe spacing',
+      'seeking needs at least one keyframe and a positive keyframe spacing',
     );
     this.request = request;
     this.keyframesMax = keyframesMax;
@@ -224,40 +220,6 @@ export class Timeline {
   }
 
   /**
-   * Returns an independent run that is paused just before the fork's time, with the fork's faults scheduled.
-   * `close` finishes it. `recorded` is the fault schedule of this timeline's run. Throws ForkError.
-   */
-  fork(fork: Fork, recorded: readonly ScheduledFault[]): Run {
-    const justBeforeNs = fork.atNs - 1;
-    const run = this.keyframesHaveFaultSourceOf(fork)
-      ? this.takeNearestRun(justBeforeNs).run
-      : openRun(requestBeforeFork(this.request, recorded, fork.rest));
-    run.runUntil(justBeforeNs);
-    // Before the survey, `this.endNs` accounts neither for the boot nor for a `shortenFaults`.
-    const endNs = Math.min(this.endNs, run.world.faultsEndNs, faultsEndNsOf(Infinity, recorded));
-    if (fork.atNs < 1 || fork.atNs > endNs) {
-      run.dispose();
-      throw new ForkError(
-        `expected a time after 0 and no later than the end of the fault phase at ${endNs / 1e9} s, got ${fork.atNs / 1e9} s`,
-      );
-    }
-    // The copies share the arrays (columns) of one trace. The fork will diverge, so it needs its own.
-    run.trace.unshareColumns();
-    // The nemesis has drawn its faults again. This throws if the recorded ones differ, as after shrinking.
-    if (fork.rest === 'nemesis') checkSameBeginning(run, recorded, fork.atNs);
-    applyFork(run, fork);
-    return run;
-  }
-
-  /** Whether the keyframes use the fault source that the fork needs: the nemesis, or a recorded schedule. */
-  private keyframesHaveFaultSourceOf({ rest }: Fork): boolean {
-    // Both sources give the same run up to the fork, so either will do if no fault follows.
-    if (rest === 'nothing') return true;
-    const source = this.request.faultSchedule === undefined ? 'nemesis' : 'recorded';
-    return rest === source;
-  }
-
-  /**
    * Takes the latest paused run at or before `atNs`: the last seek's or a keyframe's. The caller will advance
    * it, so it is removed from its place. If there is none, opens a new run.
    */
@@ -294,67 +256,4 @@ export class Timeline {
     if (this.finishedRun !== null) run.trace.shareColumns(this.finishedRun.trace);
     return run;
   }
-}
-
-/** Runs a fork from time 0 to its end. */
-export function forkRun(request: RunRequest, recorded: readonly ScheduledFault[], fork: Fork): RunFile {
-  return new Timeline(requestBeforeFork(request, recorded, fork.rest), { keyframesMax: 1 })
-    .fork(fork, recorded)
-    .close();
-}
-
-/** A fork has a fault before its own time, or the nemesis does not reproduce the recorded faults. */
-export class ForkError extends Error {
-  override readonly name = 'ForkError';
-}
-
-/** Throws ForkError for a fault before the fork's time `atNs`, up to which the run must stay unchanged. */
-function checkNoEarlierFault(atNs: number, faultSchedule: readonly ScheduledFault[]): void {
-  const early = faultSchedule.find((each) => each.atNs < atNs);
-  if (early === undefined) return;
-  throw new ForkError(
-    `${early.kind} at ${early.atNs / 1e9} s: a fork at ${atNs / 1e9} s cannot add a fault before its own time`,
-  );
-}
-
-/** Schedules a fork's faults on a run that is paused before `atNs`. Throws ForkError. */
-function applyFork(run: Run, { atNs, rest, faultSchedule }: Fork): void {
-  checkNoEarlierFault(atNs, faultSchedule);
-  const { nowNs } = run;
-  if (nowNs >= atNs)
-    throw new ForkError(`the run is already at ${nowNs / 1e9} s, but the fork is at ${atNs / 1e9} s`);
-  // The run was opened with the recorded faults or the nemesis, as `rest` requires. Either goes on by itself
-  // unless it is stopped here.
-  if (rest === 'nothing') run.stopNemesis();
-  run.scheduleFaults(
-    [...faultSchedule].sort((a, b) => a.atNs - b.atNs),
-    (error) => {
-      throw error;
-    },
-  );
-}
-
-/**
- * Returns the request that runs the part before a fork. It replays the recorded schedule, unless the nemesis
- * is to continue after the fork. The nemesis must then run from the start, which a schedule would prevent.
- */
-export function requestBeforeFork(
-  request: RunRequest,
-  recorded: readonly ScheduledFault[],
-  rest: ForkContinuation,
-): RunRequest {
-  const { faultSchedule: _, ...live } = request;
-  return rest === 'nemesis' ? (live as RunRequest) : { ...request, faultSchedule: recorded };
-}
-
-/**
- * Throws ForkError unless the nemesis has drawn the recorded faults again, which it must in order to continue
- * after a fork. `run` is a rerun with the nemesis, paused just before `atNs`, so it has no later faults.
- */
-export function checkSameBeginning(run: Run, recorded: readonly ScheduledFault[], atNs: number): void {
-  const before = JSON.stringify(recorded.filter((each) => each.atNs < atNs));
-  if (JSON.stringify(run.faultSchedule) === before) return;
-  throw new ForkError(
-    'the nemesis cannot continue, because this run was shrunk or forked and has other faults: continue with the recorded faults, or with none',
-  );
 }
