@@ -2,7 +2,7 @@
 import { Option } from 'commander';
 import { printError } from '../../core/host/printing.ts';
 import { activeClients } from '../../sim/search/candidates.ts';
-import type { RunCase } from '../../sim/search/replays.ts';
+import { caseOf } from '../../sim/search/replays.ts';
 import { attemptsDefault, shrink, ShrinkError, type ShrinkResult } from '../../sim/search/shrink.ts';
 import { describeShrunkRun, keptReasons, workloadCalls } from '../../sim/search/shrunk_steps.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
@@ -34,8 +34,7 @@ import { usableCores } from '../../sim/pool/core_share.ts';
 import { PoolThread } from '../../sim/pool/worker_pool.ts';
 import { isSuiteRun } from '../../sim/trace/activity.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
-import { countFaultGroups } from '../../sim/search/fault_edits.ts';
-import { faultsOf } from '../../sim/faults/registry.ts';
+import { groupsOf } from '../../sim/search/shrink_faults.ts';
 import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import { saveAtOnce } from '../../sim/report/failure_notice.ts';
 import { StepProgress, withExplainProgress } from '../shared/step_progress.ts';
@@ -120,9 +119,9 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
         progress.show('attempt 1');
       },
       onShrunk: (file) => save(redacted(request, file)),
-      onRun: ({ tried, pass, current }) =>
+      onRun: ({ tried, pass, file }) =>
         progress.show(
-          `${sizeText(current, request.scenario)}, ${pass}, attempt ${grouped(tried)} of ${grouped(attempts)}`,
+          `${sizeText(file, request.scenario)}, ${pass}, attempt ${grouped(tried)} of ${grouped(attempts)}`,
         ),
     });
     progress.clear();
@@ -160,14 +159,14 @@ interface SearchFacts {
 
 function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, facts: SearchFacts): number {
   const { written, wallMs } = facts;
-  const { file, tried, accepted, abandoned, exhausted, kept, before, after, violation, withoutFaults } =
-    shrunk;
+  const { file, tried, accepted, abandoned, exhausted, kept, after, violation, withoutFaults } = shrunk;
+  const { original } = shrunk.replays;
   if (flags.json === true) {
     const search = { tried, accepted, abandoned, exhausted, kept, wallMs: Math.round(wallMs) };
     printJson({
       ...search,
-      before: sizes(before, facts.scenario),
-      after: { ...sizes(after, facts.scenario), operations: workloadCalls(file).length },
+      before: sizes(original, facts.scenario),
+      after: { ...sizes(file, facts.scenario), operations: workloadCalls(file).length },
       left: describeShrunkRun(file, after),
       violation,
       withoutFaults,
@@ -178,8 +177,8 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, f
   }
   const knobs = formatKnobs(file.info.options.knobs);
   const [sizeBefore, sizeAfter] = isSuiteRun(file.info.activity)
-    ? [shrunk.replays.original, file].map(({ info }) => plural(info.testStalls?.count ?? 0, 'stall'))
-    : [before, after].map((each) => sizeText(each, facts.scenario));
+    ? [original, file].map(({ info }) => plural(info.testStalls?.count ?? 0, 'stall'))
+    : [original, file].map((each) => sizeText(each, facts.scenario));
   const footer = [
     ...(knobs === '' ? [] : wrappedRow('knobs', knobs)),
     formatRow('before', `${sizeBefore}`),
@@ -200,20 +199,22 @@ function outcomeText({ exhausted, abandoned }: ShrinkResult): string {
 }
 
 /** Counts the primary service's members, or all machines if that service has no roles such as a leader. */
-function countMachines({ members }: RunCase, scenario: CompleteScenario): { noun: string; count: number } {
+function countMachines({ info }: RunFile, scenario: CompleteScenario): { noun: string; count: number } {
+  const { members } = info.options;
   const layout = layoutOf(scenario, { members });
   if (layout.primary.service.hasRoles === true) return { noun: 'member', count: members };
   return { noun: 'machine', count: layout.sizes.machines };
 }
 
-function sizes(from: RunCase, scenario: CompleteScenario) {
-  const faults = countFaultGroups(from.faultSchedule, faultsOf(scenario), scenario);
-  const { noun, count } = countMachines(from, scenario);
+function sizes(file: RunFile, scenario: CompleteScenario) {
+  const faults = groupsOf({ file }, { scenario }).length;
+  const { noun, count } = countMachines(file, scenario);
+  const from = caseOf(file.info);
   return { [`${noun}s`]: count, clients: activeClients(from).length, durationMs: from.durationMs, faults };
 }
 
-function sizeText(from: RunCase, scenario: CompleteScenario): string {
-  const { faults, durationMs } = sizes(from, scenario);
-  const { noun, count } = countMachines(from, scenario);
+function sizeText(file: RunFile, scenario: CompleteScenario): string {
+  const { faults, durationMs } = sizes(file, scenario);
+  const { noun, count } = countMachines(file, scenario);
   return `${plural(faults, 'fault')}, ${plural(count, noun)}, ${durationMs / 1000} s`;
 }

@@ -16,15 +16,15 @@
 import type { LaneId } from '../base/lane.ts';
 import { messageOf } from '../base/message.ts';
 import { faultsOf } from '../faults/registry.ts';
-import { type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
+import { isAnnotation, isSetting, type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
 import { noLivelock } from '../run/normal/traffic.ts';
 import type { RunRequest } from '../run/run.ts';
 import { eventsOf } from '../search/budget.ts';
-import { Replays } from '../search/replays.ts';
+import { type Outcome, Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { CapturedDetail, EventDetail } from '../trace/detail.ts';
 import type { ExplainedFault, Explanation, PassingRun, SourceExcerpt, Step } from '../trace/explanation.ts';
-import type { SourceFile, SourceLine, Violation } from '../trace/violation.ts';
+import { type SourceFile, type SourceLine, type Violation, violationKey } from '../trace/violation.ts';
 import {
   type Action,
   byOrder,
@@ -35,9 +35,7 @@ import {
   type MessageAction,
 } from './action.ts';
 import { align, counterparts, describeDifference, firstDifference } from './compare.ts';
-import { runWithoutFaults } from './control.ts';
 import { distinctSummaries } from './distinguish.ts';
-import { withoutFaultGroup } from '../search/fault_edits.ts';
 import { type FaultGroup, faultGroupsOf } from '../trace/fault_groups.ts';
 import { ReplayBudget, type ReplayBudgetOptions } from './replay_budget.ts';
 import { RunActions } from './run_actions.ts';
@@ -170,6 +168,35 @@ function findPassing(
     return { run, faultGroup, difference: firstDifference(failure.run, run, selectedLanes, endNs) };
   }
   return undefined;
+}
+
+/** Returns the schedule without the group's faults. Its repairs stay, because they may end others too. */
+function withoutFaultGroup(schedule: readonly ScheduledFault[], faultGroup: FaultGroup): ScheduledFault[] {
+  const rest = schedule.filter((entry) => !faultGroup.entries.includes(entry));
+  // If no fault remains, drop its repairs too: the shrinker has already run the empty schedule.
+  const others = rest.filter((entry) => !faultGroup.repairs.includes(entry));
+  return others.every((entry) => isAnnotation(entry) || isSetting(entry)) ? others : rest;
+}
+
+/** Replays the run without any fault. Returns undefined if that is skipped, or fails in another way. */
+function runWithoutFaults(
+  { violation, faultGroups }: Failure,
+  schedule: readonly ScheduledFault[],
+  budget: ReplayBudget,
+): Explanation['withoutFaults'] {
+  if (faultGroups.every(({ inRecovery }) => inRecovery)) return undefined;
+  const sameViolationIn = ({ verdict }: Outcome) =>
+    verdict?.violations.find((each) => violationKey(each) === violationKey(violation));
+  // Without its settings, a run that a long outage has extended could end before the failure.
+  const outcome = budget.outcomeOf(
+    schedule.filter(isSetting),
+    (soFar) => sameViolationIn(soFar) !== undefined,
+  );
+  if (outcome === undefined) return undefined;
+  // The recovery phase may inject faults of its own.
+  const { firstFaultNs = Infinity, verdict } = outcome;
+  if (verdict?.passed === true) return firstFaultNs === Infinity ? 'passes' : undefined;
+  return (sameViolationIn(outcome)?.atNs ?? Infinity) < firstFaultNs ? 'fails' : undefined;
 }
 
 // --- The diagram

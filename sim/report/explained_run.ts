@@ -4,8 +4,7 @@ import { explainRun, type ExplainOptions, withDetail } from '../explain/explain.
 import type { RunRequest } from '../run/run.ts';
 import { readProjectFile } from '../host/project_paths.ts';
 import type { ShrinkResult } from '../search/shrink.ts';
-import { faultsOf } from '../faults/registry.ts';
-import { countFaultGroups } from '../search/fault_edits.ts';
+import { groupsOf } from '../search/shrink_faults.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { withoutCredentials } from '../files/run_files.ts';
 import { quotesProgram, settingsOf } from './redaction.ts';
@@ -56,8 +55,7 @@ export function explainedShrunk(
   shrunk: ShrinkResult,
   options: ReportedRunOptions = {},
 ): RunFile {
-  const { scenario } = request;
-  const faultsBefore = countFaultGroups(shrunk.before.faultSchedule, faultsOf(scenario), scenario);
+  const faultsBefore = groupsOf({ file: shrunk.replays.original }, request).length;
   return explained(request, shrunk.file, {
     shrunk: { faultsBefore, isMinimal: shrunk.areFaultsMinimal && shrunk.abandoned === 0 },
     earlier: shrunk.replays,

@@ -22,8 +22,11 @@ import { hasUnrestrictedTiming, isForbiddenLine } from './recovery.ts';
 import type { RunCase } from './replays.ts';
 import { endingAt, faultPhaseEndMs, firstSeenMs } from './shrink_time.ts';
 
-/** Returns the fault groups of the current case. */
-export function groupsOf({ file }: Search, { scenario }: RunRequest): FaultGroup[] {
+/** Returns a run's fault groups, without those of its recovery phase, which no schedule can remove. */
+export function groupsOf(
+  { file }: Pick<Search, 'file'>,
+  { scenario }: Pick<RunRequest, 'scenario'>,
+): FaultGroup[] {
   return faultGroupsOf(file, faultsOf(scenario)).filter(({ inRecovery }) => inRecovery !== true);
 }
 
