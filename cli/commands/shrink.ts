@@ -4,7 +4,8 @@ import { printError } from '../../core/host/printing.ts';
 import { activeClients } from '../../sim/search/candidates.ts';
 import { caseOf } from '../../sim/search/replays.ts';
 import { attemptsDefault, shrink, ShrinkError, type ShrinkResult } from '../../sim/search/shrink.ts';
-import { describeShrunkRun, keptReasons, workloadCalls } from '../../sim/search/shrunk_steps.ts';
+import { keptReasons } from '../../sim/search/kept_parts.ts';
+import { describeShrunkRun, workloadCalls } from '../../sim/search/shrunk_steps.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
   directoryOfRun,

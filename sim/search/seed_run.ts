@@ -13,7 +13,7 @@ import { choosesStrategies } from '../faults/default_nemesis.ts';
 import { injectsFaults, type RunRequest, runScenario, surveyOf } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { violationKey } from '../trace/violation.ts';
-import { mayBeLackOfProgress } from './recovery.ts';
+import { mayBeLackOfProgress } from './kept_parts.ts';
 
 /** The single faults that a test tries by default. */
 export const singleFaultsDefault = 12;

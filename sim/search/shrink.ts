@@ -22,12 +22,8 @@
  * `search.attemptFirst` tries several, and returns the position of the accepted one, or null. A repair is an
  * entry of the fault schedule that ends a fault. A triggered fault waits for an event, not for a time.
  *
- * Some parts of a run are kept, because a correct system could fail without them. A violation that may be a
- * lack of progress keeps the run's times (recovery.ts). One that the scenario's own code reports loses
- * operations only from the end (outcomes.ts).
- *
- * `kept` lists those parts, and a pass is skipped if it `reduces` one of them. `search.best` is the run of
- * `search.current`.
+ * Some parts of a run are `kept`, because a correct system could fail without them (kept_parts.ts). A pass is
+ * skipped if it `reduces` one of them. A suite of tests has only its stalls to shrink (shrink_stalls.ts).
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { LaneId } from '../base/lane.ts';
@@ -52,12 +48,16 @@ import {
 } from './candidates.ts';
 import { isSuiteRun } from '../trace/activity.ts';
 import { shrinkTestStalls } from './shrink_stalls.ts';
-import { mayDependOnOutcomes } from './outcomes.ts';
 import { type Replay, Replays, type RunCase } from './replays.ts';
-import { isForbiddenLine, isSameBehaviour, mayBeLackOfProgress } from './recovery.ts';
+import {
+  haveSameEvents,
+  isForbiddenLine,
+  type KeptPart,
+  mayBeLackOfProgress,
+  mayDependOnOutcomes,
+} from './kept_parts.ts';
 import { isRepair } from '../faults/classify.ts';
 import { shrinkInput, withSimplestInput } from './shrink_input.ts';
-import type { KeptPart } from './shrunk_steps.ts';
 import { type Violation, violationKey } from '../trace/violation.ts';
 import { type FaultRegistry, faultsOf } from '../faults/registry.ts';
 import { type AcceptedRemoval, bisect, mapLazily, removeChunks } from './removal.ts';
@@ -276,7 +276,7 @@ function confirmFaults(search: Search, request: RunRequest, kept: readonly KeptP
 
 /** Returns a filter for the runs whose fault phase has the same events as that of the current run. */
 function behavesAsCurrent(search: Search): (file: RunFile) => boolean {
-  return ({ trace }) => isSameBehaviour(trace, search.file.trace, faultPhaseEndMs(search.current) * nsPerMs);
+  return ({ trace }) => haveSameEvents(trace, search.file.trace, faultPhaseEndMs(search.current) * nsPerMs);
 }
 
 /**

@@ -18,7 +18,7 @@ import type { Lane } from '../base/lane.ts';
 import { findObstacle } from './neighbourhood.ts';
 import type { Search } from './candidates.ts';
 import { type AcceptedRemoval, mapLazily, removeChunks, removePairs, type TrySubsets } from './removal.ts';
-import { hasUnrestrictedTiming, isForbiddenLine } from './recovery.ts';
+import { hasUnrestrictedTiming, isForbiddenLine } from './kept_parts.ts';
 import type { RunCase } from './replays.ts';
 import { endingAt, faultPhaseEndMs, firstSeenMs } from './shrink_time.ts';
 

@@ -2,7 +2,7 @@
 import { nsPerMs } from '../../core/limits.ts';
 import { faultsEndNsOf } from '../faults/schedule.ts';
 import type { Search } from './candidates.ts';
-import { isForbiddenLine } from './recovery.ts';
+import { isForbiddenLine } from './kept_parts.ts';
 import type { RunCase } from './replays.ts';
 
 /** Returns when the current run's violation became certain. Of several forbidden lines, the first decides. */

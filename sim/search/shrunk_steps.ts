@@ -1,4 +1,4 @@
-/** Describes a shrunk run: one line for each remaining fault and client call, in time order. */
+/** Lists a shrunk run's faults and client calls in time order, for `shrink()` and `detcd shrink --json`. */
 import { nsPerMs } from '../../core/limits.ts';
 import { timesText } from '../checkers/linearizability/report.ts';
 import { type FaultAction, isAnnotation, formatShortTime } from '../faults/schedule.ts';
@@ -71,20 +71,6 @@ function healingTimeNs({ trace, info }: RunFile): number | null {
     .filter(({ atNs, kind }) => !scheduled.has(`${atNs} ${kind}`));
   return unscheduled.at(-1)?.atNs ?? null;
 }
-
-/** A part of a run that the shrinker may have to leave alone. */
-export type KeptPart = 'time' | 'operations' | 'earlierOperations' | 'input';
-
-/** Explains why the shrinker left each part alone. */
-export const keptReasons: Readonly<Record<KeptPart, string>> = {
-  time: "Kept the run's length, its machines and the times of its faults: with less time to recover, a correct system could fail too.",
-  operations:
-    'Kept the operations: the property also fails with idle clients and no faults, so with fewer operations a correct system could fail too.',
-  earlierOperations:
-    "Kept the operations before each client's last one: a removed operation looks refused, which the workload or the property may not expect.",
-  input:
-    'Kept the input: the property also fails with the simplest input and no faults, so with a smaller input a correct system could fail too.',
-};
 
 interface WorkloadCall {
   readonly atNs: number;
