@@ -112,7 +112,7 @@ function callDetails(run: DebuggedRun, call: ListedCall): HTMLElement {
   const { event, returnEvent, atNs, durationNs = 0, machine, response } = call;
   const detail = detailOf(run.model, event) ?? {};
   const [requestFate, responseFate] = [detail.requestFate, detail.responseFate].map(
-    (fate) => fate && describeFate(fate, atNs),
+    (fate) => fate && describeFate(fate),
   );
   return h(
     'div',

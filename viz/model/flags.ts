@@ -29,11 +29,8 @@ export interface Flag {
   /** Whether it marks the run's failure, as opposed to one of its other violations. */
   readonly isFailure?: boolean;
   /** Set for a flag of the kind `fault`. */
-  readonly fault?: FlaggedFault;
+  readonly fault?: Pick<RunFault, 'family' | 'endNs' | 'targets'>;
 }
-
-/** The fault that a flag stands for. */
-export type FlaggedFault = Pick<RunFault, 'family' | 'endNs' | 'targets'>;
 
 /** Returns the flags for faults, reached goals, violations and notes, in time order. */
 export function flagsOf(
@@ -87,13 +84,7 @@ function faultFlag(
     event,
     events: group.map((member) => member.event),
     kind,
-    ...(kind === 'fault' && {
-      fault: {
-        family,
-        endNs: atNs,
-        targets: [],
-      },
-    }),
+    ...(kind === 'fault' && { fault: { family, endNs: atNs, targets: [] } }),
     label: long.message,
     description: long,
     short: short.message,

@@ -219,8 +219,8 @@ export interface TimeIndex {
 }
 
 /** Position of the first entry at or after `atNs`. */
-export function lowerBound(timesNs: ArrayLike<number>, atNs: number, from = 0): number {
-  let low = from;
+export function lowerBound(timesNs: ArrayLike<number>, atNs: number): number {
+  let low = 0;
   let high = timesNs.length;
   while (low < high) {
     const middle = (low + high) >>> 1;

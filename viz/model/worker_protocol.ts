@@ -204,7 +204,6 @@ export interface CatalogueEntry {
   readonly description: string;
   readonly members: number;
   readonly clients: number;
-  readonly durationMs: number;
 }
 
 export interface Catalogue {

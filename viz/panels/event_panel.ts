@@ -114,12 +114,12 @@ function deliveryFacts(
   const request =
     requestFate.status === 'delivered'
       ? t`reached ${name} after ${after(requestFate)}`
-      : t`to ${name}: ${describeFate(requestFate, startNs)}`;
+      : t`to ${name}: ${describeFate(requestFate)}`;
   if (responseFate === undefined) return [[t`request`, request]];
   const response =
     responseFate.status === 'delivered'
       ? t`answered by ${name} after ${after(responseFate)}`
-      : t`from ${name}: ${describeFate(responseFate, startNs)}`;
+      : t`from ${name}: ${describeFate(responseFate)}`;
   return [
     [t`request`, request],
     [t`response`, response],

@@ -31,13 +31,9 @@ export function describePlace({ columns }: Explanation, step: Step): string {
   return names.join(step.kind === 'message' ? ' \u2192 ' : ', ');
 }
 
-/** Describes what happened to a message that was sent at `sentNs`. Returns '' if it was simply delivered. */
-export function describeFate({ status, note, arrivedNs }: MessageFate, sentNs: number): string {
-  if (note !== undefined) return translatedMessage(note);
-  if (status === 'delivered') return '';
-  return arrivedNs === undefined
-    ? t`never arrived`
-    : t`arrived after ${formatShortDuration(arrivedNs - sentNs)}`;
+/** Describes what happened to a message. Returns '' if it was simply delivered. */
+export function describeFate({ note }: MessageFate): string {
+  return note === undefined ? '' : translatedMessage(note);
 }
 
 /** Describes a step in one line, with its place and its outcome. */
@@ -45,12 +41,9 @@ export function describeStep(explanation: Explanation, step: Step): string {
   const place = step.kind === 'fault' ? '' : describePlace(explanation, step);
   const parts = [`${place === '' ? '' : `${place}: `}${translatedMessage(step.label)}`];
   if (step.kind === 'message') {
-    parts.push(describeFate(step.fate, step.atNs));
+    parts.push(describeFate(step.fate));
     if (step.reply !== undefined)
-      parts.push(
-        t`response: ${translatedMessage(step.reply.label)}`,
-        describeFate(step.reply.fate, step.atNs),
-      );
+      parts.push(t`response: ${translatedMessage(step.reply.label)}`, describeFate(step.reply.fate));
   }
   return parts.filter((part) => part !== '').join('; ');
 }

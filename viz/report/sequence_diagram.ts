@@ -268,9 +268,9 @@ function textOf(step: Step): Child[] {
     return [text, ' ', h('span', { class: 'step-duration' }, describeFaultDuration(step))];
   if (step.kind !== 'message') return [text];
   const note = (fate: MessageFate): Child =>
-    describeFate(fate, step.atNs) === ''
+    fate.note === undefined
       ? null
-      : h('span', { class: `step-fate ${fate.status}` }, ` \u2014 ${describeFate(fate, step.atNs)}`);
+      : h('span', { class: `step-fate ${fate.status}` }, ` \u2014 ${describeFate(fate)}`);
   const { reply } = step;
   const sent = note(step.fate) ?? slowNote(step);
   if (reply === undefined) return [text, sent];

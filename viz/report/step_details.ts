@@ -51,9 +51,9 @@ function outcomeOf({ faults, violation, guarantee }: Explanation, step: Step): H
   }
   if (step.kind !== 'message') return [];
   const arrival = (fate: MessageFate): string =>
-    describeFate(fate, step.atNs) === ''
+    fate.note === undefined
       ? t`arrived after ${formatShortDuration((fate.arrivedNs ?? step.atNs) - step.atNs)}`
-      : describeFate(fate, step.atNs);
+      : describeFate(fate);
   if (step.reply === undefined) return [line(arrival(step.fate), `step-fate ${step.fate.status}`)];
   return [
     line(t`request: ${arrival(step.fate)}`, `step-fate ${step.fate.status}`),

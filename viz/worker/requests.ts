@@ -178,9 +178,9 @@ export function nearestPassing(
 
 /** Returns a scenario's catalogue entry for the viewer. */
 function entryOf(scenario: CompleteScenario): CatalogueEntry {
-  const { name, subject = null, description, clients, durationMs } = scenario;
+  const { name, subject = null, description, clients } = scenario;
   const members = layoutOf(scenario).primary.members.length;
-  return { name, subject, description, members, clients, durationMs };
+  return { name, subject, description, members, clients };
 }
 
 /** Returns the user's own scenarios, followed by the built-in ones as `detcd list` lists them. */
