@@ -5,6 +5,7 @@
 import { EntryType } from '../../../../core/raft/entry.ts';
 import type { LaneId } from '../../../base/lane.ts';
 import { msg, type StructuredMessage, verbatim } from '../../../base/message.ts';
+import { roundToMs } from '../../../explain/action.ts';
 import type { FigureCell, TableFigure } from '../../../trace/figure.ts';
 import { Kind } from '../../../trace/kinds.ts';
 import { type Account, nameEntry, Rank } from './account.ts';
@@ -368,7 +369,7 @@ export function logGrid(past: Past, index: number, moments: readonly number[]): 
       'The term of each log entry. Parentheses mean not synced, and S means in a snapshot',
     ),
     groups: moments.map((order) => ({
-      title: msg('etcd-figure/at', 'at {atNs}', { atNs: Math.round(past.timeOf(order) / 1e6) * 1e6 }),
+      title: msg('etcd-figure/at', 'at {atNs}', { atNs: roundToMs(past.timeOf(order)) }),
       columns: indexes.map((at) => ({ text: verbatim(`${at}`), ...(at === index && { isMarked: true }) })),
     })),
     rows: past.members

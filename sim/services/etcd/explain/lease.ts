@@ -6,6 +6,7 @@ import { toText } from '../../../../core/base/bytes.ts';
 import type { Entry } from '../../../../core/raft/entry.ts';
 import type { LeaseId } from '../../../../core/store/mvcc/revision.ts';
 import { msg, renderField, type StructuredMessage } from '../../../base/message.ts';
+import { roundToMs } from '../../../explain/action.ts';
 import type { BarsFigure } from '../../../trace/figure.ts';
 import { type JournalRecord, requestOf } from '../state/journal.ts';
 import { type Account, Rank } from './account.ts';
@@ -18,7 +19,6 @@ type Timer = JournalRecord<'leaseTimer'>;
 
 /** The revocations of one round of expiry are appended within this time. */
 const batchNs = 100_000_000;
-const inMs = (ns: number): number => Math.round(ns / 1e6) * 1e6;
 
 function revokedBy(entry: Entry): LeaseId | undefined {
   const request = requestOf(entry);
@@ -98,7 +98,7 @@ export function followLease(account: Account, lease: LeaseId): void {
 }
 
 function describeTimer({ reason, dueNs: exactNs, atNs }: Timer): StructuredMessage {
-  const fields = { dueNs: inMs(exactNs) };
+  const fields = { dueNs: roundToMs(exactNs) };
   if (reason === 'grant')
     return msg('etcd-step/lease-starts', 'starts the timer of the lease, due at {dueNs}', fields);
   if (reason === 'renewal')
@@ -106,7 +106,7 @@ function describeTimer({ reason, dueNs: exactNs, atNs }: Timer): StructuredMessa
   return msg(
     'etcd-step/lease-takes-over',
     'as the new leader, gives the lease {leftNs} more, until {dueNs}',
-    { ...fields, leftNs: inMs(exactNs - atNs) },
+    { ...fields, leftNs: roundToMs(exactNs - atNs) },
   );
 }
 

@@ -107,10 +107,7 @@ export function addRestart(account: Account, lane: LaneId, upTo: number, rank: R
 }
 
 /** Describes the state with which a member has restarted. */
-export function describeRestart(
-  { trace }: Past,
-  { order, replica }: JournalRecord<'load'>,
-): StructuredMessage {
+function describeRestart({ trace }: Past, { order, replica }: JournalRecord<'load'>): StructuredMessage {
   const snapshot = trace.arg(order, argument('recovered', 'snapshot'));
   return msg(
     'etcd-step/recovers',
@@ -237,14 +234,12 @@ function addWrites(account: Account, writes: readonly number[], end: number): vo
   const syncs = past
     .all('syncDone', past.laneOf(last))
     .filter((done) => done < end && trace.text(done, 0) === path);
+  const isSynced = (write: number): boolean => syncs.some((done) => past.causeOf(done) > write);
   const fateOf = (write: number): StructuredMessage =>
-    syncs.some((done) => past.causeOf(done) > write)
-      ? msg('etcd-step/synced', 'synced')
-      : msg('etcd-step/never-synced', 'never synced');
+    isSynced(write) ? msg('etcd-step/synced', 'synced') : msg('etcd-step/never-synced', 'never synced');
   if (path === dbPath) return addPageWrites(account, own, fateOf);
   const endOf = (write: number): number => trace.arg(write, 1) + trace.arg(write, 2);
   const lane = past.laneOf(last);
-  const isSynced = (write: number): boolean => syncs.some((done) => past.causeOf(done) > write);
   const over = own.findIndex(
     (write, at) =>
       at > 0 &&

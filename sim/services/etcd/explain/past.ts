@@ -40,7 +40,7 @@ export interface RaftMessage extends Place {
   readonly isRejection: boolean;
 }
 
-/** The run up to a violation. The journal is empty for a release of etcd, which cannot be inspected. */
+/** The run up to a violation. Upstream etcd cannot be inspected, so most of its journal is empty. */
 export class Past {
   readonly cluster: ExplainedCluster;
   readonly trace: Trace;
@@ -179,9 +179,9 @@ export class Past {
     return this.timeOf(this.lastOn('boot', this.laneOf(event), event)) === this.timeOf(event);
   }
 
-  isUp(lane: LaneId, order = this.end): boolean {
-    const ends = (['crash', 'failed', 'stopped'] as const).map((kind) => this.lastOn(kind, lane, order));
-    return this.lastOn('boot', lane, order) > Math.max(...ends);
+  isUp(lane: LaneId): boolean {
+    const ends = (['crash', 'failed', 'stopped'] as const).map((kind) => this.lastOn(kind, lane));
+    return this.lastOn('boot', lane) > Math.max(...ends);
   }
 
   /** Returns the event that put the entry at `index` into a member's log as it was at `order`, or -1. */

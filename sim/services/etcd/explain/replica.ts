@@ -6,6 +6,7 @@
 import type { ByteString } from '../../../../core/base/bytes.ts';
 import type { LaneId } from '../../../base/lane.ts';
 import { msg, type StructuredMessage, verbatim } from '../../../base/message.ts';
+import { roundToMs } from '../../../explain/action.ts';
 import type { TableFigure } from '../../../trace/figure.ts';
 import { type JournalRecord, type Replica, requestOf } from '../state/journal.ts';
 import { type Account, describeChanges, nameEntry, Rank, textOf } from './account.ts';
@@ -281,7 +282,7 @@ function differenceTable(past: Past, ...states: [Apply, State]): TableFigure {
         columns: states.map(({ lane, atNs }) => ({
           text: msg('etcd-figure/member-at', '{member} at {atNs}', {
             member: past.nameOf(lane),
-            atNs: Math.round(atNs / 1e6) * 1e6,
+            atNs: roundToMs(atNs),
           }),
         })),
       },
