@@ -236,7 +236,7 @@ export const isErrorResponse = ({ response, sql, isUnpaired }: MessageAction): b
   sql === undefined && isUnpaired !== true && /^[45]\d\d\b/.test(response?.payload?.title ?? '');
 
 /** Whether an action is a client library's handshake or ping, and nothing went wrong with it. */
-export function isHousekeeping(action: Action): boolean {
+export function isRoutineSetup(action: Action): boolean {
   return action.kind === 'message' && action.isSetup === true && !isDisrupted(action);
 }
 

@@ -19,7 +19,7 @@ import {
   contentOf,
   identityOf,
   isDisrupted,
-  isHousekeeping,
+  isRoutineSetup,
   isProcessChange,
   labelKeyOf,
   type Leg,
@@ -42,7 +42,7 @@ const phraseMax = 48;
 function behaviourOf(run: RunActions): Map<LaneId, Action[]> {
   const own = run.all
     .filter(({ lane, kind }) => !run.internalLanes.has(lane) && kind !== 'service')
-    .filter((action) => !isHousekeeping(action) && !isProcessChange(action, 'dataLoss'));
+    .filter((action) => !isRoutineSetup(action) && !isProcessChange(action, 'dataLoss'));
   return groupBy(own, ({ lane }) => lane);
 }
 
@@ -226,7 +226,7 @@ export function align(failing: readonly PlacedStep[], passing: readonly PlacedSt
 
 // --- Rendering
 
-/** Describes a difference in one sentence. A side is undefined if the machine does no more in that run. */
+/** Describes a difference in one message. A side is undefined if the machine does no more in that run. */
 export function describeDifference(
   { failing, passing }: Difference,
   machine: string,

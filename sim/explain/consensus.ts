@@ -140,8 +140,8 @@ function entryHistory(changes: readonly Change[], index: number): Change[] {
   const failedCheck = changes.slice(-1);
   const relevantTerms = [...proposals, ...firstCommit, ...failedCheck].map(({ term }) => term);
   const elections = newestFirst.filter(({ kind, term }) => kind === 'lead' && relevantTerms.includes(term));
-  // Only the first few get a row. They show that the entry was committed, who proposed it, what replaced it,
-  // and who led those terms. The followers' copies and further elections fill any rows that are left.
+  // Only the first few get a row. They show that the entry was committed, which leader proposed it, what
+  // replaced it, and the leaders of those terms. The followers' copies and further elections fill the rest.
   return [firstCommit, proposals, overwrites, elections.slice(0, examplesMax), writes, elections].flat();
 }
 

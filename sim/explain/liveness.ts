@@ -159,9 +159,9 @@ function failuresAmong({ capture }: RunActions, actions: readonly Action[], endN
   const instantOf = ({ lane, atNs }: Action): string => `${lane} ${atNs}`;
   const exits = new Set(actions.filter((action) => isProcessChange(action, 'failure')).map(instantOf));
   const linesAtExits = actions.filter((action) => action.kind === 'log' && exits.has(instantOf(action)));
-  const lastWords = new Set(lastOfEach(linesAtExits, instantOf));
+  const exitLines = new Set(lastOfEach(linesAtExits, instantOf));
   return actions.filter((action) => {
-    if (action.kind === 'log') return isWarning(trace, action) || lastWords.has(action);
+    if (action.kind === 'log') return isWarning(trace, action) || exitLines.has(action);
     if (action.kind === 'file') return action.change.kind === 'failedSync';
     if (action.kind === 'process') return isProcessChange(action, 'failure', 'exit', 'dataLoss');
     if (endOf(action) > endNs) return false;

@@ -27,7 +27,7 @@ import {
   byOrder,
   type Capture,
   causeOfEvent,
-  isHousekeeping,
+  isRoutineSetup,
   lastEventAt,
   type LocalAction,
   type ProcessChange,
@@ -83,7 +83,7 @@ export class RunActions {
       eventsOfKind(trace, 'return').map((event) => [trace.causes[event], event]),
     );
     // Skip a library's handshakes, so that a chain of causes leads on to what the program did before them.
-    for (const action of this.all.filter((each) => !isHousekeeping(each))) {
+    for (const action of this.all.filter((each) => !isRoutineSetup(each))) {
       // If the action is a client operation, its first event is its `invoke`.
       for (const key of this.inputKeysOf(action, returnByInvoke.get(action.events[0]))) {
         const earlier = this.byInput.get(key) ?? [];

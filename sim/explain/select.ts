@@ -38,7 +38,7 @@ import {
   contentOf,
   identityOf,
   isDisrupted,
-  isHousekeeping,
+  isRoutineSetup,
   isProcessChange,
   lanesOf,
   lastEventAt,
@@ -191,7 +191,7 @@ class Selector {
 
   /** Rejects actions after the violation, a machine's first start, and a library's handshakes and pings. */
   private canExplainViolation(action: Action): boolean {
-    return this.startsByViolationEnd(action) && !isProcessChange(action, 'start') && !isHousekeeping(action);
+    return this.startsByViolationEnd(action) && !isProcessChange(action, 'start') && !isRoutineSetup(action);
   }
 
   /**

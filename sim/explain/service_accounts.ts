@@ -20,7 +20,7 @@ export interface ServiceAccounts extends Pick<ServiceAccount, 'firings' | 'figur
   readonly owners: readonly string[];
 }
 
-/** Asks each service and each consensus group to explain the violation, and merges their accounts. */
+/** Merges the accounts of the violation that the services and the consensus groups give. */
 export function serviceAccountsOf({ capture, all }: RunActions, violation: Violation): ServiceAccounts {
   const ofServices = capture.services.flatMap(({ name, instance }) => {
     const account = instance.explain?.(violation) ?? null;

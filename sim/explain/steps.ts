@@ -323,8 +323,8 @@ function arrowSteps(
   const { request, failure } = action;
   const { order, atNs } = startOfArrow(action);
   if (atNs > layout.endNs) return [];
-  const isAnsweredInTime = action.response !== undefined && action.response.atNs <= layout.endNs;
-  const response = isAnsweredInTime ? action.response : undefined;
+  const hasResponseInTime = action.response !== undefined && action.response.atNs <= layout.endNs;
+  const response = hasResponseInTime ? action.response : undefined;
   const arrow: MessageStep = {
     ...requestArrow(layout, action, request, action.to),
     atNs,

@@ -234,8 +234,8 @@ function withCall(
   // The line that made the call says more than the one that wrote its bytes.
   const source = call.source ?? message.source;
   const error = failureOf(call) ?? timeout;
-  const answeredOrder = message.response?.arrival?.order ?? Infinity;
-  const failure = error !== undefined && error.order <= answeredOrder ? error : undefined;
+  const responseOrder = message.response?.arrival?.order ?? Infinity;
+  const failure = error !== undefined && error.order <= responseOrder ? error : undefined;
   // A client's statement has no `invoke`, so a violation cites the log event of its end.
   const logged = facts.sql && !isEvent(call.event) && call.ended ? [lastEventAt(call.ended.order)] : [];
   const events = distinctEvents([call.event, ...message.events, ...logged]);

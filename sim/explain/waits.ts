@@ -10,7 +10,7 @@ import {
   abridge,
   type Action,
   byOrder,
-  isHousekeeping,
+  isRoutineSetup,
   type MessageAction,
   momentAfter,
   noteAt,
@@ -76,7 +76,7 @@ const isContended = ({ reason }: BlockedTask): boolean => reason === 'lock' || r
 
 /** Whether a request still needs a response at a moment, or the end of one. */
 function isPending(call: MessageAction, { order }: Moment): boolean {
-  if (call.isUnpaired === true || isHousekeeping(call) || (call.failure?.order ?? Infinity) < order)
+  if (call.isUnpaired === true || isRoutineSetup(call) || (call.failure?.order ?? Infinity) < order)
     return false;
   return call.response?.isUnfinished === true || (call.response?.arrival?.order ?? Infinity) > order;
 }

@@ -264,14 +264,18 @@ function grpcExchanges(
 ): Exchange[] {
   const exchangeOf = (request?: GrpcMessage, response?: GrpcMessage): Exchange => {
     const described = describe(path, request?.bytes, response?.bytes);
-    const asked = request && described?.request;
-    const answered = response?.bytes && described?.response;
-    const result = answered?.label ?? response?.title ?? '';
+    const ofRequest = request && described?.request;
+    const ofResponse = response?.bytes && described?.response;
+    const result = ofResponse?.label ?? response?.title ?? '';
     return {
       protocol: 'grpc',
-      request: request && { ...request, label: asked?.label ?? path.slice(1), body: asked?.body ?? '' },
-      response: response && { ...response, title: result, label: result, body: answered?.body ?? '' },
-      isOneWay: (asked ?? answered)?.isOneWay === true,
+      request: request && {
+        ...request,
+        label: ofRequest?.label ?? path.slice(1),
+        body: ofRequest?.body ?? '',
+      },
+      response: response && { ...response, title: result, label: result, body: ofResponse?.body ?? '' },
+      isOneWay: (ofRequest ?? ofResponse)?.isOneWay === true,
     };
   };
   const singles = [

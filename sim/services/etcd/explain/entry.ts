@@ -294,7 +294,7 @@ function followVoters(account: Account, ...events: [number, number]): void {
   if (one !== other) followChanges(account, past.laneOf(events[1]), Rank.stage);
 }
 
-/** Adds the last two membership changes: who appended and applied them, and how far `lagging` got. */
+/** Adds the last two membership changes, with their appends and applies, and how far `lagging` got. */
 export function followChanges(account: Account, lagging: number, rank: Rank, since = 0): void {
   const { past } = account;
   const seen = new Set<string>();

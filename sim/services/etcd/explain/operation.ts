@@ -199,8 +199,10 @@ function addConfirmation(account: Account, place: Place, arrival: number): void 
   const status = past.statusAt(lane, order);
   if (status === undefined) return;
   const { term, commit } = status;
-  const heard = past.deliveries('MsgHeartbeatResp', lane).filter((event) => event > arrival && event < order);
-  const peers = [...new Set(heard.map((event) => past.nameOf(past.trace.arg(event, 0))))];
+  const heartbeatResponses = past
+    .deliveries('MsgHeartbeatResp', lane)
+    .filter((event) => event > arrival && event < order);
+  const peers = [...new Set(heartbeatResponses.map((event) => past.nameOf(past.trace.arg(event, 0))))];
   const commitTerm = past.termAt(lane, commit, order);
   const basis =
     peers.length === 0
@@ -224,7 +226,7 @@ function addConfirmation(account: Account, place: Place, arrival: number): void 
         ),
   );
   // A response proves leadership only as of the heartbeat that it answers.
-  const old = heard.findLast((event) => past.causeOf(event) < arrival);
+  const old = heartbeatResponses.findLast((event) => past.causeOf(event) < arrival);
   if (old !== undefined)
     account.addMessage(past.causeOf(old), Rank.flaw, (message) =>
       msg('etcd-step/sent-before-read', '{message}, sent before the read', { message }),

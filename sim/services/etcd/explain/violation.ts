@@ -10,7 +10,7 @@
  *     log entry          its index and term, or a write that is gone   entry.ts
  *     vote               a second one in a term, or one that is lost   vote.ts
  *     file, last input   the member that failed                        member.ts
- *     round of requests  a cluster without progress                    stall.ts
+ *     round of requests  a cluster without progress                    no_progress.ts
  *
  * Each step states a fact together with the values that decided it, such as the synced copies of an entry at
  * its commit. No step depends on which bug is injected. sim/explain adds the faults and draws the operations.
@@ -49,7 +49,7 @@ import {
 } from './operation.ts';
 import { type ExplainedCluster, Past } from './past.ts';
 import { addApply, addKeyChanges, followDivergence } from './replica.ts';
-import { followStall } from './stall.ts';
+import { followLastRound } from './no_progress.ts';
 import { followDoubleVote, followVote } from './vote.ts';
 import { followWatch, watchOf } from './watch.ts';
 import { endGuarantees, invariantGuarantees } from '../invariants/invariants.ts';
@@ -87,12 +87,12 @@ function follow(account: Account): void {
   if (lease !== undefined) return followLease(account, lease);
   if (scope === 'etcd:auth') followPermissions(account);
   if (operations.length > 0) return followOperations(account);
-  const isStall = id === invariantGuarantees.liveness.id || id === endGuarantees.convergence.id;
-  if (isStall && !breaksRaftRule(past.violation)) {
+  const lacksProgress = id === invariantGuarantees.liveness.id || id === endGuarantees.convergence.id;
+  if (lacksProgress && !breaksRaftRule(past.violation)) {
     const byProgress = members.toSorted(
       (a, b) => (past.statusAt(a)?.applied ?? 0) - (past.statusAt(b)?.applied ?? 0),
     );
-    followStall(account, byProgress.slice(0, 1));
+    followLastRound(account, byProgress.slice(0, 1));
     account.figures.push(...statusTable(past, byProgress.slice(0, 1)));
   } else if (members[0] !== undefined) followMembers(account, members[0], members.slice(1));
   else {

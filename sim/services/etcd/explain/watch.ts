@@ -38,16 +38,16 @@ export function watchOf({ violation, cluster }: Past): RecordedWatch | undefined
 export function followWatch(account: Account, watch: RecordedWatch): void {
   const { past } = account;
   const { trace } = past;
-  const news = past.all('watched').filter((event) => trace.arg(event, 0) === watch.id);
-  const client = past.laneOf(news[0] ?? 0);
+  const watchEvents = past.all('watched').filter((event) => trace.arg(event, 0) === watch.id);
+  const client = past.laneOf(watchEvents[0] ?? 0);
   const rows = compare(past, watch);
   const wrong = rows.find(({ isWrong }) => isWrong);
-  addReceived(account, watch, news);
+  addReceived(account, watch, watchEvents);
   const requests = past
     .records('watchRequest')
     .filter((each) => each.client === client && each.atNs >= watch.callNs);
   const created = requests.findLast(({ create }) => create?.key === watch.request.key);
-  if (created === undefined) return followFromOutside(account, watch, news);
+  if (created === undefined) return followFromOutside(account, watch, watchEvents);
   account.figures.push(comparisonTable(rows, wrong));
   const { lane } = created;
   addCreation(account, created, Rank.turn);
@@ -108,9 +108,13 @@ export function followWatch(account: Account, watch: RecordedWatch): void {
 }
 
 /** Of an upstream member, only its responses, restarts and snapshots are known. */
-function followFromOutside(account: Account, { id: watch }: RecordedWatch, news: readonly number[]): void {
+function followFromOutside(
+  account: Account,
+  { id: watch }: RecordedWatch,
+  watchEvents: readonly number[],
+): void {
   const { past } = account;
-  const [first, last = 0] = [news[0], news.at(-1)];
+  const [first, last = 0] = [watchEvents[0], watchEvents.at(-1)];
   account.add(first, Rank.stage, msg('etcd-step/watch-opens', 'opens watch {watch}', { watch }));
   const sent = past
     .records('watchResponse')
@@ -123,10 +127,12 @@ function followFromOutside(account: Account, { id: watch }: RecordedWatch, news:
 function addReceived(
   account: Account,
   { id: watch, responses }: RecordedWatch,
-  news: readonly number[],
+  watchEvents: readonly number[],
 ): void {
   const { past } = account;
-  const received = news.filter((event) => past.trace.arg(event, argument('watched', 'count')) > 0).slice(-2);
+  const received = watchEvents
+    .filter((event) => past.trace.arg(event, argument('watched', 'count')) > 0)
+    .slice(-2);
   const batches = responses
     .filter(
       ({ ns, response }) => (response.events?.length ?? 0) > 0 && ns <= past.timeOf(received.at(-1) ?? 0),
@@ -147,7 +153,7 @@ function addReceived(
   }
   const kindOf = (event: number): unknown =>
     (JSON.parse(past.trace.text(event, argument('watched', 'text'))) as { kind?: string }).kind;
-  const resumed = news.slice(-50).findLast((event) => kindOf(event) === 'resumed');
+  const resumed = watchEvents.slice(-50).findLast((event) => kindOf(event) === 'resumed');
   if (resumed !== undefined)
     account.add(
       resumed,

@@ -14,7 +14,7 @@ const roundNs = 4_000_000_000;
 const requests = ['MsgVote', 'MsgPreVote', 'MsgApp', 'MsgHeartbeat'] as const;
 
 /** Adds the last round of requests that involve the `stuck` members, or any member if there are none. */
-export function followStall(account: Account, stuck: readonly number[]): void {
+export function followLastRound(account: Account, stuck: readonly number[]): void {
   const { past } = account;
   const { trace } = past;
   const isRecent = (event: number): boolean => past.violation.atNs - past.timeOf(event) < roundNs;
