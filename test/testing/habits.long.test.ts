@@ -93,6 +93,8 @@ async function debug(cwd: string, args: string[], expression: string, breakpoint
   const values: unknown[] = [];
   socket.addEventListener('message', ({ data }) => {
     const { id, method, params, result } = JSON.parse(data);
+    // Node listens before it waits, and ignores a command to run that arrives in between.
+    if (method === 'NodeRuntime.waitingForDebugger') send('Runtime.runIfWaitingForDebugger');
     if (method === 'Debugger.paused')
       send('Debugger.evaluateOnCallFrame', { callFrameId: params.callFrames[0].callFrameId, expression }, 2);
     if (id !== 2) return;
@@ -101,7 +103,7 @@ async function debug(cwd: string, args: string[], expression: string, breakpoint
   });
   send('Debugger.enable');
   if (breakpoint !== undefined) send('Debugger.setBreakpointByUrl', breakpoint);
-  send('Runtime.runIfWaitingForDebugger');
+  send('NodeRuntime.enable');
   const [code] = await closed;
   expect(changeTimes(cwd)).toEqual(before);
   return { code, output, values };

@@ -175,11 +175,14 @@ it('a debugger can pause in the program and read its source, without changing th
   const ended = once(child, 'exit');
   const socket = new WebSocket(/ws:\S+/.exec(String(await once(child.stderr, 'data')))?.[0] ?? '');
   await once(socket, 'open');
-  for (const method of ['Debugger.enable', 'Runtime.runIfWaitingForDebugger'])
+  for (const method of ['Debugger.enable', 'NodeRuntime.enable'])
     socket.send(JSON.stringify({ id: 1, method }));
   const maps = new Map<string, string>();
   for await (const [{ data }] of on(socket, 'message')) {
     const { method, params } = JSON.parse(data);
+    // Node listens before it waits, and ignores a command to run that arrives in between.
+    if (method === 'NodeRuntime.waitingForDebugger')
+      socket.send(JSON.stringify({ id: 1, method: 'Runtime.runIfWaitingForDebugger' }));
     if (method === 'Debugger.scriptParsed') maps.set(params.scriptId, params.sourceMapURL);
     if (method !== 'Debugger.paused') continue;
     expect(await (await fetch(maps.get(params.callFrames[0].location.scriptId) ?? '')).json()).toMatchObject({
