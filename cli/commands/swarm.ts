@@ -486,7 +486,7 @@ async function runSession(
 }
 
 function sessionLine(options: SwarmOptions): SessionLine {
-  const { settings, knownFailuresPath, scenarios, goalRuns, jobs, plan, timeMs, singleFaults } = options;
+  const { settings, knownFailuresPath, scenarios, goalRuns, plan, timeMs, singleFaults } = options;
   const sources = [...scenarios].flatMap(([name, { scenario, address }]) =>
     isBuiltIn(scenario) ? [] : [[name, { path: address }] as const],
   );
@@ -506,7 +506,6 @@ function sessionLine(options: SwarmOptions): SessionLine {
     ...(knownFailuresPath !== undefined && { knownFailuresPath }),
     sources: Object.fromEntries(sources),
     goalRuns,
-    jobs,
     shard: options.shard,
     ...(singleFaults && { singleFaults }),
     ...(options.variant && { variant: options.variant }),

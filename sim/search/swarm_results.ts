@@ -54,7 +54,6 @@ export interface SessionLine {
   readonly sources: Readonly<Record<string, SessionSource>>;
   /** The number of runs that a scenario needs before its goals are checked. 0 disables the check. */
   readonly goalRuns: number;
-  readonly jobs: number;
   readonly shard: Shard;
   /** Absent in files from older builds. */
   readonly scenarios?: readonly string[];
@@ -117,7 +116,6 @@ const sessionSchema = versionSchema.extend({
   knownFailuresPath: z.string().optional(),
   sources: z.record(z.string(), z.object({ path: z.string() })),
   goalRuns: count,
-  jobs: count,
   shard: z.object({ number: count, count }),
   scenarios: strings.optional(),
   runs: count.optional(),

@@ -208,7 +208,7 @@ class RunningTest {
     );
     // Reproducing one seed must not replace the results of all, and `detcd show` cannot expect a failure.
     const hasResults = onlySeed === undefined && finds === undefined && !wantsDebugger();
-    this.results = hasResults ? this.createResults(jobs ?? 1) : undefined;
+    this.results = hasResults ? this.createResults() : undefined;
     this.finishedCount = this.results?.resumed.size ?? 0;
     this.coverage = context.reportCoverage && new SeedCoverage();
     const output = new SeedOutput();
@@ -377,7 +377,7 @@ class RunningTest {
     return goals ?? (this.hasBudget || seeds >= goalSeedsMin);
   }
 
-  private createResults(jobs: number): TestResults {
+  private createResults(): TestResults {
     const { scenarioFile, testPath, context, options } = this;
     return new TestResults({
       preferred: join(runsDirectory, basename(testPath), slugOf(context.fullName)),
@@ -394,7 +394,6 @@ class RunningTest {
         build: version,
         ...this.settings,
         goalRuns: this.hasGoals ? Math.min(options.seeds ?? goalSeedsMin, goalSeedsMin) : 0,
-        jobs,
         shard: this.seeds.shard,
         ...(this.hasBudget ? { isTimed: true } : options.timeMs === undefined && { runs: this.seedCount }),
       },

@@ -298,7 +298,6 @@ describe('the results of a test', () => {
         build: '1',
         bugs: [],
         goalRuns: 0,
-        jobs: 1,
         shard,
       },
       resumes,

@@ -22,7 +22,6 @@ const session: SessionLine = {
   bugs: [],
   sources: {},
   goalRuns: 2,
-  jobs: 1,
   shard: { number: 1, count: 1 },
 };
 

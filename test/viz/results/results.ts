@@ -9,7 +9,6 @@ export const session: SessionLine = {
   bugs: [],
   sources: {},
   goalRuns: 2,
-  jobs: 2,
   shard: { number: 1, count: 1 },
 };
 
