@@ -144,7 +144,7 @@ describe('seeking', () => {
   it('stops at the early end of a run that has a violation', { tags: 'long' }, () => {
     const broken: RunRequest = {
       scenario: tiny,
-      seed: '2',
+      seed: '1',
       durationMs: 60_000,
       bugs: ['respond-before-fsync'],
     };

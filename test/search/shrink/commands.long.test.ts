@@ -55,7 +55,7 @@ describe('detcd shrink', () => {
       files: null;
     };
     expect(report.before).toEqual({ members: 5, clients: 5, durationMs: 14_000, faults: 13 });
-    expect(report.violation.id).toBe('history/linearizability');
+    expect(report.violation.id).toBe('raft/commit-quorum');
     expect(report.files).toBe(null);
   });
 
