@@ -11,11 +11,12 @@ import type { SwarmResult } from '../../../sim/search/swarm.ts';
 import { parseResults } from '../../../sim/search/swarm_results.ts';
 import { collect } from '../../../sim/report/swarm_report.ts';
 import { inChinese } from '../languages.ts';
-import { failure, result, resultsText } from './results.ts';
+import { failure, result, resultsText, session } from './results.ts';
 
-const reportOf = (runs?: readonly SwarmResult[]) =>
-  campaignResults(collect([parseResults('r.jsonl', resultsText(runs))]));
-const tallyOf = (runs?: readonly SwarmResult[]) => reportOf(runs).subjects[0]?.tally ?? expect.unreachable();
+const reportOf = (runs?: readonly SwarmResult[], first = session) =>
+  campaignResults(collect([parseResults('r.jsonl', resultsText(runs, first))]));
+const tallyOf = (runs?: readonly SwarmResult[], first = session) =>
+  reportOf(runs, first).subjects[0]?.tally ?? expect.unreachable();
 const report = reportOf();
 
 describe('the report of a swarm', () => {
@@ -93,9 +94,11 @@ describe('the report of a swarm', () => {
   });
 
   it('stays small with 100,000 runs, and keeps the extremes', { tags: 'long' }, () => {
-    const tally = tallyOf(
-      Array.from({ length: 100_000 }, (_, at) => result({ seed: String(at), metrics: { p99Ms: at } })),
+    const runs = Array.from({ length: 100_000 }, (_, at) =>
+      result({ seed: String(at), metrics: { p99Ms: at } }),
     );
+    // Only a comparison has distributions.
+    const tally = tallyOf(runs, { ...session, variant: { label: 'base', index: 0, count: 1 } });
     const points = tally.distributions[0]?.points.map(([value, run]) => [value, tally.listed[run]?.seed]);
     expect([points?.[0], points?.at(-1)]).toEqual([
       [0, '0'],

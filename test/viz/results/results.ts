@@ -68,7 +68,7 @@ export const results: readonly SwarmResult[] = [
   result({ scenario: 'power-failure', canary: true, passed: false, bugs: ['respond-before-fsync'] }),
 ];
 
-export function resultsText(all: readonly SwarmResult[] = results): string {
-  const lines = [session, ...all.map((each) => ({ kind: 'run', ...each }))];
+export function resultsText(all: readonly SwarmResult[] = results, first = session): string {
+  const lines = [first, ...all.map((each) => ({ kind: 'run', ...each }))];
   return lines.map((line) => `${JSON.stringify(line)}\n`).join('');
 }
