@@ -396,6 +396,8 @@ export interface DiskView {
   readonly hidesLoss: boolean;
   /** Whether a sync has reported success without persisting its data, since the last power loss. */
   readonly hasLied: boolean;
+  /** @internal */
+  readonly lossAfterLieNs: number;
   /** Whether a program has ever opened a file on this disk. Slow reads affect no others. */
   readonly hasOpenedFiles: boolean;
   /** @internal */

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { assertDefined } from '../../core/base/assert.ts';
+import { oneRegister } from '../../scenarios/bugs/steps.ts';
 import { verbatim } from '../../sim/base/message.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { formatMarkdown } from '../../sim/report/failure_document.ts';
@@ -77,12 +78,31 @@ it.each([
   expect(limitsOf(runScenario({ scenario, seed: '1' }).info.verdict.violations[0])).toEqual([]);
 });
 
+it('a stale read does not blame a lying disk that has lost nothing', { tags: 'slow' }, () => {
+  const scenario = scenarioWith(
+    function* (nemesis) {
+      const [follower = 1] = nemesis.followers();
+      nemesis.diskFaults(follower, { lyingSync: true });
+      yield* nemesis.until(() => nemesis.disk(follower).hasLied, 1000);
+      nemesis.isolate(follower);
+      yield* nemesis.sleep(2000);
+    },
+    { workload: oneRegister(3, 100), clients: 6, durationMs: 4000 },
+  );
+  const file = runScenario({ scenario, seed: '1', bugs: ['local-reads'] });
+  const [first] = file.info.verdict.violations;
+  const [lie = -1] = rows(file, 'diskFault');
+  expect(file.trace.timesNs[lie]).toBeLessThan(first?.atNs ?? 0);
+  expect([first?.id, limitsOf(first)]).toEqual(['history/linearizability', []]);
+});
+
 it('the shrinker keeps a tolerable schedule tolerable', { tags: 'slow' }, () => {
   const shrunk = (members: number) => {
     const scenario = scenarioWith(
       function* (nemesis) {
         nemesis.diskFaults(1, { lyingSync: true });
         yield* nemesis.sleep(500);
+        yield* nemesis.bounce(1, 100, 'drop');
       },
       { machines: { etcd: withLieInvariant(members) } },
     );
@@ -94,16 +114,16 @@ it('the shrinker keeps a tolerable schedule tolerable', { tags: 'slow' }, () => 
   expect(shrunk(3)).toEqual([1, ['etcd/unsafe-disks']]);
 });
 
-/** Returns a cluster of any size that fails as soon as n1's disk has lied. */
+/** Returns a cluster of any size that fails as soon as n1 loses power after its disk has lied. */
 function withLieInvariant(members: number): ReturnType<typeof etcd> {
   const service = etcd({ members, membersMin: 1 });
   return {
     ...service,
     create(context) {
-      const check = (): boolean => !context.injector.machine(1).disk.hasLied;
+      const check = (): boolean => context.injector.machine(1).disk.lossAfterLieNs === Infinity;
       return {
         ...service.create(context),
-        invariants: [{ id: 'test/honest', guarantee: 'No disk lies.', check }],
+        invariants: [{ id: 'test/honest', guarantee: 'No disk loses synced data.', check }],
       };
     },
   };

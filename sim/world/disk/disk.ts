@@ -97,6 +97,11 @@ export class VirtualDisk implements Disk {
   hidesLoss = false;
   /** Whether a sync has reported success without persisting its data, since the last power loss. */
   hasLied = false;
+  /**
+   * When a power loss first lost unsynced data after a sync had lied, or Infinity.
+   * @internal
+   */
+  lossAfterLieNs = Infinity;
   /** Whether a process has ever opened a file on this disk through a `FileSystem`. */
   hasOpenedFiles = false;
   /**
@@ -590,6 +595,7 @@ export class VirtualDisk implements Disk {
     this.names = new Namespace();
     this.usedBytes = this.hits = 0;
     this.hidesLoss = this.hasLied = false;
+    this.lossAfterLieNs = Infinity;
   }
 
   private totalFileBytes(): number {
@@ -703,6 +709,8 @@ export class VirtualDisk implements Disk {
     }
     this.syncs = [];
     this.hidesLoss = false;
+    if (this.hasLied && outcome !== 'keep')
+      this.lossAfterLieNs = Math.min(this.lossAfterLieNs, this.host.nowNs());
     this.hasLied = false;
     const files = crashFiles(this.names, outcome, random);
     const keepName = (stream: Random) => outcome === 'keep' || (outcome === 'tear' && stream.below(2) === 1);
@@ -742,6 +750,7 @@ export class VirtualDisk implements Disk {
     copy.isStalled = this.isStalled;
     copy.hidesLoss = this.hidesLoss;
     copy.hasLied = this.hasLied;
+    copy.lossAfterLieNs = this.lossAfterLieNs;
     copy.hits = this.hits;
     copy.appendCount = this.appendCount;
     return copy;

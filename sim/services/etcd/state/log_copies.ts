@@ -271,11 +271,22 @@ export class LogCopies implements DiskPolicy {
     );
   }
 
-  /** Says how the damage before a violation exceeds what Raft tolerates, or returns null if it does not. */
+  /** Whether a member's only damage at `atNs` is syncs that lied, whose data the page cache still has. */
+  private hasOnlyLied(member: number, atNs: number): boolean {
+    return (
+      atNs < this.process(member).disk.lossAfterLieNs &&
+      this.atlas.faultsOf(member).every((kind) => kind === 'lyingSync' || transientFaults.includes(kind))
+    );
+  }
+
+  /**
+   * Says how the damage before a violation exceeds what Raft tolerates. Returns null if it does not, or if it
+   * cannot have caused the violation.
+   */
   describeExcess({ atNs, kind }: Violation): StructuredMessage | null {
     const namesOf = (members: readonly number[]): string[] => members.map((member) => `n${member}`);
     const forgetful = this.processes.map(({ number }) => number).filter((each) => this.hasForgotten(each));
-    if (atNs >= this.unsafeFromNs && forgetful.length > 0)
+    if (atNs >= this.unsafeFromNs && forgetful.some((each) => !this.hasOnlyLied(each, atNs)))
       return msg(
         'etcd/unsafe-disks',
         'These faults exceed what Raft tolerates: from {time} on, {members} could lose or corrupt synced data without noticing.',
