@@ -9,6 +9,7 @@ import { openSession } from '../../core/client/recipes/session.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { pinToOwnMember } from '../workloads/pinned.ts';
 import { untilMs } from '../workloads/timetable.ts';
 
 /** Workloads start at this time, when the cluster has a leader. */
@@ -43,6 +44,8 @@ const staleRead: EtcdScenario = {
   description: 'One client writes a key every second, and another reads it half a second later.',
   clients: 2,
   *workload(client) {
+    // With round robin, c2 would read from any member that the player partitions.
+    yield* pinToOwnMember(client);
     if (client.number === 1) return yield* countUp(client);
     yield* untilMs(client, startMs);
     for (;;) {

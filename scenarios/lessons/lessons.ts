@@ -9,6 +9,7 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { LinkParameters } from '../../sim/world/network.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { pinToOwnMember } from '../workloads/pinned.ts';
 import { disarmAlarms, noSpace } from '../workloads/space.ts';
 import { untilMs } from '../workloads/timetable.ts';
 import { oneRegister } from '../bugs/steps.ts';
@@ -32,6 +33,17 @@ function calmWriters(pauseMs: number): Workload {
       yield* client.sleep(pauseMs);
       yield* client.put(`key${client.number}`, `v${written}`);
     }
+  };
+}
+
+/**
+ * Like `calmWriters`, but each client uses only its own member. With round robin, every client would soon
+ * wait for a partitioned member, and the others would get no writes.
+ */
+function pinnedWriters(pauseMs: number): Workload {
+  return function* (client): Script {
+    yield* pinToOwnMember(client);
+    yield* calmWriters(pauseMs)(client);
   };
 }
 
@@ -237,7 +249,7 @@ const lessonReplication: EtcdScenario = {
   clients: 1,
   durationMs: 7000,
   links: visibleLinks,
-  workload: calmWriters(250),
+  workload: pinnedWriters(250),
   *nemesis(nemesis) {
     yield* nemesis.untilLeader();
     const follower = nemesis.followers().at(-1) ?? 1;
@@ -304,7 +316,7 @@ const lessonSnapshot: EtcdScenario = {
   clients: 3,
   durationMs: 9000,
   links: visibleLinks,
-  workload: calmWriters(80),
+  workload: pinnedWriters(45),
   *nemesis(nemesis) {
     yield* nemesis.untilLeader();
     const [follower = 1] = nemesis.followers();

@@ -47,7 +47,9 @@ export const challenges: readonly Challenge[] = [
     budget: 1,
     hints: [
       translatable('Watch which member responds to c2.'),
-      translatable('A crashed member serves no reads, so c2 moves on to another. Its member must stay up.'),
+      translatable(
+        'c2 uses only one member, and a crashed member serves no reads. So that member must stay up.',
+      ),
       translatable('Partition the member that serves c2 from the other members.'),
     ],
     moral: translatable(

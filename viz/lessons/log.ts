@@ -142,7 +142,7 @@ export const replication: Lesson = {
       waits: 'a partition',
       when: injected('partition'),
       camera: { beforeMs: 60, afterMs: 20 },
-      text: 'A follower is partitioned from the other two members.',
+      text: 'A follower is partitioned from the other two members. The client uses only one member, which is one of those two.',
       question: {
         prompt: 'What happens to the next put?',
         choices: ['It waits until all are back', 'It succeeds just as before', 'It is rejected as unsafe'],

@@ -93,7 +93,7 @@ export const outcomeChecks: Readonly<Record<string, readonly StatementChecks[]>>
   watch: [
     { 'c2 is at revision {}': (w, revision) => w.is(w.shown, `c2 watched revision=${revision}`) },
     { 'c2 reconnects right away': (w) => w.ms() < 100 },
-    { 'c2 gives up after 2 s of silence': (w) => Math.round(w.ms() / 100) === 20 },
+    { 'c2 gives up after 11 s of silence': (w) => Math.round(w.ms() / 100) === 110 },
     { 'c2 catches up to revision {}': (w, revision) => w.is(w.shown, `c2 watched revision=${revision}`) },
   ],
   lease: [

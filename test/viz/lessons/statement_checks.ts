@@ -568,6 +568,10 @@ const replication: StatementChecks[] = [
   },
   {
     'A follower is partitioned from the other two members.': (w) => w.role(w.cutOff()) === 'follower',
+    'The client uses only one member, which is one of those two.': (w) => [
+      kinds(w.all('c1 invoke', put, -1, w.shown).map((each) => w.via(each))) === 1,
+      w.via(w.shown) !== w.cutOff(),
+    ],
     'It succeeds, because two of three are a majority.': (w) => [
       w.is(w.shown, 'return ok', put),
       w.having(w.top(w.leader(), w.shown), w.shown).length === 2,
@@ -1205,8 +1209,8 @@ const watch: StatementChecks[] = [
       !w.during('c2 watched', events),
       w.role(w.laneName(w.at), w.next('c2 watched', events)) === 'down',
     ],
-    'c2 finds out by *keepalive*, a probe of the connection, and here has a new stream after 2 s.': (w) => [
-      within(w.ms(), 1950, 2050),
+    'c2 finds out by *keepalive*, a probe of the connection, and here has a new stream after 11 s.': (w) => [
+      within(w.ms(), 10_950, 11_050),
       w.is(w.shown, 'c2 watched', resumed),
     ],
     'etcd’s Go client sends such probes only if you set DialKeepAliveTime, and at most every 10 s.': general,
