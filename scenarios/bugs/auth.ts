@@ -214,6 +214,7 @@ const tokensOffAfterSnapshot: InjectedBug = {
       clients: 1,
       durationMs: 22_000,
       *workload(client) {
+        yield* pinToOwnMember(client);
         yield* enableAuth(client);
         yield* untilMs(client, readyMs + 200);
         for (let i = 0; i < 60; i++) yield* putUntilOk(client, 'a', String(i));

@@ -4,6 +4,7 @@
  */
 import { etcd } from '../../sim/services/etcd/service.ts';
 import { nsPerMs } from '../../core/limits.ts';
+import { pinned } from '../workloads/pinned.ts';
 import type { InjectedBug } from './injected_bug.ts';
 import { oneRegister } from './steps.ts';
 
@@ -41,7 +42,8 @@ const commitEarlierTerm: InjectedBug = {
       *nemesis(nemesis) {
         const first = yield* nemesis.untilLeader();
         const [ally = 1, ...far] = nemesis.followers();
-        yield* nemesis.sleep(2000);
+        // In the lesson's run, the leader has then just appended an entry that is still in flight.
+        yield* nemesis.sleep(2200);
         // The first leader's entries reach only `ally`. The next leader's entries reach no other member.
         nemesis.partitionOneWay([first, ...far], far, ['MsgApp']);
         yield* nemesis.sleep(300);
@@ -164,7 +166,7 @@ const hardstateBeforeSnapshotRecord: InjectedBug = {
       machines: { etcd: etcd({ members: 3, snapshotCount: 20, catchUpEntries: 5 }) },
       clients: 6,
       durationMs: 5000,
-      workload: oneRegister(3),
+      workload: pinned(oneRegister(3)),
       *nemesis(nemesis) {
         yield* nemesis.untilLeader();
         const [follower = 1] = nemesis.followers();
@@ -285,7 +287,7 @@ const snapshotLeftByAckOnly: InjectedBug = {
       machines: { etcd: etcd({ members: 3, snapshotCount: 20, catchUpEntries: 5 }) },
       clients: 3,
       durationMs: 6000,
-      workload: oneRegister(3),
+      workload: pinned(oneRegister(3)),
       *nemesis(nemesis) {
         const leader = yield* nemesis.untilLeader();
         const [follower = 1] = nemesis.followers();

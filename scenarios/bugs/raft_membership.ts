@@ -5,6 +5,7 @@
 import { etcd } from '../../sim/services/etcd/service.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { withResponseTiming, checkPromptResponses } from '../workloads/response_times.ts';
+import { pinned } from '../workloads/pinned.ts';
 import type { InjectedBug } from './injected_bug.ts';
 import { oneRegister } from './steps.ts';
 
@@ -34,7 +35,11 @@ const silentToLowerLeader: InjectedBug = {
       machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 4000,
-      workload: oneRegister(3),
+      *workload(client) {
+        // The leader hands over only to a follower that has acknowledged its whole log, so writes start later.
+        yield* client.sleep(500);
+        yield* oneRegister(3)(client);
+      },
       *nemesis(nemesis) {
         const leader = yield* nemesis.untilLeader();
         const [follower = 1] = nemesis.followers();
@@ -322,7 +327,7 @@ const removalCommitsNothing: InjectedBug = {
       clients: 1,
       durationMs: 9000,
       links: { delayMinNs: 40 * nsPerMs, delayMeanNs: 0, reorderPer10k: 0 },
-      workload: withResponseTiming(oneRegister(1)),
+      workload: pinned(withResponseTiming(oneRegister(1))),
       *nemesis(nemesis) {
         yield* nemesis.untilLeader();
         // etcd removes a member only after all members have been connected for 5 s.

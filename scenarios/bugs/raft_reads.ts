@@ -3,6 +3,7 @@ import { etcd } from '../../sim/services/etcd/service.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkLockRecipe, lockWorkload } from '../workloads/recipes_lock.ts';
+import { pinned } from '../workloads/pinned.ts';
 import type { InjectedBug } from './injected_bug.ts';
 import { key, oneRegister } from './steps.ts';
 import { untilMs } from '../workloads/timetable.ts';
@@ -67,7 +68,7 @@ const readBeforeCommit: InjectedBug = {
       clients: 6,
       durationMs: 6000,
       links: { delayMinNs: 20 * nsPerMs, delayMeanNs: 0, reorderPer10k: 0 },
-      workload: oneRegister(1),
+      workload: pinned(oneRegister(1)),
       *nemesis(nemesis) {
         const leader = yield* nemesis.untilLeader();
         yield* nemesis.sleep(1000);

@@ -101,6 +101,7 @@ const defragForgetsIndex: InjectedBug = {
       clients: 1,
       durationMs: 4000,
       *workload(client) {
+        yield* pinToOwnMember(client);
         yield* untilMs(client, servingMs + 100);
         yield* putNew(client, 'b', 3);
         yield* client.sleep(10);
@@ -184,6 +185,7 @@ const txnReadsSkipped: InjectedBug = {
       clients: 1,
       durationMs: 3000,
       *workload(client) {
+        yield* pinToOwnMember(client);
         const revision = yield* putAllUntilOk(client, ['a', 'a', 'a']);
         yield* client.etcd.compact(revision);
         yield* client.etcd.txn({
@@ -275,6 +277,7 @@ const defragRacesSnapshot: InjectedBug = {
       clients: 4,
       durationMs: 6000,
       *workload(client) {
+        yield* pinToOwnMember(client);
         yield* untilMs(client, servingMs);
         if (client.number === 1) return yield* putNew(client, 'a', 1000, 'x'.repeat(1000));
         yield* untilMs(client, servingMs + 1200);
@@ -384,6 +387,7 @@ const quotaRefusesAtApply: InjectedBug = {
       clients: 1,
       durationMs: 5000,
       *workload(client) {
+        yield* pinToOwnMember(client);
         yield* untilMs(client, servingMs);
         yield* putUntilOk(client, 'a');
         yield* putNew(client, 'big', 30, largeValue);

@@ -9,7 +9,7 @@ import type { Workload, WorkloadClient } from '../../sim/services/etcd/workload/
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { LinkParameters } from '../../sim/world/network.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { pinToOwnMember } from '../workloads/pinned.ts';
+import { pinned } from '../workloads/pinned.ts';
 import { disarmAlarms, noSpace } from '../workloads/space.ts';
 import { untilMs } from '../workloads/timetable.ts';
 import { oneRegister } from '../bugs/steps.ts';
@@ -33,17 +33,6 @@ function calmWriters(pauseMs: number): Workload {
       yield* client.sleep(pauseMs);
       yield* client.put(`key${client.number}`, `v${written}`);
     }
-  };
-}
-
-/**
- * Like `calmWriters`, but each client uses only its own member. With round robin, every client would soon
- * wait for a partitioned member, and the others would get no writes.
- */
-function pinnedWriters(pauseMs: number): Workload {
-  return function* (client): Script {
-    yield* pinToOwnMember(client);
-    yield* calmWriters(pauseMs)(client);
   };
 }
 
@@ -249,7 +238,7 @@ const lessonReplication: EtcdScenario = {
   clients: 1,
   durationMs: 7000,
   links: visibleLinks,
-  workload: pinnedWriters(250),
+  workload: pinned(calmWriters(250)),
   *nemesis(nemesis) {
     yield* nemesis.untilLeader();
     const follower = nemesis.followers().at(-1) ?? 1;
@@ -316,7 +305,7 @@ const lessonSnapshot: EtcdScenario = {
   clients: 3,
   durationMs: 9000,
   links: visibleLinks,
-  workload: pinnedWriters(45),
+  workload: pinned(calmWriters(45)),
   *nemesis(nemesis) {
     yield* nemesis.untilLeader();
     const [follower = 1] = nemesis.followers();
