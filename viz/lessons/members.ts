@@ -14,7 +14,6 @@ import {
   leaderAt,
   type Lesson,
   nameOf,
-  onItsLane,
   sent,
   stateOf,
   thereafter,
@@ -181,6 +180,17 @@ function memberOf(run: RunModel, request: string): number {
   return (JSON.parse(run.trace.text(at, 0)) as { readonly member: number }).member;
 }
 
+/** Starting at the request for the promotion, finds the learner's commit of that entry. */
+const learnerCommitsPromotion: EventFinder = (run, after) => {
+  const append = event('append', (_, at) => laneOf(run, at) === leaderAt(run, at))(run, after);
+  if (append < 0) return -1;
+  const [learner, index] = [memberOf(run, 'promoteMember'), arg(run, append, 'append', 'firstIndex')];
+  return event('commit', (_, at) => laneOf(run, at) === learner && arg(run, at, 'commit', 'index') >= index)(
+    run,
+    append,
+  );
+};
+
 export const membershipChange: Lesson = {
   id: 'membership',
   title: 'A membership change',
@@ -230,10 +240,7 @@ export const membershipChange: Lesson = {
         ],
         right: 1,
       },
-      reveal: thereafter(
-        event('append', (run, at) => laneOf(run, at) === memberOf(run, 'promoteMember')),
-        onItsLane(event('commit')),
-      ),
+      reveal: learnerCommitsPromotion,
       outcome: 'The quorum becomes three of four',
       answer:
         'The leader rejects the request until the learner has 90% of its log. The change is an ordinary log entry: a member that applies it counts four voters from then on, so a majority is three. Changing one member at a time ensures that every old majority overlaps every new majority.',
