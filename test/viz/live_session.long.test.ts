@@ -122,15 +122,16 @@ describe('a fork', () => {
 });
 
 describe('the nearest passing run', () => {
+  // The scenario's reader uses only n2, and reads so long after each write that the bug needs a fault.
   const partition = [
-    { atNs: 2_638_000_000, kind: 'note', text: 'splitting off n1 and n2' },
-    { atNs: 2_638_000_000, kind: 'partition', from: [1, 2], to: [3, 4, 5] },
-    { atNs: 2_638_000_000, kind: 'partition', from: [3, 4, 5], to: [1, 2] },
+    { atNs: 3_200_000_000, kind: 'note', text: 'splitting off n2' },
+    { atNs: 3_200_000_000, kind: 'partition', from: [2], to: [1, 3] },
+    { atNs: 3_200_000_000, kind: 'partition', from: [1, 3], to: [2] },
   ] as const;
 
   it('removes the latest fault that is needed for the violation', () => {
-    const options = { clients: 2, durationMs: 4500, bugs: ['local-reads'] };
-    const requested = { scenario: 'minority-partition', seed: '5', options, faultSchedule: partition };
+    const options = { durationMs: 6000, bugs: ['local-reads'] };
+    const requested = { scenario: 'challenge-stale-read', seed: '1', options, faultSchedule: partition };
     const broken = runScenario(requestOf(requested));
     const { faultSchedule } = broken.info;
     const spec = { ...requested, faultSchedule };
@@ -151,8 +152,8 @@ describe('the nearest passing run', () => {
   });
 
   it('removes the injected bug if removing one fault does not help or takes too long', () => {
-    const options = { clients: 2, durationMs: 4500, bugs: ['local-reads'] };
-    const requested = { scenario: 'minority-partition', seed: '5', options, faultSchedule: partition };
+    const options = { durationMs: 6000, bugs: ['local-reads'] };
+    const requested = { scenario: 'challenge-stale-read', seed: '1', options, faultSchedule: partition };
     const spec = { ...requested, faultSchedule: runScenario(requestOf(requested)).info.faultSchedule };
     const tried: string[] = [];
     const note = (runs: number, of: number): void => void tried.push(`${runs} of ${of}`);
