@@ -43,7 +43,7 @@ it.each(scripted)('the explanation of $id has the step that causes it', ({ id, s
 it('follows a lost write from its commit to its loss', () => {
   const scenario = findScenario('power-failure') as CompleteScenario;
   const bugs: BugId[] = ['respond-before-fsync'];
-  const { explanation } = explain({ scenario, seed: '6', bugs }, { replays: 0 });
+  const { explanation } = explain({ scenario, seed: '1', bugs }, { replays: 0 });
   const { steps, columns, figures = [] } = explanation;
   const ofEntry = steps.filter(({ label }) => partsOf(label).some(({ fields }) => 'index' in fields));
   expect(
@@ -53,7 +53,7 @@ it('follows a lost write from its commit to its loss', () => {
   expect(ofEntry.map(({ label }) => label.messageId.replace('etcd-step/', '')).join(' ')).toMatch(
     /^appends (?:acknowledges-early )+commits (?:starts-without )+elected-without$/,
   );
-  expect(columns.map(({ name }) => name)).toEqual(['c1', 'c2', 'c5', 'n2', 'n3', 'n4', 'n5']);
+  expect(columns.map(({ name }) => name)).toEqual(['c1', 'c4', 'n1', 'n2', 'n3', 'n5']);
   expect(figures.map(({ kind }) => kind)).toEqual(['bars', 'table']);
 });
 
