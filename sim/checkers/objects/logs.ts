@@ -266,6 +266,7 @@ interface Watcher {
 
 const watchTally: Tally = {
   id: 'object/watch',
+  responses: { watch: 'events', 'final-watch': 'events' },
   guarantee:
     'All watchers of a key see the same values in the same order, from the beginning up to their own revision.',
   findViolations: (history) => {

@@ -7,7 +7,7 @@
  *     client 2                                 read() = #{1} |---|      <- 2 is lost if this read is last
  */
 import { addTo } from '../../../core/base/maps.ts';
-import type { ObjectCall, ObjectOperation } from '../history/operation.ts';
+import { type ObjectCall, type ObjectOperation, watchWentBack } from '../history/operation.ts';
 import type { CheckOptions, LinearizabilityReport } from '../linearizability/check.ts';
 import { OperationFormatter } from '../linearizability/explanation.ts';
 import { dataText, fullModel } from '../linearizability/model.ts';
@@ -31,6 +31,10 @@ export interface TallyViolation {
   readonly operations: readonly ObjectOperation[];
 }
 
+const isMap = (response: unknown): boolean => typeof response === 'object' && response !== null;
+const notAMap: TallyViolation['text'] = (context) =>
+  msg('object/not-a-map', '{operation}, did not return a map', context);
+
 /** The forms of response that a tally can read, each with the violation of a response of another form. */
 const forms = {
   number: {
@@ -45,10 +49,8 @@ const forms = {
     fits: (response) => Array.isArray(response) && response.every(Array.isArray),
     text: (context) => msg('object/not-steps', '{operation}, did not return a list of steps', context),
   },
-  map: {
-    fits: (response) => typeof response === 'object' && response !== null,
-    text: (context) => msg('object/not-a-map', '{operation}, did not return a map', context),
-  },
+  map: { fits: isMap, text: notAMap },
+  events: { fits: (response) => isMap(response) || response === watchWentBack, text: notAMap },
 } satisfies Record<string, Pick<TallyViolation, 'text'> & { fits(response: unknown): boolean }>;
 
 export interface Tally extends Property {

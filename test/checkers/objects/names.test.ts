@@ -166,6 +166,7 @@ it.for([
   ['total-queue', 'drain', 'object/not-a-list'],
   ['sequential', 'read', 'object/not-a-list'],
   ['comments', 'read', 'object/not-a-list'],
+  ['watch', 'final-watch', 'object/not-a-map'],
   ['counter-bounds', 'read', 'object/not-a-number'],
   ['bank', 'read', 'object/not-a-map'],
   ['kafka', 'poll', 'object/not-steps'],
