@@ -65,6 +65,8 @@ const headerSchema = z.object({ file: z.string(), fileHash: z.string(), stamp: z
 export interface TestOutcome extends Pick<SubjectResults, 'status' | 'tally'> {
   /** A summary of the pass or the failure. */
   readonly summary: string;
+  /** The seed that found the bug, in a test with `finds`. examples/shrinking.ts starts from it. */
+  readonly seed?: string;
 }
 
 /** Identifies a test. */

@@ -311,7 +311,7 @@ class RunningTest {
     const sought = findSought(failure.file.info.verdict, options);
     if (sought === undefined) throw this.errorFor(failure);
     this.restateFailure(failure.file, withFailure(failure.file, sought));
-    return { status: 'passed', summary: `Seed ${failure.seed} found the known bug.` };
+    return { status: 'passed', summary: `Seed ${failure.seed} found the known bug.`, seed: failure.seed };
   }
 
   private debug(): TestOutcome {
