@@ -36,7 +36,7 @@ const silentToLowerLeader: InjectedBug = {
       clients: 6,
       durationMs: 4000,
       *workload(client) {
-        // The leader hands over only to a follower that has acknowledged its whole log, so writes start later.
+        // The leader hands over only to a follower that has its whole log, so the writes start later.
         yield* client.sleep(500);
         yield* oneRegister(3)(client);
       },

@@ -156,7 +156,7 @@ export class Disruptor {
   private readonly style: Style;
   private readonly focus: Focus;
   private readonly sameVictimPercent: number;
-  /** Whether its storms on connections only interrupt requests, as many as they can. A slow leak needs that. */
+  /** Whether its storms on connections only interrupt requests, as many as they can, as a leak needs. */
   private readonly hasPlainStorms: boolean;
   private lastVictim = 0;
 

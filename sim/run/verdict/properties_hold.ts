@@ -263,7 +263,8 @@ function reportOfCheck({ trace, logs }: World, failures: readonly Failure[]): Pr
   // A read of the whole log has an empty topic, and is shown as `*`.
   const topics = logs.topicsRead.map(({ topic, count }) => `${count} ${topic || '*'}`);
   return {
-    id: checkId,
+    // A literal, because the list of strings to translate is read from the source.
+    id: 'scenario/check',
     scope: 'scenario',
     guarantee: "The scenario's final assertion holds.",
     ...(topics.length > 0 && { detail: msg('scenario/logs-read', 'log lines read: {topics}', { topics }) }),
