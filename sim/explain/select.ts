@@ -504,8 +504,10 @@ type ViolationEnd = Pick<Action, 'atNs' | 'order'>;
 function endOfViolation({ run, violation, accounts }: Failure, cited: readonly Action[]): ViolationEnd {
   const { trace } = run.capture;
   const actions = [...cited, ...accounts.steps];
+  // A response that arrives after its call has failed is no evidence: the caller never saw it.
   const arrivals = cited
     .filter((each) => each.kind === 'message')
+    .filter(({ failure }) => failure === undefined)
     .map(({ response }) => response?.arrival)
     .filter((arrival) => arrival !== undefined);
   const atNs = Math.max(...[violation, ...actions, ...arrivals].map((each) => each.atNs));

@@ -110,11 +110,13 @@ function transmissionsOf({ trace }: RunFile): Transmission[] {
 /** Each method returns the problem that it finds, or undefined. */
 class StepChecker {
   private readonly trace: RunFile['trace'];
+  private readonly faultSchedule: RunFile['info']['faultSchedule'];
   private readonly explanation: Explanation;
   private readonly transmissions: readonly Transmission[];
 
   constructor(file: RunFile, explanation: Explanation) {
     this.trace = file.trace;
+    this.faultSchedule = file.info.faultSchedule;
     this.explanation = explanation;
     this.transmissions = transmissionsOf(file);
   }
@@ -275,9 +277,18 @@ class StepChecker {
     if (arrivedNs !== undefined && !later.some((packet) => this.hasArrived(packet, arrivedNs)))
       return `no packet between these lanes was delivered by ${arrivedNs} ns`;
     const leftNs = later[0]?.sentNs ?? Infinity;
-    if (!isReply && fate.status === 'delivered' && leftNs > sentNs + setupNsMax)
+    if (!isReply && fate.status === 'delivered' && leftNs > sentNs + setupNsMax + this.dnsDelayNsMax(arrow))
       return `the first packet between these lanes left at ${leftNs} ns`;
     return this.checkFate(arrow, packets);
+  }
+
+  /** Returns the longest time for which the DNS fault of an arrow's sender delays a new connection. */
+  private dnsDelayNsMax({ from, sentNs }: Arrow): number {
+    const fault = this.faultSchedule
+      .filter((entry) => entry.kind === 'dns')
+      .findLast(({ atNs, machines }) => atNs <= sentNs && machines.some((lane) => from.includes(lane)));
+    // Node tries the next address after 250 ms.
+    return fault?.mode === 'stale' ? 250e6 : fault?.mode === 'slow' ? 5e9 : 0;
   }
 
   /**

@@ -23,3 +23,22 @@ it('does not take two messages that never arrived for parts of one read', () => 
   };
   expect(selectSafety(failure as unknown as Failure).actions).toEqual([torn, cited]);
 });
+
+it('does not wait for the response to a cited call that had timed out', () => {
+  const at = (order: number) => ({ atNs: order, order, cause: -1, events: [order] });
+  const call = { ...at(0), kind: 'message', lane: 1, to: 2, operation: 1, request: { summary: 'write' } };
+  const endOf = (cited: object): number =>
+    selectSafety({
+      run: {
+        all: [{ ...cited, response: { summary: 'ok', arrival: at(3) } }],
+        childrenOf: () => [],
+        capture: { trace: { timesNs: [0, 1, 2, 3] } },
+      },
+      violation: { atNs: 2, evidence: [], operations: [1] },
+      faultGroups: [],
+      accounts: { steps: [], flaws: [] },
+      isExplainedByService: true,
+    } as unknown as Failure).endNs;
+  expect(endOf(call)).toBe(3);
+  expect(endOf({ ...call, failure: { ...at(1), text: 'timeout' } })).toBe(2);
+});
