@@ -221,7 +221,10 @@ it('a syntax error is reported with its line, and File and Event use the machine
 
 it.each([
   ['machines: { s: callback(() => ({ onMessage: 3 })) }', '`onMessage` to be a function, found 3'],
-  ["*workload() {}, nemesis: { faults: ['service'] }", 'no targeted service has faults of its own'],
+  [
+    "machines: { s: callback(() => ({})) }, nemesis: { faults: ['service'] }",
+    'no targeted service has faults of its own',
+  ],
   ["*workload() {}, nemesis: { machines: ['z'] }", '`nemesis.machines`: there is no machine "z"'],
 ])('names the field during the run: %s', { tags: 'long' }, (fields, message) => {
   const text = `import { callback } from 'detcd'; export default { durationMs: 1000, ${fields} }`;

@@ -164,9 +164,11 @@ describe('after the faults', () => {
       expect(verdict.checks).toContainEqual(
         expect.objectContaining({ id: 'service/ready', status: 'passed' }),
       );
-      expect(faultSchedule[0]?.atNs).toBeGreaterThan((bootMs - 1) * 1e6);
+      expect(faultSchedule.filter(({ atNs }) => atNs <= (bootMs - 1) * 1e6)).toEqual([]);
       expect(runScenario({ scenario, seed, faultSchedule }).info.digest).toBe(digest);
     }
+    // A seed that only resets connections injects nothing, because this server has no clients.
+    expect(runs.filter(({ faultSchedule }) => faultSchedule.length > 0).length).toBeGreaterThan(1);
     expect(inconclusiveReasons(runs.map(factsOf), 'test')).toEqual([]);
   });
 });

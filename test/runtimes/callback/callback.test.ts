@@ -41,7 +41,7 @@ describe('the example of docs/tutorials/write-a-protocol.md', () => {
   it('fails under its scripted faults, and its trace replays', { tags: 'long' }, () => {
     const { folder, file } = exampleStore();
     const ran = detcdIn(folder, 'run', file, '--out', join(folder, 'out'));
-    expect(ran.err).toMatch(/^The run fails\./);
+    expect(ran.err).toMatch(/^seed 1 fails /);
     expect(ran.out).toMatch(/^FAILED [^]*\(history\/linearizability\)/);
     const replayed = detcdIn(folder, 'replay', join(folder, 'out', 'trace.detcd'), '--scenario', file);
     expect(replayed.out).toContain('identical to');
