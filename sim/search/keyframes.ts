@@ -18,8 +18,8 @@ import { assert } from '../../core/base/assert.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { openRun, type Run, type RunRequest } from '../run/run.ts';
 
-/** More keyframes make seeks slower: they are all live memory, and GC pauses dominate the slowest seeks. */
-const defaultKeyframes = 48;
+/** A seek backwards then replays at most an eighth of the run. Each keyframe holds a whole cluster. */
+const defaultKeyframes = 8;
 
 /** The memory budget of all keyframes together. */
 const defaultMegabytes = 384;
@@ -38,7 +38,7 @@ const bytesPerDiskByte = 1.6;
 const surveySteps = 1024;
 
 export interface KeyframeOptions {
-  /** The maximum number of keyframes (default 48). More make seeks faster and use more memory. */
+  /** The maximum number of keyframes (default 8). More make seeks faster and use more memory. */
   readonly keyframesMax?: number;
   /**
    * Measures work, for example as wall time in milliseconds (default: the run's trace events). It affects

@@ -105,7 +105,7 @@ describe('seeking', () => {
         if (calls % 2 === 0) ms += calls > 2 * 768 ? 10 : 0.1;
         return ms;
       };
-      const keyframes = new Keyframes(request, { clock, spacingMin: 200, megabytes });
+      const keyframes = new Keyframes(request, { keyframesMax: 48, clock, spacingMin: 200, megabytes });
       while (keyframes.keyframeTimesNs.length === 0) keyframes.refill(3000 * nsPerMs);
       return keyframes.keyframeTimesNs;
     };

@@ -25,12 +25,6 @@ import type {
 import { requestOf } from './requests.ts';
 import { msg, MessageError } from '../../sim/base/message.ts';
 
-/**
- * The number of keyframes: copies of the simulation that are paused at different times of the run. Seeking
- * backwards resumes from a keyframe, and so replays at most an eighth of the run. Each keyframe holds a whole
- * cluster in memory.
- */
-const keyframesMax = 8;
 const sliceNs = 200_000_000;
 
 /**
@@ -48,7 +42,7 @@ export class MemberInspector {
   inspect({ spec, member, atNs }: InspectRequest): MemberInspection {
     const run = JSON.stringify(spec);
     if (this.keyframes === null || run !== this.run) {
-      this.keyframes = new Keyframes(requestOf(spec), { keyframesMax, clock: () => performance.now() });
+      this.keyframes = new Keyframes(requestOf(spec), { clock: () => performance.now() });
       this.run = run;
     }
     const moment = this.keyframes.seek(atNs);
