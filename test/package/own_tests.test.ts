@@ -24,7 +24,10 @@ it("runs a project's Jest tests with their configuration", async () => {
       console.log(JSON.stringify({ violations, warnings }));`,
   });
   expect(JSON.parse((await sh('node main.mjs', folder)).output)).toMatchObject({
-    violations: [{ id: 'tests/pass', cause: { test: 'fails' }, location: { line: 4 } }],
-    warnings: [{ kind: 'leftOut', fields: { reason: { fields: { feature: 'jest.doMock()' } } } }],
+    violations: [
+      { id: 'tests/pass', cause: { test: 'mocks' }, details: [{ fields: { features: ['jest.doMock()'] } }] },
+      { id: 'tests/pass', cause: { test: 'fails' }, location: { line: 4 } },
+    ],
+    warnings: [],
   });
 });
