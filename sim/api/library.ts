@@ -141,7 +141,7 @@ export interface Run {
   /** A hash of all events, as 16 hex digits. Two runs with the same digest are the same run. */
   readonly digest: string;
   /**
-   * Explains the first violation, which takes up to 10 replays. Credentials are redacted. Returns null if the
+   * Explains the first violation, which takes up to 5 replays. Credentials are redacted. Returns null if the
    * run has no violation or does not replay exactly.
    */
   explain(): RunExplanation | null;

@@ -50,7 +50,7 @@ const introductions = {
   'detcd/vitest': 'Runs scenarios as vitest tests.',
   'detcd/vitest-plugin': "The plugin for vitest's configuration.",
   'nested-types':
-    "These types occur inside the exported ones, and cannot be imported. To name one, index the type that has it: `Run['listeners'][number]`.",
+    "These types occur inside the exported ones, and cannot be imported. To name one, index the type that has it: `Run['obstacles'][number]`.",
 };
 
 /** Returns the Markdown of the pages, by their names. */

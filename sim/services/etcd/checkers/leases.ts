@@ -161,20 +161,20 @@ function violation(
   };
 }
 
-/** etcd's lease guarantees, given a declared bound on clock error (etcd: Lease API). */
+/** etcd's lease guarantees, given a bound on clock drift (etcd: Lease API). */
 export const leaseGuarantees = {
   notEarly: {
     id: 'lease/no-early-expiry',
     scope: 'etcd:leases',
     guarantee:
-      'A lease does not expire before its time to live has passed since its last grant or renewal, apart from the declared clock error.',
+      'A lease does not expire before its time to live has passed since its last grant or renewal, apart from clock drift.',
   },
   notImmortal: {
     id: 'lease/eventual-expiry',
     kind: 'liveness',
     scope: 'etcd:leases',
     guarantee:
-      'A lease that is not renewed expires and its keys are deleted, within its time to live plus the clock error and the grace period for elections.',
+      'A lease that is not renewed expires and its keys are deleted, within its time to live plus clock drift and the grace period for elections.',
   },
   renewed: {
     id: 'lease/renewal-holds',
