@@ -39,6 +39,7 @@ import {
 } from './verdict.ts';
 
 const causesShown = 10;
+const otherMessagesShown = 3;
 
 /** Formats the report of `detcd swarm`, `detcd compare` and `detcd show`, without the rows of its files. */
 export function formatSwarmReport(collected: CampaignResults, style: Style, verbose = false): string {
@@ -105,7 +106,7 @@ function causeLines(collected: CampaignResults, verbose: boolean): string[] {
     ...shown.flatMap((group) => {
       const prefix = `  ${grouped(group.runs.length).padStart(width)}x  `;
       const indent = ' '.repeat(prefix.length);
-      const below = verbose ? detailsOf(group) : [];
+      const below = [...otherMessagesOf(group), ...(verbose ? detailsOf(group) : [])];
       const { pattern } = group.example;
       return [
         ...hanging(prefix, formatStatement(group.example, group.example.headline)),
@@ -117,6 +118,17 @@ function causeLines(collected: CampaignResults, verbose: boolean): string[] {
     }),
     ...(more > 0 ? [`  and ${plural(more, 'more cause')} (--verbose)`] : []),
   ];
+}
+
+/**
+ * Returns a few messages that differ from the example's. Without a headline or a source line, only its message
+ * tells one bug from another, as with the strings that one check returns.
+ */
+function otherMessagesOf({ example, runs }: FailureGroup): string[] {
+  if (example.headline !== undefined || example.location !== undefined) return [];
+  const messages = new Set(runs.flatMap(({ failures }) => failures[0]?.message ?? []));
+  messages.delete(example.message);
+  return [...messages].slice(0, otherMessagesShown).map((message) => `also: ${message.split('\n')[0]}`);
 }
 
 function detailsOf({ example, runs }: FailureGroup): string[] {

@@ -44,7 +44,7 @@ it('swarm puts them in two groups', { tags: 'long' }, () => {
     '--jobs',
     '1',
   );
-  for (const part of ['in 2 groups', 'two_bugs.mjs:4', 'data lost', 'two_bugs.mjs:7', 'rate limit'])
+  for (const part of ['2 causes', 'two_bugs.mjs:4', 'data lost', 'two_bugs.mjs:7', 'rate limit'])
     expect(out).toContain(part);
 });
 
@@ -54,7 +54,7 @@ it('swarm shows both if they are strings that one check returns', { tags: 'long'
     .replaceAll('throw new', 'void new')
     .replace('durationMs', "check: ({ summary }) => (summary.crashes > 0 ? 'lost' : 'late'), durationMs");
   const { out } = detcdIn(project({ 's.mjs': strings }), 'swarm', './s.mjs', '--seeds', '8', '--jobs', '1');
-  expect(out).toMatch(/lost\s+also: late|late\s+also: lost/);
+  expect(out).toMatch(/lost .*\s+also: late|late .*\s+also: lost/);
 });
 
 it('shrink keeps the one that it started from', { tags: 'slow' }, () => {
@@ -122,14 +122,14 @@ function must(holds, text) { if (!holds) throw errorOf(text); }
 setTimeout(() => must(!restarted, 'data lost'), 1);
 setTimeout(() => must(false, 'rate limit'), 2000);`,
     files: {},
-    report: /in 2 groups/,
+    report: /2 causes/,
   },
   { name: 'files with one base name', main: callThrowers, files: throwers, report: /store\/index\.cjs:1/ },
   {
     name: 'equal paths in two packages',
     main: callThrowers,
     files: { ...throwers, 'store/package.json': '{"name":"a"}', 'limiter/package.json': '{"name":"b"}' },
-    report: /in 2 groups/,
+    report: /2 causes/,
   },
   {
     name: 'rejections without a stack',

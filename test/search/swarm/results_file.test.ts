@@ -191,6 +191,7 @@ describe('the text and HTML reports', () => {
     expect(linesOf('words', results)).toEqual([
       'FAILED  2 scenarios: 2 of 4 runs, 1 cause',
       '  2x  get(<key1>) = "x" (history/linearizability)',
+      '      also: get(<key2>) = "y"',
       "      npx detcd run './my own/<b>.ts' --seed 7 --members 3 --clients 2 --duration 1s",
       '  calm-days never reached this goal in 2 runs: a goal',
     ]);
