@@ -37,7 +37,7 @@ import { checkLinearizability } from '../checkers/linearizability/keys.ts';
 import type { Budget, SearchVerdict } from '../checkers/linearizability/model.ts';
 import { type HistoryCheck, lineOfLog } from '../checkers/linearizability/report.ts';
 import { checkTextStore } from '../checkers/linearizability/texts.ts';
-import { type ObjectChecker, objects } from '../checkers/objects/models.ts';
+import { ModelError, type ObjectChecker, objects } from '../checkers/objects/models.ts';
 import { describeMalformed } from '../services/etcd/checkers/store/malformed.ts';
 import { checkLevel, levelNames, type CycleDiagram } from '../checkers/transactions/levels.ts';
 import type { KeyOrder } from '../checkers/transactions/versions.ts';
@@ -255,8 +255,13 @@ function checkJepsen(
   rejectKeysOption(options.keys);
   if (model === 'texts') return byKeys(form, model, count, checkTextStore(textsOf(jepsen), budget));
   if (model === 'registers') return byKeys(form, model, count, checkJepsenRegisters(jepsen, budget));
-  const checkCalls = (calls: readonly ObjectOperation[]): LinearizabilityReport =>
-    (objects[model] as ObjectChecker)(calls, { ...budget, describe: formatCall });
+  const checkCalls = (calls: readonly ObjectOperation[]): LinearizabilityReport => {
+    try {
+      return (objects[model] as ObjectChecker)(calls, { ...budget, describe: formatCall });
+    } catch (error) {
+      throw error instanceof ModelError ? new HistoryCheckError(error.message) : error;
+    }
+  };
   if (model !== 'multi-register') {
     const reported = model === 'eventual-counter' ? withFinalReads(jepsen) : jepsen;
     return byKeys(form, model, count, checkCalls(callsOf(reported, model)));

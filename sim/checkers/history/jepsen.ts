@@ -787,9 +787,10 @@ export function transactionsOf({ operations, hasCalls }: JepsenHistory): Transac
     const timed = hasCalls ? operation : { ...operation, returnNs: null, returnSequence: null };
     if (outcome.status !== 'ok')
       return changed<typeof request, readonly TransactionStep[]>(timed, request, outcome);
-    const output = hasCalls
-      ? stepsOf(Math.floor(returnNs ?? callNs), outcome.output, input.key)
-      : request.steps;
+    const line = Math.floor(returnNs ?? callNs);
+    const output = hasCalls ? stepsOf(line, outcome.output, input.key) : request.steps;
+    if (output.length < request.steps.length)
+      throw new HistoryFormatError(line, 'every step of its call', excerpt(asWritten(outcome.output)));
     return changed(timed, request, { status: 'ok', output });
   });
 }

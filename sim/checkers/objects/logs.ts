@@ -75,7 +75,7 @@ function partitionKeyOf(key: string, what: string | number): string {
 
 const kafkaTally: Tally = {
   id: 'object/log',
-  responses: { txn: 'steps', poll: 'steps', send: 'steps' },
+  responses: { txn: 'polls', poll: 'polls', send: 'steps' },
   guarantee:
     'A partition has one value at each offset, consumers see all of them in this order, and nothing that was not sent.',
   findViolations: (history) => {

@@ -37,8 +37,8 @@ export type ObjectModel<State> = Model<State, ObjectCall, unknown>;
 
 const readers = new Set(['read', 'contains', 'peek']);
 
-/** Thrown if an operation's input is not a call that the model has. */
-class ModelError extends Error {
+/** Thrown if an operation is not a call that the model has, or has data that the model would misread. */
+export class ModelError extends Error {
   override readonly name = 'ModelError';
 }
 
@@ -59,10 +59,22 @@ function objectWith(name: string, ...functions: readonly string[]): typeof objec
   const part = (call: ObjectCall): string => {
     const key = object.part(call);
     if (functions.includes(call.f)) return key;
-    const expected = `${functions.slice(0, -1).join(', ')} or ${functions.at(-1)}`;
+    const expected = functions.join(', ').replace(/, (?=\w+$)/, ' or ');
     throw new ModelError(`${name} expected \`f\` to be ${expected}, got ${dataText(call)}`);
   };
   return { ...object, part };
+}
+
+/**
+ * Returns a call's argument or response if it is a number, or else null. Throws for a number in another form,
+ * as a database driver may return it, because ignoring that would change the verdict.
+ */
+function numberIn(model: string, data: unknown): number | null {
+  if (typeof data === 'number') return data;
+  if (typeof data !== 'bigint' && !(typeof data === 'string' && /^-?\d+(?:\.\d+)?$/.test(data))) return null;
+  throw new ModelError(
+    `${model} expected a number, got the ${typeof data} ${data}. Convert it with Number().`,
+  );
 }
 
 // --- registers
@@ -111,7 +123,7 @@ function pairOf(value: unknown): readonly [unknown, unknown] {
 export const multiRegisterModel: ObjectModel<ReadonlyMap<string, unknown>> = {
   ...object,
   part: (call) => {
-    if (Array.isArray(call.value) && call.value.every(Array.isArray)) return object.part(call);
+    if (Array.isArray(call.value) && call.value.every(isRegisterStep)) return object.part(call);
     throw new ModelError(
       `multiRegisterModel expected \`value\` to be steps such as [['r', key, null]], got ${dataText(call)}`,
     );
@@ -125,8 +137,8 @@ export const multiRegisterModel: ObjectModel<ReadonlyMap<string, unknown>> = {
       if (isWrite(f)) (next ??= new Map(held)).set(dataText(key), written);
       else if (output !== undefined) {
         const read = listOf(output)[at];
-        if (!Array.isArray(read) || !same((next ?? held).get(dataText(key)) ?? null, read[2] ?? null))
-          return impossible;
+        if (!Array.isArray(read) || !same(read[1], key)) return impossible;
+        if (!same((next ?? held).get(dataText(key)) ?? null, read[2] ?? null)) return impossible;
       }
     }
     return next ?? held;
@@ -138,6 +150,9 @@ export const multiRegisterModel: ObjectModel<ReadonlyMap<string, unknown>> = {
   },
   writes: ({ value }) => listOf(value).some((each) => isWrite(listOf(each)[0])),
 };
+
+const isRegisterStep = (step: unknown): boolean =>
+  Array.isArray(step) && /^:?(?:r|read|w|write)$/.test(String(step[0]));
 
 /** Whether a transaction step's name is `w` or `write`, with or without a leading colon. */
 function isWrite(fn: unknown): boolean {
@@ -186,7 +201,7 @@ export function lockModel({ owned = false, holdsMax = 1 }: LockRules = {}): Obje
       const isFree = holds === 0 || (isHolder && owned && holds < holdsMax);
       if (output === false) return isFree ? impossible : state;
       if (!isFree) return impossible;
-      const reported = typeof output === 'number' ? output : null;
+      const reported = numberIn('lockModel', output);
       const next = { holder: owned ? by : null, holds: holds + 1 };
       if (holds === 0) {
         if (reported !== null && reported <= highest) return impossible;
@@ -214,7 +229,7 @@ export function semaphoreModel(permits: number): ObjectModel<ReadonlyMap<string,
     ...objectWith('semaphoreModel', 'acquire', 'release'),
     initial: new Map(),
     step: (held, { f, value, by = '' }, output) => {
-      const count = typeof value === 'number' ? value : 1;
+      const count = numberIn('semaphoreModel', value) ?? 1;
       const own = held.get(by) ?? 0;
       const taken = [...held.values()].reduce((a, b) => a + b, 0);
       const fits = f === 'acquire' ? taken + count <= permits : own >= count;
@@ -340,15 +355,20 @@ export function counterModel({
   min = -Infinity,
   max = Infinity,
 }: CounterRules = {}): ObjectModel<number> {
+  const calls = objectWith('counterModel', 'add', 'read');
   return {
-    ...objectWith('counterModel', 'add', 'read'),
+    ...calls,
+    part: (call) => {
+      if (call.f !== 'add' || typeof (call.value ?? 1) === 'number') return calls.part(call);
+      throw new ModelError(`counterModel expected \`value\` to be a number, got ${dataText(call)}`);
+    },
     initial,
     step: (count, { f, value }, output) => {
       if (f === 'read') return output === undefined || output === count ? count : impossible;
       const next = count + (typeof value === 'number' ? value : 1);
       const fits = next >= min && next <= max;
       if (output === false) return fits ? impossible : count;
-      return fits && (typeof output !== 'number' || output === next) ? next : impossible;
+      return fits && (numberIn('counterModel', output) ?? next) === next ? next : impossible;
     },
     describeState: (count) => msg('state/count', 'the count is {count}', { count }),
     ...(min === -Infinity && max === Infinity ? { fast: fastCheckCounter(initial) } : {}),
@@ -399,7 +419,7 @@ function sameBalances(held: ReadonlyMap<string, number>, shown: unknown): boolea
 
 /** An id generator: `generate` returns an id larger than all ids returned before its call. */
 export const growingIdsModel: ObjectModel<number> = {
-  ...object,
+  ...objectWith('growingIdsModel', 'generate'),
   initial: -Infinity,
   step: (last, _call, output) => {
     if (output === undefined) return impossible;

@@ -31,9 +31,16 @@ export interface TallyViolation {
   readonly operations: readonly ObjectOperation[];
 }
 
-const isMap = (response: unknown): boolean => typeof response === 'object' && response !== null;
-const notAMap: TallyViolation['text'] = (context) =>
-  msg('object/not-a-map', '{operation}, did not return a map', context);
+const isSteps = (response: unknown): response is unknown[][] =>
+  Array.isArray(response) && response.every(Array.isArray);
+const notSteps: TallyViolation['text'] = (context) =>
+  msg('object/not-steps', '{operation}, did not return a list of steps', context);
+
+/** Whether a step is no poll, or has a list of messages for each partition. */
+const isWholePoll = ([fn, polled = null]: readonly unknown[]): boolean =>
+  !/^:?poll$/.test(String(fn)) ||
+  polled === null ||
+  (polled instanceof Map && [...polled.values()].every(isList));
 
 /** The forms of response that a tally can read, each with the violation of a response of another form. */
 const forms = {
@@ -45,12 +52,19 @@ const forms = {
     fits: isList,
     text: (context) => msg('object/not-a-list', '{operation}, did not return a list', context),
   },
-  steps: {
-    fits: (response) => Array.isArray(response) && response.every(Array.isArray),
-    text: (context) => msg('object/not-steps', '{operation}, did not return a list of steps', context),
+  steps: { fits: isSteps, text: notSteps },
+  polls: { fits: (response) => isSteps(response) && response.every(isWholePoll), text: notSteps },
+  // Some suites number their accounts, and return a vector.
+  balances: {
+    fits: (response) => typeof response === 'object' && response !== null,
+    text: (context) => msg('object/not-a-map', '{operation}, did not return a map', context),
   },
-  map: { fits: isMap, text: notAMap },
-  events: { fits: (response) => isMap(response) || response === watchWentBack, text: notAMap },
+  events: {
+    fits: (response) =>
+      (response instanceof Map && isList(response.get(':log'))) || response === watchWentBack,
+    text: (context) =>
+      msg('object/not-events', '{operation}, did not return a map with a list in :log', context),
+  },
 } satisfies Record<string, Pick<TallyViolation, 'text'> & { fits(response: unknown): boolean }>;
 
 export interface Tally extends Property {
@@ -266,7 +280,7 @@ const bankTally = ({ negativeBalances }: { readonly negativeBalances: boolean })
         id: 'object/bank',
         guarantee: 'All reads show the same sum of all accounts, and no account is ever below zero.',
       }),
-  responses: { read: 'map' },
+  responses: { read: 'balances' },
   findViolations: (history) => {
     const reads = history.flatMap((operation) => {
       const { input, outcome } = operation;

@@ -166,7 +166,7 @@ it.for([
   ['total-queue', 'drain', 'object/not-a-list'],
   ['sequential', 'read', 'object/not-a-list'],
   ['comments', 'read', 'object/not-a-list'],
-  ['watch', 'final-watch', 'object/not-a-map'],
+  ['watch', 'final-watch', 'object/not-events'],
   ['counter-bounds', 'read', 'object/not-a-number'],
   ['bank', 'read', 'object/not-a-map'],
   ['kafka', 'poll', 'object/not-steps'],
@@ -175,12 +175,32 @@ it.for([
   expect(check(name, [f, null, 'oops']).violations).toMatchObject([{ messageId, operations: [1] }]);
 });
 
+it.for([
+  ['watch', 'watch', [1, 2], 'object/not-events'],
+  ['watch', 'watch', new Map([[':log', 'oops']]), 'object/not-events'],
+  ['kafka', 'poll', [[':poll', 'oops']], 'object/not-steps'],
+  ['kafka', 'poll', [[':poll', new Map([['1', 99]])]], 'object/not-steps'],
+] as const)('%s rejects the response to %s with a malformed part: %j', ([name, f, response, messageId]) => {
+  expect(check(name, [f, null, response]).violations).toMatchObject([{ messageId, operations: [1] }]);
+});
+
+it.for<[string, Row]>([
+  ['mutex', ['acquire', null, '7']],
+  ['semaphore', ['acquire', '2', true]],
+  ['counter', ['add', '5', null]],
+  ['counter', ['add', 1, '99']],
+  ['multi-register', ['txn', [['append', 'x', 1]], [['append', 'x', 1]]]],
+])('%s rejects data that it would misread: %j', ([name, row]) => {
+  expect(() => check(name, row)).toThrow(expect.objectContaining({ name: 'ModelError' }));
+});
+
 it('a model does not take a malformed response for an empty one', () => {
   expect(check('linearizable-set', ['read', null, null]).verdict).toBe('linearizable');
   expect(check('linearizable-set', ['read', null, { error: 'oops' }]).verdict).toBe('violation');
   const steps = [['r', 'x', null]];
   expect(check('multi-register', ['txn', steps, steps]).verdict).toBe('linearizable');
   expect(check('multi-register', ['txn', steps, 'oops']).verdict).toBe('violation');
+  expect(check('multi-register', ['txn', steps, [['r', 'y', null]]]).verdict).toBe('violation');
 });
 
 it.for([
@@ -192,6 +212,7 @@ it.for([
   'stack',
   'linearizable-set',
   'counter',
+  'growing-ids',
 ])('%s rejects a call that it does not have', (name) => {
   expect(() => check(name, ['size', null])).toThrow(expect.objectContaining({ name: 'ModelError' }));
 });

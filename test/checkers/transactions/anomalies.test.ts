@@ -242,6 +242,11 @@ describe('detcd check', () => {
     expect(() => check('ok [[:w x 1]]\nok [[:w x 1]]')).toThrow(
       'line 2: expected each value to be written once',
     );
+    const event = (type: string, steps: string) => `{:process 0, :type :${type}, :f :txn, :value ${steps}}\n`;
+    const short = parseRecorded(event('invoke', '[[:r x nil]]') + event('ok', '[]'));
+    expect(() => checkParsedHistory(short, { stepsMax: 1, model: 'serializable' })).toThrow(
+      'line 2: expected every step of its call',
+    );
     expect(() => check('ok [[:cas x 1]]')).toThrow('line 1: expected :value [[:append KEY VALUE]');
   });
 });
