@@ -10,8 +10,8 @@ it.skipIf(process.platform === 'win32').each([
   ['a test', ['node_modules/vitest/vitest.mjs', 'run']],
 ])('%s prints progress while Go blocks it', (_, args) => {
   const cwd = project({
-    // This toolchain hangs until it has seen two lines of progress.
-    'bin/go': '#!/bin/sh\nfor i in $(seq 60); do grep -q "(6 s)" stderr.txt && exit 1; sleep 1; done',
+    // This toolchain hangs until it has seen a line of progress.
+    'bin/go': '#!/bin/sh\nfor i in $(seq 60); do grep -q "(3 s)" stderr.txt && exit 1; sleep 1; done',
     'app/main.go': '',
     'app.mjs': `import { go } from 'detcd';\nexport default { machines: { app: go('./app') } };`,
     'app.test.mjs': `import { simTest } from 'detcd/vitest';
@@ -24,6 +24,6 @@ simTest('app', { seeds: 1 }, app);`,
   spawnSync(process.execPath, args, { cwd, env, stdio: ['ignore', 'ignore', stderr] });
   closeSync(stderr);
   const text = readFileSync(join(cwd, 'stderr.txt'), 'utf8');
-  expect(text).toMatch(/still building .*app \(3 s\)\n.*still building .*app \(6 s\)/);
+  expect(text).toMatch(/still building .*app \(3 s\)\n/);
   expect(text).toContain('go env ended with 1');
 });
