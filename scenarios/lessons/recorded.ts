@@ -7,21 +7,25 @@
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
-import { etcd, isEtcdService } from '../../sim/services/etcd/service.ts';
+import { etcd, type EtcdScenario, isEtcdService } from '../../sim/services/etcd/service.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { Knobs } from '../../sim/trace/run_info.ts';
+import { pinned } from '../workloads/pinned.ts';
+import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 interface Recording {
   readonly name: string;
   /** The name of the scenario whose faults were recorded. It supplies the workload and the checks. */
   readonly source: string;
   readonly knobs?: Knobs;
+  /** Replaces these fields of the source. */
+  readonly changes?: Pick<EtcdScenario, 'description' | 'workload'>;
   readonly faults: readonly ScheduledFault[];
 }
 
 /** Builds a scenario for each recording. Throws if a recording's source is not in `sources`. */
 export function recordedScenarios(sources: readonly CompleteScenario[]): CompleteScenario[] {
-  return recordings.map(({ name, source, knobs = {}, faults }) => {
+  return recordings.map(({ name, source, knobs = {}, changes, faults }) => {
     const original = sources.find((scenario) => scenario.name === source);
     if (original === undefined) throw new Error(`${name}: unknown source scenario ${source}`);
     const machines = Object.entries(original.machines).map(([group, service]) => {
@@ -35,6 +39,7 @@ export function recordedScenarios(sources: readonly CompleteScenario[]): Complet
       ...original,
       name,
       seedPrefix: source,
+      ...changes,
       machines: Object.fromEntries(machines),
       *nemesis(nemesis) {
         let nowNs = 0;
@@ -48,54 +53,34 @@ export function recordedScenarios(sources: readonly CompleteScenario[]): Complet
   });
 }
 
+const readsAndWrites = registers({ ...mixedRegisters, keys: 2, pauseMeanMs: 200, anyCallsPer100: 0 });
+const reads = registers({ keys: 2, pauseMeanMs: 60, get: 1, put: 0, compareAndSwap: 0, delete: 0 });
+
 const recordings: readonly Recording[] = [
-  // Recorded with --seed 34 --bug local-reads.
+  // For --seed 34 --bug local-reads: n3 serves a stale read while it still believes that it leads.
   {
     name: 'recorded-leader-isolated',
     source: 'leader-isolated',
+    changes: {
+      description: 'n3 is partitioned from the other members, while its client keeps reading from it.',
+      // c3 only reads, because a write would block it.
+      workload: pinned((client) => (client.number === 3 ? reads : readsAndWrites)(client)),
+    },
     faults: [
-      { atNs: 2_749_445_691, kind: 'partition', from: [2], to: [6, 7, 8, 9, 10] },
-      { atNs: 3_117_445_691, kind: 'release', from: [2], to: [6, 7, 8, 9, 10] },
-      { atNs: 4_638_000_000, kind: 'note', text: 'isolating the leader n3' },
-      { atNs: 4_638_000_000, kind: 'partition', from: [3], to: [1, 2, 4, 5] },
-      { atNs: 4_638_000_000, kind: 'partition', from: [1, 2, 4, 5], to: [3] },
+      { atNs: 2_400_000_000, kind: 'note', text: 'isolating the leader n3' },
+      { atNs: 2_400_000_000, kind: 'partition', from: [3], to: [1, 2, 4, 5] },
+      { atNs: 2_400_000_000, kind: 'partition', from: [1, 2, 4, 5], to: [3] },
       {
-        atNs: 5_723_000_000,
+        atNs: 3_360_000_000,
         kind: 'goal',
         goal: 'a new leader was elected while the old one was partitioned',
       },
-      { atNs: 6_273_340_959, kind: 'partition', from: [2], to: [1, 3, 4, 5] },
-      { atNs: 6_273_340_959, kind: 'partition', from: [1, 3, 4, 5], to: [2] },
-      { atNs: 6_273_340_959, kind: 'flood', member: 2, count: 100 },
-      { atNs: 7_558_340_959, kind: 'flood', member: 5, count: 20 },
-      { atNs: 7_558_340_959, kind: 'release', from: [2], to: [1, 3, 4, 5] },
-      { atNs: 7_558_340_959, kind: 'release', from: [1, 3, 4, 5], to: [2] },
-      { atNs: 7_558_340_959, kind: 'partition', from: [1, 3, 4, 5], to: [2], only: ['MsgApp'] },
-      { atNs: 7_757_340_959, kind: 'crash', member: 5, mode: 'keep' },
-      { atNs: 7_757_340_959, kind: 'release', from: [1, 2, 3, 4, 5], to: [1, 2, 3, 4, 5] },
-      { atNs: 8_153_000_000, kind: 'heal' },
+      { atNs: 5_400_000_000, kind: 'heal' },
       {
-        atNs: 9_218_000_000,
+        atNs: 5_600_000_000,
         kind: 'goal',
         goal: 'the old leader stepped down once it learned of the new term',
       },
-      { atNs: 9_839_340_959, kind: 'restart', member: 5 },
-      { atNs: 11_147_000_000, kind: 'note', text: 'isolating the leader n1' },
-      { atNs: 11_147_000_000, kind: 'partition', from: [1], to: [2, 3, 4, 5] },
-      { atNs: 11_147_000_000, kind: 'partition', from: [2, 3, 4, 5], to: [1] },
-      { atNs: 13_366_000_000, kind: 'heal' },
-      { atNs: 15_756_000_000, kind: 'note', text: 'isolating the leader n5' },
-      { atNs: 15_756_000_000, kind: 'partition', from: [5], to: [1, 2, 3, 4] },
-      { atNs: 15_756_000_000, kind: 'partition', from: [1, 2, 3, 4], to: [5] },
-      { atNs: 18_360_000_000, kind: 'heal' },
-      { atNs: 21_128_000_000, kind: 'note', text: 'isolating the leader n2' },
-      { atNs: 21_128_000_000, kind: 'partition', from: [2], to: [1, 3, 4, 5] },
-      { atNs: 21_128_000_000, kind: 'partition', from: [1, 3, 4, 5], to: [2] },
-      { atNs: 23_130_000_000, kind: 'heal' },
-      { atNs: 25_949_000_000, kind: 'note', text: 'isolating the leader n3' },
-      { atNs: 25_949_000_000, kind: 'partition', from: [3], to: [1, 2, 4, 5] },
-      { atNs: 25_949_000_000, kind: 'partition', from: [1, 2, 4, 5], to: [3] },
-      { atNs: 28_730_000_000, kind: 'heal' },
     ],
   },
   // Recorded with --seed 14 --bug respond-before-fsync.

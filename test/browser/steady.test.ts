@@ -51,18 +51,18 @@ describePage('layout stability', (stage) => {
     const causes = page.locator('.why .jump');
     // The timeline opens on the steps, which are long after the start.
     expect(await page.locator('.axis text').first().textContent()).not.toMatch(/^0(?:\.0+)? s/);
-    await causes.filter({ hasText: 'is elected in term 8' }).click();
+    await causes.filter({ hasText: 'is elected in term 3' }).click();
     expect((await causes.allTextContents()).join('\n')).toMatch(
-      /partition n2 .*n3: is elected in term 8.*n2: as leader in term 7/s,
+      /partition n3 .*n5: is elected in term 3.*n3: as leader in term 2/s,
     );
     expect(await page.locator('.inspector .event-description').first().textContent()).toMatch(
-      /is leader in term 8/,
+      /is leader in term 3/,
     );
     expect(await page.locator('.why [aria-current=true]').isVisible()).toBe(true);
     await page.keyboard.press('.');
     expect(await page.locator('.why').isVisible()).toBe(false);
     await page.getByRole('link', { name: 'Report' }).click();
-    expect(await page.locator('.sequence').innerText()).toContain('as leader in term 7');
+    expect(await page.locator('.sequence').innerText()).toContain('as leader in term 2');
     expect(await page.locator('.fault-summary li').count()).toBe(
       await page.locator('.step.is-fault').count(),
     );

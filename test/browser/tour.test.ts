@@ -74,22 +74,22 @@ describePage('docs/how-to/read-a-report.md', (stage) => {
     await show.click();
     await drawn(page);
     expect(await panel.innerText()).toMatch(/Illegal: get\(key\d\)/);
-    expect(await label(page, 'n2')).toBe('n2 leader t7');
-    expect(await label(page, 'n3')).toBe('n3 leader t8');
-    expectQuoted('**n2, leader, term 7**', '**n3, leader, term 8**');
+    expect(await label(page, 'n3')).toBe('n3 leader t2');
+    expect(await label(page, 'n5')).toBe('n5 leader t3');
+    expectQuoted('**n3, leader, term 2**', '**n5, leader, term 3**');
     await picture(page, 'tour-2');
 
     // Step 3: find the member that responded.
-    expect(await panel.innerText()).toMatch(/n2 gets the request\s+\+[\d.]+ \S+\s+n2 responds/);
-    expectQuoted('_n2 gets the request_, _n2 responds_');
+    expect(await panel.innerText()).toMatch(/n3 gets the request\s+\+[\d.]+ \S+\s+n3 responds/);
+    expectQuoted('_n3 gets the request_, _n3 responds_');
     await page.keyboard.press(']');
-    expect(await panel.innerText()).toMatch(/client request from c3 to n2/);
+    expect(await panel.innerText()).toMatch(/client request from c3 to n3/);
     await page.keyboard.press('m');
-    expect(await panel.innerText()).toMatch(/n2 at this moment\s+role\s+leader\s+term\s+7/);
-    expect(await panel.innerText()).toMatch(/caused \]\s+\+0 ns\s+client response from n2 to c3/);
+    expect(await panel.innerText()).toMatch(/n3 at this moment\s+role\s+leader\s+term\s+2/);
+    expect(await panel.innerText()).toMatch(/caused \]\s+\+0 ns\s+client response from n3 to c3/);
     await page.keyboard.press('z');
     await drawn(page);
-    expect(await page.locator('.axis').first().textContent()).toMatch(/22\.87\d* s/);
+    expect(await page.locator('.axis').first().textContent()).toMatch(/3\.67\d* s/);
     await picture(page, 'tour-3');
 
     // Step 4: find the cause.
@@ -114,14 +114,14 @@ describePage('docs/how-to/read-a-report.md', (stage) => {
 
   it('steps through the events of the election', async () => {
     // The election that made the guide's read stale, zoomed in enough to show every message.
-    const view = 'scenario=recorded-leader-isolated&seed=34&bugs=local-reads&from=22134000000&to=22155000000';
+    const view = 'scenario=recorded-leader-isolated&seed=34&bugs=local-reads&from=3335000000&to=3356000000';
     const { page, errors } = await stage.browser.open(`${stage.home}?theme=dark#${view}`, {
       reducedMotion: 'reduce',
     });
     await page.setViewportSize({ width: 1600, height: 900 });
     await page.waitForSelector('.verdict.failed');
     for (let i = 0; i < 3; i++) await page.keyboard.press('e'); // oxlint-disable-line no-await-in-loop
-    expect(await page.locator('.event-description').innerText()).toBe('n3 is leader in term 8');
+    expect(await page.locator('.event-description').innerText()).toBe('n5 is leader in term 3');
     expect(errors).toEqual([]);
     await page.close();
   });
