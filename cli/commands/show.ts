@@ -10,7 +10,7 @@ import { formatSwarmReport } from '../../sim/report/swarm_text.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { shellQuote } from '../../core/host/printing.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { hintFor } from '../../sim/base/near_name.ts';
+import { hintFor, nearName } from '../../sim/base/near_name.ts';
 import {
   type QuestionFlags,
   questionForms,
@@ -50,6 +50,12 @@ export function defineShow(command: CliCommand): void {
       const name = isQuestion(first) ? undefined : first;
       const [question, ...words] = isQuestion(first) ? [first, ...rest] : rest;
       if (question === undefined) {
+        if (
+          name !== undefined &&
+          !existsSync(name) &&
+          nearName(name, Object.keys(questionForms)) !== undefined
+        )
+          throw unknownQuestion(name);
         command.rejectFlags(options, 'applies only to a question, such as `logs`');
         return name !== undefined && namesSwarm(name)
           ? showSwarm(name, flags)

@@ -186,9 +186,9 @@ export class ScenarioLoader {
     const scenario = builtIn.find((each) => each.name === name);
     if (scenario !== undefined) return scenario;
     const names = builtIn.map((each) => each.name);
-    throw new UsageError(
-      `there is no scenario "${name}". ${hintFor(name, names, '`detcd list` shows all of them.')}`,
-    );
+    const files = scenarioExtensions.map((extension) => `./${name}${extension}`).filter(existsSync);
+    const hint = hintFor(name, files.length > 0 ? files : names, '`detcd list` shows all of them.');
+    throw new UsageError(`there is no scenario "${name}". ${hint}`);
   }
 
   private fromBuiltIn(scenario: CompleteScenario): LoadedScenario {

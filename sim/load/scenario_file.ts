@@ -65,7 +65,7 @@ export function evaluateFile(address: string): ScenarioFile {
     query === '' &&
     !findChanged([...nativeSources].filter(({ subject }) => paths.has(subject)));
   if (isNative) for (const each of sources) nativeSources.add(each);
-  const exports = isNative ? nativeExports(path, absolute) : bundledExports(path, bundle());
+  const exports = isNative ? nativeExports(path, absolute, bundle) : bundledExports(path, bundle());
   const file = scenarioFileOf(address, sources, exports, bundle);
   evaluatedFiles.set(key, file);
   return file;
@@ -143,10 +143,16 @@ function defaultExport(path: string, exports: Exports): unknown {
 
 const require = createRequire(import.meta.url);
 
-function nativeExports(path: string, absolute: string): Exports {
-  const exports = withLoadErrors(path, () => require(absolute) as Exports);
-  // The `module.exports` of a CommonJS module is its default export.
-  return types.isModuleNamespaceObject(exports) ? exports : { default: exports };
+function nativeExports(path: string, absolute: string, bundle: () => string): Exports {
+  try {
+    const exports = withLoadErrors(path, () => require(absolute) as Exports);
+    // The `module.exports` of a CommonJS module is its default export.
+    return types.isModuleNamespaceObject(exports) ? exports : { default: exports };
+  } catch (error) {
+    // Node's error does not say where the syntax is wrong. The bundler throws one that does.
+    if ((error as Error).cause instanceof SyntaxError) bundle();
+    throw error;
+  }
 }
 
 /** Evaluates the bundled modules again. */

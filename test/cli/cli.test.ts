@@ -187,6 +187,7 @@ describe('detcd', () => {
       'there is no injectable bug "gremlin". `detcd etcd bugs` lists them.',
     ],
     [['list', 'no-such-word'], 'no scenario matches "no-such-word"'],
+    [['show', 'log'], '"log" is not a question. Did you mean logs?'],
     [['check', 'split-vote'], 'Add --determinism'],
     [['replay', 'missing.detcd'], "missing.detcd: can't read it: no such file or directory"],
     [['replay', '.'], '.: expected a trace file, found a directory'],

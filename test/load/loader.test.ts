@@ -145,3 +145,7 @@ it.for([
     err: expect.stringContaining(`are in '${right}'`),
   });
 });
+
+it('suggests the file of a scenario that is named like a built-in one', { tags: 'slow' }, () => {
+  expect(detcdIn(project({ 'chaos.mjs': idle }), 'run', 'chaos').err).toContain('Did you mean ./chaos.mjs?');
+});

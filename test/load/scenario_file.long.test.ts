@@ -109,7 +109,7 @@ describe("a user's scenario", () => {
   it.each([
     ['missing.ts', null, /missing\.ts: can't read it: no such file or directory/],
     ['scenario.txt', 'x', /expected a scenario's file to end in \.ts/],
-    ['broken.mjs', 'export default {', /broken\.mjs: can't load it: /],
+    ['broken.mjs', '\nexport default {;', /broken\.mjs:2:\d+/],
     ['broken.ts', 'export default {', /broken\.ts: can't (?:compile|load) it:/],
     [
       'empty.mjs',
