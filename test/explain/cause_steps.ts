@@ -40,7 +40,7 @@ export const causeSteps: Readonly<Record<BugId, CauseStep | null>> = {
   'promotion-not-saved': step('n3', 'recovers-other', { found: 'n1, n2, n3, n4 (learner)' }),
   'deletes-hidden-from-readers': step('n1', 'entry-with', { command: 'revoke lease 140737489600166' }),
   'emptied-buffer-returns': step('n1', 'entry-with', { command: 'grant lease 140737490111454 for 60 s' }),
-  'log-cut-at-any-damage': step('n3', 'starts-without-synced', { index: 45, last: 6 }),
+  'log-cut-at-any-damage': step('n3', 'cuts-synced', { index: 45, last: 6 }),
   'torn-tail-is-fatal': step('n2', 'writes', { from: 17_800, fate: 'never synced' }),
   'log-chain-per-file': step('n1', 'starts-with-older', { index: 11, found: 2 }),
   'rename-not-synced': step('n2', 'renames-unsynced', { target: 'wal' }),

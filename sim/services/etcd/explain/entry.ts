@@ -204,13 +204,19 @@ function addLoss(account: Account, loss: number, index: number, rank: Rank): voi
   }
   const [last, bytes] = [trace.arg(loss, 0) + trace.arg(loss, 3), trace.arg(loss, 2)];
   const wasSynced = past.isSynced(lane, index, past.lastOn('crash', lane, loss));
-  const label = wasSynced
-    ? msg(
-        'etcd-step/starts-without-synced',
-        'restarts without entry {index}, which it had synced: it cuts {bytes} bytes off its WAL, and its log ends at {last}',
-        { index, bytes, last },
-      )
-    : msg('etcd-step/starts-without', 'restarts without entry {index}, which it had not synced', { index });
+  const label = !wasSynced
+    ? msg('etcd-step/starts-without', 'restarts without entry {index}, which it had not synced', { index })
+    : bytes === 0
+      ? msg(
+          'etcd-step/starts-without-synced',
+          'restarts without entry {index}, which it had synced: its log ends at {last}',
+          { index, last },
+        )
+      : msg(
+          'etcd-step/cuts-synced',
+          'restarts without entry {index}, which it had synced: it cuts {bytes} bytes off its WAL, and its log ends at {last}',
+          { index, bytes, last },
+        );
   const found = past.termAt(lane, index, loss);
   account.add(
     loss,
