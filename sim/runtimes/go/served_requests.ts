@@ -44,7 +44,8 @@ export function followRequests(host: ProcessHost, goroutines: Goroutines): void 
       onClose: release,
     };
   };
-  host.tcp.tapAccepted = () => (record.oracles.length > 0 ? tap() : undefined);
+  // A service that runs on this runtime may have its own tap, as upstream etcd does for the programs' calls.
+  host.tcp.tapAccepted ??= () => (record.oracles.length > 0 ? tap() : undefined);
   record.requestFinders.set(host, () => {
     const [id = 0, parentId = 0] = goroutines.runningIds();
     const ofParent = unanswered.get(parentId);
