@@ -19,7 +19,7 @@ export const swizzle: EtcdScenario = {
     for (;;) {
       yield* nemesis.sleepBetween(300, 1500);
       const few = nemesis.random.chance(1, 2);
-      const leaving = nemesis.some(few ? 2 : nemesis.random.between(2, nemesis.members.length));
+      const leaving = nemesis.some(few ? 2 : nemesis.random.between(2, Math.max(2, nemesis.members.length)));
       const leader = nemesis.leader();
       yield* nemesis.swizzle(leaving, 1500);
       nemesis.heal();

@@ -1,6 +1,7 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { subjects } from '../listing/subjects.ts';
 import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traffic.ts';
+import { pinned } from '../workloads/pinned.ts';
 import { roles } from '../workloads/traffic.ts';
 import { watchReaders } from '../workloads/watch_readers.ts';
 import { atEnd } from '../workloads/goals.ts';
@@ -23,7 +24,8 @@ export const watchBehindSnapshots: EtcdScenario = {
   durationMs: 25_000,
   workload: roles(
     [{ clients: 3, workload: watchReaders({ ...etcdTrafficRange, offsetMax: 60, watchMeanMs: 4000 }) }],
-    etcdTraffic({ mix: etcdMixes.EtcdPut, pauseMeanMs: 15 }),
+    // The writes must go on during a partition, or the victim would not fall behind.
+    pinned(etcdTraffic({ mix: etcdMixes.EtcdPut, pauseMeanMs: 15 })),
   ),
   *nemesis(nemesis) {
     yield* nemesis.untilLeader();
