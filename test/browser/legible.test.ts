@@ -61,7 +61,7 @@ describePage('legibility', (stage) => {
     await page.setViewportSize({ width: 1024, height: 700 });
     await page.keyboard.press('v');
     await drawn(page);
-    const dashed = [...(await texts(page))].find(([text]) => text.startsWith('put f = c1.52'));
+    const dashed = [...(await texts(page))].find(([text]) => text.startsWith('put key1 = c2.14'));
     if (dashed === undefined) throw new Error('the put without a response has no label');
     const { x, y, box } = dashed[1];
     expect(box[0]).toBeLessThanOrEqual(x);

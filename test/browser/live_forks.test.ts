@@ -2,12 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
-import { findScenario } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/run/run.ts';
-import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { detcdHere } from '../cli/run_here.ts';
-import { withStoredFaults } from '../fault_schedules.ts';
-import { runParams, specOf } from '../viz/page_model.ts';
 import { drawn } from './browser.ts';
 import { describePage } from './viewer_fixture.ts';
 
@@ -174,7 +169,7 @@ describePage('live runs and forks', (stage) => {
     );
     await page.waitForSelector('.facts');
     await page.locator('.lane-label', { hasText: 'n3' }).click({ button: 'right' });
-    expect(await page.locator('.act-head').textContent()).toMatch(/^n3from 4\.\d* s on, as a fork$/);
+    expect(await page.locator('.act-head').textContent()).toMatch(/^n3from 3\.5\d* s on, as a fork$/);
     await page.keyboard.press('Enter');
     const whole = await shownDigest(page);
     await page.getByRole('button', { name: 'Run to the end' }).click();
@@ -186,22 +181,19 @@ describePage('live runs and forks', (stage) => {
   });
 
   it('search for the nearest passing run when a failing one is compared', async () => {
-    const scenario = findScenario('minority-partition') as EtcdScenario;
-    const { info } = runScenario(
-      withStoredFaults({ scenario, seed: '5', clients: 2, durationMs: 4500, bugs: ['local-reads'] }),
+    const { page, errors } = await stage.browser.open(
+      `${stage.home}#scenario=bug-deposed-leader-revokes&seed=1&bugs=deposed-leader-revokes`,
     );
-    const link = await runParams(specOf(info), info);
-    const { page, errors } = await stage.browser.open(`${stage.home}#${link.toString()}`);
     await page.waitForSelector('.verdict.failed');
     await page.keyboard.press('d');
     await page.waitForSelector('.difference-text');
     expect(await page.locator('.difference-text').textContent()).toMatch(
-      /this run[\d.]+ s: fault: partition/,
+      /this run[\d.]+ s: fault: disk of n2 is stalled/,
     );
-    expect(await page.locator('.second-name').textContent()).toMatch(/^without partition /);
+    expect(await page.locator('.second-name').textContent()).toMatch(/^without .*stall/);
     await page.keyboard.press('d');
     await page.keyboard.press('r');
-    expect(await page.locator('.fork-list li').nth(1).textContent()).toMatch(/without partition .* passed/);
+    expect(await page.locator('.fork-list li').nth(1).textContent()).toMatch(/without .*stall.* passed/);
     expect(errors).toEqual([]);
     await page.close();
   });

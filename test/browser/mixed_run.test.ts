@@ -11,14 +11,14 @@ const program = `setInterval(async () => {
   const response = await fetch('http://etcd:2379/v3/kv/put', { method: 'POST', body: '{"key":"YQ=="}' });
   console.log('saved', response.status);
 }, 900);
-setTimeout(() => { throw new Error('out of invoices'); }, 4000);
+setTimeout((start) => { if (Date.now() - start > 60_000) throw new Error('out of invoices'); }, 4000, Date.now());
 `;
 
 /**
  * Returns the source of a scenario file that combines etcd, the given services, a callback protocol that the
  * clients use, and a service with a custom fault.
  */
-const mixed = (services: string): string => `import { callback, etcd, node } from 'detcd';
+const mixed = (services: string, faults = ''): string => `import { callback, etcd, node } from 'detcd';
 import { defineFault, field } from 'detcd/extend';
 const evict = defineFault({
   kind: 'evict',
@@ -52,6 +52,7 @@ export default {
     nemesis.inject(evict, { machine: 'cache' });
     yield* nemesis.sleep(1500);
     nemesis.isolate('store-2');
+    ${faults}
   },
 };
 `;
@@ -78,7 +79,10 @@ describePage('a run of several services', (stage) => {
   beforeAll(() => {
     installIn(stage.files.folder);
     stage.files.write('worker.mjs', program);
-    stage.files.write('mixed.mjs', mixed("worker: node('./worker.mjs', { count: 2 }),"));
+    stage.files.write(
+      'mixed.mjs',
+      mixed("worker: node('./worker.mjs', { count: 2 }),", "nemesis.clockStep('worker-1', 3_600_000);"),
+    );
     stage.files.write('without-node.mjs', mixed(''));
     stage.files.write('etcd-only.ts', etcdOnly);
   });

@@ -28,6 +28,9 @@ describePage('other systems in the viewer', (stage) => {
     onTestFinished(() => void server.kill());
     const output = String(await once(server.stdout, 'data'));
     const { page, errors } = await stage.browser.open(/http\S+/.exec(output)?.[0] ?? output);
+    // A live cluster opens on its stage.
+    await page.waitForSelector('.ring-machines circle');
+    await page.keyboard.press('s');
     await page.locator('.stage').click({ button: 'right', position: { x: 300, y: 90 } });
     await page.getByRole('menuitem').first().waitFor();
     const offered = (await page.getByRole('menuitem').allTextContents()).join('\n');

@@ -102,6 +102,8 @@ function armed(sites: readonly FailpointSite[]): EtcdScenario {
         nemesis.heal();
         if (site === addLearner) yield* nemesis.addMember(4, 'addLearner');
         yield* nemesis.until(() => firstMembers.some((member) => !nemesis.isUp(member)), 6000);
+        // On the other members, it would fire later, and end the wait for the next failpoint.
+        nemesis.disarmFailpoints(armedOnes);
         yield* nemesis.sleep(100);
         for (const member of firstMembers) nemesis.restart(member);
         if (isRare(site) || leader === 0) yield* nemesis.untilLeader();

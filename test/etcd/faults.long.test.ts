@@ -130,7 +130,7 @@ describe('faults take effect, are recorded and replay', () => {
 
   it('links lose, duplicate and delay messages', () => {
     const file = runWith(function* (nemesis) {
-      nemesis.links({ lossPer10k: 1000, duplicatePer10k: 3000, reorderPer10k: 10_000, delayMeanMs: 5 });
+      nemesis.links({ lossPer10k: 2000, duplicatePer10k: 3000, reorderPer10k: 10_000, delayMeanMs: 5 });
       yield* nemesis.sleep(wait);
       nemesis.links({});
     });

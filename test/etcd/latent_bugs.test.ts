@@ -37,6 +37,7 @@ import { TimeHeap } from '../../core/store/lease/time_heap.ts';
 import { MvccStore } from '../../core/store/mvcc/store.ts';
 import { RangeTree } from '../../core/store/watch/watchable_store.ts';
 import { WatchStream } from '../../core/store/watch/watch_stream.ts';
+import { pinned } from '../../scenarios/workloads/pinned.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { Attempts, TrackedTokens } from '../../sim/services/etcd/invariants/response_invariants.ts';
 import { CallRecorder } from '../../sim/services/etcd/clients/call_history.ts';
@@ -426,7 +427,7 @@ describe('the invariants detect a latent bug', () => {
     ]);
   });
 
-  describe('in a client whose member restarts', { tags: 'long' }, () => {
+  describe('in a client whose member becomes unavailable', { tags: 'long' }, () => {
     const bounced: Partial<EtcdScenario> = {
       *nemesis(nemesis) {
         yield* nemesis.sleep(3000);
@@ -444,10 +445,23 @@ describe('the invariants detect a latent bug', () => {
     it('control: a client that retries passes', () => expect(found(8, bounced)).toBe(''));
 
     it('that does not retry', () => {
+      // A change of leader fails the pending reads. A client with one endpoint pauses before each retry.
+      const moved: Partial<EtcdScenario> = {
+        machines: { etcd: earlyEtcd({ members: 3 }) },
+        *nemesis(nemesis) {
+          for (const member of [1, 2, 3, 2, 3]) {
+            const leader = yield* nemesis.untilLeader();
+            yield* nemesis.sleep(300);
+            yield* nemesis.admin('moveLeader', member, leader);
+          }
+        },
+        workload: pinned(function* (client) {
+          for (;;) yield* client.get('a');
+        }),
+      };
+      expect(found(8, moved)).toBe('');
       vi.spyOn(Calls.prototype, 'onRetry').mockImplementation(nothing);
-      expect(found(8, bounced)).toMatch(
-        /^attempts: c1, call \d+: the client gave up although there was time/,
-      );
+      expect(found(8, moved)).toMatch(/^attempts: c1, call \d+: the client gave up although there was time/);
     });
 
     it('that opens no new stream', () => {
