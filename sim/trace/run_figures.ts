@@ -187,12 +187,17 @@ function followMachines(trace: TraceEvents, groups: readonly FaultGroup[], runEn
   return { onLeader, upAgainNs };
 }
 
+const labelLengthMax = 200;
+
 function labelOf(
   { kind, effect, entries, lanes, targets, isTwoWayPartition }: FaultGroup,
   isOnLeader: boolean,
   info: RunInfo,
   registry: FaultRegistry,
 ): StructuredMessage {
+  // Different settings for many machines or links would fill a paragraph.
+  if (entries.length > 2 && effect.message.length > labelLengthMax)
+    return msg('fault/many', '{count} different `{kind}` faults', { count: entries.length, kind });
   const machines = info.lanes.filter(isMachine);
   const target = targets.length === 1 ? machines.find(({ id }) => id === targets[0]) : undefined;
   const machine = target?.name ?? '';

@@ -92,13 +92,20 @@ function faultFlag(
   };
 }
 
-/** Adds each fault's end and targets to its flag. */
-export function withFaultEnds(flags: readonly Flag[], faults: readonly RunFault[]): readonly Flag[] {
+/** Adds each fault's end and targets to its flag. The recovery phase starts at `recoveryNs`. */
+export function withFaultEnds(
+  flags: readonly Flag[],
+  faults: readonly RunFault[],
+  recoveryNs: number,
+): readonly Flag[] {
   const byEvent = new Map(faults.map((fault) => [fault.event, fault]));
   return flags.map((flag) => {
     const fault = byEvent.get(flag.events.find((event) => byEvent.has(event)) ?? -1);
-    if (flag.fault === undefined || fault === undefined) return flag;
-    return { ...flag, fault: { ...flag.fault, endNs: fault.endNs, targets: fault.targets } };
+    const { fault: own, ...rest } = flag;
+    if (own === undefined) return flag;
+    // The recovery phase undoes a step of a clock with another step, which is no fault of the run.
+    if (fault === undefined) return flag.atNs >= recoveryNs ? { ...rest, kind: 'repair' } : flag;
+    return { ...flag, fault: { ...own, endNs: fault.endNs, targets: fault.targets } };
   });
 }
 

@@ -96,7 +96,10 @@ export function modelOfColumns(columns: RunColumns): RunModel {
     },
     info,
     trace,
-    flags: withViolations(withFaultEnds(flagsOf(trace, info, flagged), figures.faults), info.verdict),
+    flags: withViolations(
+      withFaultEnds(flagsOf(trace, info, flagged), figures.faults, derived.metrics.faultsEndNs),
+      info.verdict,
+    ),
     machines: info.lanes.filter(isMachine),
     members: info.lanes.filter(isEtcdMember),
     clients: info.lanes.filter((lane) => lane.kind === 'client'),
