@@ -56,7 +56,12 @@ describe.runIf(hasGo).each(releases)('etcd %s', (minor, version) => {
     const out = directoryOf({ directories: [], files: [] });
     for (const imported of [paths, paths.slice(0, 1)]) {
       const flags = ['--etcd', version, '--duration', '3s', '--clients', '1', '--out', out];
-      expect(detcdHere('etcd', 'import', ...imported, ...flags)).toMatchObject({ code: 0, err: '' });
+      // A single member of v3.5.0 commits an entry before it has synced it (etcd #14370).
+      const expected =
+        version === 'v3.5.0' && imported.length === 1
+          ? { code: 1, out: expect.stringContaining('(raft/commit-quorum)') }
+          : { code: 0, err: '' };
+      expect(detcdHere('etcd', 'import', ...imported, ...flags)).toMatchObject(expected);
     }
   });
 });

@@ -1,5 +1,7 @@
 /** Scenarios of the runbook steps, which the tests run on both implementations of etcd. */
 import { expect } from 'vitest';
+import { nodeId } from '../../core/base/ids.ts';
+import { pinToOwnMember } from '../../scenarios/workloads/pinned.ts';
 import { bytes, prefixRange } from '../../core/client/keys.ts';
 import { withDefaults } from '../../sim/load/scenario_schema.ts';
 import { openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
@@ -20,9 +22,13 @@ export type Runbook = (nemesis: EtcdNemesis, cluster: BaseCluster) => Script<unk
 /** Client 1 watches. Client 2 writes each key once, and logs it when it is acknowledged. */
 function* workload(client: WorkloadClient): Script {
   if (client.number === 1) {
+    // The watches start on n1, which no runbook isolates.
+    yield* pinToOwnMember(client);
     yield* client.etcd.watch(prefixRange(bytes('k')));
     // It waits for the future, so it is never stale.
     yield* client.etcd.watch({ key: bytes('k'), start_revision: 2e9 });
+    yield* client.sleep(500);
+    yield* client.etcd.setEndpoints([1, 2, 3].slice(0, client.members).map(nodeId));
     return;
   }
   for (let count = 0; ; count++) {

@@ -68,12 +68,17 @@ describe.runIf(canBuild)('C programs', () => {
   });
 
   it('are reported with their stack when they fail', () => {
-    const { lines, violations } = runPrograms(build('failures'), ['failures']);
+    const { lines, violations, info } = runPrograms(build('failures'), ['failures']);
     expect(lines.map((line) => line.split(' = ').at(-1))).toEqual(['139', '139', '159', '1']);
     expect(violations.map(({ messageId, details }) => [messageId, details[0]?.message])).toEqual([
-      ['posix/not-simulated', expect.stringContaining('main')],
       ['posix/crashed', 'at corrupt'],
       ['posix/crashed', 'at recurse'],
     ]);
+    expect(info.verdict.checks).toContainEqual(
+      expect.objectContaining({
+        status: 'unknown',
+        detail: expect.objectContaining({ messageId: 'posix/not-simulated' }),
+      }),
+    );
   });
 });
