@@ -20,7 +20,8 @@ describe('the last hunt', () => {
   it.each(found)('$scenario with seed $seed fails with $bug and passes without it', (run) => {
     const scenario = findScenario(run.scenario);
     if (scenario === undefined) throw new Error(`unknown scenario ${run.scenario}`);
-    const request = withStoredFaults({ scenario, seed: run.seed, bugs: [run.bug] });
+    // A new hunt may find a bug with the same seed as the last one, and with other faults.
+    const request = withStoredFaults({ scenario, seed: run.seed, bugs: [run.bug] }, true);
     const { verdict } = runScenario(request).info;
     const broken = verdict.checks.filter(({ status }) => status === 'violated').map(({ id }) => id);
     expect(isCaught(run, broken)).toBe(true);
