@@ -60,9 +60,10 @@ it('an honest solution has the same run as without the sandbox', async () => {
   };
   const sandbox = new Sandbox({ code, stage: 'snapshots', hasStacks: false });
   onTestFinished(() => sandbox.stop());
-  const { digest, summary } = runScenario(requestOf(source, 'snapshots', 3)).info;
-  expect(summary.crashes).toBeGreaterThan(0);
-  expect(await sandbox.run({ run: { seed: '3' } })).toMatchObject({ result: { passed: true, digest } });
+  const runs = [1, 2, 3].map((seed) => runScenario(requestOf(source, 'snapshots', seed)).info);
+  const { digest, seed } =
+    runs.find(({ summary }) => summary.crashes > 0) ?? expect.fail('no run has a crash');
+  expect(await sandbox.run({ run: { seed } })).toMatchObject({ result: { passed: true, digest } });
 });
 
 it('code that has left its realm is still restricted', async () => {

@@ -115,7 +115,7 @@ describe.concurrent('a Node program is tested on several workers', () => {
     const { code, output } = await sh(command, folder);
     expect(code, output).toBe(1);
     expect(output).toMatch(/PASSED +three ticks: 40 seeds/);
-    expect(output).toMatch(/another number of ticks[^]*reproduce +DETCD_SEED=1 /);
+    expect(output).toMatch(/another number of ticks[^]*reproduce +DETCD_SEED=1f1 /);
   });
 });
 
