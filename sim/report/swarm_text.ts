@@ -121,8 +121,8 @@ function causeLines(collected: CampaignResults, verbose: boolean): string[] {
 }
 
 /**
- * Returns a few messages that differ from the example's. Without a headline or a source line, only its message
- * tells one bug from another, as with the strings that one check returns.
+ * Returns a few messages that differ from the example's. Without a headline or a source line, only its
+ * message tells one bug from another, as with the strings that one check returns.
  */
 function otherMessagesOf({ example, runs }: FailureGroup): string[] {
   if (example.headline !== undefined || example.location !== undefined) return [];

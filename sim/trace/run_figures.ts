@@ -195,9 +195,6 @@ function labelOf(
   info: RunInfo,
   registry: FaultRegistry,
 ): StructuredMessage {
-  // Different settings for many machines or links would fill a paragraph.
-  if (entries.length > 2 && effect.message.length > labelLengthMax)
-    return msg('fault/many', '{count} different `{kind}` faults', { count: entries.length, kind });
   const machines = info.lanes.filter(isMachine);
   const target = targets.length === 1 ? machines.find(({ id }) => id === targets[0]) : undefined;
   const machine = target?.name ?? '';
@@ -206,10 +203,14 @@ function labelOf(
     target !== undefined &&
     machines.length > 2 &&
     machines.every(({ id }) => lanes.includes(id));
-  if (!isolates && !['crash', 'kill', 'stop', 'pause'].includes(kind))
+  if (!isolates && !['crash', 'kill', 'stop', 'pause'].includes(kind)) {
+    // The settings of many machines or links would fill a paragraph.
+    if (entries.length > 2 && effect.message.length > labelLengthMax)
+      return msg('fault/many', '{count} `{kind}` faults', { count: entries.length, kind });
     return isOnLeader
       ? msg('fault/names-leader', '{fault} ({machine} is the leader)', { fault: effect, machine })
       : effect;
+  }
   const fault = isolates
     ? msg('fault/isolate', 'isolate {machine}', { machine })
     : registry.flag(entries, info).short;
