@@ -28,7 +28,8 @@ import { rows } from '../scoreboard/rows.mjs';
  * @property {FailedRun | null} failure The first run that showed the bug.
  * @property {FailedRun[]} otherFailures The runs that failed in another way.
  * @property {number} twinRuns
- * @property {FailedRun[]} falsePositives The twin's runs that did not pass, with its own faults or a failure's.
+ * @property {(FailedRun & { isSymptom?: true })[]} falsePositives The twin's runs that did not pass, with its own
+ *   faults or a failure's. `isSymptom` marks a run with its own faults that failed as the bug does.
  * @property {{ runs: number, failingRuns: number }} [rate] With `--rate`: all runs, and those that showed the bug.
  * @property {ShrunkFailure} [shrunk] With `--shrink`.
  *

@@ -49,6 +49,22 @@ describe('a search', () => {
     expect(result).toMatchObject(expected);
   });
 
+  it("reports a twin's symptom even if another failure comes first", async () => {
+    const fixed: Variant = ({ seed }) =>
+      Promise.resolve({
+        cpuSeconds: 1,
+        failures: ['other', 'bug'].slice(0, seed).map((id) => ({ id, message: '' })),
+      });
+    const { falsePositives } = await search(
+      { buggy: fixed, fixed, isExpected: ({ id }) => id === 'bug' },
+      { from: 1, seeds: 0, cpu: null, twins: 2 },
+    );
+    expect(falsePositives).toEqual([
+      { seed: 1, id: 'other', message: '' },
+      { seed: 2, id: 'bug', message: '', isSymptom: true },
+    ]);
+  });
+
   it('counts a symptom only if the twin passes the same schedule', async () => {
     const symptom = { id: 'bug', message: '' };
     const buggy: Variant = ({ seed }) =>

@@ -75,9 +75,13 @@ export async function search(bug: Bug, options: SearchOptions): Promise<SearchRe
   const indexes = new Set([...(result.failure === null ? [] : [result.runs - 1]), ...firstSeeds]);
   for (const run of [...indexes].slice(0, twins).map(plan)) {
     if (run === undefined || bug.fixed === undefined) break;
-    const [failure] = (await bug.fixed(run)).failures;
+    const outcome = await bug.fixed(run);
+    // A release with one fix has other bugs, which must not hide the symptom of this one.
+    const symptom = outcome.failures.find((failure) => bug.isExpected(failure, outcome));
+    const [failure] = outcome.failures;
     result.twinRuns++;
-    if (failure !== undefined) result.falsePositives.push(failedRun(run, failure));
+    if (symptom !== undefined) result.falsePositives.push({ ...failedRun(run, symptom), isSymptom: true });
+    else if (failure !== undefined) result.falsePositives.push(failedRun(run, failure));
   }
   return result;
 }
