@@ -30,7 +30,7 @@ function boot(request: Partial<RunRequest>) {
   return { ...info, early: { request: before.includes(Kind.invoke), fault: before.includes(Kind.fault) } };
 }
 
-it.for([1, 3, 5])('the clients and the nemesis wait for a cluster of %i', (members) => {
+it.for([1, 3, 5])('the clients and the nemesis wait for a cluster of %i', { tags: 'slow' }, (members) => {
   for (let seed = 1; seed <= runs(1, 100); seed++) {
     const { early, summary, faultSchedule } = boot({ members, seed: String(seed) });
     expect(early).toEqual({ request: false, fault: false });
@@ -50,7 +50,7 @@ it('the boot takes no time from the script', () => {
   expect(boot({ scenario, durationMs: 500 }).faultSchedule[0]).toMatchObject({ kind: 'kill' });
 });
 
-it('the knob earlyStart starts both during the boot', () => {
+it('the knob earlyStart starts both during the boot', { tags: 'slow' }, () => {
   expect(boot({ knobs: { earlyStart: 1 } }).early).toEqual({ request: true, fault: true });
 });
 

@@ -64,7 +64,7 @@ function verdictFor(paths: readonly string[], more: Scenario = {}, source = serv
   return verdictOf(runs, 'test');
 }
 
-describe('a request that a kill leaves half done', () => {
+describe('a request that a kill leaves half done', { tags: 'slow' }, () => {
   const paths = ['/notes/ann', '/notes/bob'];
   function* nemesis(own: Nemesis) {
     yield* own.sleep(500);
@@ -92,14 +92,18 @@ it('does not pass `incompleteWrites: fail` if it can see no statement', () => {
   expect(verdictFor(['/'], { incompleteWrites: 'fail' }, source).outcome).toBe('inconclusive');
 });
 
-it('fails for an acknowledged write that is lost, in a request that is injected without a socket', () => {
-  const source = `${server}
+it(
+  'fails for an acknowledged write that is lost, in a request that is injected without a socket',
+  { tags: 'slow' },
+  () => {
+    const source = `${server}
     require('light-my-request')((_, response) => (routes.swallowed(), response.end()), { method: 'PUT', url: '/a' })`;
-  expect(verdictFor(['/notes/1'], {}, source).outcome).toBe('failed');
-  expect(verdictFor(['/notes/1'], { incompleteWrites: 'warn' }, source).notes).toMatchObject([
-    { fields: { route: 'PUT /a' } },
-  ]);
-});
+    expect(verdictFor(['/notes/1'], {}, source).outcome).toBe('failed');
+    expect(verdictFor(['/notes/1'], { incompleteWrites: 'warn' }, source).notes).toMatchObject([
+      { fields: { route: 'PUT /a' } },
+    ]);
+  },
+);
 
 it('says so if it cannot tell the requests of a server apart', () => {
   const source = `${server.replace('3000', '3001')}
@@ -127,7 +131,7 @@ describe('a pass', () => {
     expect(verdictFor(['/login']).outcome).toBe('passed');
   });
 
-  it('is not earned by the writes of a restart', () => {
+  it('is not earned by the writes of a restart', { tags: 'slow' }, () => {
     const source = server.replace('const routes', "insert('audit', 'started'); const routes");
     const nemesis = (own: Nemesis) => own.bounce('api', 100);
     expect(verdictFor(['/health'], { nemesis }, source).reasons).toMatchObject([

@@ -65,7 +65,7 @@ const idsOf = ({ verdict }: RunInfo): string[] => verdict.violations.map(({ id }
 const uncheckedOf = ({ warnings = [] }: RunInfo) =>
   warnings.flatMap(({ kind, messageId }) => (kind === 'unchecked' ? messageId : []));
 
-describe('a kind of operation', () => {
+describe('a kind of operation', { tags: 'slow' }, () => {
   it.each([down, { status: 503 }, refused, { ok: false }, { status: 401 }, { status: 429 }])(
     'fails if it gets %o for good, next to one that works',
     (failure) => {
