@@ -1,4 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
+import { fromText } from '../../core/base/bytes.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { Member } from '../../core/server/member.ts';
@@ -122,6 +123,24 @@ it('allows for slow links', { tags: 'slow' }, () => {
     },
   });
   expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+});
+
+it('allows for a narrow watch window, but not for one that stays closed', { tags: 'slow' }, () => {
+  const scenario = withoutFaults({
+    machines: { etcd: earlyEtcd({ knobs: { clientWatchWindow: 1 } }) },
+    links: { delayMeanNs: 50 * nsPerMs },
+    clients: 1,
+    *workload(client) {
+      yield* client.sleep(3000);
+      // The stream carries one response in each round trip.
+      for (let count = 0; count < 30; count++) yield* client.etcd.watch({ key: fromText('a') });
+      for (const value of 'abc') yield* client.put('a', value);
+    },
+  });
+  const broken = () => runScenario({ scenario, seed: '1' }).info.verdict.violations.map(({ id }) => id);
+  expect(broken()).toEqual([]);
+  vi.spyOn(Member.prototype, 'onWatchTaken').mockImplementation(() => undefined);
+  expect(broken()).toContain('etcd/convergence');
 });
 
 it('followers stay connected with a long heartbeat interval', () => {

@@ -95,7 +95,9 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
     invariants.isDiskEffect = (violation) => this.copies.isDiskEffect(violation);
     invariants.logs.forgives = (member) => this.copies.hasForgotten(member);
     world.exchanges.calm = this.calm = new CalmTracker(this);
+    // A narrow window makes a member wait a round trip for every few responses.
     world.readsAtOnce = (endpoint) =>
+      !world.hasChanged('clientWatchWindow') &&
       this.clients.some((each) => each.endpoint === endpoint && each.takeEveryMs === 0 && !each.isDeaf);
     world.onInternalRequest = (member, request) =>
       this.history.addInternalRequest(`n${member}`, request, world.scheduler.nowNs);
