@@ -87,6 +87,18 @@ it('a record names the commit only if the code equals it', { tags: 'long' }, () 
   expect(measuredCommit(cwd)).toBe('uncommitted');
 });
 
+it.each([
+  [{ seed: 3, isSymptom: true }, 0, '1 of 10'],
+  [{ seed: 4, isSymptom: true }, 1, '1 of 10'],
+  [{ seed: 3 }, 1, '0 of 10'],
+])('a scoreboard counts a bug unless its seed has the symptom with the fix too: %j', (run, count, cell) => {
+  const failure = { seed: 3, id: 'etcd/hash-kv', message: '' };
+  const cases = [{ name: '13766', failure, twinRuns: 10, falsePositives: [{ ...failure, ...run }] }];
+  const [total, table] = scoreboard({ sets: [{ cases }] } as never);
+  expect(total).toContain(`reproduces ${count} of`);
+  expect(table?.[1]?.at(-1)).toBe(`v3.5.3: ${cell}`);
+});
+
 it('rejects a scoreboard with a row that did not run', () => {
   const cases = [{ name: '13766', outcome: 'error', error: 'no Go' }];
   expect(() => scoreboard({ sets: [{ cases }] } as never)).toThrow('13766 did not run: no Go');

@@ -125,23 +125,39 @@ export function scoreboard({ sets }) {
     row.isTargeted ? 'Yes' : 'No',
     failure === null ? `Not in ${row.runs} seeds` : `Seed ${failure.seed}`,
     `${Math.round(row.cpuSeconds)} s`,
-    fixed === null ? 'No fix yet' : `${fixed}: ${twinRuns - falsePositives.length} of ${twinRuns} pass`,
+    fixed === null
+      ? 'No fix yet'
+      : `${fixed}: ${falsePositives.filter(({ isSymptom }) => isSymptom).length} of ${twinRuns}`,
   ]);
+  const reproduced = recorded.filter(
+    ({ failure, falsePositives }) =>
+      failure !== null && !falsePositives.some(({ seed, isSymptom }) => isSymptom && seed === failure.seed),
+  );
   const evidence = recorded.flatMap(({ issue, failure }) => {
     const shortened = failure?.message.replace(/(?<=^.{100}).{20,}(?=.{140}$)/, ' ... ');
     return failure === null ? [] : `- **#${issue}**, \`${failure.id}\`: \`${shortened}\``;
   });
-  const others = recorded.flatMap(({ fixed, scenario, falsePositives }) => {
-    const texts = falsePositives.map(({ id, message }) => `\`${id}\`: \`\` ${message} \`\``);
-    return [...new Set(texts)].map((text) => {
-      const seeds = falsePositives.filter((_, at) => texts[at] === text).map(({ seed }) => seed);
-      return `- \`${scenario}\` on ${fixed}, ${seeds.length > 1 ? `${seeds.length} seeds` : `seed ${seeds[0]}`}, ${text}`;
+  const others = recorded.flatMap(({ fixed, scenario, twinRuns, falsePositives }) => {
+    const properties = [...new Set(falsePositives.map(({ id }) => id))].map((id) => {
+      const seeds = falsePositives.filter((run) => run.id === id).map(({ seed }) => seed);
+      return `\`${id}\` (${seeds.length > 1 ? 'seeds' : 'seed'} ${seeds.toSorted((a, b) => a - b).join(', ')})`;
     });
+    return falsePositives.length === 0
+      ? []
+      : `- \`${scenario}\` on ${fixed}, ${falsePositives.length} of ${twinRuns}: ${properties.join(', ')}`;
   });
   return [
-    `detcd reproduces ${evidence.length} of the ${rows.length} bugs. ${rows.filter(({ isTargeted }) => isTargeted).length} of the rows have a targeted scenario.`,
+    `detcd reproduces ${reproduced.length} of the ${rows.length} bugs. ${rows.filter(({ isTargeted }) => isTargeted).length} of the rows have a targeted scenario.`,
     [
-      ['Issue', 'Last affected release', 'Scenario', 'Targeted', 'First failure', 'CPU time', 'With the fix'],
+      [
+        'Issue',
+        'Last affected release',
+        'Scenario',
+        'Targeted',
+        'Symptom',
+        'CPU time',
+        'Symptom with the fix',
+      ],
       ...table,
     ],
     '## Evidence',
