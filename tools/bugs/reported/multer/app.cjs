@@ -12,8 +12,9 @@ function serve() {
   const receive = multer({ dest }).single('photo');
   const server = http.createServer({ requestTimeout: 30_000 }, (request, response) =>
     receive(request, response, (error) => {
-      // The server dies of a disk error, and starts again with an empty directory.
-      if (error?.path !== undefined || error?.code === 'ENOSPC') throw error;
+      // The server dies of a disk error, and starts again with an empty directory. It has to, because 2.3.0
+      // still leaves the file if its last write fails, also on real Node.
+      if (error?.path !== undefined || ['ENOSPC', 'EIO'].includes(error?.code)) throw error;
       if (error) return response.writeHead(400).end();
       fs.unlinkSync(request.file.path);
       console.log(fs.readdirSync(dest).length === 0 ? 'ok' : 'other files remain');
