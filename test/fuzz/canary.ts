@@ -36,6 +36,8 @@ export interface CanaryOptions {
   /** The canary's keys are in the range [prefix, rangeEnd). */
   readonly prefix: string;
   readonly rangeEnd: string;
+  /** How long all requests may fail. One that times out must not be enough. */
+  readonly errorStreakMsMax: number;
 }
 
 /** A message from the canary thread. Timestamps come from Date.now(). */
@@ -75,10 +77,9 @@ const keys = 200;
 const callMsMax = 15_000;
 /** A response that is delayed by more than this is reported as late. */
 const lateMs = 500;
-const refusedMsMax = 8000;
 const beatMs = 10;
 
-const { members, prefix, rangeEnd } = workerData as CanaryOptions;
+const { members, prefix, rangeEnd, errorStreakMsMax } = workerData as CanaryOptions;
 
 /** Measures the time during which this thread or a member could not run. */
 class MachinePauses {
@@ -223,7 +224,7 @@ async function timeCall(what: string, { member }: CanaryLink, work: Promise<unkn
     errorStreak ??= { fromMs, machineMs: machineBefore };
     const isRejection = failure.code !== undefined && !silence.has(failure.code);
     const streakMs = Date.now() - errorStreak.fromMs;
-    if (streakMs > refusedMsMax) {
+    if (streakMs > errorStreakMsMax) {
       // Do not blame the cluster if the machine was too busy for more than half of this time. Members that
       // are starved of CPU keep electing new leaders.
       const isStarved = pauses.soFarMs() - errorStreak.machineMs > streakMs / 2;

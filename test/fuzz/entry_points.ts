@@ -22,6 +22,7 @@ import {
 import { bodyOf, encodeMessage, rpcOf } from '../../core/api/wire.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { ProtobufWriter } from '../../core/base/protobuf.ts';
+import { requestTimeoutMsOf } from '../../core/limits.ts';
 import { MessageType } from '../../core/raft/message.ts';
 import { type AnyKind, anyClientRequest, anyRequest } from '../../sim/services/etcd/workload/any_request.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
@@ -42,14 +43,17 @@ export interface EntryPoint {
   readonly members: 1 | 3;
   /**
    * The maximum latency that the input may cause for other clients. Peers are trusted, so a forged peer
-   * message may cause an election, but nothing worse.
+   * message may cause an election or the loss of a proposal, but nothing worse.
    */
   readonly waitMsMax: number;
   readonly input: (random: RandomStream, ids: ClusterIds) => Buffer;
 }
 
 const waitMsMax = 1000;
-const electionMsMax = 10_000;
+/** The election timeout of the members. It is long, so that a busy machine does not cause elections. */
+export const electionMs = 3000;
+/** A request whose proposal is lost waits for the member's request timeout. */
+export const lostProposalMsMax = requestTimeoutMsOf(electionMs) + waitMsMax;
 
 /**
  * Valid requests that the fuzzer does not send, because they would legitimately make the cluster unusable.
@@ -68,7 +72,7 @@ export const entryPoints = {
   http: { port: 'client', members: 1, waitMsMax, input: http1Request },
   v2: { port: 'client', members: 1, waitMsMax, input: v2Request },
   large: { port: 'client', members: 1, waitMsMax, input: largeResponseRequest },
-  peers: { port: 'peer', members: 3, waitMsMax: electionMsMax, input: peerRequest },
+  peers: { port: 'peer', members: 3, waitMsMax: lostProposalMsMax, input: peerRequest },
 } as const satisfies Readonly<Record<string, EntryPoint>>;
 
 // --- gRPC over HTTP/2

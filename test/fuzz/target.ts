@@ -15,7 +15,7 @@ import { catchUpEntries } from '../../core/limits.ts';
 import { packageRoot } from '../../core/host/package_root.ts';
 import { Cluster, type ClusterMember, eventually } from '../serve/server/cluster.ts';
 import type { CanaryOptions, CanaryMember, CanaryEvent } from './canary.ts';
-import type { ClusterIds, EntryPoint } from './entry_points.ts';
+import { type ClusterIds, electionMs, type EntryPoint, lostProposalMsMax } from './entry_points.ts';
 import { fillLargeStore } from './large_store.ts';
 
 /** An input and the port to send it to. */
@@ -84,7 +84,12 @@ export class Target {
       address: url.replace('http://', ''),
       pid,
     }));
-    const options: CanaryOptions = { members, prefix: canaryPrefix, rangeEnd: canaryRangeEnd };
+    const options: CanaryOptions = {
+      members,
+      prefix: canaryPrefix,
+      rangeEnd: canaryRangeEnd,
+      errorStreakMsMax: lostProposalMsMax,
+    };
     this.canary = new Worker(new URL('dist/test/fuzz/canary.js', packageRoot), { workerData: options });
     this.canary.on('message', (event: CanaryEvent) => this.onCanaryEvent(event));
     this.canary.on('error', (error) => this.fail(`the canary itself: ${error.stack}`));
@@ -100,8 +105,7 @@ export class Target {
     const cluster = await Cluster.begin(
       Array.from({ length: members }, () => 'detcd' as const),
       {
-        // Use a long election timeout, so that a busy machine does not cause elections that stall the canary.
-        args: [...served, '--heartbeat-interval=300', '--election-timeout=3000'],
+        args: [...served, `--heartbeat-interval=${electionMs / 10}`, `--election-timeout=${electionMs}`],
         env: { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(heapReporter)}` },
         firstPort: await freeBlock(),
       },
