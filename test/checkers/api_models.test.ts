@@ -57,6 +57,7 @@ function violated(steps: readonly Step[]): string[] {
   const log = new ExchangeLog(clock, { voters: [1, 2] }, timing);
   log.calm = {
     settleNs: nsPerSecond,
+    allCalmSinceNs: () => Infinity,
     disturbedNs: () => world.disturbedNs,
     connectivity: () => ({ ...world }),
   };

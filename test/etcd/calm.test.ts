@@ -47,6 +47,19 @@ it('a faulty minority disturbs only itself, and a faulty majority everyone', () 
   expect(calmAfter(2000)).toEqual([1, 2, 3]);
 });
 
+it('the cluster is calm only while all members are', () => {
+  const { directed, nemesis } = start();
+  const isCalmAfter = (ms: number): boolean => {
+    directed.sleep(ms);
+    return directed.cluster.calm.allCalmSinceNs() <= directed.nowMs * nsPerMs;
+  };
+  expect(isCalmAfter(0)).toBe(true);
+  nemesis.kill(3);
+  expect([isCalmAfter(0), isCalmAfter(3000)]).toEqual([false, false]);
+  nemesis.restart(3);
+  expect([isCalmAfter(900), isCalmAfter(2000)]).toEqual([false, true]);
+});
+
 it('a problem of the leader, or of the network, disturbs everyone until a round after its end', () => {
   const { nemesis, calmAfter } = start();
   nemesis.slowDisk(1, { syncMinMs: 50 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { drawQuorum, measureBacklog, Recovery } from '../../sim/services/etcd/cluster/recovery.ts';
 import { RecoveryGoals } from '../../sim/run/recovery/goals.ts';
-import { explainNoProgress } from '../../sim/services/etcd/builtin/liveness.ts';
+import { explainNoProgress } from '../../sim/services/etcd/builtin/no_progress.ts';
 import { openRun, runScenario, type Run } from '../../sim/run/run.ts';
 import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';

@@ -1,8 +1,9 @@
 /** False positives of the liveness deadlines. Each condition lasts for longer than the rule's deadline. */
 import { vi } from 'vitest';
 import { nodeId } from '../../../core/base/ids.ts';
-import { nsPerMs } from '../../../core/limits.ts';
+import { leaseCheckIntervalMs, nsPerMs } from '../../../core/limits.ts';
 import { makeV2Request } from '../../../core/store/v2/request.ts';
+import { defaultDiskLatency } from '../../../sim/world/disk/faults.ts';
 import { disarm, grant, put, text } from '../../server/requests.ts';
 import { type DirectedRun, testRegressions } from './directed_run.ts';
 
@@ -21,7 +22,7 @@ function awaitExpiry(run: DirectedRun): void {
 function survivesRevoke(run: DirectedRun): boolean {
   run.sleep(2000);
   const expiryMs = run.state(1).lessor.lookup(lease)?.expiryMs ?? -Infinity;
-  return run.cluster.world.stableSinceNs / nsPerMs < expiryMs && expiryMs < run.nowMs - 2000;
+  return run.cluster.calm.allCalmSinceNs() / nsPerMs < expiryMs && expiryMs < run.nowMs - 2000;
 }
 
 /** Returns a function that tells whether the leader has taken the lease from its queue, to revoke it. */
@@ -45,13 +46,14 @@ testRegressions([
     reach(run) {
       run.electFirst();
       run.enableAuth();
-      run.nemesis.slowDisk(1, { syncMinMs: 8, syncMeanMs: 1 });
       awaitExpiry(run);
-      // An auth change is in flight at all times, so the revoke carries an outdated auth revision.
+      // An auth change is in flight at all times, because no sync is this fast. So the revoke carries an
+      // outdated auth revision.
+      const stepMs = defaultDiskLatency.syncMinNs / nsPerMs;
       const isRevoking = observeRevoke(run);
-      for (let i = 0; i < 200 && !isRevoking(); i++) {
+      for (let i = 0; i < (2 * leaseCheckIntervalMs) / stepMs && !isRevoking(); i++) {
         run.submit({ kind: 'role_add', role_add: { name: text(`role${i}`) } });
-        run.sleep(5);
+        run.sleep(stepMs);
       }
       return isRevoking() && survivesRevoke(run);
     },

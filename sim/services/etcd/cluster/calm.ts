@@ -25,6 +25,7 @@ interface ObservedCluster {
   readonly processes: readonly EtcdMachine[];
   readonly clients: readonly { readonly endpoint: number }[];
   readonly copies: { isDamaged(member: number): boolean };
+  readonly members: readonly number[];
   readonly voterCount: number;
   leader(): number;
   isHealthy(member: number): boolean;
@@ -38,6 +39,19 @@ const requestFaults: ReadonlySet<string> = new Set(['call', 'hostile', 'admin', 
 const changeKinds: ReadonlySet<number> = new Set([Kind.role, Kind.snapshotInstalled]);
 /** How long a member takes to give up a silent connection to a peer (etcd: ConnReadTimeout). */
 const peerTimeoutMs = 5000;
+
+/**
+ * Whether all links have the scenario's parameters, none is clogged, and none still delivers after `dueNs`.
+ * Partitions do not count.
+ */
+export function hasUsualLinks({ network, scheduler, shared }: World, dueNs: number): boolean {
+  return (
+    network.hasParameters(shared.links) &&
+    !network.hasOwnSettings() &&
+    !network.isClogged(scheduler.nowNs) &&
+    !network.hasBacklog(dueNs)
+  );
+}
 
 /** The disturbances of one cluster. */
 export class CalmTracker implements Calm {
@@ -80,6 +94,16 @@ export class CalmTracker implements Calm {
     const of = (each: number): number => (each === 0 ? undefined : ownNs[each]) ?? scheduler.nowNs;
     const quorumNs = roster.voters.map(of).sort((a, b) => a - b)[cluster.voterCount >> 1] ?? scheduler.nowNs;
     return Math.max(this.networkNs, this.changeNs, of(member), of(cluster.leader()), quorumNs);
+  }
+
+  allCalmSinceNs(): number {
+    const { world, members, processes } = this.cluster;
+    let lastNs = 0;
+    // A deadline may be shorter than the time between two polls, so the members are examined now.
+    for (const machine of processes)
+      if (members.includes(machine.number))
+        lastNs = Math.max(lastNs, world.exchanges.disturbedNs(machine.number), this.impairedUntilNs(machine));
+    return lastNs + this.settleNs;
   }
 
   connectivity(member: number): Connectivity {
@@ -194,10 +218,7 @@ export class CalmTracker implements Calm {
       if (isRetransmitting && ends.includes(local.machine) && ends.includes(remote.machine)) return false;
     return (
       shared.links.lossPer10k === 0 &&
-      network.hasParameters(shared.links) &&
-      !network.hasOwnSettings() &&
-      !network.isClogged(scheduler.nowNs) &&
-      !network.hasBacklog(scheduler.nowNs + (timing.roundMs * nsPerMs) / 4) &&
+      hasUsualLinks(world, scheduler.nowNs + (timing.roundMs * nsPerMs) / 4) &&
       network.disturbed().length + tcp.stalls.size + tcp.segmentation.size + resolver.modes.size === 0
     );
   }

@@ -79,11 +79,8 @@ export interface ResponseContext {
   readonly isRemoved: boolean;
   /** When the member last heard from each peer. Null if the member's clock is inaccurate. */
   readonly peerActivity: PeerActivity | null;
-  /**
-   * How long the cluster has been free of faults. Zero or negative if it is not currently known to be
-   * fault-free.
-   */
-  readonly stableForNs: number;
+  /** Returns how long all members have been calm. It is zero or negative if one is not. */
+  readonly calmForNs: () => number;
 }
 
 /**
@@ -170,7 +167,7 @@ const reasons = new Map<ErrorResponse, Reason>([
   [
     errors.unhealthy,
     (at) =>
-      at.stableForNs < (healthIntervalMs + 500) * nsPerMs && !allVotersActive(at, healthIntervalMs * nsPerMs),
+      at.calmForNs() < (healthIntervalMs + 500) * nsPerMs && !allVotersActive(at, healthIntervalMs * nsPerMs),
   ],
   [errors.learnerNotReady, (at, request) => mayBeForwarded(at, request) || promotesLaggard(at, request)],
   [

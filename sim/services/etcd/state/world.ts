@@ -121,11 +121,6 @@ export class World {
    */
   readonly crashPointCounts = new Map<string, number>();
   /**
-   * The time since which the cluster has been free of faults, as of the last liveness poll. It is set to
-   * Infinity immediately when a member starts or the membership changes.
-   */
-  stableSinceNs = Infinity;
-  /**
    * The member that starts with --force-new-cluster, or 0. That discards uncommitted entries, which could
    * include acknowledged writes once the member has led.
    */

@@ -423,7 +423,6 @@ export class Observation implements MemberObserver {
     this.members = members;
     this.world.invariants.elections.onMembers(this.process.number, members, index);
     this.world.roster.learn(members, index);
-    this.world.stableSinceNs = Infinity;
     this.world.invariants.health.onMembers(this.process.number, index, members, isChange);
   }
 

@@ -301,7 +301,6 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.tokens = tokens;
     this.confirmedCommit = 0;
     this.peerActivity = new PeerActivity(this.clock);
-    this.world.stableSinceNs = Infinity;
     this.member = new Member(this.startConfig(), ports, this.observation, { tokens });
     const { journal } = this.world;
     this.journal = journal && new JournalWriter(journal, this.number, this.member, this.clock);
@@ -860,7 +859,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const member = this.requireMember();
     const { state } = member;
     if (state === null) return null;
-    const { scheduler, roster, stableSinceNs, machines } = this.world;
+    const { scheduler, roster, exchanges, machines } = this.world;
     const { isTrue } = this.clock;
     // A client may have added a member that has no machine.
     const isAllHere = state.membership.list().every(({ id }) => id <= machines);
@@ -871,7 +870,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       waitedNs: isTrue ? scheduler.nowNs - arrivedNs : Infinity,
       isRemoved: !roster.members.includes(this.number),
       peerActivity: isTrue ? this.peerActivity : null,
-      stableForNs: isTrue && isAllHere ? scheduler.nowNs - stableSinceNs : 0,
+      calmForNs: () => (isTrue && isAllHere ? scheduler.nowNs - exchanges.calm.allCalmSinceNs() : 0),
     };
   }
 

@@ -47,6 +47,8 @@ export interface Calm {
   readonly settleNs: number;
   /** Returns the time of a member's last disturbance. */
   disturbedNs(member: number): number;
+  /** Returns the time since which all members have been calm. It is in the future while one is not. */
+  allCalmSinceNs(): number;
   connectivity(member: number): Connectivity;
 }
 
@@ -114,6 +116,7 @@ export class ExchangeLog {
   calm: Calm = {
     settleNs: 0,
     disturbedNs: () => Infinity,
+    allCalmSinceNs: () => Infinity,
     connectivity: () => ({ isLeader: false, voters: 0, connected: 0 }),
   };
   /** The responses that are owed. Delete one when it arrives. */
