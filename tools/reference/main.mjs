@@ -1,14 +1,23 @@
 // `npm run reference`: writes docs/api from the docstrings, the commands' help and variables.mjs. With `--check`,
 // it writes nothing, and fails if a page is out of date. An undocumented export or an unexported type also fails.
+// With `--release`, it also records the documented names as released (see names.mjs).
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build } from '../build_targets.mjs';
 import { fail, install, root } from '../setup.mjs';
 import { commandPages } from './command_pages.mjs';
+import {
+  findLostNames,
+  lostNamesAdvice,
+  parseReference,
+  readReleasedNames,
+  releasedNamesPath,
+} from './names.mjs';
 import { variables } from './variables.mjs';
 
-const { values } = parseArgs({ options: { check: { type: 'boolean' } } });
+const { values } = parseArgs({ options: { check: { type: 'boolean' }, release: { type: 'boolean' } } });
+if (values.check && values.release) fail('--check writes nothing, so it cannot be combined with --release.');
 await build('types', 'modules', 'quick-program', 'fleet');
 install(import.meta.dirname);
 // This module needs TypeDoc, which `install` has only just installed.
@@ -44,4 +53,13 @@ for (const name of new Set([...pages.keys(), ...readdirSync(folder)])) {
   if (page === undefined) rmSync(path);
   else writeFileSync(path, page);
   process.stdout.write(`updated docs/api/${name}\n`);
+}
+
+if (values.release) {
+  const reference = parseReference(pages);
+  const changelog = readFileSync(join(root, 'CHANGELOG.md'), 'utf8');
+  const lost = findLostNames(readReleasedNames(root), reference, changelog);
+  if (lost.length > 0) fail([lostNamesAdvice, ...lost].join('\n  '));
+  writeFileSync(join(root, releasedNamesPath), `${[...reference.names].toSorted().join('\n')}\n`);
+  process.stdout.write(`updated ${releasedNamesPath}\n`);
 }
