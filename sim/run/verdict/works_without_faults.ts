@@ -104,7 +104,7 @@ export function findBaseline(
   return cached(scenario, JSON.stringify([etcd, imported?.length, knownFailures]), simulate, user);
 }
 
-/** Returns the survey of a run that is not the baseline. It is cached in the same way. */
+/** Returns the crash points of this seed's run without faults, cached by its inputs. */
 export function findSurvey(
   scenario: CompleteScenario,
   { imported, ...inputs }: RunParameters,

@@ -30,7 +30,8 @@ export function udpMessageCalls(kernel: Kernel): SystemCalls {
     memory.bytes(memory.uint64(at + Header.name), memory.uint32(at + Header.nameBytes));
   const send: Transfer = (socket, at) => {
     const bytes = new Uint8Array(Buffer.concat(partsOf(at)));
-    return -socket.send(bytes, decodeAddress(nameOf(at))) || bytes.length;
+    const errno = socket.send(bytes, decodeAddress(nameOf(at)));
+    return errno === 0 ? bytes.length : -errno;
   };
   const receive: Transfer = (socket, at) => {
     const datagram = socket.receive(new Uint8Array(0));
