@@ -1,10 +1,10 @@
 import { realpathSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { withCompiled } from './test/compiled.ts';
+import { withCompiled } from './test/support/compiled.ts';
 // Looks for etcd before the workers start, so that a missing binary is reported only once.
-import './test/etcd_process.ts';
-import { separateSuites, TierReporter, tiers } from './test/tiers.ts';
-import { patientExpect } from './test/timeouts.ts';
+import './test/support/etcd_process.ts';
+import { separateSuites, TierReporter, tiers } from './test/support/tiers.ts';
+import { patientExpect } from './test/support/timeouts.ts';
 
 // Tests compare paths with real ones. The temporary directory is behind a link on macOS, and may have a short
 // name such as RUNNER~1 on Windows.
@@ -20,7 +20,7 @@ export default withCompiled({
     exclude: [...separateSuites, 'test/**/*.long.test.ts'],
     tags: tiers.map((tier) => ({ ...tier, ...(tier.name === 'long' && { skip: true }) })),
     reporters: [new TierReporter()],
-    setupFiles: ['test/seed.ts', 'test/quiet.ts'],
+    setupFiles: ['test/support/seed.ts', 'test/support/quiet.ts'],
     // Timeouts detect hangs. They must not measure speed, because the machine may be busy.
     testTimeout: 120_000,
     hookTimeout: 120_000,

@@ -30,14 +30,19 @@ export { formatEntry } from '../sim/report/known_failures.ts';
 export { describeReason, formatVerdict, noteLines } from '../sim/report/verdict.ts';
 export { type RunResult, type TestVerdict, verdictOf } from '../sim/run/verdict/verdict.ts';
 export { tallySubject } from '../sim/report/results_tally.ts';
-export { sumNotes } from '../sim/trace/notes.ts';
-export { outcomeOf } from '../sim/trace/outcome.ts';
+export { sumNotes } from '../sim/trace/summary/notes.ts';
+export { outcomeOf } from '../sim/trace/summary/outcome.ts';
 export { namesFile } from '../sim/load/loader.ts';
 export { readResults, resultsFiles } from '../sim/files/results_files.ts';
 export { parseTestPath } from '../sim/load/test_file.ts';
 export { UsageError } from '../sim/base/usage_error.ts';
 export { packageOf } from '../sim/host/mounts.ts';
-export { attemptsDefault } from '../sim/search/shrink.ts';
-export type { FleetResults } from '../sim/trace/results.ts';
+export { attemptsDefault } from '../sim/search/shrink/shrink.ts';
+export type { FleetResults } from '../sim/trace/summary/results.ts';
 export type { SwarmResult } from '../sim/search/swarm.ts';
-export type { CampaignRow, FailureAbsence, FleetFailure, FleetReport } from '../sim/trace/fleet_report.ts';
+export type {
+  CampaignRow,
+  FailureAbsence,
+  FleetFailure,
+  FleetReport,
+} from '../sim/trace/summary/fleet_report.ts';

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { build } from './build_targets.mjs';
 import { fail, root, run } from './setup.mjs';
 
-/** The suites of test/bench/main.ts, which are bundled in the same way as the CLI. */
-const suite = { targets: ['bench'], entry: 'dist/bench/main.js', takesName: true };
+/** The suites of bench/speed/main.ts, which are bundled in the same way as the CLI. */
+const suite = { targets: ['bench'], entry: 'dist/speed/main.js', takesName: true };
 const compiled = ['modules', 'program', 'viewer'];
 
 /**
@@ -27,47 +27,47 @@ const benchmarks = {
   real: {
     purpose: '`detcd etcd serve` against a real etcd',
     targets: compiled,
-    entry: 'dist/test/bench/real.js',
+    entry: 'dist/bench/speed/real.js',
   },
   cluster: {
     purpose: 'one simulated scenario against a real five-member etcd under the same load',
     targets: ['modules', 'program'],
-    entry: 'dist/test/bench/cluster.js',
+    entry: 'dist/bench/speed/cluster.js',
   },
   outages: {
     purpose: 'how long writes stop, and how many fail, after the same faults on native and on simulated etcd',
     targets: ['modules', 'program'],
-    entry: 'dist/test/bench/outages/main.js',
+    entry: 'dist/bench/speed/outages/main.js',
   },
   'go-tests': {
     purpose: 'the results of public Go suites, natively and simulated, test by test',
     targets: ['program'],
-    entry: 'tools/go_compatibility/suites.mjs',
+    entry: 'test/external/go_compatibility/suites.mjs',
   },
   page: {
     purpose: 'loading and frame times of the viewer in a browser',
     targets: compiled,
-    entry: 'dist/test/browser/bench_page.js',
+    entry: 'dist/bench/speed/page/bench_page.js',
   },
   fleet: {
     purpose: "cost of the fleet's queue and database",
     targets: compiled,
-    entry: 'dist/test/fleet/bench.js',
+    entry: 'dist/bench/speed/fleet.js',
   },
   bugs: {
     purpose: 'runs and CPU time until a search finds each bug of a set, optionally against another commit',
     targets: ['program', 'report'],
-    entry: 'dist/test/bench/bugs/main.js',
+    entry: 'dist/bench/bugs/main.js',
   },
   work: {
     purpose: 'noise-free counts of the work of fixed runs, against their record',
     targets: ['program', 'report'],
-    entry: 'tools/work_count/main.mjs',
+    entry: 'bench/speed/work_count/main.mjs',
   },
   verdict: {
     purpose: 'CPU time to a pass and to an explained failure, optionally against another commit',
     targets: ['program', 'report'],
-    entry: 'tools/verdict/main.mjs',
+    entry: 'bench/speed/verdict/main.mjs',
   },
 };
 

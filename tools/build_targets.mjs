@@ -75,8 +75,8 @@ const targets = {
   },
   modules: {
     label: 'the modules that tests import',
-    sources: [...simulator, 'cli', 'fleet', 'test'],
-    outputs: [...simulator, 'cli', 'fleet', 'test'].map((name) => `dist/${name}`),
+    sources: [...simulator, 'cli', 'fleet', 'test', 'bench'],
+    outputs: [...simulator, 'cli', 'fleet', 'test', 'bench'].map((name) => `dist/${name}`),
     build: compileModules,
   },
   types: {
@@ -96,8 +96,8 @@ const targets = {
   bench: {
     label: 'the benchmark',
     needs: ['program', 'viewer'],
-    sources: [...program.sources, 'test'],
-    outputs: ['dist/bench'],
+    sources: [...program.sources, 'test', 'bench'],
+    outputs: ['dist/speed'],
     build: () => bundle(programConfig, 'bench'),
   },
 };
@@ -258,7 +258,7 @@ async function bundle(config, mode = 'production') {
  * Strips the types from each module below `source`, without checking them, and writes it below `outDir`.
  * @param {string} source
  * @param {string} outDir
- * @param {(code: string) => string} [rewrite]
+ * @param {(code: string, directory: string) => string} [rewrite]
  */
 async function compile(source, outDir, rewrite = (code) => code) {
   const { transform } = await import('rolldown/utils');
@@ -277,7 +277,7 @@ async function compile(source, outDir, rewrite = (code) => code) {
       const name = basename(output);
       const sources = [relative(dirname(output), at(path)).replaceAll('\\', '/')];
       mkdirSync(dirname(output), { recursive: true });
-      writeFileSync(output, `${rewrite(code)}//# sourceMappingURL=${name}.map\n`);
+      writeFileSync(output, `${rewrite(code, posix.dirname(path))}//# sourceMappingURL=${name}.map\n`);
       writeFileSync(
         `${output}.map`,
         JSON.stringify({
@@ -292,9 +292,12 @@ async function compile(source, outDir, rewrite = (code) => code) {
 }
 
 async function compileModules() {
-  // The scripts in `tools` are not compiled, so they are one level further from a module in `dist`.
-  const rewrite = (/** @type {string} */ code) =>
-    code.replaceAll(/(?<=from ")(?:\.\.\/)+tools\/.*\.mjs"/g, '../$&');
+  // Scripts are not compiled, so a module in `dist` imports them from the source tree.
+  /** @type {(code: string, directory: string) => string} */
+  const rewrite = (code, directory) =>
+    code.replaceAll(/(?<=from ")\.[^"]*\.mjs(?=")/g, (script) =>
+      posix.relative(`dist/${directory}`, posix.join(directory, script)),
+    );
   for (const source of /** @type {Recipe} */ (targets.modules).sources)
     await compile(source, `dist/${source}`, rewrite);
 }

@@ -1,5 +1,5 @@
 // `node tools/js_engines.mjs [FOLDER]`: checks that simulations are identical in other JavaScript engines, by
-// comparing their trace digests with those in test/etcd/testdata/digests.json. The engines are installed from
+// comparing their trace digests with those in test/sim/services/etcd/testdata/digests.json. The engines are installed from
 // npm into FOLDER (default: a folder in the temporary directory, kept between runs).
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
@@ -86,7 +86,7 @@ export function differences(found, pinned) {
 
 /** @returns {Digests} */
 export function pinnedDigests() {
-  return JSON.parse(readFileSync(join(root, 'test/etcd/testdata/digests.json'), 'utf8'));
+  return JSON.parse(readFileSync(join(root, 'test/sim/services/etcd/testdata/digests.json'), 'utf8'));
 }
 
 /** @param {string} [folder] */

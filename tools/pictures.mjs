@@ -1,5 +1,5 @@
 // `npm run pictures [-- NAME...]`: takes the pictures of the docs and the thumbnails of the lessons from the
-// built viewer. A NAME is a picture of test/browser/doc_pictures.ts, the id of a lesson, or one of the groups
+// built viewer. A NAME is a picture of test/e2e/browser/doc_pictures.ts, the id of a lesson, or one of the groups
 // `docs`, `thumbnails`, `tour` (docs/how-to/read-a-report.md) and `teach` (docs/how-to/teach.md).
 // Default: all.
 import { build } from './build_targets.mjs';
@@ -21,9 +21,9 @@ run(
   [
     `${root}/node_modules/vitest/vitest.mjs`,
     'run',
-    '--config=test/browser/vitest.config.ts',
+    '--config=test/e2e/browser/vitest.config.ts',
     `--testNamePattern=${patterns.join('|')}`,
-    ...['generated_pictures', 'tour', 'inside', 'teaching'].map((name) => `test/browser/${name}.test.ts`),
+    ...['generated_pictures', 'tour', 'inside', 'teaching'].map((name) => `test/e2e/browser/${name}.test.ts`),
   ],
   { env: { ...process.env, DETCD_UPDATE: '1' } },
 );

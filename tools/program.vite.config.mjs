@@ -232,7 +232,7 @@ const compactLibraries = {
   name: 'compact-libraries',
   generateBundle(_, bundle) {
     for (const chunk of Object.values(bundle)) {
-      // Every run executes zod, and tools/work_count sees only code that has a map.
+      // Every run executes zod, and bench/speed/work_count sees only code that has a map.
       if (chunk.type !== 'chunk' || chunk.name === 'zod') continue;
       const libraryModules = chunk.moduleIds.filter((id) => id.includes('node_modules'));
       if (libraryModules.length <= 0.95 * chunk.moduleIds.length) continue;
@@ -317,7 +317,7 @@ const groups = [
   // `minShareCount` keeps code that only a few commands need out of the shared chunk.
   {
     name: 'simulator',
-    test: /\/(core\/(?!serve\/|host\/)|sim\/(?!(?:api|files|host|load|pool|report|testing|watchdog)\/|runtimes\/(?:go|node)\/|services\/(?:http_workload|postgres|redis|tests|etcd\/(?:gateway|upstream))\/))/,
+    test: /\/(core\/(?!serve\/|host\/)|sim\/(?!(?:api|files|host|load|pool|report|testing|watchdog|workloads)\/|runtimes\/(?:go|node)\/|services\/(?:postgres|redis|etcd\/(?:gateway|upstream))\/))/,
     priority: 1,
     minShareCount: 7,
   },
@@ -342,7 +342,7 @@ const programThread = (mode) => ({
 });
 
 /**
- * fast-check and yaml get a CommonJS bundle, which sim/services/http_workload/libraries.ts loads
+ * fast-check and yaml get a CommonJS bundle, which sim/workloads/http/libraries.ts loads
  * synchronously and only on demand.
  * @type {Plugin}
  */
@@ -357,7 +357,7 @@ const openApiLibraries = {
       plugins: [licenseTexts, recordPackages('program')],
       ssr: { noExternal: true },
       build: {
-        ssr: at('sim/services/http_workload/libraries_main.ts'),
+        ssr: at('sim/workloads/http/libraries_main.ts'),
         outDir: at('dist/program/openapi'),
         minify: true,
         target: 'node20',
@@ -376,7 +376,7 @@ const mainChunks = cachedChunks((script, code) => (/[^.\w]import\(/.test(code) ?
 
 export default defineConfig(({ mode }) =>
   mode === 'bench'
-    ? configOf({ input: { main: at('test/bench/main.ts') }, outDir: 'dist/bench', groups, mode })
+    ? configOf({ input: { main: at('bench/speed/main.ts') }, outDir: 'dist/speed', groups, mode })
     : configOf({
         input: program,
         groups,

@@ -3,8 +3,8 @@ import { printable } from '../../core/base/bytes.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../../sim/base/group_by.ts';
 import { alignColumns, plural } from '../../sim/report/format.ts';
-import type { ListedCall } from '../../sim/trace/listings.ts';
-import type { Answer, FileAnswer, Goroutine, Hit, Position } from '../../sim/trace/question.ts';
+import type { ListedCall } from '../../sim/trace/queries/listings.ts';
+import type { Answer, FileAnswer, Goroutine, Hit, Position } from '../../sim/trace/queries/question.ts';
 import type { SourceLine } from '../../sim/trace/violation.ts';
 
 /** An answer, or the calls, which never need a replay. */

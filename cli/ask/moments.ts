@@ -3,8 +3,8 @@ import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
-import type { Period, RunMoment } from '../../sim/trace/listings.ts';
-import type { Position } from '../../sim/trace/question.ts';
+import type { Period, RunMoment } from '../../sim/trace/queries/listings.ts';
+import type { Position } from '../../sim/trace/queries/question.ts';
 
 /** Returns a moment's time, and the last event up to it. Either may be past the end. */
 export function positionOf({ trace }: RunFile, moment: RunMoment): Position {

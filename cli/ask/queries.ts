@@ -2,8 +2,8 @@
 import { runInNewContext } from 'node:vm';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import { lanesNamed } from '../../sim/trace/listings.ts';
-import type { Answer, QueryQuestion } from '../../sim/trace/question.ts';
+import { lanesNamed } from '../../sim/trace/queries/listings.ts';
+import type { Answer, QueryQuestion } from '../../sim/trace/queries/question.ts';
 import type { Replay } from './replay.ts';
 
 /** No virtual time passes while a server computes, so only wall time can end an endless query. */

@@ -24,8 +24,8 @@ import {
 import { linkedSources, namesPath, plainSources } from '../../sim/runtimes/node/breakpoint/sources.ts';
 import { nameProjectFile } from '../../sim/host/project_paths.ts';
 import { describeNames } from '../../sim/trace/fingerprint.ts';
-import { lanesNamed, periodFilter } from '../../sim/trace/listings.ts';
-import type { Answer, Hit, ValueQuestion } from '../../sim/trace/question.ts';
+import { lanesNamed, periodFilter } from '../../sim/trace/queries/listings.ts';
+import type { Answer, Hit, ValueQuestion } from '../../sim/trace/queries/question.ts';
 import { positionOf } from './moments.ts';
 import type { Replay } from './replay.ts';
 

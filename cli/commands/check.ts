@@ -47,7 +47,7 @@ import { scenarioRequest } from '../shared/run_selection.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { redactedDifference } from '../../sim/report/redaction.ts';
-import { headlineOf } from '../../sim/trace/headline.ts';
+import { headlineOf } from '../../sim/trace/summary/headline.ts';
 import { escapeHtml, plural, type Style, styleFor, wrapped } from '../../sim/report/format.ts';
 import { historyTimeline } from '../shared/history_timeline.ts';
 import { describeInputError, failureReason } from '../../sim/files/errors.ts';

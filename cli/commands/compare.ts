@@ -1,6 +1,6 @@
 /**
  * `detcd compare`: runs a swarm of the same seeds for each variant, and reports them together. Each variant
- * has a results file in one directory. The statistics are in sim/trace/comparison.ts.
+ * has a results file in one directory. The statistics are in sim/trace/summary/comparison.ts.
  */
 import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';

@@ -35,7 +35,7 @@ import { endlessLoopId } from '../lab/sandbox.ts';
 import { type CliCommand, print } from '../shared/command.ts';
 import { sharedOption } from '../shared/flags.ts';
 import { StepProgress } from '../shared/step_progress.ts';
-import { type Outcome, outcomeOf } from '../../sim/trace/outcome.ts';
+import { type Outcome, outcomeOf } from '../../sim/trace/summary/outcome.ts';
 import { withOutput } from '../../sim/pool/seed_console.ts';
 
 /** The size of a stage's cluster without `--members`. */

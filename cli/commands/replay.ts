@@ -36,8 +36,8 @@ import { replayCommand } from '../../sim/report/command_lines.ts';
 import { formatOutput, outputBesides } from '../../sim/report/program_output.ts';
 import type { RunRequest } from '../../sim/run/run.ts';
 import { wantsDebugger } from '../../sim/runtimes/node/session.ts';
-import type { RunMoment } from '../../sim/trace/listings.ts';
-import { summaryOf } from '../../sim/trace/summary.ts';
+import type { RunMoment } from '../../sim/trace/queries/listings.ts';
+import { summaryOf } from '../../sim/trace/summary/summary.ts';
 import { matchReplay } from '../../sim/trace/replay_match.ts';
 import { recordedFailure, selectFailure } from '../../sim/trace/failure.ts';
 

@@ -1,11 +1,11 @@
-/** `detcd shrink`: its flags and its report. The search itself is in sim/search/shrink.ts. */
+/** `detcd shrink`: its flags and its report. The search itself is in sim/search/shrink/shrink.ts. */
 import { Option } from 'commander';
 import { printError } from '../../core/host/printing.ts';
-import { activeClients } from '../../sim/search/candidates.ts';
+import { activeClients } from '../../sim/search/shrink/candidates.ts';
 import { caseOf } from '../../sim/search/replays.ts';
-import { attemptsDefault, shrink, ShrinkError, type ShrinkResult } from '../../sim/search/shrink.ts';
+import { attemptsDefault, shrink, ShrinkError, type ShrinkResult } from '../../sim/search/shrink/shrink.ts';
 import { keptReasons } from '../../sim/search/kept_parts.ts';
-import { describeShrunkRun, workloadCalls } from '../../sim/search/shrunk_steps.ts';
+import { describeShrunkRun, workloadCalls } from '../../sim/search/shrink/shrunk_steps.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
   directoryOfRun,
@@ -35,7 +35,7 @@ import { usableCores } from '../../sim/pool/core_share.ts';
 import { PoolThread } from '../../sim/pool/worker_pool.ts';
 import { isSuiteRun } from '../../sim/trace/activity.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
-import { groupsOf } from '../../sim/search/shrink_faults.ts';
+import { groupsOf } from '../../sim/search/shrink/shrink_faults.ts';
 import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import { saveAtOnce } from '../../sim/report/failure_notice.ts';
 import { StepProgress, withExplainProgress } from '../shared/step_progress.ts';

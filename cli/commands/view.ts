@@ -21,7 +21,7 @@ import { runPage } from '../../sim/files/run_files.ts';
 import { headersOf, readViewerFile, viewerFolder } from '../shared/viewer_files.ts';
 import { readTarball, tarballName } from '../view/tarball.ts';
 import { ReplayServer, type ServerFlags } from '../view/replay_server.ts';
-import { resultsAddress } from '../../sim/trace/replay_requests.ts';
+import { resultsAddress } from '../../sim/trace/queries/replay_requests.ts';
 import { WatchedScenario } from '../view/watched_scenario.ts';
 import { namesSwarm, readRun, runHelp, type SavedRun } from '../shared/saved_run.ts';
 import { readLastFailure } from '../../sim/files/run_records.ts';

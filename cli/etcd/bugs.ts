@@ -31,7 +31,7 @@ import { reproduceCommand } from '../../sim/report/command_lines.ts';
 import { execute, historyOption, type SingleRunFlags, writeHistory } from '../commands/run.ts';
 import { PoolThread } from '../../sim/pool/worker_pool.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
-import { headlineOf } from '../../sim/trace/headline.ts';
+import { headlineOf } from '../../sim/trace/summary/headline.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { loader } from '../shared/run_selection.ts';
 import { defaultSizes } from '../../sim/run/scenario/layout.ts';

@@ -24,7 +24,7 @@ import { scriptedEtcd } from '../../sim/services/etcd/scripted_source.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { failureSignature, type Violation } from '../../sim/trace/violation.ts';
 import { type FailureSource, findFailure } from './failure_source.ts';
-import { scriptsFor } from '../../sim/search/nemesis_script.ts';
+import { scriptsFor } from '../../sim/search/stored/nemesis_script.ts';
 import { testCall, type TestParts, withOnlyTest } from './test_source.ts';
 import { print } from '../shared/command.ts';
 import type { RunFlags, TraceFlags } from '../shared/flags.ts';

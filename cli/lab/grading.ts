@@ -15,7 +15,7 @@ import { noFailure } from '../../sim/run/machines/process.ts';
 import { verdictOf } from '../../sim/run/verdict/verdict.ts';
 import { type BundleResult, runBundler } from '../../sim/runtimes/node/bundler.ts';
 import type { SwarmResult } from '../../sim/search/swarm.ts';
-import type { VerdictNotes } from '../../sim/trace/notes.ts';
+import type { VerdictNotes } from '../../sim/trace/summary/notes.ts';
 import type { VerdictName } from '../../sim/trace/run_info.ts';
 import type { SourceLine, Violation } from '../../sim/trace/violation.ts';
 import { loader } from '../shared/run_selection.ts';

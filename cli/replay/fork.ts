@@ -46,7 +46,7 @@ import { type FaultRegistry, faultsOf } from '../../sim/faults/registry.ts';
 import { type Layout, layoutOf } from '../../sim/run/scenario/layout.ts';
 import { explained } from '../../sim/report/explained_run.ts';
 import { nsPerSecond } from '../../core/limits.ts';
-import type { RunMoment } from '../../sim/trace/listings.ts';
+import type { RunMoment } from '../../sim/trace/queries/listings.ts';
 import { endpointsInZone, formatZones } from '../../sim/base/lane.ts';
 import { withOutput } from '../../sim/pool/seed_console.ts';
 

@@ -15,7 +15,7 @@ import { hitCollectors } from '../../sim/runtimes/node/breakpoint/hit_collector.
 import { nameProjectFile } from '../../sim/host/project_paths.ts';
 import { withDebugger } from '../../sim/runtimes/node/session.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
-import type { RunMoment } from '../../sim/trace/listings.ts';
+import type { RunMoment } from '../../sim/trace/queries/listings.ts';
 import { eventInReplay, matchReplay } from '../../sim/trace/replay_match.ts';
 import type { SourceLine } from '../../sim/trace/violation.ts';
 import { checkMoments, earliestShownAs } from '../ask/moments.ts';

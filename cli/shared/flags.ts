@@ -27,7 +27,7 @@ import { writeError } from '../../sim/files/errors.ts';
 import { readOpened } from '../../sim/files/opened_file.ts';
 import { type KnownFailure, knownFailuresSchema } from '../../sim/trace/known_failure.ts';
 import { jobsMax } from '../../sim/testing/test_seeds.ts';
-import type { RunMoment } from '../../sim/trace/listings.ts';
+import type { RunMoment } from '../../sim/trace/queries/listings.ts';
 
 /** Returns a parser for whole numbers in an inclusive range. */
 export function integer(low: number, high = Number.MAX_SAFE_INTEGER): (text: string) => number {

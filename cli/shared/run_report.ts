@@ -13,8 +13,8 @@ import {
 import { formatSummary } from '../../sim/report/summary_text.ts';
 import { formatVerdict, type VerdictWord } from '../../sim/report/verdict.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { formatMetric, formatService, metricLabel } from '../../sim/trace/service_text.ts';
-import { summaryOf } from '../../sim/trace/summary.ts';
+import { formatMetric, formatService, metricLabel } from '../../sim/trace/summary/service_text.ts';
+import { summaryOf } from '../../sim/trace/summary/summary.ts';
 
 /** A command's options for a run's report, and the lines that it adds. */
 export interface ReportOptions {

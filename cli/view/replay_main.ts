@@ -1,7 +1,7 @@
 /** The process that does one replay for replay_server.ts. */
 import { join } from 'node:path';
 import { faultsOf } from '../../sim/faults/registry.ts';
-import { isRepair } from '../../sim/faults/classify.ts';
+import { isRepair } from '../../sim/faults/strategies/classify.ts';
 import { isAnnotation } from '../../sim/faults/schedule.ts';
 import { writeTrace } from '../../sim/files/run_files.ts';
 import type { LoadedRequest } from '../../sim/load/loader.ts';
@@ -17,7 +17,7 @@ import {
   type RerunRequest,
   type RerunResult,
   type RunSources,
-} from '../../sim/trace/replay_requests.ts';
+} from '../../sim/trace/queries/replay_requests.ts';
 import { type RunInfo, verdictNameOf } from '../../sim/trace/run_info.ts';
 import { answerHere } from '../ask/answer.ts';
 import { forked, withoutEffect } from '../replay/fork.ts';
@@ -28,7 +28,7 @@ import { sourcesOf } from './sources.ts';
 import { isUsageError, UsageError } from '../../sim/base/usage_error.ts';
 import { recordScenario } from '../../sim/files/run_records.ts';
 import { runSeed } from '../../sim/search/seed_run.ts';
-import type { ListedRun, SubjectTally } from '../../sim/trace/results.ts';
+import type { ListedRun, SubjectTally } from '../../sim/trace/summary/results.ts';
 
 /** The message to this process. */
 export interface ReplayJob {

@@ -1,6 +1,6 @@
 /**
  * The part of `detcd view` that replays runs for the viewer's debugger, and repeats those of the results page
- * (sim/trace/replay_requests.ts).
+ * (sim/trace/queries/replay_requests.ts).
  *
  * A question can hold an expression, so a request runs code as the user. It must therefore come from the
  * viewer's own origin, with the token of the printed address, to a server that listens only on loopback.
@@ -23,7 +23,7 @@ import type {
   ReplayOffer,
   ReplayRequest,
   RerunResult,
-} from '../../sim/trace/replay_requests.ts';
+} from '../../sim/trace/queries/replay_requests.ts';
 import { parseUntrustedJson } from '../../sim/trace/untrusted_input.ts';
 import type { TraceFlags } from '../shared/flags.ts';
 import { replayInProcess } from './replay_process.ts';

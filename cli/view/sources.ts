@@ -8,7 +8,7 @@ import { ignoringErrors } from '../../sim/files/leftovers.ts';
 import { readOpened } from '../../sim/files/opened_file.ts';
 import type { LoadedScenario } from '../../sim/load/loader.ts';
 import { namedPaths, nameProjectFile, readProjectFile } from '../../sim/host/project_paths.ts';
-import type { RunSources } from '../../sim/trace/replay_requests.ts';
+import type { RunSources } from '../../sim/trace/queries/replay_requests.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 
 type SourceText = RunSources['files'][number];

@@ -1,4 +1,4 @@
-import { defaultNemesis } from '../../sim/faults/default_nemesis.ts';
+import { defaultNemesis } from '../../sim/faults/strategies/default_nemesis.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { subjects } from '../listing/subjects.ts';

@@ -21,7 +21,7 @@ export function includesStage(stage: StageName, earlier: StageName): boolean {
 
 /** Returns the size of a seed's cluster. Some bugs need five members, and others show sooner with three. */
 export function membersOfSeed(seed: number): number {
-  // Odd and even seeds get different faults (sim/faults/seed_plan.ts), and each size needs both kinds.
+  // Odd and even seeds get different faults (sim/faults/strategies/seed_plan.ts), and each size needs both.
   return seed % 4 < 2 ? 3 : 5;
 }
 

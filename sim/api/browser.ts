@@ -5,7 +5,11 @@ import { type DefaultMachines } from '../load/scenario_schema.ts';
 export { msg } from '../base/message.ts';
 export { UsageError } from '../base/usage_error.ts';
 export { anyOf, impossible, type Model } from '../checkers/linearizability/model.ts';
-export { defaultNemesis, type FaultFamily, type NemesisOptions } from '../faults/default_nemesis.ts';
+export {
+  defaultNemesis,
+  type FaultFamily,
+  type NemesisOptions,
+} from '../faults/strategies/default_nemesis.ts';
 export type { ScheduledFault } from '../faults/schedule.ts';
 export { type Nemesis, usualDisk } from '../faults/nemesis.ts';
 export type {
@@ -50,7 +54,7 @@ export {
   type StubRequest,
   type StubResponse,
 } from '../services/http_stub/service.ts';
-export type { Measurement, OperationFilter } from '../trace/availability.ts';
+export type { Measurement, OperationFilter } from '../trace/summary/availability.ts';
 export type { RunSummary, RunWarning } from '../trace/run_info.ts';
 export type { FailurePattern, KnownFailure } from '../trace/known_failure.ts';
 export type { CheckResult, PropertyReport, Violation } from '../trace/violation.ts';

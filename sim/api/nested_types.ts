@@ -82,7 +82,7 @@ export type { Liveness, WritePolicy } from '../run/scenario/scenario.ts';
 export type { ArbitraryValue } from '../run/workload/input.ts';
 export type { ProcessExit, Shutdown } from '../run/world/world.ts';
 export type { GoMachine, PerMachine } from '../runtimes/go/go.ts';
-export type { NodeTestOptions } from '../services/tests/node_suite.ts';
+export type { NodeTestOptions } from '../workloads/tests/node_suite.ts';
 export type { OperationSignal } from '../runtimes/node/async_client.ts';
 export type {
   V2Action,

@@ -7,7 +7,7 @@ import { builtInScenarios } from '../../scenarios/catalogue.ts';
 import { type LoadedScenario, ScenarioLoader, type ScenarioReference } from '../load/loader.ts';
 import { saveCodeCache } from '../host/code_cache.ts';
 import { withUpstream } from '../services/etcd/upstream/service.ts';
-import { candidateResultOf } from '../search/candidates.ts';
+import { candidateResultOf } from '../search/shrink/candidates.ts';
 import { simulate } from '../search/replays.ts';
 import { encodeRunFile, type RunFile } from '../trace/codec.ts';
 import { runOne } from '../pool/swarm_runs.ts';

@@ -1,6 +1,6 @@
 /**
  * The names of runs. A seed is a whole number, such as `7`. The seed `7f3` is the run of seed 7 with its
- * third single fault (sim/faults/single_faults.ts), and no other.
+ * third single fault (sim/faults/strategies/single_faults.ts), and no other.
  */
 
 /** Matches both forms of a seed. */

@@ -6,7 +6,7 @@
  *     UPDATE accounts SET balance = 0, …   =>  UPDATE accounts SET balance = 0, … WHERE id = 2
  */
 import { groupBy } from '../base/group_by.ts';
-import { redactText } from '../trace/redact.ts';
+import { redactText } from '../trace/redaction/redact.ts';
 import { abridge, type Action, ellipsis, type Leg } from './action.ts';
 
 /** The characters that a label has for the start of its text, and for the part that differs. */

@@ -36,7 +36,7 @@ import {
 } from './action.ts';
 import { align, counterparts, describeDifference, firstDifference } from './compare.ts';
 import { distinctSummaries } from './distinguish.ts';
-import { type FaultGroup, faultGroupsOf } from '../trace/fault_groups.ts';
+import { type FaultGroup, faultGroupsOf } from '../trace/summary/fault_groups.ts';
 import { ReplayBudget, type ReplayBudgetOptions } from './replay_budget.ts';
 import { RunActions } from './run_actions.ts';
 import { lacksProgress, selectLiveness } from './liveness.ts';

@@ -1,6 +1,6 @@
 /** The results of the analysis of a failing run, from which its explanation is selected. */
 import type { LaneId } from '../base/lane.ts';
-import type { FaultGroup } from '../trace/fault_groups.ts';
+import type { FaultGroup } from '../trace/summary/fault_groups.ts';
 import type { Violation } from '../trace/violation.ts';
 import type { Action } from './action.ts';
 import type { RunActions } from './run_actions.ts';

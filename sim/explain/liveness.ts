@@ -10,7 +10,7 @@
 import { groupBy } from '../base/group_by.ts';
 import { noFailure } from '../run/machines/process.ts';
 import { noLivelock } from '../run/normal/traffic.ts';
-import type { FaultGroup } from '../trace/fault_groups.ts';
+import type { FaultGroup } from '../trace/summary/fault_groups.ts';
 import { argument, statusNames } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
 import {

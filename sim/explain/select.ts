@@ -29,7 +29,7 @@
 import { groupBy } from '../base/group_by.ts';
 import type { LaneId } from '../base/lane.ts';
 import { isMessage, type MessageField } from '../base/message.ts';
-import type { FaultGroup } from '../trace/fault_groups.ts';
+import type { FaultGroup } from '../trace/summary/fault_groups.ts';
 import { Kind } from '../trace/kinds.ts';
 import type { Violation } from '../trace/violation.ts';
 import {

@@ -37,7 +37,7 @@ import {
 } from './action.ts';
 import { describeOutcome, labelOf } from './action_text.ts';
 import { sortByPreference } from './lists.ts';
-import type { FaultGroup } from '../trace/fault_groups.ts';
+import type { FaultGroup } from '../trace/summary/fault_groups.ts';
 import { rowsMax, type Selection } from './select.ts';
 import { nameTransactions } from './transactions.ts';
 

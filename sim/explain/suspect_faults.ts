@@ -9,8 +9,8 @@
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { LaneId } from '../base/lane.ts';
-import { ordinaryOutageMsMax } from '../faults/outage_length.ts';
-import type { FaultGroup } from '../trace/fault_groups.ts';
+import { ordinaryOutageMsMax } from '../faults/strategies/outage_length.ts';
+import type { FaultGroup } from '../trace/summary/fault_groups.ts';
 import { type Action, isDisrupted, lanesOf, type MessageAction, momentOf, slowNs } from './action.ts';
 import type { Failure } from './failure.ts';
 

@@ -1,6 +1,7 @@
 /**
  * The `preempt` fault. One record stands for all the stalls of a stretch of time, which can be thousands. The
- * shrinker narrows it down to the source lines that matter (sim/search/shrink.ts), and then to the time.
+ * shrinker narrows it down to the source lines that matter (sim/search/shrink/shrink.ts), and then to the
+ * time.
  */
 import * as z from 'zod';
 import { durationMsMax, nsPerMs, nsPerSecond } from '../../core/limits.ts';

@@ -18,7 +18,7 @@ import { ignoringErrors } from './leftovers.ts';
 import { readOpened } from './opened_file.ts';
 import { isChangedPass, touchPass } from './passed_runs.ts';
 import { builtInFaults } from '../services/etcd/faults/index.ts';
-import { redactRun, redactText } from '../trace/redact.ts';
+import { redactRun, redactText } from '../trace/redaction/redact.ts';
 
 export const traceFileName = 'trace.detcd';
 const reportFileName = 'report.html';

@@ -5,8 +5,8 @@ import { hostFiles } from '../host/inputs.ts';
 import type { EtcdOptions } from '../services/etcd/service.ts';
 import { flagRules, plainName } from '../services/etcd/state/flag_table.ts';
 import { argumentsOf } from '../services/etcd/state/flags.ts';
-import { fieldsOf, listOf } from '../services/http_workload/document.ts';
-import { libraries } from '../services/http_workload/libraries.ts';
+import { fieldsOf, listOf } from '../workloads/http/document.ts';
+import { libraries } from '../workloads/http/libraries.ts';
 
 /** Returns the options with the file's settings before the `flags`. `stack` locates the calling file. */
 export function withConfigFile(options: EtcdOptions, stack: string | undefined): EtcdOptions {

@@ -24,7 +24,7 @@ import { isBuiltIn, originOf, type ScenarioOrigin, withOrigin } from '../run/sce
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import type { AnyService } from '../run/scenario/service.ts';
 import type { Fingerprint } from '../trace/fingerprint.ts';
-import { goPackageTests } from '../services/tests/workload.ts';
+import { goPackageTests } from '../workloads/tests/workload.ts';
 import { slugOf } from '../report/format.ts';
 import { baselineCacheOf, createBaselineCache } from './baseline_cache.ts';
 import { completeScenario } from './complete_scenario.ts';

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { clientsMax, durationMsMax, machinesMax } from '../../core/limits.ts';
 import { plainFunction, syncFunction, wholeNumber } from '../base/input.ts';
-import { nemesisOptionsSchema } from '../faults/default_nemesis.ts';
+import { nemesisOptionsSchema } from '../faults/strategies/default_nemesis.ts';
 import type { CompleteScenario, HistoryModel, Machines, Scenario } from '../run/scenario/scenario.ts';
 import type { Service } from '../run/scenario/service.ts';
 import { etcd, type EtcdService } from '../services/etcd/service.ts';

@@ -4,7 +4,7 @@
  * speed.
  */
 import type { LoadedRequest } from '../load/loader.ts';
-import type { CandidateResult, ParallelRunner, Search } from '../search/candidates.ts';
+import type { CandidateResult, ParallelRunner, Search } from '../search/shrink/candidates.ts';
 import type { RunCase } from '../search/replays.ts';
 import { decodeRunFile } from '../trace/codec.ts';
 import type { CandidateTask, PoolThread } from './worker_pool.ts';

@@ -12,8 +12,8 @@
  */
 import { UsageError } from '../base/usage_error.ts';
 import type { LoadedRequest, LoadedScenario } from '../load/loader.ts';
-import type { ParallelRunner, Search } from '../search/candidates.ts';
-import { attemptsDefault } from '../search/shrink.ts';
+import type { ParallelRunner, Search } from '../search/shrink/candidates.ts';
+import { attemptsDefault } from '../search/shrink/shrink.ts';
 import type { SwarmResult } from '../search/swarm.ts';
 import { CoreShare } from './core_share.ts';
 import type { SeedCoverage } from './seed_coverage.ts';

@@ -1,8 +1,14 @@
 /** Formats the metrics of a swarm or a comparison for the terminal. */
 import { printable } from '../../core/base/bytes.ts';
 import { groupBy } from '../base/group_by.ts';
-import { answerOf, isClear, isSettled, type MetricRow, type MetricTable } from '../trace/comparison.ts';
-import { formatDifference, formatMetric, formatSize, metricLabel } from '../trace/service_text.ts';
+import {
+  answerOf,
+  isClear,
+  isSettled,
+  type MetricRow,
+  type MetricTable,
+} from '../trace/summary/comparison.ts';
+import { formatDifference, formatMetric, formatSize, metricLabel } from '../trace/summary/service_text.ts';
 import { alignColumns, hanging, plural } from './format.ts';
 
 /** States the answer of a comparison in one sentence. Returns undefined if nothing was compared. */

@@ -2,7 +2,7 @@
 import { groupBy } from '../base/group_by.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import type { RunFile } from '../trace/codec.ts';
-import { type LoggedLine, logsOf } from '../trace/listings.ts';
+import { type LoggedLine, logsOf } from '../trace/queries/listings.ts';
 
 /** Their lines would bury those of the user's programs. */
 const databases = new Set(['etcd', 'postgres', 'redis']);

@@ -2,7 +2,7 @@
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import type { AnyService } from '../run/scenario/service.ts';
 import type { RunFile } from '../trace/codec.ts';
-import { Redactor } from '../trace/redact.ts';
+import { Redactor } from '../trace/redaction/redact.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { differenceLines } from './events_text.ts';
 

@@ -19,7 +19,7 @@ import { resultsExtension } from '../files/results_files.ts';
 import { inFileName, replaceFile, reportIn, standaloneViewer } from '../files/run_files.ts';
 import { stampOf } from '../files/run_records.ts';
 import type { SwarmResult } from '../search/swarm.ts';
-import type { Results, SubjectResults } from '../trace/results.ts';
+import type { Results, SubjectResults } from '../trace/summary/results.ts';
 import { campaignResults } from './results_tally.ts';
 import type { CampaignResults } from './swarm_report.ts';
 

@@ -1,11 +1,11 @@
 /** Reduces the results of runs to the data of the results page. The viewer uses it too, for dropped files. */
 import { groupBy } from '../base/group_by.ts';
 import { messageOf, verbatim } from '../base/message.ts';
-import { faultFamilies } from '../faults/default_nemesis.ts';
+import { faultFamilies } from '../faults/strategies/default_nemesis.ts';
 import { hasHeldOnData } from '../run/verdict/tested_something.ts';
 import { groupFailures, settingsOf, type SwarmResult, tallyGoals } from '../search/swarm.ts';
-import { notesOf, sumNotes } from '../trace/notes.ts';
-import { outcomeOf } from '../trace/outcome.ts';
+import { notesOf, sumNotes } from '../trace/summary/notes.ts';
+import { outcomeOf } from '../trace/summary/outcome.ts';
 import type {
   Distribution,
   GridCell,
@@ -15,9 +15,9 @@ import type {
   RunIndex,
   SubjectResults,
   SubjectTally,
-} from '../trace/results.ts';
+} from '../trace/summary/results.ts';
 import { type CampaignResults, commandFor, neverArmed } from './swarm_report.ts';
-import type { MetricRow } from '../trace/comparison.ts';
+import type { MetricRow } from '../trace/summary/comparison.ts';
 
 const limits = { seeds: 100, findings: 20, examples: 8, points: 60, notes: 200 };
 

@@ -1,5 +1,5 @@
 /**
- * Formats the summary of a run (sim/trace/summary.ts) for the terminal, within 100 columns:
+ * Formats the summary of a run (sim/trace/summary/summary.ts) for the terminal, within 100 columns:
  *
  *     FAILED  billing, seed 5: invoice 2 occurred twice (scenario/check)           the title
  *       2.121 s  worker-1  logs charged { invoice: 2 }  (worker.ts:10)             the body
@@ -18,8 +18,8 @@ import type { WrittenFiles } from '../files/run_files.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import { hasOnlyKnownFailures } from '../trace/known_failure.ts';
 import type { ClusterRestore, RunInfo } from '../trace/run_info.ts';
-import { countFaults, faultRows, formatMetric, metricLabel } from '../trace/service_text.ts';
-import { type FailureSummary, summaryOf } from '../trace/summary.ts';
+import { countFaults, faultRows, formatMetric, metricLabel } from '../trace/summary/service_text.ts';
+import { type FailureSummary, summaryOf } from '../trace/summary/summary.ts';
 import type { CheckResult, ViolationDetail } from '../trace/violation.ts';
 import { isSuiteRun } from '../trace/activity.ts';
 import { countTests, suiteLines } from './suite_text.ts';

@@ -6,7 +6,7 @@ import { failpointSites } from '../../core/server/config.ts';
 import { failureReasons, type SwarmResult, type SwarmTally, tally } from '../search/swarm.ts';
 import { grouped } from '../base/format_values.ts';
 import { plural } from './format.ts';
-import { type MetricTable, tabulateMetrics } from '../trace/comparison.ts';
+import { type MetricTable, tabulateMetrics } from '../trace/summary/comparison.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { reproduceCommand } from './command_lines.ts';
 import {
@@ -20,7 +20,7 @@ import type { KnownFailure } from '../trace/known_failure.ts';
 import { interrupted, type TestVerdict, verdictOf } from '../run/verdict/verdict.ts';
 import { hasFaults, lostSubject } from '../run/verdict/tested_something.ts';
 import { groupBy } from '../base/group_by.ts';
-import type { Reason } from '../trace/outcome.ts';
+import type { Reason } from '../trace/summary/outcome.ts';
 import { msg } from '../base/message.ts';
 import type { ScenarioSizes } from '../run/scenario/layout.ts';
 

@@ -12,8 +12,8 @@ import { groupBy } from '../base/group_by.ts';
 import { hasSubject } from '../run/verdict/tested_something.ts';
 import { type FailureGroup, isGoalFailed, type SwarmResult } from '../search/swarm.ts';
 import { hasOnlyKnownFailures } from '../trace/known_failure.ts';
-import type { Note } from '../trace/notes.ts';
-import { injectedBugsOf } from '../trace/summary.ts';
+import type { Note } from '../trace/summary/notes.ts';
+import { injectedBugsOf } from '../trace/summary/summary.ts';
 import { describeTried } from './pass_summary.ts';
 import {
   alignColumns,

@@ -5,7 +5,7 @@ import type { ExplainOptions } from '../explain/explain.ts';
 import { writeRunFiles } from '../files/run_files.ts';
 import type { RunRequest } from '../run/run.ts';
 import { Replays } from '../search/replays.ts';
-import { shrink, ShrinkError, type ShrinkOptions, type ShrinkResult } from '../search/shrink.ts';
+import { shrink, ShrinkError, type ShrinkOptions, type ShrinkResult } from '../search/shrink/shrink.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { showCommand } from './command_lines.ts';
 import { explained, explainedShrunk, redacted } from './explained_run.ts';

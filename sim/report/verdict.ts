@@ -3,12 +3,12 @@ import { printable } from '../../core/base/bytes.ts';
 import { grouped } from '../base/format_values.ts';
 import { groupBy } from '../base/group_by.ts';
 import { type Exercised, isSuiteRun } from '../trace/activity.ts';
-import { factsOf, type Note, notesOf, type RunName, type VerdictNotes } from '../trace/notes.ts';
-import type { Outcome, Reason } from '../trace/outcome.ts';
+import { factsOf, type Note, notesOf, type RunName, type VerdictNotes } from '../trace/summary/notes.ts';
+import type { Outcome, Reason } from '../trace/summary/outcome.ts';
 import { type RunInfo, type ServiceSummary, type Verdict, verdictNameOf } from '../trace/run_info.ts';
 import { exitCodes } from './exit_codes.ts';
 import { formatRow, hanging, plural, type Style } from './format.ts';
-import { formatLongestOutage, formatService } from '../trace/service_text.ts';
+import { formatLongestOutage, formatService } from '../trace/summary/service_text.ts';
 import { describeWarning, warningsBesidesObstacles } from './warnings.ts';
 import { templateKey } from '../base/message.ts';
 

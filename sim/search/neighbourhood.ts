@@ -26,9 +26,9 @@ import { UsageError } from '../base/input.ts';
 import type { Lane } from '../base/lane.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { hintFor } from '../base/near_name.ts';
-import type { NemesisOptions } from '../faults/default_nemesis.ts';
+import type { NemesisOptions } from '../faults/strategies/default_nemesis.ts';
 import type { Nemesis } from '../faults/nemesis.ts';
-import { ordinaryOutageMsMax } from '../faults/outage_length.ts';
+import { ordinaryOutageMsMax } from '../faults/strategies/outage_length.ts';
 import { type FaultRegistry, faultsOf } from '../faults/registry.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import {
@@ -46,7 +46,7 @@ import {
 import { describeTrigger } from '../faults/trigger.ts';
 import { injectsFaults, openRun, type Run, type RunRequest } from '../run/run.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
-import { familyOf, isFault } from '../faults/classify.ts';
+import { familyOf, isFault } from '../faults/strategies/classify.ts';
 import type { Knobs, RunInfo } from '../trace/run_info.ts';
 import { type Boundary, boundaryKinds } from '../world/boundaries.ts';
 import { defaultLinks } from '../world/network.ts';

@@ -9,7 +9,7 @@
  * fail the seed. If both have the same violation, the short one is reported, and needs no shrinking.
  */
 import { singleFaultOf } from '../base/seed.ts';
-import { choosesStrategies } from '../faults/default_nemesis.ts';
+import { choosesStrategies } from '../faults/strategies/default_nemesis.ts';
 import { injectsFaults, type RunRequest, runScenario, surveyOf } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { violationKey } from '../trace/violation.ts';

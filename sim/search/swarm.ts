@@ -6,7 +6,7 @@
 import { assert } from '../../core/base/assert.ts';
 import { compareStrings } from '../../core/base/bytes.ts';
 import { type Activity, isSuiteRun } from '../trace/activity.ts';
-import { headlineOf } from '../trace/headline.ts';
+import { headlineOf } from '../trace/summary/headline.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { Fingerprint } from '../trace/fingerprint.ts';
 import type { RunInfo, RunOptions } from '../trace/run_info.ts';
@@ -16,7 +16,7 @@ import type { FailurePattern } from '../trace/known_failure.ts';
 import { patternOf } from '../run/verdict/known_failures.ts';
 import { groupBy } from '../base/group_by.ts';
 import { type RunResult, runResultOf } from '../run/verdict/verdict.ts';
-import type { Reason } from '../trace/outcome.ts';
+import type { Reason } from '../trace/summary/outcome.ts';
 import { compareSeeds, singleFaultSeed } from '../base/seed.ts';
 import { testCosts, workOf } from './budget.ts';
 

@@ -23,7 +23,7 @@ import {
   knownFailureCountsSchema,
   knownFailuresSchema,
 } from '../trace/known_failure.ts';
-import { precedence } from '../trace/outcome.ts';
+import { precedence } from '../trace/summary/outcome.ts';
 import type { ScenarioSizes } from '../run/scenario/layout.ts';
 
 export const resultsVersion = 2;

@@ -15,7 +15,7 @@ import { stepSchema } from '../faults/steps.ts';
 import { writeError } from '../files/errors.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
 import type { StoredFailure } from '../search/neighbourhood.ts';
-import type { UnshrunkFailure } from '../search/unshrunk_failure.ts';
+import type { UnshrunkFailure } from '../search/stored/unshrunk_failure.ts';
 
 export type FailureEntry = string | UnshrunkFailure | StoredFailure;
 

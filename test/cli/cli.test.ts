@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { type CliResult, bin, detcdHere, detcdIn } from './run_here.ts';
 import { commands } from '../../cli/command_line.ts';
-import { project } from '../runtimes/node/project.ts';
+import { project } from '../sim/runtimes/node/project.ts';
 
 let folder = '';
 

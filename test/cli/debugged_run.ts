@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { installIn } from '../search/swarm/my_scenario.ts';
+import { installIn } from '../sim/search/swarm/my_scenario.ts';
 import { bin } from './run_here.ts';
 
 export const hostile = '<img src=x onerror=document.title=1>';

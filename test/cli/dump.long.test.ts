@@ -19,7 +19,7 @@ import {
   readDirectory,
 } from '../../cli/data_directory/import_directory.ts';
 import { loadImage } from '../../sim/world/disk/image.ts';
-import { DiskBench } from '../world/disk/host.ts';
+import { DiskBench } from '../sim/world/disk/host.ts';
 import { memberDirectory, node } from './member_directory.ts';
 import { detcdHere, expectTranscript } from './run_here.ts';
 

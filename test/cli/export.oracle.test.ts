@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { hasEtcd, withEtcd } from '../etcd_process.ts';
+import { hasEtcd, withEtcd } from '../support/etcd_process.ts';
 import { detcdHere } from './run_here.ts';
 
 interface Pair {

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { project } from '../runtimes/node/project.ts';
+import { project } from '../sim/runtimes/node/project.ts';
 import { detcdIn } from './run_here.ts';
 
 const app = `const fs = require('node:fs');

@@ -1,7 +1,7 @@
 /** The source that `detcd export` writes. export_test.long.test.ts runs the command and its tests. */
 import { format } from 'prettier';
 import { describe, expect, it } from 'vitest';
-import { nemesisScript } from '../../sim/search/nemesis_script.ts';
+import { nemesisScript } from '../../sim/search/stored/nemesis_script.ts';
 import { type TestParts, withOnlyTest } from '../../cli/export_test/test_source.ts';
 import type { FaultStep } from '../../sim/faults/steps.ts';
 import { builtInFaults as registry } from '../../sim/services/etcd/faults/index.ts';

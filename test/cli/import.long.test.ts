@@ -8,7 +8,7 @@ import { loader, resolveRun } from '../../cli/shared/run_selection.ts';
 import { mixedRegisters, registers } from '../../scenarios/api.ts';
 import { openRun } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { storeOf, writeImage } from '../storage/directories.ts';
+import { storeOf, writeImage } from '../core/storage/directories.ts';
 import { memberDirectory } from './member_directory.ts';
 import { detcdHere } from './run_here.ts';
 import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';

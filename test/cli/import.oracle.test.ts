@@ -5,10 +5,10 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ReadOnlyDisk } from '../../core/serve/host/disk.ts';
 import { inspectDirectory } from '../../cli/data_directory/import_directory.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { EtcdProcess, hasEtcd, withEtcd } from '../etcd_process.ts';
-import { contentsOfEtcd } from '../storage/directories.ts';
+import { EtcdProcess, hasEtcd, withEtcd } from '../support/etcd_process.ts';
+import { contentsOfEtcd } from '../core/storage/directories.ts';
 import { detcdHere } from './run_here.ts';
-import { freePort } from '../free_port.ts';
+import { freePort } from '../support/free_port.ts';
 
 interface ImportedInfo extends RunInfo {
   readonly opened: readonly {

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { installIn } from '../search/swarm/my_scenario.ts';
+import { installIn } from '../sim/search/swarm/my_scenario.ts';
 import { directoryWith, type Files } from './directory_with.ts';
 import { detcdHere } from './run_here.ts';
 

@@ -5,9 +5,9 @@ import { cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:f
 import { join, resolve } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { recordScenario } from '../../sim/files/run_records.ts';
-import { project } from '../runtimes/node/project.ts';
+import { project } from '../sim/runtimes/node/project.ts';
 import { bin, type CliResult, detcdIn } from './run_here.ts';
-import { resultsIn } from '../report/saved_page.ts';
+import { resultsIn } from '../sim/report/saved_page.ts';
 
 const files = {
   'app.mjs': "setInterval(() => console.log('issued', { id: 1 }), 20);",

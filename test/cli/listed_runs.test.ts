@@ -2,7 +2,7 @@ import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { findListedRun, type SavedResults } from '../../cli/view/listed_runs.ts';
-import { project } from '../runtimes/node/project.ts';
+import { project } from '../sim/runtimes/node/project.ts';
 
 it('opens no saved run that a link takes out of the results', () => {
   const folder = project({ 'private/trace.detcd': '', 'results/own/trace.detcd': '' });

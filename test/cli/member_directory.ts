@@ -11,7 +11,7 @@ import { Wal } from '../../core/storage/wal/wal.ts';
 import { encodeKeyValue, encodeRevision } from '../../core/store/mvcc/revision.ts';
 import { type DiskImage, imageAfterCrash } from '../../sim/world/disk/image.ts';
 import { RandomStream } from '../../sim/world/random.ts';
-import { DiskBench } from '../world/disk/host.ts';
+import { DiskBench } from '../sim/world/disk/host.ts';
 
 export const node = 0x8e9e05c52164694dn;
 const other = 0x91bc3c398fb3c146n;

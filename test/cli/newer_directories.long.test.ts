@@ -12,7 +12,7 @@ import { openRun } from '../../sim/run/run.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { type DiskImage, imageAfterCrash } from '../../sim/world/disk/image.ts';
-import { hasGo } from '../runtimes/go/support.ts';
+import { hasGo } from '../sim/runtimes/go/support.ts';
 import { directoryOf, expectReadable, releases, saveFixture } from './newer_directories.ts';
 import { detcdHere } from './run_here.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { parse } from 'shell-quote';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { shellQuote } from '../../core/host/printing.ts';
-import { installIn, writeJavaScript } from '../search/swarm/my_scenario.ts';
+import { installIn, writeJavaScript } from '../sim/search/swarm/my_scenario.ts';
 import { detcdHere } from './run_here.ts';
 
 let folder = '';

@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { recordPass } from '../../sim/files/passed_runs.ts';
 import { readRunFile } from '../../sim/files/run_files.ts';
-import { project } from '../runtimes/node/project.ts';
+import { project } from '../sim/runtimes/node/project.ts';
 import { detcdIn } from './run_here.ts';
 
 /** Writes and records a pass, and returns its directory. */

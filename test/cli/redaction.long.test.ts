@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
-import { project } from '../runtimes/node/project.ts';
+import { project } from '../sim/runtimes/node/project.ts';
 import { detcdIn } from './run_here.ts';
 
 const scenario = (check: string): string => `

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { formatRunReport } from '../../cli/shared/run_report.ts';
 import { formatFooter } from '../../sim/report/summary_text.ts';
-import type { Summary } from '../../sim/trace/summary.ts';
+import type { Summary } from '../../sim/trace/summary/summary.ts';
 import { listedScenarios } from '../../cli/shared/listed_scenarios.ts';
 import { allScenarios } from '../../scenarios/catalogue.ts';
 import { leaderFailover } from '../../scenarios/leader_failover.ts';
@@ -12,7 +12,7 @@ import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { createViolation } from '../../sim/trace/violation.ts';
 import { verbatim } from '../../sim/base/message.ts';
 import { detcdHere } from './run_here.ts';
-import { sample } from '../runs.ts';
+import { sample } from '../support/runs.ts';
 
 const short = ['--members', '3', '--clients', '2', '--duration', '2s', '--no-out'];
 /** The scenarios that `npm test` runs: two of etcd, and one of another system. */

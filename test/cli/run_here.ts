@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { expect, vi } from 'vitest';
 import { commands, loadDefinitions, runLoaded } from '../../cli/command_line.ts';
 import { packageUnderTest } from '../tidy/sources.ts';
-import { testMsMax } from '../timeouts.ts';
+import { testMsMax } from '../support/timeouts.ts';
 
 export interface CliResult {
   readonly code: number | null;

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readResults } from '../../sim/files/results_files.ts';
-import { installIn, writeJavaScript, writeTypeScript } from '../search/swarm/my_scenario.ts';
+import { installIn, writeJavaScript, writeTypeScript } from '../sim/search/swarm/my_scenario.ts';
 import { detcdHere, detcdIn, type CliResult } from './run_here.ts';
 
 let folder = '';

@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { readRunFile } from '../../sim/files/run_files.ts';
-import { project } from '../runtimes/node/project.ts';
+import { project } from '../sim/runtimes/node/project.ts';
 import { serve } from './debugged_run.ts';
 import { bin } from './run_here.ts';
 

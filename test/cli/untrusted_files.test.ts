@@ -11,7 +11,7 @@ import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { jsonLines } from '../../sim/trace/json_lines.ts';
 import type { DiskImage } from '../../sim/world/disk/image.ts';
-import { runs } from '../runs.ts';
+import { runs } from '../support/runs.ts';
 import { memberDirectory } from './member_directory.ts';
 import { detcdHere, detcdIn, type CliResult } from './run_here.ts';
 

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { readViewerFile } from '../../cli/shared/viewer_files.ts';
 import { root } from '../tidy/sources.ts';
-import { folderWith } from '../runtimes/go/support.ts';
-import { installIn } from '../search/swarm/my_scenario.ts';
+import { folderWith } from '../sim/runtimes/go/support.ts';
+import { installIn } from '../sim/search/swarm/my_scenario.ts';
 import { bin } from './run_here.ts';
 
 async function serve(...flags: string[]): Promise<URL> {

@@ -1,6 +1,6 @@
 /** `detcd view ./FILE` follows the file and its imports. */
 import { expect, it } from 'vitest';
-import { waitMsMax } from '../timeouts.ts';
+import { waitMsMax } from '../support/timeouts.ts';
 import { programWith, viewProject } from './viewed_project.ts';
 
 it('serves each saved version, reports one that does not load, and recovers at the next save', async () => {

@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { readRunFile, writeTrace } from '../../sim/files/run_files.ts';
-import type { RerunResult, RunSources } from '../../sim/trace/replay_requests.ts';
+import type { RerunResult, RunSources } from '../../sim/trace/queries/replay_requests.ts';
 import { password, saveFailure, serve, setTrap } from './debugged_run.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'detcd-debugged-'));

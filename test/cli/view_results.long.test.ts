@@ -2,9 +2,9 @@
 import { appendFileSync, cpSync, existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import type { Results } from '../../sim/trace/results.ts';
-import { resultsAddress } from '../../sim/trace/replay_requests.ts';
-import { project } from '../runtimes/node/project.ts';
+import type { Results } from '../../sim/trace/summary/results.ts';
+import { resultsAddress } from '../../sim/trace/queries/replay_requests.ts';
+import { project } from '../sim/runtimes/node/project.ts';
 import { serve } from './debugged_run.ts';
 import { detcdIn } from './run_here.ts';
 import { shopFiles } from './shop_project.ts';

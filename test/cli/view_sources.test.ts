@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { sourcesOf } from '../../cli/view/sources.ts';
 import type { LoadedScenario } from '../../sim/load/loader.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { folderWith } from '../runtimes/go/support.ts';
+import { folderWith } from '../sim/runtimes/go/support.ts';
 
 it("names the files of a Go program's module as its stacks do, and no others", { tags: 'slow' }, () => {
   const names = [

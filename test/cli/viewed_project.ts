@@ -5,7 +5,7 @@ import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { installIn } from '../search/swarm/my_scenario.ts';
+import { installIn } from '../sim/search/swarm/my_scenario.ts';
 import { root } from '../tidy/sources.ts';
 
 const stage = `import { callback } from 'detcd';

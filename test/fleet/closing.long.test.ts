@@ -5,8 +5,8 @@ import { Database } from '../../fleet/database.ts';
 import { submit } from '../../fleet/queue.ts';
 import { failureLines, failuresOf } from '../../fleet/report.ts';
 import { FleetWorker } from '../../fleet/worker.ts';
-import { project } from '../runtimes/node/project.ts';
-import { failing, result } from '../search/swarm/results.ts';
+import { project } from '../sim/runtimes/node/project.ts';
+import { failing, result } from '../sim/search/swarm/results.ts';
 
 it('a rare failure stays open until enough distinct seeds of its scenario and flags have passed', async () => {
   const db = await Database.open({ address: project({}), name: 'main', creates: true });

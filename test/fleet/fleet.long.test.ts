@@ -17,7 +17,7 @@ import { reportOf } from '../../fleet/report.ts';
 import { readResults } from '../../sim/files/results_files.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { bin, detcdIn } from '../cli/run_here.ts';
-import { project } from '../runtimes/node/project.ts';
+import { project } from '../sim/runtimes/node/project.ts';
 import { root } from '../tidy/sources.ts';
 import { hasPostgres, password, startPostgres } from './postgres.ts';
 
@@ -229,7 +229,7 @@ describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
     const { db, submitted, worker } = await fleetOf('mutants', folder);
     execFileSync(process.execPath, [
       join(root, 'tools/run.mjs'),
-      'test/mutants/pack.ts',
+      'bench/mutants/pack.ts',
       '--only=storage/wal',
       '--sample=4',
       // One short run finds some of this sample's mutants, but not all.

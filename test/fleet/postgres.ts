@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { freePort } from '../free_port.ts';
-import { hasOracle } from '../oracle.ts';
+import { freePort } from '../support/free_port.ts';
+import { hasOracle } from '../support/oracle.ts';
 
 const debian = '/usr/lib/postgresql';
 const places = [

@@ -6,8 +6,8 @@ import { create } from 'tar';
 import { expect, it, onTestFinished } from 'vitest';
 import { BuildWorkspace } from '../../fleet/builds.ts';
 import { detcdIn } from '../cli/run_here.ts';
-import { write } from '../package/installed.ts';
-import { project } from '../runtimes/node/project.ts';
+import { write } from '../e2e/package/installed.ts';
+import { project } from '../sim/runtimes/node/project.ts';
 
 const marker = 'must-not-be-uploaded';
 const manifest = (fields = {}): string => JSON.stringify({ name: 'mine', version: '1.0.0', ...fields });

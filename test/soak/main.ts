@@ -5,7 +5,7 @@ import { Command } from 'commander';
 import { parseDurationMs } from '../../cli/shared/flags.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
-import { caseNames } from '../../tools/bugs/cases.mjs';
+import { caseNames } from '../../bench/bugs/programs/cases.mjs';
 import { install } from '../../tools/setup.mjs';
 import { Ledger } from './ledger.ts';
 import { catalogueGoals, searchesOf, shell } from './searches.ts';
@@ -41,7 +41,7 @@ const named = command.args.flatMap((word) => {
   return matching;
 });
 const searches = all.filter((search) => named.length === 0 || named.includes(search));
-install(resolve('tools/bugs'));
+install(resolve('bench/bugs/programs'));
 
 // Ctrl-C also reaches the running swarm, which then reports the runs that it has finished.
 const interruption = new AbortController();

@@ -72,7 +72,7 @@ export function covering(count: number, outcome: SearchOutcome): SearchOutcome {
 
 async function fuzz(seed: number, timeMs: number): Promise<SearchOutcome> {
   const options = `--seed ${seed} ${timeFlag(timeMs)}`;
-  const { code, stdout } = await shell(`node dist/test/fuzz/main.js ${options}`);
+  const { code, stdout } = await shell(`node dist/test/soak/fuzz/main.js ${options}`);
   const outcome = { ...emptyOutcome, nextSeed: seed + 1, runs: 1 };
   if (code === exitCodes.passed) return outcome;
   process.stderr.write(stdout);
@@ -110,13 +110,13 @@ export const catalogueGoals = catalogue.flatMap(({ name, sometimes = {} }) =>
   Object.keys(sometimes).map((goal) => ({ scenario: name, goal })),
 );
 
-/** Returns all searches. `cases` has the programs of tools/bugs as `SET/NAME`. */
+/** Returns all searches. `cases` has the programs of bench/bugs/programs as `SET/NAME`. */
 export function searchesOf(ledger: Ledger, directory: string, cases: readonly string[]): Search[] {
   // Each set has its own swarm, because names are unique only within a set.
   const twins = [...new Set(cases.map((name) => name.split('/')[0]))].map((set): Search => {
     const files = cases
       .filter((name) => name.startsWith(`${set}/`))
-      .map((name) => `tools/bugs/${name}/fixed.mjs`);
+      .map((name) => `bench/bugs/programs/${name}/fixed.mjs`);
     return {
       name: `twins/${set}`,
       weight: (3 * files.length) / cases.length,

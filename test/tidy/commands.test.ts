@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { expect, it } from 'vitest';
 import { createProgram } from '../../cli/command_line.ts';
 import { loaded } from '../cli/run_here.ts';
-import { documents, read } from '../package/documents.ts';
+import { documents, read } from '../e2e/package/documents.ts';
 import { sources } from './sources.ts';
 
 /** Returns the words of a command line that are not commands or flags, although their position says so. */

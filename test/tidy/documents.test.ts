@@ -1,5 +1,5 @@
 /**
- * Checks that test/package runs what the docs show. An inline command must match a line that is run: in a
+ * Checks that test/e2e/package runs what the docs show. An inline command must match a line that is run: in a
  * block, in a suite or in instances.ts. That file also lists the commands that are not run, with reasons.
  */
 import { existsSync } from 'node:fs';
@@ -15,9 +15,9 @@ import {
   mentionsOf,
   read,
   skippedLanguages,
-} from '../package/documents.ts';
-import { sh } from '../package/installed.ts';
-import { instances, notRunHere } from '../package/instances.ts';
+} from '../e2e/package/documents.ts';
+import { sh } from '../e2e/package/installed.ts';
+import { instances, notRunHere } from '../e2e/package/instances.ts';
 import { root } from './sources.ts';
 
 const tierCommands = [

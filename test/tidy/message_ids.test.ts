@@ -6,11 +6,11 @@ import { sources } from './sources.ts';
 const owners = [
   'sim/base/message.ts',
   'sim/trace/run_info_schema.ts',
-  'sim/trace/redact.ts',
+  'sim/trace/redaction/redact.ts',
   'viz/model/text.ts',
 ];
 /** MQTT's packets have a field of the same name. */
-const mqttProgram = 'tools/bugs/libraries/qos2/';
+const mqttProgram = 'bench/bugs/programs/libraries/qos2/';
 
 const opaqueKey = String.raw`templateKey\((?:[^()]|\([^()]*\))*\)`;
 const quote = '[\'"`]';
@@ -29,7 +29,7 @@ function linesThatReadIds(text: string): number[] {
 }
 
 it('no logic reads the id of a message', () => {
-  const found = sources(/^(?!test\/).*\.[cm]?[jt]s$/)
+  const found = sources(/^(?!test\/|bench\/).*\.[cm]?[jt]s$/)
     .filter(({ path }) => !owners.includes(path) && !path.startsWith(mqttProgram))
     .flatMap(({ path, text }) => linesThatReadIds(text).map((line) => `${path}:${line}`));
   expect(found, 'state the fact as a typed field: see sim/trace/subject.ts').toEqual([]);

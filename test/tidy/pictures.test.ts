@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { expect, it } from 'vitest';
-import { docPictures } from '../browser/doc_pictures.ts';
+import { docPictures } from '../e2e/browser/doc_pictures.ts';
 import { lessons } from '../viz/lessons/course.ts';
 import { root } from './sources.ts';
 

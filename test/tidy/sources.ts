@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 export const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 
 /**
- * The detcd package whose command the tests run, and which their temporary projects import. test/package sets
+ * The detcd package whose command the tests run, and which their temporary projects import. test/e2e/package sets
  * the variable to an installed copy.
  */
 export const packageUnderTest = process.env['DETCD_UNDER_TEST'] ?? root;
@@ -18,7 +18,7 @@ export interface Source {
   readonly code: string;
 }
 
-const directories = ['core', 'sim', 'scenarios', 'cli', 'fleet', 'viz', 'test', 'tools'];
+const directories = ['core', 'sim', 'scenarios', 'cli', 'fleet', 'viz', 'test', 'tools', 'bench'];
 
 function walk(directory: string): string[] {
   return readdirSync(directory)

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { changesBetween, inputsOf, testsOf, type Tree, workingTree } from '../../tools/suites/inputs.mjs';
 import { probes, subjects, suites } from '../../tools/suites/suites.mjs';
-import { write } from '../package/installed.ts';
+import { write } from '../e2e/package/installed.ts';
 import { root } from './sources.ts';
 
 const canRun = existsSync(join(root, '.git')) && process.platform !== 'win32';
@@ -106,9 +106,9 @@ describe.runIf(canRun)('npm run test:full', { tags: 'slow' }, () => {
     write(cwd, {
       'runs/empty': '',
       'sim/runtimes/go/build.ts': '',
-      'test/lab/a.test.ts': "import { a } from '../raft/helper.ts';",
-      'test/raft/helper.ts': '',
-      'test/raft/testdata/a.txt': '',
+      'test/scenarios/lab/a.test.ts': "import { a } from '../../core/raft/helper.ts';",
+      'test/core/raft/helper.ts': '',
+      'test/core/raft/testdata/a.txt': '',
     });
     script('npm', 'eval "$NPM"');
     script('go', 'echo 1');
@@ -135,7 +135,7 @@ describe.runIf(canRun)('npm run test:full', { tags: 'slow' }, () => {
     expect(testFull(['--plan']).ran).toEqual(none);
     expect(testFull()).toMatchObject({ ran: both, stdout: expect.stringMatching(/^[^=]*\d+ CPU min/) });
     expect(testFull()).toMatchObject({ status: 0, ran: none });
-    appendFileSync(join(cwd, 'test/raft/testdata/a.txt'), 'edited');
+    appendFileSync(join(cwd, 'test/core/raft/testdata/a.txt'), 'edited');
     expect(testFull().ran).toEqual(lab);
     script('go', 'echo 2');
     expect(testFull().ran).toEqual(go);
@@ -162,8 +162,8 @@ describe.runIf(canRun)('npm run test:full', { tags: 'slow' }, () => {
   });
 
   it('does not cache a suite whose input changed while it ran', () => {
-    testFull([], { NPM: 'echo edited >>test/raft/helper.ts' });
-    write(cwd, { 'test/raft/helper.ts': '' });
+    testFull([], { NPM: 'echo edited >>test/core/raft/helper.ts' });
+    write(cwd, { 'test/core/raft/helper.ts': '' });
     expect(testFull().ran).toEqual(lab);
   });
 

@@ -18,9 +18,8 @@ const nodeOnly = [
   'sim/services/etcd/gateway/',
   'sim/services/etcd/upstream/',
   'sim/services/postgres/',
-  'sim/services/http_workload/',
   'sim/services/redis/',
-  'sim/services/tests/',
+  'sim/workloads/',
   ...library,
   'sim/api/',
 ];
@@ -60,6 +59,7 @@ const layers = [
   'sim/host/',
   'sim/runtimes/',
   'sim/services/',
+  'sim/workloads/',
   ...library,
   'sim/api/',
   'cli/',
@@ -215,7 +215,7 @@ describe('layering', () => {
     const wrong = all.flatMap((source) =>
       importsOf(source)
         .filter((target) => {
-          if (target.startsWith('test/')) return !isUnder(source, 'test/');
+          if (target.startsWith('test/')) return !isUnder(source, 'test/', 'bench/');
           if (!isUnder(source, 'viz/')) return false;
           if (isUnder(source, 'viz/worker/') || target === 'core/raft/message_names.ts') return false;
           return (

@@ -18,7 +18,7 @@ it('every test file that the gate names exists', () => {
 });
 
 it('`npm test` has tests in every test directory that mirrors the product', { tags: 'slow' }, () => {
-  const tests = sources(/^test\/(?!browser|long|oracle|package|release).*\.test\.ts$/);
+  const tests = sources(/^test\/(?:core|sim|scenarios|cli|viz|fleet|tools|bench)\/.*\.test\.ts$/);
   const hasUntaggedCase = (code: string): boolean =>
     (code.match(/^ *it[.(]/gm)?.length ?? 1) > (code.match(/\btags: /g)?.length ?? 0);
   const quick = tests.filter(

@@ -1,4 +1,4 @@
-/** The messages' templates and the viewer's strings can be translated. test/release checks that they are. */
+/** The messages' templates and the viewer's strings can be translated. test/e2e/release checks that they are. */
 import { expect, it } from 'vitest';
 import { sectionsOf } from '../viz/languages.ts';
 import { chineseById } from '../viz/translated.ts';

@@ -1,6 +1,6 @@
 /** Each entry of the troubleshooting page is headed by a quoted message, in which `...` stands for any text. */
 import { expect, it } from 'vitest';
-import { read } from '../package/documents.ts';
+import { read } from '../e2e/package/documents.ts';
 import { sources } from './sources.ts';
 
 it('each message on the troubleshooting page is in the source', () => {

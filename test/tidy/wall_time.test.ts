@@ -18,7 +18,7 @@ const rules = [
     good: 'await vi.waitFor(changed, waitMsMax);',
   },
   {
-    name: 'no test sets its own deadline (use test/timeouts.ts)',
+    name: 'no test sets its own deadline (use test/support/timeouts.ts)',
     pattern: /\bdeadline = Date\.now\(\) \+ \d|\.setDefaultTimeout\(\d/,
     bad: 'const deadline = Date.now() + 5000;',
     good: 'const deadline = Date.now() + waitMsMax;',

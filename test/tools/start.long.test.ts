@@ -13,11 +13,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { TestBrowser } from '../browser/browser.ts';
-import { missingBrowser } from '../browser/chromium.ts';
-import { hasOracle } from '../oracle.ts';
-import { type Command, followBlocks } from '../package/documents.ts';
-import { Job, sh } from '../package/installed.ts';
+import { TestBrowser } from '../e2e/browser/browser.ts';
+import { missingBrowser } from '../e2e/browser/chromium.ts';
+import { hasOracle } from '../support/oracle.ts';
+import { type Command, followBlocks } from '../e2e/package/documents.ts';
+import { Job, sh } from '../e2e/package/installed.ts';
 import { copyClone } from './fresh_clone.ts';
 
 const hasBrowser = hasOracle('Chromium', missingBrowser === null, 'install it to have the report opened');

@@ -23,7 +23,7 @@ import { LiveSession } from '../../viz/worker/live_session.ts';
 import { requestOf, runWithViews } from '../../viz/worker/requests.ts';
 import { hasEnglish, inChinese } from './languages.ts';
 import { modelOf } from './page_model.ts';
-import { isThorough, sample } from '../runs.ts';
+import { isThorough, sample } from '../support/runs.ts';
 
 /** A player's move: choose an entry of a machine's or the cluster's menu, or wait for some seconds. */
 type Move = readonly [name: string, entry: string] | number;

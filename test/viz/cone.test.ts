@@ -11,7 +11,7 @@ import {
 } from '../../viz/model/cone.ts';
 import { TraceBuilder } from './trace_builder.ts';
 import { syntheticRun } from './synthetic_trace.ts';
-import { runs } from '../runs.ts';
+import { runs } from '../support/runs.ts';
 
 const memberLanes = [1, 2, 3];
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
-import type { FaultGroup } from '../../sim/trace/fault_groups.ts';
+import type { FaultGroup } from '../../sim/trace/summary/fault_groups.ts';
 import { editedSchedule, type FaultEdit, isResizable } from '../../viz/model/fault_edits.ts';
 
 const kill: ScheduledFault = {

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import MessageFormat from '@messageformat/core';
 import { type Language, type Message, setLanguage } from '../../viz/model/text.ts';
-import { isThorough } from '../runs.ts';
+import { isThorough } from '../support/runs.ts';
 import { chineseById } from './translated.ts';
 
 type Texts = Readonly<Record<string, string>>;

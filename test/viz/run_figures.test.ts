@@ -6,7 +6,7 @@ import { runScenario } from '../../sim/run/run.ts';
 import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import { resultOf } from '../../sim/search/swarm.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { countFaults, faultRows, formatLongestOutage } from '../../sim/trace/service_text.ts';
+import { countFaults, faultRows, formatLongestOutage } from '../../sim/trace/summary/service_text.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { chaptersOf, describeResponse, faultCounts, modelOf } from './page_model.ts';
 

@@ -11,7 +11,7 @@ import {
 } from './page_model.ts';
 import { headOf, TraceBuilder } from './trace_builder.ts';
 import { syntheticRun } from './synthetic_trace.ts';
-import { isThorough } from '../runs.ts';
+import { isThorough } from '../support/runs.ts';
 
 const builder = new TraceBuilder();
 const note = builder.at(1, 0, 'note', { text: 'the Zo\u00eb note' });

@@ -13,7 +13,7 @@ import { remainingMs } from '../../viz/model/views.ts';
 import { showViolation } from '../../viz/panels/violation_panel.ts';
 import { explained, runWithViews } from '../../viz/worker/requests.ts';
 import { modelOf } from './page_model.ts';
-import { sample } from '../runs.ts';
+import { sample } from '../support/runs.ts';
 
 function requestOf(name: string, more: Partial<RunRequest> = {}): RunRequest {
   const scenario = findScenario(name);

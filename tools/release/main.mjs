@@ -1,5 +1,5 @@
 // `npm run release [-- OPTIONS]`: rehearses a release. It publishes the packages to a registry on loopback, and
-// runs test/release against that. Other options go to vitest.
+// runs test/e2e/release against that. Other options go to vitest.
 //
 // If the tests pass, runs/release.tar has the packages. The release workflow gives it to publish.mjs.
 import { execSync } from 'node:child_process';
@@ -33,7 +33,7 @@ publishPackages(packages, destination);
 const vitest = [
   join(root, 'node_modules/vitest/vitest.mjs'),
   'run',
-  '--config=test/release/vitest.config.ts',
+  '--config=test/e2e/release/vitest.config.ts',
 ];
 run(process.execPath, [...vitest, ...options], {
   env: { ...process.env, DETCD_INSTALLED: folder, npm_config_registry: local },

@@ -56,11 +56,13 @@ const prefixes = Object.entries(subjects)
   .flatMap(([subject, paths]) => paths.map((prefix) => ({ subject, prefix })))
   .sort((a, b) => b.prefix.length - a.prefix.length);
 
+const ownSubject =
+  /^(?:test(?:\/(?:core|scenarios|e2e|external|support|sim(?:\/(?:runtimes|services|workloads))?))?|bench(?:\/bugs|\/speed)?|tools|examples)\/[^/]+/;
 /** @type {Map<string, string>} */
 const knownSubjects = new Map();
 
 /**
- * Returns a file's subject. Each entry of `test`, `tools` and `examples` is a subject of its own, so that
+ * Returns a file's subject. Each part of `test`, `bench`, `tools` and `examples` is a subject of its own, so that
  * helpers bring their programs and data with them.
  * @param {string} path
  */
@@ -68,7 +70,7 @@ function subjectOf(path) {
   const subject =
     knownSubjects.get(path) ??
     prefixes.find(({ prefix }) => path.startsWith(prefix))?.subject ??
-    /^(?:test(?:\/runtimes|\/services)?|tools|examples)\/[^/]+/.exec(path)?.[0] ??
+    ownSubject.exec(path)?.[0] ??
     'shared';
   knownSubjects.set(path, subject);
   return subject;
@@ -105,7 +107,7 @@ export function inputsOf(suite, tree) {
     ...paths.filter((path) => declared.some((prefix) => path.startsWith(prefix))),
   ]);
   for (const path of reached) {
-    if (!/^(?:test|tools|examples)\//.test(path)) continue;
+    if (!/^(?:test|tools|bench|examples)\//.test(path)) continue;
     for (const [, name, dynamic = ''] of tree.get(path)?.matchAll(relativeImport) ?? [])
       reached.add(posix.join(path, '..', name ?? dynamic));
   }

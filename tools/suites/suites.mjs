@@ -16,14 +16,14 @@ export const subjects = {
   fleet: ['fleet/'],
   lab: ['scenarios/lab/', 'cli/lab/'],
   pictures: ['docs/'],
-  project: ['.ci/', '.github/', '.oxlintrc', '.prettier', 'LICENSE', 'tools/records/results/'],
+  project: ['.ci/', '.github/', '.oxlintrc', '.prettier', 'LICENSE', 'bench/records/results/'],
   // These files are exceptions from the subjects above, or build and start every suite.
   shared: [
     ...below('core', 'base/ host/ bugs limits ports version raft/message_names'),
     'sim/services/etcd/faults/index',
     ...below('sim/runtimes/node', 'bundler tsconfig'),
     ...below('tools', 'build cached_chunks license_texts program.vite run. sbom scenario_index setup test.'),
-    ...below('test', 'compiled long/ quiet seed testdata/ tiers timeouts'),
+    ...below('test/support', 'compiled long/ quiet seed testdata/ tiers timeouts'),
   ],
 };
 
@@ -35,15 +35,15 @@ export const probes = {
   'sim/runtimes/go/build.ts': 'go env GOVERSION GOFLAGS GOEXPERIMENT',
   'sim/runtimes/posix/engine.ts':
     'cd "${DETCD_CACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/detcd}/engines" && readlink postgres valkey',
-  'test/services/postgres/suites.engine.test.ts': '"${PG_CONFIG:-pg_config}" --version',
-  'test/runtimes/posix/programs.engine.test.ts':
+  'test/sim/services/postgres/suites.engine.test.ts': '"${PG_CONFIG:-pg_config}" --version',
+  'test/sim/runtimes/posix/programs.engine.test.ts':
     'gcc --version; em-config CACHE; cd "${DETCD_CACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/detcd}" && ls engines/stages/emscripten-*/.complete',
-  'test/etcd_process.ts': 'etcd --version; etcdctl version',
-  'test/browser/chromium.ts': '"${CHROMIUM_PATH:-/usr/bin/chromium}" --version',
+  'test/support/etcd_process.ts': 'etcd --version; etcdctl version',
+  'test/e2e/browser/chromium.ts': '"${CHROMIUM_PATH:-/usr/bin/chromium}" --version',
   'test/fleet/postgres.ts': 'ls /usr/lib/postgresql/*/bin/initdb',
-  'test/conformance_data.ts':
+  'test/support/conformance_data.ts':
     'cd "${DETCD_CONFORMANCE:-conformance}" && find . -type f -exec cksum {} + | sort',
-  'test/node_suite/main.ts': 'cat "$DETCD_NODE_SOURCE"/test/parallel/*.js | cksum',
+  'test/external/node_suite/main.ts': 'cat "$DETCD_NODE_SOURCE"/test/parallel/*.js | cksum',
 };
 
 /**
@@ -65,7 +65,7 @@ function below(directory, names) {
 const everything = /[^]+/g;
 const tableRows = /^\|.*/gm;
 const codeBlocks = /^```\w+\n[^]*?^```$/gm;
-/** The blocks and the inline commands that test/package/documents.ts runs. */
+/** The blocks and the inline commands that test/e2e/package/documents.ts runs. */
 const runnable = /^```(?!text|typescript)\w+\n[^]*?^```$|`npx\sdetcd\s[^`]+`/gm;
 const firstTutorial = 'docs/tutorials/test-your-service.md';
 const protocolTutorial = 'docs/tutorials/write-a-protocol.md';
@@ -95,16 +95,17 @@ export const suites = {
   docs: {
     cpuMinutes: 3,
     tests: [
-      ...below('test', 'tidy/ cli/docs viz/docs_search tools/records faults/records'),
-      ...below('test', 'differential/differential.test faults/recipes upstream/known_issues'),
+      ...below('test', 'tidy/ cli/docs viz/docs_search bench/records sim/faults/records'),
+      ...below('test', 'external/differential/differential.test sim/faults/recipes'),
+      'test/sim/services/etcd/upstream/known_issues',
     ],
     inputs: [''],
     pages: { '': everything },
   },
   site: {
     cpuMinutes: 2,
-    command: `npm run test:browser -- test/browser/docs.test.ts && ${packageTests}`,
-    tests: ['test/package/site', 'test/package/reference', 'test/browser/docs.'],
+    command: `npm run test:browser -- test/e2e/browser/docs.test.ts && ${packageTests}`,
+    tests: ['test/e2e/package/site', 'test/e2e/package/reference', 'test/e2e/browser/docs.'],
     inputs: [...Object.keys(subjects), 'examples/', 'tools/site/', 'tools/reference/'],
     pages: { '': everything },
   },
@@ -121,8 +122,8 @@ export const suites = {
   'oracle-programs': {
     cpuMinutes: 1,
     command: 'DETCD_THOROUGH=1 npm run test:oracle --',
-    tests: [/^test\/(?:runtimes|oracle\/real_bugs).*\.oracle\./],
-    inputs: [...usual, 'go', 'tools/bugs/'],
+    tests: [/^test\/(?:sim\/runtimes|external\/oracle\/real_bugs).*\.oracle\./],
+    inputs: [...usual, 'go', 'bench/bugs/programs/'],
   },
   oracle: {
     cpuMinutes: 11,
@@ -133,25 +134,25 @@ export const suites = {
   browser: {
     cpuMinutes: 14,
     command: 'npm run test:browser --',
-    tests: ['test/browser/'],
+    tests: ['test/e2e/browser/'],
     inputs: [...usual, 'viewer', 'lab', 'fleet', 'examples/'],
     // The tour's test compares the page's quotations with the viewer.
     pages: { 'docs/tutorials/': codeBlocks, 'docs/how-to/read-a-report.md': /(_|\*\*|`+)[^]+?\1/g },
   },
   upstream: {
     cpuMinutes: 17,
-    tests: below('test', 'upstream/ cli/newer_directories'),
+    tests: below('test', 'sim/services/etcd/upstream/ cli/newer_directories'),
     inputs: [...usual, 'go'],
   },
   go: {
     cpuMinutes: 13,
-    tests: below('test', 'runtimes/go/ faults/every_runtime etcd/fault_replay'),
+    tests: below('test/sim', 'runtimes/go/ faults/every_runtime services/etcd/fault_replay'),
     inputs: [...usual, 'go'],
   },
   idioms: {
     cpuMinutes: 2,
-    tests: below('test', 'bugs/idioms trace/availability'),
-    inputs: ['node', 'go', 'test/bugs/idioms/'],
+    tests: below('test', 'e2e/idioms/ sim/trace/availability'),
+    inputs: ['node', 'go', 'test/e2e/idioms/'],
   },
 
   // Suites that use the packed package.
@@ -159,20 +160,20 @@ export const suites = {
     cpuMinutes: 8,
     // The package's test runs test/fleet against the installed copy.
     command: packageTests,
-    tests: ['test/package/fleet', 'test/fleet/'],
-    inputs: [...usual, 'fleet', 'viewer', 'test/mutants/'],
+    tests: ['test/e2e/package/fleet', 'test/fleet/'],
+    inputs: [...usual, 'fleet', 'viewer', 'bench/mutants/'],
   },
   tutorials: {
     cpuMinutes: 11,
     command: packageTests,
-    tests: ['test/package/tutorials'],
+    tests: ['test/e2e/package/tutorials'],
     inputs: [...usual, 'fleet'],
     pages: { 'docs/tutorials/': runnable },
   },
   guides: {
     cpuMinutes: 25,
     command: packageTests,
-    tests: ['test/package/guides'],
+    tests: ['test/e2e/package/guides'],
     inputs: [...usual, 'go', 'fleet', 'lab', 'examples/'],
     pages: {
       'docs/how-to/': runnable,
@@ -186,26 +187,30 @@ export const suites = {
   readme: {
     cpuMinutes: 5,
     command: packageTests,
-    tests: ['test/package/readme'],
-    inputs: [...usual, 'examples/', ...below('test', 'etcd/corpus serve/server/proto faults/records')],
+    tests: ['test/e2e/package/readme'],
+    inputs: [
+      ...usual,
+      'examples/',
+      ...below('test', 'sim/services/etcd/corpus core/serve/proto sim/faults/records'),
+    ],
     pages: { 'README.md': runnable, 'CONTRIBUTING.md': runnable },
   },
   package: {
     cpuMinutes: 8,
     command: packageTests,
-    tests: ['test/package/'],
+    tests: ['test/e2e/package/'],
     inputs: [...usual, 'go', 'engines', 'viewer', 'fleet', 'lab', 'examples/'],
   },
   translations: {
     cpuMinutes: 1,
     command: 'npm run translations --',
-    tests: ['test/release/translations'],
+    tests: ['test/e2e/release/translations'],
     inputs: [...usual, 'go', 'engines', 'viewer', 'lab'],
   },
   release: {
     cpuMinutes: 14,
     command: 'npm run release --',
-    tests: ['test/release/'],
+    tests: ['test/e2e/release/'],
     inputs: [...usual, 'engines', 'fleet', 'tools/release/'],
     pages: {
       'docs/tutorials/': runnable,
@@ -219,62 +224,74 @@ export const suites = {
   viewer: {
     cpuMinutes: 7,
     tests: [
-      ...below('test', 'viz/ cli/view cli/convert cli/report report/statements'),
-      ...below('test/search', 'shrink/schedule_validation'),
+      ...below('test', 'viz/ cli/view cli/convert cli/report'),
+      ...below('test/sim', 'report/statements search/shrink/schedule_validation'),
     ],
     inputs: [...usual, 'viewer', 'lab', 'pictures'],
   },
   start: {
     cpuMinutes: 7,
-    tests: below('test', 'tools/start report/readme_example'),
+    tests: below('test', 'tools/start sim/report/readme_example'),
     inputs: [...usual, 'viewer', 'fleet', 'lab', 'tools/start', 'tools/example'],
     pages: { 'README.md': codeBlocks, [firstTutorial]: codeBlocks },
   },
-  tools: {
-    cpuMinutes: 5,
-    tests: below('test', 'tools/ bench/ mutants/ soak/'),
-    inputs: [...usual, 'lab', 'tools/', 'test/bench/bugs/'],
-  },
   'program-bugs': {
     cpuMinutes: 8,
-    tests: ['test/bugs/programs'],
-    inputs: [...usual, 'engines', 'test/bench/bugs/'],
+    tests: ['test/bench/bugs/programs'],
+    inputs: [...usual, 'engines', 'bench/bugs/'],
     needsEngines: true,
   },
   'deep-bugs': {
     cpuMinutes: 3,
-    tests: ['test/bugs/deep'],
-    inputs: [...usual, 'go', 'engines', 'tools/bugs/', 'test/bench/bugs/'],
+    tests: ['test/bench/bugs/deep'],
+    inputs: [...usual, 'go', 'engines', 'bench/bugs/'],
     needsEngines: true,
   },
-  'etcd-bugs': { cpuMinutes: 3, tests: ['test/bugs/'], inputs: ['etcd'] },
-  core: { cpuMinutes: 3, tests: below('test', 'api/ base/ raft/ server/ store/ client/'), inputs: ['etcd'] },
-  storage: { cpuMinutes: 5, tests: ['test/storage/'], inputs: ['etcd'] },
-  serve: { cpuMinutes: 4, tests: below('test', 'serve/ differential/'), inputs: ['etcd', 'cli'] },
-  etcd: { cpuMinutes: 27, tests: below('test', 'etcd/ models/'), inputs: ['etcd', 'tools/corpus_digests'] },
+  tools: {
+    cpuMinutes: 5,
+    tests: below('test', 'tools/ bench/ soak/'),
+    inputs: [...usual, 'lab', 'tools/', 'bench/'],
+  },
+  'etcd-bugs': { cpuMinutes: 3, tests: ['test/scenarios/bugs/'], inputs: ['etcd'] },
+  core: {
+    cpuMinutes: 3,
+    tests: below('test/core', 'api/ base/ raft/ server/ store/ client/'),
+    inputs: ['etcd'],
+  },
+  storage: { cpuMinutes: 5, tests: ['test/core/storage/'], inputs: ['etcd'] },
+  serve: {
+    cpuMinutes: 4,
+    tests: below('test', 'core/serve/ external/differential/'),
+    inputs: ['etcd', 'cli'],
+  },
   checkers: {
     cpuMinutes: 19,
-    tests: ['test/checkers/'],
+    tests: below('test/sim', 'checkers/ services/etcd/checkers/'),
     inputs: ['etcd', 'cli', 'examples/'],
     pages: { 'docs/how-to/check-a-history.md': codeBlocks },
   },
-  lab: { cpuMinutes: 21, tests: ['test/lab/'], inputs: ['lab', 'cli'] },
+  etcd: {
+    cpuMinutes: 27,
+    tests: below('test', 'sim/services/etcd/ scenarios/models/'),
+    inputs: ['etcd', 'tools/corpus_digests'],
+  },
+  lab: { cpuMinutes: 21, tests: ['test/scenarios/lab/'], inputs: ['lab', 'cli'] },
   node: {
     cpuMinutes: 18,
-    tests: below('test', 'runtimes/node/ node_suite/'),
+    tests: below('test', 'sim/runtimes/node/ external/node_suite/'),
     inputs: usual,
     pages: { [firstTutorial]: codeBlocks },
   },
   cli: { cpuMinutes: 13, tests: ['test/cli/'], inputs: [...usual, 'go', 'engines', 'lab', 'fleet'] },
   search: {
     cpuMinutes: 11,
-    tests: below('test', 'search/ pool/ watchdog/'),
-    inputs: [...usual, 'test/faults/testdata/'],
+    tests: below('test/sim', 'search/ pool/ watchdog/'),
+    inputs: [...usual, 'test/sim/faults/testdata/'],
   },
   simulator: {
     cpuMinutes: 18,
     tests: ['test/'],
-    inputs: [...usual, 'go', 'engines', 'test/services/testdata/'],
+    inputs: [...usual, 'go', 'engines', 'test/sim/services/testdata/'],
     pages: { [firstTutorial]: codeBlocks, [protocolTutorial]: codeBlocks },
   },
 
@@ -298,7 +315,7 @@ export const suites = {
     cpuMinutes: 10,
     command: 'npm run test:examples --',
     tests: ['examples/'],
-    inputs: [...exampleInputs, 'etcd', 'test/etcd_process'],
+    inputs: [...exampleInputs, 'etcd', 'test/support/etcd_process'],
   },
 
   // Other versions of Node, and other projects' code.
@@ -308,7 +325,7 @@ export const suites = {
       {
         cpuMinutes: 1,
         command: onNode(major, 'npm test --'),
-        tests: ['test/runtimes/node/'],
+        tests: ['test/sim/runtimes/node/'],
         repeats: true,
         inputs: usual,
       },
@@ -317,7 +334,7 @@ export const suites = {
   'node-26': {
     cpuMinutes: 12,
     command: onNode(26, 'npm run test:long --'),
-    tests: ['test/runtimes/node/'],
+    tests: ['test/sim/runtimes/node/'],
     repeats: true,
     inputs: usual,
     pages: { [firstTutorial]: codeBlocks },
@@ -325,26 +342,26 @@ export const suites = {
   'node-suite': {
     cpuMinutes: 35,
     command: 'npm run node-suite && npm run node-suite -- --separate',
-    inputs: ['node', 'test/node_suite/'],
+    inputs: ['node', 'test/external/node_suite/'],
   },
   compatibility: {
     cpuMinutes: 13,
     // Several of the packages require Node 22 or later. Node 24 goes first, so that it builds their apps.
     command: [24, 26, 22, 20].map((major) => onNode(major, 'npm run compatibility')).join(' && '),
-    inputs: [...usual, 'engines', 'tools/compatibility/'],
+    inputs: [...usual, 'engines', 'test/external/compatibility/'],
     pages: { 'docs/reference/compatibility.md': tableRows },
     needsEngines: true,
   },
   'compatibility-go': {
     cpuMinutes: 7,
     command: 'npm run compatibility:go',
-    inputs: [...usual, 'go', 'engines', 'tools/go_compatibility/'],
+    inputs: [...usual, 'go', 'engines', 'test/external/go_compatibility/'],
     pages: { 'docs/reference/go-compatibility.md': tableRows },
     needsEngines: true,
   },
   'fuzz-corpus': {
     cpuMinutes: 1,
-    command: 'npm run fuzz -- test/fuzz/corpus/*',
-    inputs: ['etcd', 'cli', 'test/fuzz/'],
+    command: 'npm run fuzz -- test/soak/fuzz/corpus/*',
+    inputs: ['etcd', 'cli', 'test/soak/fuzz/'],
   },
 };

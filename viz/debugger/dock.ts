@@ -9,7 +9,7 @@
  */
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import type { Step } from '../../sim/trace/explanation.ts';
-import { callsOf, logsOf } from '../../sim/trace/listings.ts';
+import { callsOf, logsOf } from '../../sim/trace/queries/listings.ts';
 import type { SourceLine } from '../../sim/trace/violation.ts';
 import { button, h, replaceChildren } from '../drawing/dom.ts';
 import { sourceOfEvent, stackOfEvent } from '../model/detail.ts';

@@ -1,6 +1,12 @@
 /** The debugger's logs and requests. They need no replay, so a saved report has them too. */
 import { formatShortDuration } from '../../sim/faults/fault.ts';
-import { callsOf, type ListedCall, type LoggedLine, logsOf, type Period } from '../../sim/trace/listings.ts';
+import {
+  callsOf,
+  type ListedCall,
+  type LoggedLine,
+  logsOf,
+  type Period,
+} from '../../sim/trace/queries/listings.ts';
 import { type Child, h } from '../drawing/dom.ts';
 import { effectsOfCall } from '../model/call_effects.ts';
 import { describeTraceEvent, laneName } from '../model/describe_event.ts';

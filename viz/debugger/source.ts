@@ -2,7 +2,7 @@
  * The debugger's source: a file, the stack, and the values at the selected line. A saved report has only the
  * lines around each frame.
  */
-import type { RunSources } from '../../sim/trace/replay_requests.ts';
+import type { RunSources } from '../../sim/trace/queries/replay_requests.ts';
 import type { SourceExcerpt } from '../../sim/trace/explanation.ts';
 import type { SourceFile, SourceLine } from '../../sim/trace/violation.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';

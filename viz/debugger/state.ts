@@ -2,7 +2,7 @@
 import { groupBy } from '../../sim/base/group_by.ts';
 import type { Lane } from '../../sim/base/lane.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
-import { callsOf } from '../../sim/trace/listings.ts';
+import { callsOf } from '../../sim/trace/queries/listings.ts';
 import type {
   Answer,
   DirectoryAnswer,
@@ -10,7 +10,7 @@ import type {
   Goroutine,
   QueryAnswer,
   Question,
-} from '../../sim/trace/question.ts';
+} from '../../sim/trace/queries/question.ts';
 import type { SourceLine } from '../../sim/trace/violation.ts';
 import { type Child, h } from '../drawing/dom.ts';
 import type { RunModel } from '../model/run_model.ts';

@@ -3,7 +3,7 @@
  * another hit is immediate. Without an expression, it shows the variables at one hit. With one, it lists
  * its value at every hit.
  */
-import type { Answer, Hit, ValueQuestion } from '../../sim/trace/question.ts';
+import type { Answer, Hit, ValueQuestion } from '../../sim/trace/queries/question.ts';
 import type { SourceLine } from '../../sim/trace/violation.ts';
 import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { facts } from '../drawing/parts.ts';

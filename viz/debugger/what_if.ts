@@ -8,9 +8,9 @@
 import { drag, select } from 'd3';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { faultsEndNsOf, isAnnotation, withoutRecovery } from '../../sim/faults/schedule.ts';
-import type { FaultGroup } from '../../sim/trace/fault_groups.ts';
-import { headlineOf } from '../../sim/trace/headline.ts';
-import type { RerunResult } from '../../sim/trace/replay_requests.ts';
+import type { FaultGroup } from '../../sim/trace/summary/fault_groups.ts';
+import { headlineOf } from '../../sim/trace/summary/headline.ts';
+import type { RerunResult } from '../../sim/trace/queries/replay_requests.ts';
 import { type VerdictName, verdictNameOf } from '../../sim/trace/run_info.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import { type Child, h } from '../drawing/dom.ts';

@@ -3,7 +3,7 @@
  * comes from model/metrics.ts.
  */
 import { tickStep } from 'd3';
-import { formatSpan } from '../../sim/trace/service_text.ts';
+import { formatSpan } from '../../sim/trace/summary/service_text.ts';
 import { formatCount, t } from '../model/text.ts';
 import { addCounts, lowerBound } from '../model/trace.ts';
 import { font, type Frame, stretch, xOf } from './frame.ts';

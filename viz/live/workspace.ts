@@ -18,7 +18,7 @@ import { leaderOf } from '../model/members.ts';
 import { readRunFile } from '../model/read_run_file.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { explainRerun, ReplayClient } from '../model/replay_client.ts';
-import type { RerunRequest } from '../../sim/trace/replay_requests.ts';
+import type { RerunRequest } from '../../sim/trace/queries/replay_requests.ts';
 import { callWorker, fetchTrace, liveScenarios, runLive, specOf, workerClass } from '../model/run_source.ts';
 import { t, translatedMessage } from '../model/text.ts';
 import type {

@@ -12,7 +12,7 @@
  */
 import { Kind } from '../../sim/trace/kinds.ts';
 import type { Outage, RunFault } from '../../sim/trace/run_info.ts';
-import { describeOutage, formatSpan } from '../../sim/trace/service_text.ts';
+import { describeOutage, formatSpan } from '../../sim/trace/summary/service_text.ts';
 import { describeTerm, laneName } from './describe_event.ts';
 import type { Flag } from './flags.ts';
 import { Role } from './members.ts';

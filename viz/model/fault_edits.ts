@@ -1,6 +1,6 @@
 /** Applies the user's changes to the faults of a run. */
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
-import type { FaultGroup } from '../../sim/trace/fault_groups.ts';
+import type { FaultGroup } from '../../sim/trace/summary/fault_groups.ts';
 
 /** The wanted state of one fault. */
 export interface FaultEdit {

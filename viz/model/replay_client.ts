@@ -1,5 +1,5 @@
 /**
- * Sends requests to `detcd view`, which replays what a browser cannot (sim/trace/replay_requests.ts).
+ * Sends requests to `detcd view`, which replays what a browser cannot (sim/trace/queries/replay_requests.ts).
  * Without that server, it describes how to get the same result from the command line.
  */
 import {
@@ -9,7 +9,7 @@ import {
   type ReplayRequest,
   type ReplayResponses,
   rerunPrefix,
-} from '../../sim/trace/replay_requests.ts';
+} from '../../sim/trace/queries/replay_requests.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { t } from './text.ts';
 import { readStored, writeStored } from './storage.ts';

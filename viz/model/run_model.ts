@@ -1,11 +1,11 @@
 /** The viewer's model of a run: the trace and everything derived from it. */
-import { type ServiceEvents, workloadEventsOf } from '../../sim/trace/availability.ts';
+import { type ServiceEvents, workloadEventsOf } from '../../sim/trace/summary/availability.ts';
 import type { TraceColumns } from '../../sim/trace/codec.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { isMachine, type Lane } from '../../sim/base/lane.ts';
 import type { LaneSyncs } from './disk.ts';
 import type { CutSpan } from './faults.ts';
-import { measureRun, type RunFigures } from '../../sim/trace/run_figures.ts';
+import { measureRun, type RunFigures } from '../../sim/trace/summary/run_figures.ts';
 import { faultGroupsIn, type Flag, flagsOf, withFaultEnds, withViolations } from './flags.ts';
 import { hasRoles, type LaneProgress, type MemberLife } from './members.ts';
 import type { MessageTable } from './messages.ts';

@@ -5,7 +5,7 @@ import type { StructuredMessage } from '../../sim/base/message.ts';
 import type { ViewSample } from '../../sim/trace/machine_view.ts';
 import type { ExperimentRequest, ExperimentResponse } from './experiment_protocol.ts';
 import type { MemberRecording } from './member_recording.ts';
-import type { Results } from '../../sim/trace/results.ts';
+import type { Results } from '../../sim/trace/summary/results.ts';
 import type { ForkContinuation } from '../../sim/trace/fork.ts';
 import type { FailureSelector } from '../../sim/trace/failure.ts';
 

@@ -1,7 +1,7 @@
 /** The list of challenges, and the panel that accompanies a challenge's run and scores it. */
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
-import { headlineOf } from '../../sim/trace/headline.ts';
+import { headlineOf } from '../../sim/trace/summary/headline.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { RunParts } from '../lessons/player.ts';

@@ -1,7 +1,7 @@
 /**
  * The start page's failing test: the tutorial's billing test, next to the explanation that detcd gave for it.
  * A Node program cannot run in a browser, so home_example.json is a recording.
- * test/report/readme_example.long.test.ts keeps it current.
+ * test/sim/report/readme_example.long.test.ts keeps it current.
  */
 import type { Explanation, Step } from '../../sim/trace/explanation.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';

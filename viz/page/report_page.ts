@@ -8,7 +8,7 @@
  * Its links to the timeline are ordinary links, so the browser's Back button returns to the report.
  */
 import { verbatim } from '../../sim/base/message.ts';
-import { summaryOf } from '../../sim/trace/summary.ts';
+import { summaryOf } from '../../sim/trace/summary/summary.ts';
 import type { Explanation, Step } from '../../sim/trace/explanation.ts';
 import type { DebuggerDock } from '../debugger/dock.ts';
 import { button, h, replaceChildren } from '../drawing/dom.ts';

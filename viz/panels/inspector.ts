@@ -22,7 +22,7 @@ import { InsidePanel } from './inside_panel.ts';
 import { facts, section } from '../drawing/parts.ts';
 import { exercisedFacts, RunSummary } from './run_summary.ts';
 import type { CheckResult } from '../../sim/trace/violation.ts';
-import { factsOf, notesOf } from '../../sim/trace/notes.ts';
+import { factsOf, notesOf } from '../../sim/trace/summary/notes.ts';
 import { noteList } from './verdict_notes.ts';
 
 const beginsAfterMs = 300;

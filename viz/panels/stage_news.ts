@@ -12,7 +12,7 @@
  */
 import type { LaneId } from '../../sim/base/lane.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
-import { headlineOf } from '../../sim/trace/headline.ts';
+import { headlineOf } from '../../sim/trace/summary/headline.ts';
 import { Kind, roleNames } from '../../sim/trace/kinds.ts';
 import { plainCall, plainResponse } from '../drawing/ring_clients.ts';
 import type { BeginnerLevel } from '../drawing/ring_frame.ts';

@@ -1,7 +1,7 @@
 /** The notes next to a verdict, for the pages of a run, a swarm and a fleet. */
-import type { Note, RunName, VerdictNotes } from '../../sim/trace/notes.ts';
+import type { Note, RunName, VerdictNotes } from '../../sim/trace/summary/notes.ts';
 import type { ServiceSummary } from '../../sim/trace/run_info.ts';
-import { describeLongestOutage } from '../../sim/trace/service_text.ts';
+import { describeLongestOutage } from '../../sim/trace/summary/service_text.ts';
 import { h } from '../drawing/dom.ts';
 import { formatCount, t, translatable, translated, translatedMessage } from '../model/text.ts';
 

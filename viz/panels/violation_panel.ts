@@ -4,7 +4,7 @@ import { windowAround } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
 import { evidenceOf, explanationOf } from '../model/evidence.ts';
 import { t, translatedMessage } from '../model/text.ts';
-import { headlineOf } from '../../sim/trace/headline.ts';
+import { headlineOf } from '../../sim/trace/summary/headline.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 
 /**

@@ -1,5 +1,5 @@
 /** The report's list of faults, with what replays have shown about the decisive one. */
-import { describeControl } from '../../sim/trace/control_text.ts';
+import { describeControl } from '../../sim/trace/summary/control_text.ts';
 import type { Explanation } from '../../sim/trace/explanation.ts';
 import { h } from '../drawing/dom.ts';
 import { t, translatedMessage } from '../model/text.ts';

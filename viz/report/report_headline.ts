@@ -3,8 +3,8 @@
  * violations.
  */
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { headlineOf } from '../../sim/trace/headline.ts';
-import type { FailureSummary } from '../../sim/trace/summary.ts';
+import { headlineOf } from '../../sim/trace/summary/headline.ts';
+import type { FailureSummary } from '../../sim/trace/summary/summary.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import { h } from '../drawing/dom.ts';
 import { t, translatedMessage } from '../model/text.ts';

@@ -3,13 +3,13 @@
  * many runs, the dots are those at evenly spaced ranks, so they keep the distribution's shape and extremes.
  */
 import { extent, group, max, minIndex, pointer, type ScaleLinear, scaleLinear, select } from 'd3';
-import type { Distribution } from '../../sim/trace/results.ts';
+import type { Distribution } from '../../sim/trace/summary/results.ts';
 import { h, svg } from '../drawing/dom.ts';
 import { t, translated } from '../model/text.ts';
 import { openRun, runAt, runName, type TalliedSubject } from './open_run.ts';
 import { folded, positionAfter, section } from './parts.ts';
-import { isClear, isSettled } from '../../sim/trace/comparison.ts';
-import { formatDifference, formatMetric, metricLabel } from '../../sim/trace/service_text.ts';
+import { isClear, isSettled } from '../../sim/trace/summary/comparison.ts';
+import { formatDifference, formatMetric, metricLabel } from '../../sim/trace/summary/service_text.ts';
 
 type Row = Distribution & { readonly subject: TalliedSubject };
 /** Maps a value to a percentage of the width, so that a chart needs no redrawing when the window changes. */

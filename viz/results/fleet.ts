@@ -1,5 +1,5 @@
 /** The parts of the results page that only a fleet has: failures across builds, campaigns and workers. */
-import type { FleetFailure, FleetReport } from '../../sim/trace/fleet_report.ts';
+import type { FleetFailure, FleetReport } from '../../sim/trace/summary/fleet_report.ts';
 import { type Child, h } from '../drawing/dom.ts';
 import { formatCount, t, translated, translatedMessage } from '../model/text.ts';
 import { describeService, noteList } from '../panels/verdict_notes.ts';

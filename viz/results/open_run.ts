@@ -6,8 +6,8 @@
  * 3. The viewer's own simulator repeats a built-in scenario.
  * 4. A dialog shows the command.
  */
-import { resultsAddress } from '../../sim/trace/replay_requests.ts';
-import type { ListedRun, RunIndex, SubjectResults, SubjectTally } from '../../sim/trace/results.ts';
+import { resultsAddress } from '../../sim/trace/queries/replay_requests.ts';
+import type { ListedRun, RunIndex, SubjectResults, SubjectTally } from '../../sim/trace/summary/results.ts';
 import { h } from '../drawing/dom.ts';
 import { currentToken, openListedRun } from '../model/replay_client.ts';
 import { runParams } from '../model/run_link.ts';

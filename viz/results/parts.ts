@@ -1,7 +1,7 @@
 /** The small elements that the sections of the results page share. */
 import { type Child, h } from '../drawing/dom.ts';
 import { formatCount, t, translatable } from '../model/text.ts';
-import type { SubjectResults } from '../../sim/trace/results.ts';
+import type { SubjectResults } from '../../sim/trace/summary/results.ts';
 
 /** The names of the statuses. */
 export const statusLabels: Readonly<Record<SubjectResults['status'], string>> = {

@@ -4,8 +4,8 @@
  */
 import { sum } from 'd3';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
-import { precedence } from '../../sim/trace/outcome.ts';
-import type { FleetResults, Results, SubjectResults } from '../../sim/trace/results.ts';
+import { precedence } from '../../sim/trace/summary/outcome.ts';
+import type { FleetResults, Results, SubjectResults } from '../../sim/trace/summary/results.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { formatCount, t, translated, translatedMessage } from '../model/text.ts';
 import { distributionSection } from './distributions.ts';
@@ -14,8 +14,8 @@ import type { LoadedResults } from './load_results.ts';
 import type { TalliedSubject } from './open_run.ts';
 import { countTable, folded, section, statusLabels, table } from './parts.ts';
 import { coverageSections, figuresOf, findingCard, gridSection } from './subject.ts';
-import { answerOf } from '../../sim/trace/comparison.ts';
-import { formatSize, metricLabel } from '../../sim/trace/service_text.ts';
+import { answerOf } from '../../sim/trace/summary/comparison.ts';
+import { formatSize, metricLabel } from '../../sim/trace/summary/service_text.ts';
 import '../style/results.css';
 
 type Status = SubjectResults['status'];

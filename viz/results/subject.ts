@@ -1,6 +1,6 @@
 /** The sections about one test, scenario or variant: its findings, fault grid, properties and runs. */
-import type { GridCell, RunFinding, RunIndex } from '../../sim/trace/results.ts';
-import { injectedBugsOf } from '../../sim/trace/summary.ts';
+import type { GridCell, RunFinding, RunIndex } from '../../sim/trace/summary/results.ts';
+import { injectedBugsOf } from '../../sim/trace/summary/summary.ts';
 import { group } from 'd3';
 import { type Child, h } from '../drawing/dom.ts';
 import { formatCount, t, translatable, translated, translatedMessage } from '../model/text.ts';

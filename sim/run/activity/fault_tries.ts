@@ -1,8 +1,8 @@
 /** Counts the faults of each family on each machine, for the results page. */
 import { groupBy } from '../../base/group_by.ts';
 import type { FaultTries } from '../../trace/activity.ts';
-import type { FaultGroup } from '../../trace/fault_groups.ts';
-import { familyOfGroup } from '../../trace/run_figures.ts';
+import type { FaultGroup } from '../../trace/summary/fault_groups.ts';
+import { familyOfGroup } from '../../trace/summary/run_figures.ts';
 import type { RunInfo } from '../../trace/run_info.ts';
 
 /** Counts these faults of a finished run. A failpoint counts only if it has fired. */

@@ -17,7 +17,7 @@ import { literal } from '../../base/literal.ts';
 import type { Operation } from '../../checkers/history/operation.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
 import type { KindOutcomes } from '../../trace/activity.ts';
-import { dispositionOf } from '../../trace/served.ts';
+import { dispositionOf } from '../../trace/summary/served.ts';
 import { parseHttpUrl } from '../machines/http_exchange.ts';
 import type { Attempt } from '../workload/attempt.ts';
 import type { HttpRequest } from '../workload/http_client.ts';

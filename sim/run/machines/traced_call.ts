@@ -9,7 +9,7 @@
 import { type CallDescription, GrpcDecoder, grpcStatusOf } from '../../protocols/grpc.ts';
 import type { HeaderList } from '../../protocols/hpack.ts';
 import { Kind, logLevelNames, operationKindNames, statusNames } from '../../trace/kinds.ts';
-import { dispositionOf, isGrpcRejection } from '../../trace/served.ts';
+import { dispositionOf, isGrpcRejection } from '../../trace/summary/served.ts';
 import type { CallFacts, RecordedCall } from '../world/recorder.ts';
 import type { World } from '../world/world.ts';
 import type { CallEnd, ProcessHost } from './process.ts';
@@ -20,7 +20,7 @@ type Status = (typeof statusNames)[number];
 export const descriptionLengthMax = 200;
 const shorten = (text: string): string => text.slice(0, descriptionLengthMax);
 
-/** Marks a failure as an answer, such as a 404 (see sim/trace/served.ts). */
+/** Marks a failure as an answer, such as a 404 (see sim/trace/summary/served.ts). */
 const rejected = { isError: false };
 
 /** One request with its response. Only the first way in which it ends counts. */

@@ -1,6 +1,6 @@
 /**
  * The goal of each kind of operation: it does as well as in the baseline. An outcome is unserved, rejected or
- * successful, in that order (sim/trace/served.ts):
+ * successful, in that order (sim/trace/summary/served.ts):
  *
  *     baseline           abnormal after the faults            needed for a recovery
  *     200 200 200 200    any other outcome                    successes in a row

@@ -1,6 +1,6 @@
 /** Collects what a finished run has exercised, for rule 5 and for the summary of a pass. */
 import type { Activity, KindOutcomes } from '../../trace/activity.ts';
-import { faultGroupsOf } from '../../trace/fault_groups.ts';
+import { faultGroupsOf } from '../../trace/summary/fault_groups.ts';
 import type { RunInfo } from '../../trace/run_info.ts';
 import { countFaultFamilies } from '../activity/fault_counts.ts';
 import { countTries } from '../activity/fault_tries.ts';

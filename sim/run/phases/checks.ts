@@ -1,7 +1,7 @@
 /** The last phase: it checks a run that has ended, or summarizes it as a baseline. */
 import { groupBy } from '../../base/group_by.ts';
 import { messageOf, msg } from '../../base/message.ts';
-import type { SiteSurvey } from '../../faults/single_faults.ts';
+import type { SiteSurvey } from '../../faults/strategies/single_faults.ts';
 import type { Activity } from '../../trace/activity.ts';
 import type { RunInfo } from '../../trace/run_info.ts';
 import type { Property } from '../../trace/violation.ts';

@@ -1,7 +1,7 @@
 /** Describes a run as the header of its trace. */
 import { version } from '../../../core/version.ts';
-import { faultGroupsOf } from '../../trace/fault_groups.ts';
-import { measureRun } from '../../trace/run_figures.ts';
+import { faultGroupsOf } from '../../trace/summary/fault_groups.ts';
+import { measureRun } from '../../trace/summary/run_figures.ts';
 import type { RunInfo, RunSummary, Verdict } from '../../trace/run_info.ts';
 import { warningsOf } from '../machines/obstacles.ts';
 import type { RunParts } from './parts.ts';

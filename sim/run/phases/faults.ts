@@ -6,12 +6,17 @@ import {
   type NemesisOptions,
   playStrategies,
   targetsOf,
-} from '../../faults/default_nemesis.ts';
-import { quietStartMs } from '../../faults/disruptor.ts';
+} from '../../faults/strategies/default_nemesis.ts';
+import { quietStartMs } from '../../faults/strategies/disruptor.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
-import { noSuchSingleFault, playSingleFault, SiteSurvey, type Stage } from '../../faults/single_faults.ts';
+import {
+  noSuchSingleFault,
+  playSingleFault,
+  SiteSurvey,
+  type Stage,
+} from '../../faults/strategies/single_faults.ts';
 import { checkStrategies } from '../../faults/strategy.ts';
-import { resetAtWriteStrategy } from '../../faults/write_faults.ts';
+import { resetAtWriteStrategy } from '../../faults/strategies/write_faults.ts';
 import type { Script } from '../../world/script.ts';
 import { dataAccessOf } from '../machines/data_access.ts';
 import type { RunParts } from './parts.ts';

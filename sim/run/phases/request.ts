@@ -3,7 +3,7 @@ import { UsageError } from '../../base/input.ts';
 import { hintFor } from '../../base/near_name.ts';
 import { baseSeedOf } from '../../base/seed.ts';
 import type { ScheduledFault } from '../../faults/schedule.ts';
-import type { SingleFault } from '../../faults/single_faults.ts';
+import type { SingleFault } from '../../faults/strategies/single_faults.ts';
 import type { FailureSelector } from '../../trace/failure.ts';
 import type { ServiceGroup } from '../scenario/layout.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';

@@ -20,7 +20,7 @@ import {
   readServiceEvents,
   type ServiceEvents,
   workloadEventsOf,
-} from '../../trace/availability.ts';
+} from '../../trace/summary/availability.ts';
 import type { PropertyReport } from '../../trace/violation.ts';
 import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
 import type { World } from '../world/world.ts';

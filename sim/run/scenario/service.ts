@@ -8,7 +8,7 @@ import type { CallDescription } from '../../protocols/grpc.ts';
 import * as z from 'zod';
 import { syncFunction } from '../../base/input.ts';
 import type { Operation } from '../../checkers/history/operation.ts';
-import type { NemesisOptions } from '../../faults/default_nemesis.ts';
+import type { NemesisOptions } from '../../faults/strategies/default_nemesis.ts';
 import type { Strategy } from '../../faults/strategy.ts';
 import type { AnyFaultType } from '../../faults/fault.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';

@@ -4,7 +4,7 @@
  */
 import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import { callsOf } from '../../trace/listings.ts';
+import { callsOf } from '../../trace/queries/listings.ts';
 import { withoutColours } from '../../trace/log_formats.ts';
 import { hintDetail, logLineDetail, type Violation, type ViolationDetail } from '../../trace/violation.ts';
 import { dataAccessOf } from '../machines/data_access.ts';

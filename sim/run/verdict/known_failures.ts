@@ -23,7 +23,7 @@
 import { matchesWildcards } from '../../base/wildcards.ts';
 import { type MessageField, msg, renderField, verbatimText } from '../../base/message.ts';
 import { entriesBesides, type FailurePattern, type KnownFailure } from '../../trace/known_failure.ts';
-import { redactText } from '../../trace/redact.ts';
+import { redactText } from '../../trace/redaction/redact.ts';
 import type { Verdict } from '../../trace/run_info.ts';
 import {
   hintDetail,

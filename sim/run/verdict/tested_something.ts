@@ -19,7 +19,7 @@ import type { RunInfo, Verdict } from '../../trace/run_info.ts';
 import type { CheckResult, Property } from '../../trace/violation.ts';
 import { findUnusedData, usesData } from '../activity/exercised.ts';
 import { exemptionOf } from '../activity/operation_kinds.ts';
-import type { RunFacts } from '../../trace/notes.ts';
+import type { RunFacts } from '../../trace/summary/notes.ts';
 import { fullySimulated } from '../machines/process.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
 import type { World } from '../world/world.ts';

@@ -15,8 +15,8 @@
 import { groupBy } from '../../base/group_by.ts';
 import { msg } from '../../base/message.ts';
 import type { RunFile } from '../../trace/codec.ts';
-import { factsOf, notesOf, type RunFacts, sumNotes, type VerdictNotes } from '../../trace/notes.ts';
-import { type Outcome, outcomeOf, precedence, type Reason } from '../../trace/outcome.ts';
+import { factsOf, notesOf, type RunFacts, sumNotes, type VerdictNotes } from '../../trace/summary/notes.ts';
+import { type Outcome, outcomeOf, precedence, type Reason } from '../../trace/summary/outcome.ts';
 import { type RunInfo, verdictNameOf } from '../../trace/run_info.ts';
 import { inconclusiveReasons, markVacuousChecks, type Scope } from './tested_something.ts';
 import { hasKnownFailure } from '../../trace/known_failure.ts';

@@ -11,7 +11,7 @@
  * was elected". It still waits for `eventually`, to see the end of a job that the other runs wait for.
  */
 import { getOrInsert } from '../../../core/base/maps.ts';
-import type { SiteSurvey } from '../../faults/single_faults.ts';
+import type { SiteSurvey } from '../../faults/strategies/single_faults.ts';
 import { messageOf, msg } from '../../base/message.ts';
 import type { KindOutcomes, TestFileActivity } from '../../trace/activity.ts';
 import { type FailureSelector, selectorOf } from '../../trace/failure.ts';

@@ -1,5 +1,5 @@
 /** The record of one operation of the workload, for the checks of the service and not of its data. */
-import type { Disposition } from '../../trace/served.ts';
+import type { Disposition } from '../../trace/summary/served.ts';
 
 /** An operation, whether or not it is in the history. Its mutable fields are set when it ends. */
 export interface Attempt {

@@ -12,7 +12,7 @@ import { checkInput, syncFunction } from '../../base/input.ts';
 import type { Operation } from '../../checkers/history/operation.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
 import { dropReasons, Kind, operationKindNames, statusNames } from '../../trace/kinds.ts';
-import { dispositionOf, httpStatusOf, isServed } from '../../trace/served.ts';
+import { dispositionOf, httpStatusOf, isServed } from '../../trace/summary/served.ts';
 import type { RandomStream } from '../../world/random.ts';
 import {
   isSleep,

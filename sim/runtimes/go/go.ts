@@ -6,7 +6,7 @@ import { statSync } from 'node:fs';
 import * as z from 'zod';
 import { checkInput, syncFunction, UsageError } from '../../base/input.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import { targetsOf } from '../../faults/default_nemesis.ts';
+import { targetsOf } from '../../faults/strategies/default_nemesis.ts';
 import { findProgram } from '../../host/host_paths.ts';
 import { writeFiles } from '../../host/program_files.ts';
 import { defaultOpenFilesMax } from '../../world/descriptors.ts';

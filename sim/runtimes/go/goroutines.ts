@@ -7,7 +7,7 @@
 import type { BlockedTask, LastLock, Moment } from '../../run/world/snapshot.ts';
 import type { Resource } from '../../run/world/resources.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
-import type { Goroutine } from '../../trace/question.ts';
+import type { Goroutine } from '../../trace/queries/question.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import type { GoBuild } from './build.ts';
 import { Mutexes } from './mutexes.ts';

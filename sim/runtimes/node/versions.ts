@@ -6,7 +6,7 @@ import thread from 'node:process';
 import { isMainThread } from 'node:worker_threads';
 import { printUnbuffered } from '../../../core/host/printing.ts';
 
-/** Add a version once test/runtimes/node passes on it, starting with contract.test.ts. */
+/** Add a version once test/sim/runtimes/node passes on it, starting with contract.test.ts. */
 const testedMajors = [20, 22, 24, 26];
 
 /**

@@ -9,7 +9,7 @@ import { noFailure } from '../../run/machines/process.ts';
 import type { AnyService } from '../../run/scenario/service.ts';
 import type { World } from '../../run/world/world.ts';
 import { type Obstacle, obstacleLines } from '../../trace/obstacle.ts';
-import { Redactor } from '../../trace/redact.ts';
+import { Redactor } from '../../trace/redaction/redact.ts';
 
 const linesShown = 12;
 

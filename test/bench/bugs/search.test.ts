@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { Variant } from './case.ts';
-import { formatTotals, lostBugs, summarize } from './report.ts';
-import { emptyResult, search, type SearchOptions } from './search.ts';
-import { SimulatorProcess } from './simulator_process.ts';
+import type { Variant } from '../../../bench/bugs/case.ts';
+import { formatTotals, lostBugs, summarize } from '../../../bench/bugs/report.ts';
+import { emptyResult, search, type SearchOptions } from '../../../bench/bugs/search.ts';
+import { SimulatorProcess } from '../../../bench/bugs/simulator_process.ts';
 
 /** Returns a variant that takes a CPU second for each run, and fails in these seeds. */
 const failingIn =

@@ -1,6 +1,6 @@
 /** `npm run bench -- bugs`, on a cheap case of each set but `upstream`, which downloads etcd. */
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { reportOf, runDriver } from './run_driver.ts';
+import { reportOf, runDriver } from '../../../bench/bugs/run_driver.ts';
 
 it.each([
   'scripted/no-drain',

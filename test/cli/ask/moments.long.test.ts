@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { replayInProcess } from '../../../cli/view/replay_process.ts';
-import type { Question } from '../../../sim/trace/question.ts';
+import type { Question } from '../../../sim/trace/queries/question.ts';
 import { UsageError } from '../../../sim/base/usage_error.ts';
 import { detcdIn } from '../run_here.ts';
 import { testEtcdQueries } from './etcd_queries.ts';

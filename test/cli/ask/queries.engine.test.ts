@@ -1,6 +1,6 @@
 /** `detcd show RUN query` on the database engines. */
 import { describe, expect, it } from 'vitest';
-import { canUseEngine } from '../../engines.ts';
+import { canUseEngine } from '../../support/engines.ts';
 import { savedProject } from './saved_project.ts';
 
 const scenarioWith = (db: string): string => `import { node, postgres, redis } from 'detcd';

@@ -2,8 +2,8 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
-import { installIn } from '../../search/swarm/my_scenario.ts';
-import { testMsMax } from '../../timeouts.ts';
+import { installIn } from '../../sim/search/swarm/my_scenario.ts';
+import { testMsMax } from '../../support/timeouts.ts';
 import { detcdIn } from '../run_here.ts';
 
 /** A project for all tests of a suite. Its scenario.mjs has run once, into the directory `run`. */

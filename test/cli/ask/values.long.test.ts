@@ -1,6 +1,6 @@
 /** `detcd show RUN value`. */
 import { describe, expect, it } from 'vitest';
-import type { Hit } from '../../../sim/trace/question.ts';
+import type { Hit } from '../../../sim/trace/queries/question.ts';
 import { savedProject } from './saved_project.ts';
 
 describe('Node programs', () => {

@@ -13,8 +13,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { checkCommands } from '../../../cli/ctl/check.ts';
 import { runKnown } from '../../../cli/ctl/run_ctl.ts';
-import { EtcdProcess, hasEtcd, scratchDirectory, withEtcd } from '../../etcd_process.ts';
-import { InProcessDetcd, withDetcd } from '../../serve/server/in_process_detcd.ts';
+import { EtcdProcess, hasEtcd, scratchDirectory, withEtcd } from '../../support/etcd_process.ts';
+import { InProcessDetcd, withDetcd } from '../../core/serve/in_process_detcd.ts';
 import { BackgroundCommand, programs, runInProcess, runWith, scriptedIo } from './programs.ts';
 
 type Server = EtcdProcess | InProcessDetcd;

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { hasEtcd } from '../../etcd_process.ts';
-import { sequences } from '../../serve/server/sequences.ts';
+import { hasEtcd } from '../../support/etcd_process.ts';
+import { sequences } from '../../core/serve/sequences.ts';
 import { inAnyOrder, Side } from './sides.ts';
 import { moreSequences } from './steps.ts';
 

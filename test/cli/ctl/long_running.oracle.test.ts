@@ -1,9 +1,9 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { EtcdProcess, hasEtcd, scratchDirectory } from '../../etcd_process.ts';
-import { InProcessDetcd, withDetcd } from '../../serve/server/in_process_detcd.ts';
-import { type CommandResult, runEtcdctl } from '../../serve/server/etcdctl.ts';
+import { EtcdProcess, hasEtcd, scratchDirectory } from '../../support/etcd_process.ts';
+import { InProcessDetcd, withDetcd } from '../../core/serve/in_process_detcd.ts';
+import { type CommandResult, runEtcdctl } from '../../core/serve/etcdctl.ts';
 import {
   type CommandInput,
   BackgroundCommand,
@@ -12,7 +12,7 @@ import {
   runInProcess,
   runWith,
 } from './programs.ts';
-import { waitMsMax, waitUntil } from '../../timeouts.ts';
+import { waitMsMax, waitUntil } from '../../support/timeouts.ts';
 
 type Server = EtcdProcess | InProcessDetcd;
 

@@ -4,8 +4,8 @@ import { type ByteString, fromText } from '../../../core/base/bytes.ts';
 import type { CtlIo } from '../../../cli/ctl/command.ts';
 import { runCtl } from '../../../cli/ctl/run_ctl.ts';
 import { bin } from '../run_here.ts';
-import { type CommandResult, runEtcdctl } from '../../serve/server/etcdctl.ts';
-import { waitMsMax, withCtlTimeouts } from '../../timeouts.ts';
+import { type CommandResult, runEtcdctl } from '../../core/serve/etcdctl.ts';
+import { waitMsMax, withCtlTimeouts } from '../../support/timeouts.ts';
 
 export type Program = 'etcdctl' | 'detcd etcd ctl';
 export const programs: readonly Program[] = ['etcdctl', 'detcd etcd ctl'];

@@ -1,11 +1,11 @@
 /**
  * The four combinations under test: etcdctl and `detcd etcd ctl`, each against etcd and `detcd etcd serve`.
  */
-import { EtcdProcess } from '../../etcd_process.ts';
-import { InProcessDetcd } from '../../serve/server/in_process_detcd.ts';
-import { asEtcd34 } from '../../since_etcd34.ts';
-import type { CommandResult } from '../../serve/server/etcdctl.ts';
-import type { Step } from '../../serve/server/sequences.ts';
+import { EtcdProcess } from '../../support/etcd_process.ts';
+import { InProcessDetcd } from '../../core/serve/in_process_detcd.ts';
+import { asEtcd34 } from '../../support/since_etcd34.ts';
+import type { CommandResult } from '../../core/serve/etcdctl.ts';
+import type { Step } from '../../core/serve/sequences.ts';
 import { type Program, programs, runWith } from './programs.ts';
 
 /** A client program and a server, with the ids of the most recently created lease and member. */

@@ -1,5 +1,5 @@
-/** Extends test/serve/server/sequences.ts with every output format and many usage errors. */
-import type { Step } from '../../serve/server/sequences.ts';
+/** Extends test/core/serve/sequences.ts with every output format and many usage errors. */
+import type { Step } from '../../core/serve/sequences.ts';
 
 /** In `line`, `_` stands for a space, `~` for `_` and `''` for an empty argument. */
 const step = (line: string, input?: string): Step => ({

@@ -6,13 +6,13 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { guardOf, hasEtcd, scratchDirectory } from '../../etcd_process.ts';
-import { makeCertificates } from '../../serve/server/certificates.ts';
-import { InProcessDetcd, flagsOf } from '../../serve/server/in_process_detcd.ts';
-import type { CommandResult } from '../../serve/server/etcdctl.ts';
+import { guardOf, hasEtcd, scratchDirectory } from '../../support/etcd_process.ts';
+import { makeCertificates } from '../../core/serve/certificates.ts';
+import { InProcessDetcd, flagsOf } from '../../core/serve/in_process_detcd.ts';
+import type { CommandResult } from '../../core/serve/etcdctl.ts';
 import { BackgroundCommand, type Program, programs, runInProcess, runWith } from './programs.ts';
-import { freePort } from '../../free_port.ts';
-import { waitMsMax } from '../../timeouts.ts';
+import { freePort } from '../../support/free_port.ts';
+import { waitMsMax } from '../../support/timeouts.ts';
 
 /** For commands whose TLS handshake fails. Both programs retry it until the command times out. */
 const briefly = '--command-timeout=1s';

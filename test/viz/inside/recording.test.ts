@@ -11,7 +11,7 @@ import type { RecordRequest } from '../../../viz/model/worker_protocol.ts';
 import { MemberRecorder, recordMember } from '../../../viz/worker/record_member.ts';
 import { requestOf } from '../../../viz/worker/requests.ts';
 import { hasEnglish, inChinese } from '../languages.ts';
-import { isThorough, sample } from '../../runs.ts';
+import { isThorough, sample } from '../../support/runs.ts';
 
 const recorded = (request: RecordRequest): RecordedMember => ({ request, recording: recordMember(request) });
 const kindsOf = ({ recording }: RecordedMember): ChangeKind[] =>

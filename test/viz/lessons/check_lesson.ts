@@ -14,7 +14,7 @@ import { liveStart } from '../../../viz/live/live_start.ts';
 import { restNs } from '../../../viz/panels/stage.ts';
 import { newsAt } from '../../../viz/panels/stage_news.ts';
 import { LiveSession } from '../../../viz/worker/live_session.ts';
-import { isThorough } from '../../runs.ts';
+import { isThorough } from '../../support/runs.ts';
 import { hasEnglish, inChinese } from '../languages.ts';
 import { simulateRuns } from './simulate_runs.ts';
 import { general, type StatementChecks, statementChecks } from './statement_checks.ts';

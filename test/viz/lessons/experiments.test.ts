@@ -15,7 +15,7 @@ import { lockPause } from '../../../viz/lessons/experiments/lock_pause.ts';
 import type { ExperimentName, ExperimentRequest } from '../../../viz/model/experiment_protocol.ts';
 import { translated } from '../../../viz/model/text.ts';
 import { runExperiment } from '../../../viz/worker/run_experiment.ts';
-import { isThorough, sample } from '../../runs.ts';
+import { isThorough, sample } from '../../support/runs.ts';
 import { hasEnglish, inChinese } from '../languages.ts';
 import { technicalTerms } from './technical_terms.ts';
 

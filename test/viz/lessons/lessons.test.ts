@@ -28,7 +28,7 @@ import { checkEnd, checkLesson } from './check_lesson.ts';
 import { simulateRuns } from './simulate_runs.ts';
 import { checkStageText } from './stage_text.ts';
 import { patternOf, technicalTerms } from './technical_terms.ts';
-import { isThorough, sample } from '../../runs.ts';
+import { isThorough, sample } from '../../support/runs.ts';
 
 /** The lessons with short runs. all_lessons.long.test.ts covers the others. */
 const short = [...fromZero, election, replication, splitVote, watchResume, leaseExpiry, writeAheadLog, mvcc];

@@ -13,7 +13,7 @@ import {
 import type { RunModel } from '../../../viz/model/run_model.ts';
 import { restNs } from '../../../viz/panels/stage.ts';
 import { newsAt } from '../../../viz/panels/stage_news.ts';
-import { isThorough } from '../../runs.ts';
+import { isThorough } from '../../support/runs.ts';
 import { inChinese } from '../languages.ts';
 import { simulateRuns } from './simulate_runs.ts';
 

@@ -1,6 +1,6 @@
 /** The interface through which a run's Node processes get a breakpoint and report its hits. */
 import type { World } from '../../../run/world/world.ts';
-import type { Evaluation, ValueQuestion } from '../../../trace/question.ts';
+import type { Evaluation, ValueQuestion } from '../../../trace/queries/question.ts';
 
 export type BreakpointSpec = Pick<ValueQuestion, 'file' | 'line' | 'expression'>;
 

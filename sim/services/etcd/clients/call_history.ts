@@ -67,7 +67,7 @@ import type { KvInput, KvOperation } from '../../../checkers/history/registers.t
 import { finalKey } from '../../../run/workload/partial_workload.ts';
 import { argumentMax } from '../../../trace/codec.ts';
 import { Kind, operationKindNames, statusNames, type WatchedChange } from '../../../trace/kinds.ts';
-import { isGrpcRejection } from '../../../trace/served.ts';
+import { isGrpcRejection } from '../../../trace/summary/served.ts';
 import { Attempts, type CallProblem } from '../invariants/response_invariants.ts';
 import type { World } from '../state/world.ts';
 import { toKvOperation } from '../checkers/register_conversion.ts';

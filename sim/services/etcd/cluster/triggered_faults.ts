@@ -19,7 +19,7 @@ import {
   powerLosses,
   reconnect,
   restartSoon,
-} from '../../../faults/member_faults.ts';
+} from '../../../faults/strategies/member_faults.ts';
 import { usualDisk } from '../../../faults/nemesis.ts';
 import type { Strategy } from '../../../faults/strategy.ts';
 import { defaultDiskLatency } from '../../../world/disk/faults.ts';

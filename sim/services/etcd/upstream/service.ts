@@ -7,7 +7,7 @@ import { requestKinds } from '../../../../core/api/rpcs.ts';
 import { failpointSites } from '../../../../core/server/config.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
-import { targetsOf } from '../../../faults/default_nemesis.ts';
+import { targetsOf } from '../../../faults/strategies/default_nemesis.ts';
 import type { Strategy } from '../../../faults/strategy.ts';
 import type { AnyAction } from '../../../faults/fault.ts';
 import type { AnyService, CheckReport, ServiceContext } from '../../../run/scenario/service.ts';

@@ -1,0 +1,91 @@
+/** The buggy programs in bench/bugs/programs. shared.mjs there describes their files. */
+import { existsSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { singleFaultsDefault, suitsSingleFaults } from '../../../sim/search/seed_run.ts';
+import type { Service } from '../../../sim/run/scenario/service.ts';
+import { hasGo } from '../../../sim/runtimes/go/toolchain.ts';
+import { hasEngine } from '../../../sim/runtimes/posix/engine.ts';
+import { caseNames, deepCaseNames } from '../programs/cases.mjs';
+import { directoryIn } from '../../speed/verdict/checkouts.mjs';
+import { install } from '../../../tools/setup.mjs';
+import { newPath } from '../../speed/verdict/measure.mjs';
+import { type BugCase, type BugSet, isViolation, MissingToolError } from '../case.ts';
+
+/** Compiles the services' programs, so that the search finds them in the cache. */
+function prepareServices(services: readonly Service[]): void {
+  const uses = (kind: string): boolean => services.some((service) => service.kind === kind);
+  if (uses('go') && !hasGo()) throw new MissingToolError('needs Go: see docs/reference/go.md');
+  if ((uses('postgres') && !hasEngine('postgres')) || (uses('redis') && !hasEngine('valkey')))
+    throw new MissingToolError('needs a database engine: run `npm run engines`');
+  for (const service of services) service.prepare?.({});
+}
+
+function caseOf(name: string, isScripted: boolean): BugCase {
+  return {
+    name,
+    async prepare({ checkout, simulate }) {
+      install(directoryIn(checkout, 'bench/bugs/programs'));
+      const url = pathToFileURL(join(directoryIn(checkout, 'bench/bugs/programs'), name, 'buggy.mjs')).href;
+      const { default: buggy, isExpected, script } = await import(url);
+      if (isScripted && script === undefined) throw new Error(`${name}/buggy.mjs exports no \`script\`.`);
+      prepareServices(Object.values(buggy.machines));
+      const writeScenario = (fields: string): string => {
+        const file = `${newPath()}.mjs`;
+        const nemesis = isScripted ? 'nemesis: bug.script' : '';
+        writeFileSync(file, `import * as bug from "${url}";\nexport default { ${fields}, ${nemesis} };`);
+        return file;
+      };
+      // The name determines the random draws, which a replay must keep.
+      const twinFile = writeScenario('...bug.variant(true), name: bug.default.name');
+      const hasSingleFaults = existsSync(
+        join(directoryIn(checkout, 'sim/faults/strategies'), 'single_faults.ts'),
+      );
+      return {
+        singleFaults: hasSingleFaults && !isScripted && suitsSingleFaults(buggy) ? singleFaultsDefault : 0,
+        buggy: simulate({ file: writeScenario('...bug.variant(false)'), twinFile }),
+        fixed: simulate({ file: writeScenario('...bug.variant(true)') }),
+        isExpected: (failure, { result }) => isViolation(failure) && isExpected(failure, result),
+      };
+    },
+  };
+}
+
+export const programs: BugSet = {
+  description: 'the buggy programs in bench/bugs/programs, under the default faults',
+  seeds: 50,
+  cases: () => caseNames.map((name) => caseOf(name, false)),
+};
+
+export const deep: BugSet = {
+  description: 'reported bugs in replicated and transactional systems; needs Go and Postgres',
+  seeds: 100,
+  cases: () => deepCaseNames.map((name) => ({ ...caseOf(name, false), name: basename(name) })),
+};
+
+/** Most other cases fail within a few runs, whatever the search does. These took at least 20 on average. */
+const hardCaseNames = [
+  'libraries/etcd-watch',
+  'reported/grpc-js',
+  'reported/ioredis',
+  'systems/head-passes-early',
+  'deep/livelock',
+  'deep/log-cache',
+  'deep/transfer',
+];
+
+export const hard: BugSet = {
+  description: 'the programs and deep bugs that can rank searches, from three first seeds',
+  seeds: 200,
+  from: [1, 1001, 2001],
+  cases: () => hardCaseNames.map((name) => caseOf(name, false)),
+};
+
+export const scripted: BugSet = {
+  description: 'the reported, unseen and deep programs, under their own fault scripts',
+  seeds: 5,
+  cases: () =>
+    [...caseNames.filter((name) => /^(?:reported|unseen)\//.test(name)), ...deepCaseNames].map((name) =>
+      caseOf(name, true),
+    ),
+};

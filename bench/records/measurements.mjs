@@ -1,0 +1,173 @@
+// The measurements that the docs publish. A page shows one between the lines `<!-- record: NAME -->` and
+// `<!-- end of record -->`. `npm run record -- NAME` measures it again.
+import { firstFailures, mutantScores, scoreboard, seedsByCase, timesByCase } from './bug_report.mjs';
+import { huntedPath, huntedSource } from './hunted.mjs';
+
+/**
+ * @typedef {object} Measurement
+ * @property {string} command A shell command, which runs in the repository's root.
+ * @property {{ columns: string[], row: RegExp }} [table] Each match in the output is a row, with a cell for
+ * each
+ *   group.
+ * @property {RegExp[]} [lines] The matches in the output are shown as they are, after the table. Each pattern
+ * must
+ *   match.
+ * @property {import('./bug_report.mjs').ReportView} [view] Shows the JSON of a command that ends in `--json`.
+ * @property {true} [showsFailures] Whether exit code 1 is recorded too, because its view lists the failures.
+ * @property {true} [usesGo] Whether the record names the version of Go.
+ * @property {{ path: string, source: typeof huntedSource, update: string }} [module] For a record that is a
+ * source
+ *   file, and has no block in the docs. `update` is the shell command that writes the files which derive from it,
+ *   given DETCD_UPDATE=1.
+ */
+
+/**
+ * Shows the table of a built-in comparison.
+ * @param {string} name
+ */
+function study(name) {
+  return {
+    command: `npx detcd compare ${name} --seeds 12`,
+    lines: [/^ +(?:runs +)?median .*(?:\n(?! {2}report ).+)+/gm],
+  };
+}
+
+/**
+ * Returns a table of the lines that have exactly these columns, separated by two or more spaces, and a number
+ * in one of them.
+ * @param {string[]} columns
+ */
+function aligned(...columns) {
+  const cells = columns.map(() => String.raw`(\S+(?: \S+)*)`).join(' {2,}');
+  return {
+    columns,
+    row: new RegExp(String.raw`^(?=.*  \d[\d,./]*(?: (?:%|s|of \d+))?(?:  |$))${cells}$`, 'gm'),
+  };
+}
+
+/** @type {Record<string, Measurement>} */
+export const measurements = {
+  'first-failure': {
+    command: 'npm run bench -- bugs programs known --cpu 20 --twins 0 --jobs 2 --json',
+    view: firstFailures,
+  },
+  'passing-tests': {
+    command: 'npm run bench -- verdict pass',
+    table: {
+      columns: ['Test', 'Seeds', 'CPU seconds', 'Peak MB'],
+      row: /^pass\/(\w+) +(\d+) +(\S+) +(\S+)$/gm,
+    },
+    usesGo: true,
+  },
+  'failing-tests': {
+    command: 'npm run bench -- verdict failure',
+    table: {
+      columns: ['Test', 'CPU seconds to the first notice', 'To the end'],
+      row: /^failure\/(\w+) +(\S+) +(\S+)$/gm,
+    },
+    usesGo: true,
+  },
+  'go-tests': {
+    command: 'npm run bench -- go-tests',
+    table: {
+      columns: ['Suite', 'Tests', 'Same result', 'Native CPU seconds', 'Simulated'],
+      row: /^suite {2}(.+?) {2}(\d+) {2}(\d+) {2}(\S+) {2}(\S+)$/gm,
+    },
+    lines: [/^.+ natively, and .+$/gm],
+    usesGo: true,
+  },
+  turmoil: {
+    command: 'npm run bench -- verdict ring',
+    table: {
+      columns: ['Simulator and tick', 'Seeds', 'Messages per seed', 'Seeds per CPU second'],
+      row: /^ring\/(\S+) +(\d+) +(\S+) +(\S+)$/gm,
+    },
+  },
+  scaling: {
+    command: 'npm run bench -- verdict scaling',
+    table: aligned('Jobs', 'Seeds/s', 'Seeds per CPU second', 'Virtual seconds per seed', 'Peak MB'),
+  },
+  cluster: {
+    command: 'npm run bench -- cluster',
+    table: aligned('Run', 'Wall seconds', 'CPU seconds', 'Operations', 'Pauses', 'Wall ratio', 'CPU ratio'),
+  },
+  outages: {
+    command: 'npm run bench -- outages',
+    table: aligned(
+      'Experiment',
+      'Failed: native',
+      'upstream',
+      "detcd's",
+      'Outage: native',
+      'upstream',
+      "detcd's",
+    ),
+    lines: [/^etcd and clientv3 .*/gm],
+    usesGo: true,
+  },
+  simulator: {
+    command: 'npm run bench -- sim',
+    table: { columns: ['Benchmark', 'Result'], row: /^sim +(.+?) {2,}(\d.*?)(?: {2}\(at .*)?$/gm },
+  },
+  viewer: {
+    command: 'npm run bench -- page',
+    table: { columns: ['Measure', 'Best round'], row: /^(?:ok|MISS) +(.+?) +([\d.]+ \S+) {2}target/gm },
+  },
+  serve: {
+    command: 'npm run bench -- real',
+    table: {
+      columns: ['Workload', 'etcd, requests/s', 'detcd, requests/s', 'Ratio'],
+      row: /^(.+)\n {2}etcd +(\d+) .*\n {2}detcd +(\d+) .*\n {2}throughput (\S+)/gm,
+    },
+  },
+  blocking: {
+    command: 'node tools/run.mjs test/core/serve/blocking.ts',
+    table: { columns: ['Operation', 'Longest delay'], row: /^(.+?) +longest +(\d+ ms)/gm },
+  },
+  fleet: {
+    command: 'npm run bench -- fleet',
+    lines: [/^\d+ workers: \S+ ms a batch/gm, /^waiting for .*/gm, /^\d+ bytes .*/gm],
+  },
+  programs: { command: 'npm run bench -- bugs programs --warm --json', view: seedsByCase },
+  'hard-bugs': {
+    command: 'npm run bench -- bugs hard --cpu 60 --twins 0 --warm --json',
+    view: timesByCase,
+    // A twin of a replicated system has other bugs.
+    showsFailures: true,
+    usesGo: true,
+  },
+  'known-bugs': {
+    command: 'npm run bench -- bugs known --warm --jobs 2 --json',
+    module: {
+      path: huntedPath,
+      source: huntedSource,
+      update: 'npm run test:long -- test/scenarios/bugs/found.long.test.ts',
+    },
+  },
+  scoreboard: {
+    command: 'npm run bench -- bugs upstream --cpu 600 --twins 10 --json',
+    view: scoreboard,
+    // A release with one fix has other bugs.
+    showsFailures: true,
+    usesGo: true,
+  },
+  'random-mutants': {
+    command: 'npm run bench -- bugs random-mutants --sample-seed 7 --jobs 2 --json',
+    view: mutantScores,
+  },
+  soak: {
+    command: 'npm run soak -- --time 2h',
+    lines: [/^(?:PASSED|\S+ +[\d,]+ runs? from seed) .*/gm],
+  },
+  capacity: study('capacity'),
+  detection: study('detection'),
+  failover: study('failover'),
+  memberlist: {
+    command: 'cd examples/memberlist && node detection.js',
+    lines: [/^first detection .*/gm, /^false positives, .*/gm],
+  },
+  'node-suite': {
+    command: 'npm run node-suite',
+    table: { columns: ['Module', 'Passing'], row: /^(\w+) +(\d+ of \d+)/gm },
+  },
+};

@@ -1,0 +1,147 @@
+/** Runs an experiment on etcd processes on loopback, with etcd's official client. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { connect, createServer, type Server, type Socket } from 'node:net';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { nsPerMs } from '../../../core/limits.ts';
+import type { Attempt, OperationFilter } from '../../../sim/trace/summary/availability.ts';
+import { freePort } from '../../../test/support/free_port.ts';
+import { type Cluster, type ClusterMember, withCluster } from '../../../test/core/serve/cluster.ts';
+import {
+  type Experiment,
+  measureTrial,
+  members,
+  pausesMs,
+  planTrial,
+  type Step,
+  type Trial,
+  writes,
+} from './experiments.ts';
+
+/** The paths of the executables: etcd, and the program in client/. */
+export interface Programs {
+  readonly etcd: string;
+  readonly client: string;
+}
+
+/** Forwards the traffic between members. A partition holds a member's data back, as TCP would. */
+class PeerNetwork {
+  private readonly servers: Server[] = [];
+  private readonly connections = new Map<readonly Socket[], { toUrl: string; fromId: string | undefined }>();
+  private isolated: { readonly url: string; readonly id: string } | null = null;
+
+  /** Listens at a member's peer URL, and returns the URL to which it forwards. */
+  async forward(toUrl: string): Promise<string> {
+    const port = await freePort();
+    const server = createServer({ noDelay: true }, (near) => {
+      near.on('error', () => near.destroy());
+      near.once('data', (request) => {
+        const far = connect({ port, host: '127.0.0.1', noDelay: true });
+        const ends = [near, far];
+        // Each of Raft's requests names its sender.
+        const fromId = /^x-server-from: (\w+)/im.exec(request.toString('latin1'))?.[1];
+        this.connections.set(ends, { toUrl, fromId });
+        near.pause().unshift(request);
+        near.on('data', (data) => far.write(data));
+        far.on('data', (data) => near.write(data)).on('error', () => far.destroy());
+        for (const end of ends)
+          end.on('close', () => this.connections.delete(ends) && ends.forEach((each) => each.destroy()));
+        this.isolate(this.isolated);
+      });
+    });
+    this.servers.push(server.listen(Number(new URL(toUrl).port), '127.0.0.1'));
+    return `http://127.0.0.1:${port}`;
+  }
+
+  /** Partitions one member from the others. Null heals the network. */
+  isolate(member: PeerNetwork['isolated']): void {
+    this.isolated = member;
+    for (const [ends, { toUrl, fromId }] of this.connections) {
+      const isHeld = member !== null && (toUrl === member.url || fromId === member.id);
+      for (const end of ends) end[isHeld ? 'pause' : 'resume']();
+    }
+  }
+
+  close(): void {
+    for (const server of this.servers) server.close();
+    for (const ends of this.connections.keys()) for (const end of ends) end.destroy();
+  }
+}
+
+/** Starts the clients. The returned function ends them, and resolves to their writes. */
+function startClients(program: string, cluster: Cluster, pinned: boolean): () => Promise<Attempt[]> {
+  const { intervalMs, timeoutMs, valueBytes } = writes;
+  const flags = [`-interval=${intervalMs}ms`, `-timeout=${timeoutMs}ms`, `-value-bytes=${valueBytes}`];
+  const child = spawn(program, [...flags, `-pinned=${pinned}`, ...cluster.members.map(({ url }) => url)], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
+  const attempts: Attempt[] = [];
+  const toNs = (unixUs = ''): number => (Number(unixUs) / 1000 - performance.timeOrigin) * nsPerMs;
+  const lines = createInterface(child.stdout).on('line', (line) => {
+    const [lane, start, end, isOk] = line.split(' ');
+    const [startNs, endNs, result] = [toNs(start), toNs(end), isOk === 'true' ? 'served' : 'error'] as const;
+    attempts.push({ event: attempts.length, lane: Number(lane), isOfWorkload: true, startNs, endNs, result });
+  });
+  const closed = once(lines, 'close');
+  return async () => {
+    // The last writes of a trial must end first.
+    await sleep(2 * timeoutMs);
+    child.stdin.end();
+    await closed;
+    return attempts.sort((a, b) => a.startNs - b.startNs);
+  };
+}
+
+async function perform(
+  cluster: Cluster,
+  network: PeerNetwork,
+  [action, number, waitMs]: Step,
+): Promise<void> {
+  const member = cluster.members[number - 1] as ClusterMember;
+  const actions = {
+    kill: () => member.end('SIGKILL'),
+    stop: () => member.end('SIGTERM'),
+    restart: () => cluster.restart(member),
+    pause: () => member.signal('SIGSTOP'),
+    resume: () => member.signal('SIGCONT'),
+    isolate: async () => network.isolate({ url: member.peerUrl, id: (await member.status()).id }),
+    heal: () => network.isolate(null),
+  };
+  await actions[action]();
+  await sleep(waitMs);
+}
+
+/** Resolves to the result of each trial. */
+export async function measureNative(
+  experiment: Experiment,
+  trials: number,
+  programs: Programs,
+): Promise<Trial[]> {
+  const network = new PeerNetwork();
+  const isPartitioned = experiment.steps(1, 2).some(([action]) => action === 'isolate');
+  const options = {
+    args: experiment.flags ?? [],
+    etcdPath: programs.etcd,
+    ...(isPartitioned && { peerListenerOf: (url: string) => network.forward(url) }),
+  };
+  const filters: OperationFilter[] = [];
+  const attempts = await withCluster(
+    members.map(() => 'etcd'),
+    options,
+    async (cluster) => {
+      const endClients = startClients(programs.client, cluster, experiment.pinned ?? false);
+      for (const pauseMs of pausesMs(trials)) {
+        await Promise.all(cluster.members.map((member) => member.isReady()));
+        const { steps, filter } = planTrial(experiment, cluster.members.indexOf(await cluster.leader()) + 1);
+        await sleep(pauseMs);
+        const fromMs = performance.now();
+        for (const step of steps) await perform(cluster, network, step);
+        filters.push({ ...filter, fromMs, toMs: performance.now() });
+        await sleep(experiment.backoffMs ?? 0);
+      }
+      return endClients();
+    },
+  ).finally(() => network.close());
+  return filters.map((filter) => measureTrial(attempts, filter));
+}

@@ -1,0 +1,60 @@
+// The option `--against` of the benchmarks.
+import { execFileSync } from 'node:child_process';
+import { existsSync, realpathSync } from 'node:fs';
+import { join } from 'node:path';
+import { fail, root, run } from '../../../tools/setup.mjs';
+import { newPath } from './measure.mjs';
+
+/**
+ * Returns the directory of a built checkout of `ref`, which may already be one.
+ * @param {string} ref
+ */
+export function checkoutOf(ref) {
+  const isDirectory = existsSync(join(ref, 'package.json'));
+  const folder = isDirectory ? realpathSync(ref) : newPath();
+  if (!isDirectory) {
+    try {
+      const commit = execFileSync('git', ['rev-parse', '--verify', `${ref}^{commit}`], {
+        cwd: root,
+        stdio: 'pipe',
+      });
+      execFileSync('git', ['clone', '--quiet', '--shared', '--no-checkout', root, folder]);
+      execFileSync('git', ['checkout', '--quiet', '--detach', String(commit).trim()], { cwd: folder });
+    } catch {
+      fail(`--against ${ref}: expected a commit of this repository, or the directory of a checkout.`);
+    }
+  }
+  run(process.execPath, ['tools/build.mjs', 'program', 'report'], { cwd: folder, stdio: ['ignore', 2, 2] });
+  return folder;
+}
+
+/** The places in which an older commit has what a benchmark reads from it. */
+const olderPaths = {
+  'bench/bugs/programs': 'tools/bugs',
+  'bench/mutants': 'test/mutants',
+  'sim/faults/strategies': 'sim/faults',
+};
+
+/**
+ * Returns the path of a directory in a checkout of any commit.
+ * @param {string} checkout
+ * @param {keyof typeof olderPaths} directory
+ */
+export const directoryIn = (checkout, directory) =>
+  join(checkout, existsSync(join(checkout, directory)) ? directory : olderPaths[directory]);
+
+/**
+ * Measures each checkout in turn. The order depends on `turn`, so that neither always goes first.
+ * @template T
+ * @param {string[]} checkouts
+ * @param {number} turn
+ * @param {(checkout: string, index: number) => Promise<T>} work
+ */
+export async function alternate(checkouts, turn, work) {
+  /** @type {T[]} */
+  const results = [];
+  const order = [...checkouts.entries()];
+  for (const [index, checkout] of turn % 2 === 0 ? order : order.reverse())
+    results[index] = await work(checkout, index);
+  return results;
+}

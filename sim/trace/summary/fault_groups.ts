@@ -1,0 +1,214 @@
+/**
+ * Groups a run's fault events so that each group is what a reader calls one fault: the two directions of a
+ * partition with the heal that ends them, or a crash with its restart.
+ */
+import { groupBy } from '../../base/group_by.ts';
+import type { LaneId } from '../../base/lane.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
+import { isRepair } from '../../faults/strategies/classify.ts';
+import { referencesIn } from '../../faults/fields.ts';
+import type { FaultRegistry } from '../../faults/registry.ts';
+import { type FaultAction, isAnnotation, isSetting, type ScheduledFault } from '../../faults/schedule.ts';
+import { describeTrigger } from '../../faults/trigger.ts';
+import type { ExplainedFault } from '../explanation.ts';
+import type { RunInfo } from '../run_info.ts';
+import type { RunFile } from '../codec.ts';
+import { argument } from '../kinds.ts';
+import { eventsOfKind } from '../trace.ts';
+
+/** The faults of one kind that were injected at the same time, with their repairs. */
+export interface FaultGroup extends ExplainedFault {
+  /** Its `label` without the trigger. */
+  readonly effect: StructuredMessage;
+  /** When its first link was healed, if that was before `endNs`. An explanation shows it only until then. */
+  readonly wholeUntilNs: number | undefined;
+  /** The machines and clients that it names. Empty if it affects the whole network. */
+  readonly lanes: readonly LaneId[];
+  /** Whether it acts on links, and not on machines. */
+  readonly isOnLinks: boolean;
+  /** Whether it drops all messages between two sides, in both directions. */
+  readonly isTwoWayPartition: boolean;
+  /** The lanes that stand for it in a diagram: its machines, or the smaller side of its links. */
+  readonly targets: readonly LaneId[];
+  /** Its entries in the fault schedule, and those of its repairs. */
+  readonly entries: readonly ScheduledFault[];
+  readonly repairs: readonly ScheduledFault[];
+}
+
+/** A `fault` event. The recovery phase's repairs have no entry in the schedule. */
+interface Injection extends TracedFault {
+  readonly entry: ScheduledFault | undefined;
+  readonly isRepair: boolean;
+  readonly lanes: readonly LaneId[];
+  /** The same lanes, by the field that names them. Only a fault on links has more than one. */
+  readonly sides: readonly (readonly LaneId[])[];
+  /** The action without its targets, as JSON. */
+  readonly settings: string;
+}
+
+/** A `fault` event with its parsed text. */
+export interface TracedFault {
+  readonly event: number;
+  readonly atNs: number;
+  readonly action: FaultAction;
+}
+
+/** Returns the run's fault groups in time order. */
+export function faultGroupsOf({ trace, info }: RunFile, registry: FaultRegistry): FaultGroup[] {
+  const traced = eventsOfKind(trace, 'fault').map((event) => ({
+    event,
+    atNs: trace.timesNs[event] as number,
+    action: JSON.parse(trace.text(event, argument('fault', 'text'))) as FaultAction,
+  }));
+  return groupFaults(traced, info, registry);
+}
+
+/** Groups the `fault` events of a run, which must be in trace order. */
+export function groupFaults(
+  traced: readonly TracedFault[],
+  info: RunInfo,
+  registry: FaultRegistry,
+): FaultGroup[] {
+  const injections = injectionsOf(traced, info, registry);
+  // A long run has thousands of faults, so each one is compared only with the kinds that can end it.
+  const endsByKind = groupBy(
+    injections.flatMap((end) =>
+      [...(end.isRepair ? [end.action.kind] : []), ...(registry.find(end.action)?.ends ?? [])].map(
+        (kind) => ({ kind, end }),
+      ),
+    ),
+    ({ kind }) => kind,
+  );
+  const groups: [Injection, ...Injection[]][] = [];
+  for (const each of injections) {
+    if (each.entry === undefined || each.isRepair || isSetting(each.action)) continue;
+    const last = groups.at(-1);
+    if (last?.[0].atNs === each.atNs && last[0].action.kind === each.action.kind) last.push(each);
+    else groups.push([each]);
+  }
+  return groups.map((group): FaultGroup => {
+    const [{ event, atNs, action, sides, entry: first }] = group;
+    const candidates = endsByKind.get(action.kind) ?? [];
+    const ends = group.map((start) => candidates.find(({ end }) => endsFault(end, start))?.end);
+    const startNs = atNs + ('afterNs' in action && typeof action.afterNs === 'number' ? action.afterNs : 0);
+    const lasting = 'forNs' in action && typeof action.forNs === 'number' ? startNs + action.forNs : Infinity;
+    const endNs = Math.min(lasting, Math.max(...ends.map((end) => end?.atNs ?? Infinity)));
+    const lanes = [...new Set(group.flatMap((each) => each.lanes))];
+    const smallest = group
+      .flatMap((each) => each.sides)
+      .reduce((a, b) => (b.length < a.length ? b : a), lanes);
+    const firstEnd = candidates.find(({ end }) => group.some((start) => endsLink(end, start, registry)))?.end;
+    const wholeUntilNs = firstEnd !== undefined && firstEnd.atNs < endNs ? firstEnd.atNs : undefined;
+    const effect = groupLabel(info, registry, group);
+    const fault = withOccasion(effect, info, group);
+    return {
+      kind: action.kind,
+      label:
+        wholeUntilNs === undefined
+          ? fault
+          : msg('explain/healed-in-part', '{fault} (some links for longer)', { fault }),
+      ...(first?.inRecovery && { inRecovery: true }),
+      effect,
+      wholeUntilNs,
+      atNs,
+      ...(endNs < Infinity && { endNs }),
+      event,
+      lanes,
+      isOnLinks: sides.length !== 1,
+      isTwoWayPartition: isTwoWayPartition(group),
+      targets: sides.length > 1 ? smallest : lanes,
+      entries: group.flatMap(({ entry }) => entry ?? []),
+      repairs: [...new Set(ends.flatMap((end) => (end?.isRepair === true ? (end.entry ?? []) : [])))],
+    };
+  });
+}
+
+function injectionsOf(traced: readonly TracedFault[], info: RunInfo, registry: FaultRegistry): Injection[] {
+  const entries = info.faultSchedule.filter((entry) => !isAnnotation(entry));
+  const clients = info.lanes.filter(({ kind }) => kind === 'client');
+  return traced.map(({ event, atNs, action }): Injection => {
+    // A fault that waits for the end of a turn may be traced after one that was recorded later.
+    const at = entries.findIndex((entry) => entry.atNs === atNs && entry.kind === action.kind);
+    const references = referencesIn(registry.find(action)?.fields ?? {}, action).map(
+      ({ name, target, number }) => ({
+        name,
+        lane: target === 'client' ? (clients[number - 1]?.id ?? 0) : number,
+      }),
+    );
+    const names = [...new Set(references.map(({ name }) => name))];
+    return {
+      event,
+      atNs,
+      action,
+      entry: at < 0 ? undefined : entries.splice(at, 1)[0],
+      isRepair: isRepair(action, registry, info),
+      lanes: references.map(({ lane }) => lane),
+      settings: JSON.stringify(
+        Object.entries(action).filter(([key]) => key !== 'process' && !names.includes(key)),
+      ),
+      sides: names.map((field) => references.filter(({ name }) => name === field).map(({ lane }) => lane)),
+    };
+  });
+}
+
+/** Whether `later`, whose kind can end that of `start`, does so on all of its machines or links. */
+function endsFault(later: Injection, start: Injection): boolean {
+  if (later.event <= start.event) return false;
+  return later.sides.every((side, at) => (start.sides[at] ?? []).every((lane) => side.includes(lane)));
+}
+
+/** Whether `later` heals at least one link of a fault on links. */
+function endsLink(later: Injection, start: Injection, registry: FaultRegistry): boolean {
+  if (later.event <= start.event || start.sides.length !== 2) return false;
+  if (registry.find(later.action)?.ends?.includes(start.action.kind) !== true) return false;
+  const [from = [], to = []] = start.sides.map((side, at) =>
+    side.filter((lane) => later.sides[at]?.includes(lane) ?? true),
+  );
+  return from.some((sender) => to.some((receiver) => receiver !== sender));
+}
+
+function withOccasion(
+  fault: StructuredMessage,
+  info: RunInfo,
+  [first]: readonly Injection[],
+): StructuredMessage {
+  if (first?.entry?.inRecovery === true)
+    return msg('fault/in-recovery', '{fault}, in the recovery phase', { fault });
+  const trigger = first?.entry?.trigger;
+  if (trigger === undefined) return fault;
+  return msg('fault/triggered', '{fault}, {trigger}', {
+    fault,
+    trigger: describeTrigger(trigger, (lane) => info.lanes[lane]?.name ?? ''),
+  });
+}
+
+function isTwoWayPartition([first, second, ...others]: readonly Injection[]): boolean {
+  if (first === undefined || second === undefined || others.length > 0) return false;
+  const isWhole = ({ action }: Injection): boolean =>
+    action.kind === 'partition' && action.only === undefined;
+  return isWhole(first) && isWhole(second) && first.sides.join('|') === second.sides.toReversed().join('|');
+}
+
+function withoutTrigger({ action }: Injection): FaultAction {
+  const { trigger: _, ...rest } = action as ScheduledFault;
+  return rest;
+}
+
+function groupLabel(info: RunInfo, registry: FaultRegistry, group: readonly Injection[]): StructuredMessage {
+  const [first, second] = group as [Injection, ...Injection[]];
+  if (second === undefined) return registry.describe(withoutTrigger(first), info);
+  // One label for several machines states the first fault's settings, so it would be false for the others.
+  const variants = [...groupBy(group, ({ settings }) => settings).values()];
+  if (variants.length > 1)
+    return variants
+      .map((each) => groupLabel(info, registry, each))
+      .filter((label, at, all) => all.findIndex(({ message }) => message === label.message) === at)
+      .reduce((earlier, later) => msg('explain/faults', '{earlier}; {later}', { earlier, later }));
+  if (!isTwoWayPartition(group)) return registry.flag(group.map(withoutTrigger), info).long;
+  const [few = [], many = []] = first.sides
+    .toSorted((a, b) => a.length - b.length)
+    .map((side) => side.map((lane) => info.lanes[lane]?.name ?? ''));
+  return few.length + many.length === info.lanes.length - 1 && many.length > 2
+    ? msg('explain/isolate', 'partition {few} from all others', { few })
+    : msg('explain/partition', 'partition {few} from {many}', { few, many });
+}

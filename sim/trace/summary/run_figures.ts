@@ -1,0 +1,218 @@
+/**
+ * Computes the figures of a run's summary: its faults, its outages, its leader changes and the operations
+ * that were served. The terminal, JSON and the viewer all show these. docs/reference/scenarios.md defines
+ * them.
+ */
+import { groupBy } from '../../base/group_by.ts';
+import { isMachine } from '../../base/lane.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
+import { familyOf } from '../../faults/strategies/classify.ts';
+import type { FaultRegistry } from '../../faults/registry.ts';
+import type { ScheduledFault } from '../../faults/schedule.ts';
+import {
+  type Attempt,
+  findIncidents,
+  type Interruption,
+  longestOf,
+  readServiceEvents,
+  type TraceEvents,
+  type ServiceEvents,
+} from './availability.ts';
+import type { FaultGroup } from './fault_groups.ts';
+import { argument, Kind, roleNames } from '../kinds.ts';
+import type { Outage, OutageSummary, RunFault, RunInfo, RunSummary } from '../run_info.ts';
+
+/** The fields of a summary that `measureRun` computes. */
+export type RunFigures = Required<Pick<RunSummary, 'faults' | 'outages'>> &
+  Pick<RunSummary, 'service' | 'calls' | 'leaderChanges'>;
+
+/** The inputs of `measureRun` that only the runner has. */
+export interface RunPhases {
+  /** When the recovery phase starts. */
+  readonly faultsEndNs: number;
+  /** Selects the operations that are measured: see `workloadEventsOf`. */
+  readonly selectWorkload: (events: ServiceEvents) => ServiceEvents;
+}
+
+/** Measures a run. `groups` are its fault groups. */
+export function measureRun(
+  { trace, info }: { readonly trace: TraceEvents; readonly info: RunInfo },
+  groups: readonly FaultGroup[],
+  registry: FaultRegistry,
+  { faultsEndNs, selectWorkload }: RunPhases,
+): RunFigures {
+  const events = readServiceEvents(trace, info.lanes, faultsEndNs);
+  const operations = events.attempts.filter(({ isOfWorkload }) => isOfWorkload);
+  const workload = selectWorkload(events);
+  const { outages: gaps, leaderChanges } = findIncidents(workload);
+  const faults = listFaults(trace, info, groups, registry);
+  const endOf = ({ isFinal, endNs }: Interruption): Outage['end'] => {
+    if (!isFinal) return 'served';
+    const healedNs = faults.reduce((last, fault) => Math.max(last, fault.endNs), faultsEndNs);
+    const wasTriedAgain = (workload.attempts.at(-1)?.startNs ?? 0) > healedNs;
+    const wasServedLater = operations.some((each) => each.result === 'served' && each.endNs > endNs);
+    return wasTriedAgain && !wasServedLater ? 'never' : 'stopped';
+  };
+  const summaryOf = (gap: Interruption): OutageSummary => ({ durationNs: lengthOf(gap), end: endOf(gap) });
+  // First come the faults since the last success, and among equals those that cover most of the outage.
+  const faultsIn = (gap: Interruption): RunFault[] => {
+    const isNew = ({ atNs }: RunFault): number => Number(atNs >= gap.workedNs && atNs <= gap.startNs);
+    const coverOf = ({ atNs, endNs }: RunFault): number =>
+      Math.min(endNs, gap.endNs) - Math.max(atNs, gap.startNs);
+    return faults
+      .filter((fault) => overlaps(fault, gap))
+      .sort((a, b) => isNew(b) - isNew(a) || coverOf(b) - coverOf(a));
+  };
+  const gapsByFault = groupBy(
+    gaps,
+    (gap) => faultsIn(gap).find(({ atNs }) => gap.workedNs > -Infinity || atNs <= gap.startNs) ?? null,
+  );
+  // An outage that never ended is longer than any other.
+  const longest = gaps.find((gap) => endOf(gap) === 'never') ?? longestOf(gaps, lengthOf);
+  const longestOutage = longest && {
+    ...summaryOf(longest),
+    startNs: longest.startNs,
+    ...(longest.workedNs === -Infinity && { isFromStart: true as const }),
+    faults: faultsIn(longest).map(({ label }) => label),
+  };
+  const service = { ...countServed(workload.attempts), ...(longestOutage && { longestOutage }) };
+  const calls = countServed(events.attempts.filter(({ isOfWorkload }) => !isOfWorkload));
+  // A leader counts for the last fault on its predecessor, or else for the last fault before its election.
+  const changes = leaderChanges ?? [];
+  const electedAfter = groupBy(changes, (change) => {
+    const previousNs = changes[changes.indexOf(change) - 1]?.atNs ?? 0;
+    const before = faults.filter(({ atNs }) => atNs <= change.atNs);
+    const onLeader = before.findLastIndex(({ atNs, isOnLeader }) => isOnLeader && atNs >= previousNs);
+    return onLeader >= 0 ? onLeader : before.length - 1;
+  });
+  return {
+    faults: faults.map((fault, at) => {
+      const outage = longestOf(gapsByFault.get(fault) ?? [], lengthOf);
+      const elected = info.lanes[electedAfter.get(at)?.[0].lane ?? -1]?.name;
+      return { ...fault, ...(outage && { outage: summaryOf(outage) }), ...(elected && { elected }) };
+    }),
+    outages: gaps.map((gap) => ({
+      startNs: gap.startNs,
+      endNs: gap.endNs,
+      event: gap.event,
+      end: endOf(gap),
+    })),
+    ...(service.attempts + gaps.length > 0 && { service }),
+    ...(calls.attempts > 0 && { calls }),
+    ...(leaderChanges && { leaderChanges: leaderChanges.length }),
+  };
+}
+
+const lengthOf = ({ startNs, endNs }: Interruption): number => endNs - startNs;
+
+/** A fault without a duration, such as a reset, comes a little before the first attempt that fails. */
+const overlaps = (fault: RunFault, { workedNs, endNs }: Interruption): boolean =>
+  fault.atNs < endNs && fault.endNs >= workedNs;
+
+function countServed(attempts: readonly Attempt[]): NonNullable<RunSummary['calls']> {
+  const ended = attempts.filter(({ result }) => result !== 'none');
+  return { attempts: ended.length, served: ended.filter(({ result }) => result === 'served').length };
+}
+
+/**
+ * Returns the family of a group. The faults that a service defines have nothing in common, so each kind is
+ * one.
+ */
+export function familyOfGroup({ kind, entries }: FaultGroup): string {
+  const family = familyOf(entries[0] as ScheduledFault);
+  return family === 'service' ? kind : family;
+}
+
+function listFaults(
+  trace: TraceEvents,
+  info: RunInfo,
+  all: readonly FaultGroup[],
+  registry: FaultRegistry,
+): RunFault[] {
+  const groups = all.filter(({ entries }) => !entries.every((entry) => registry.isRequest(entry)));
+  const { onLeader, upAgainNs } = followMachines(trace, groups, info.summary.virtualNs);
+  const latest = new Map<string, number>();
+  // Go backwards, so that a fault ends where the next one of its kind replaces it on the same lanes.
+  return groups
+    .toReversed()
+    .map((group) => {
+      const { kind, lanes, atNs, event, targets } = group;
+      const key = `${kind} ${lanes.join()} ${targets.join()}`;
+      const endNs = Math.min(upAgainNs.get(group) ?? group.endNs ?? atNs, latest.get(key) ?? Infinity);
+      latest.set(key, atNs);
+      const isOnLeader = onLeader.has(group);
+      const fault = labelOf(group, isOnLeader, info, registry);
+      const label = group.inRecovery
+        ? msg('fault/by-recovery', '{fault}, by the recovery phase', { fault })
+        : fault;
+      return { atNs, endNs, event, family: familyOfGroup(group), label, targets, isOnLeader };
+    })
+    .toReversed();
+}
+
+/**
+ * Finds the faults whose only target was a leader, and when the machines that a fault took down ran again. A
+ * process that a supervisor restarts has no repair in the trace.
+ */
+function followMachines(trace: TraceEvents, groups: readonly FaultGroup[], runEndNs: number) {
+  const onLeader = new Set<FaultGroup>();
+  const upAgainNs = new Map<FaultGroup, number>();
+  const leaders = new Set<number>();
+  // By lane: the latest fault on it, and the one that it is down from.
+  const [latest, down] = [new Map<number, FaultGroup>(), new Map<number, FaultGroup>()];
+  let next = 0;
+  for (let event = 0; event < trace.length; event++) {
+    const kind = trace.kinds[event];
+    const lane = trace.lanes[event] as number;
+    const group = groups[next];
+    if (group?.event === event) {
+      next++;
+      if (group.targets.length === 1 && leaders.has(group.targets[0] as number)) onLeader.add(group);
+      if (!group.isOnLinks) for (const each of group.lanes) latest.set(each, group);
+    } else if (kind === Kind.role) {
+      if (roleNames[trace.arg(event, argument('role', 'role'))] === 'leader') leaders.add(lane);
+      else leaders.delete(lane);
+    } else if (kind === Kind.crash || kind === Kind.failed || kind === Kind.stopped) {
+      leaders.delete(lane);
+      const fault = latest.get(lane);
+      if (fault !== undefined && fault.atNs === trace.timesNs[event] && !down.has(lane))
+        down.set(lane, fault);
+    } else if (kind === Kind.boot) {
+      const fault = down.get(lane);
+      if (fault !== undefined) upAgainNs.set(fault, trace.timesNs[event] as number);
+      down.delete(lane);
+    }
+  }
+  for (const fault of down.values()) upAgainNs.set(fault, runEndNs);
+  return { onLeader, upAgainNs };
+}
+
+const labelLengthMax = 200;
+
+function labelOf(
+  { kind, effect, entries, lanes, targets, isTwoWayPartition }: FaultGroup,
+  isOnLeader: boolean,
+  info: RunInfo,
+  registry: FaultRegistry,
+): StructuredMessage {
+  const machines = info.lanes.filter(isMachine);
+  const target = targets.length === 1 ? machines.find(({ id }) => id === targets[0]) : undefined;
+  const machine = target?.name ?? '';
+  const isolates =
+    isTwoWayPartition &&
+    target !== undefined &&
+    machines.length > 2 &&
+    machines.every(({ id }) => lanes.includes(id));
+  if (!isolates && !['crash', 'kill', 'stop', 'pause'].includes(kind)) {
+    // The settings of many machines or links would fill a paragraph.
+    if (entries.length > 2 && effect.message.length > labelLengthMax)
+      return msg('fault/many', '{count} `{kind}` faults', { count: entries.length, kind });
+    return isOnLeader
+      ? msg('fault/names-leader', '{fault} ({machine} is the leader)', { fault: effect, machine })
+      : effect;
+  }
+  const fault = isolates
+    ? msg('fault/isolate', 'isolate {machine}', { machine })
+    : registry.flag(entries, info).short;
+  return isOnLeader ? msg('fault/on-leader', '{fault} (leader)', { fault }) : fault;
+}

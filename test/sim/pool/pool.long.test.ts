@@ -1,0 +1,50 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { SeedJob } from '../../../sim/pool/worker_pool.ts';
+import { ConfirmingRunner, runOne } from '../../../sim/pool/swarm_runs.ts';
+import { installIn, writeJavaScript } from '../search/swarm/my_scenario.ts';
+import { loader } from '../../../cli/shared/run_selection.ts';
+import { waitMsMax } from '../../support/timeouts.ts';
+
+let folder = '';
+beforeAll(() => {
+  folder = mkdtempSync(join(tmpdir(), 'detcd-pool-'));
+  installIn(folder);
+});
+afterAll(() => rmSync(folder, { recursive: true }));
+
+const sizes = { members: 3, clients: 2, durationMs: 1000, bugs: [] } as const;
+function jobOf(address: string, seed = '1'): SeedJob {
+  const scenario = loader.load(address);
+  return { scenario, settings: sizes, run: { scenario: scenario.name, seed, canary: false } };
+}
+
+describe('a thread', () => {
+  it('is terminated if its run times out', async () => {
+    const runner = new ConfirmingRunner();
+    const outcome = await runner.run(jobOf(writeJavaScript(folder, 'endless', 'for (;;);')), 1500);
+    expect(outcome).toMatchObject({
+      kind: 'lost',
+      violation: { id: 'run/terminates', fields: { seconds: 1.5 } },
+    });
+    await runner.stop();
+  });
+
+  it('is restarted after a run kills it, and then gives the same digests as the main thread', async () => {
+    const runner = new ConfirmingRunner();
+    const killed = await runner.run(jobOf(writeJavaScript(folder, 'killer', 'process.exit(3);')), waitMsMax);
+    expect(killed).toMatchObject({
+      kind: 'lost',
+      violation: { id: 'run/thread-survives', fields: { code: 3 } },
+    });
+    for (const seed of ['1', '2']) {
+      const job = jobOf('calm-days', seed);
+      const outcome = await runner.run(job, waitMsMax); // oxlint-disable-line no-await-in-loop
+      const here = runOne(job.run, job.scenario, sizes);
+      expect(outcome).toMatchObject({ kind: 'result', result: { digest: here.digest, passed: true } });
+    }
+    await runner.stop();
+  });
+});

@@ -1,0 +1,49 @@
+import { expect, it } from 'vitest';
+import { comparisonLines, formatAnswer } from '../../../sim/report/metric_table.ts';
+import { tabulateMetrics } from '../../../sim/trace/summary/comparison.ts';
+
+type Variants = Record<string, (seed: number) => Record<string, number>>;
+
+function linesOf(variants: Variants, seeds = 10): (string | undefined)[] {
+  const names = Object.keys(variants);
+  const runs = Object.entries(variants).flatMap(([scenario, metricsOf]) =>
+    Array.from({ length: seeds }, (_, seed) => ({ scenario, seed: String(seed), metrics: metricsOf(seed) })),
+  );
+  const table = tabulateMetrics(runs, names);
+  return [formatAnswer(table, names), ...comparisonLines(table, names, false)];
+}
+
+const calm = (seed: number) => ({ availability: 1, longestOutageMs: 0, p99Ms: 5 + (seed % 2) });
+const down = (ms: number) => (seed: number) => ({
+  availability: 0.6,
+  longestOutageMs: ms,
+  p99Ms: 6 - (seed % 2),
+});
+
+it('opens with the longest outage, and folds the metrics without a clear difference', () => {
+  expect(linesOf({ a: calm, b: down(8000) })).toEqual([
+    'b raises the longest outage by 8 s, compared with a (10 of 10 seeds)',
+    '                  a     b    paired difference (95%)',
+    '  availability    100%  60%  -40 points',
+    '  longest outage  none  8 s  +8 s',
+    '  No clear difference in p99 latency.',
+  ]);
+});
+
+it('answers with the largest difference among several variants', () => {
+  expect(linesOf({ a: down(5000), b: down(6000), c: down(1000) })[0]).toBe(
+    'c lowers the longest outage by 4 s, compared with a (10 of 10 seeds)',
+  );
+});
+
+it('claims no difference that the seeds do not show', () => {
+  const noisy = (seed: number) => calm(seed + 1);
+  expect(linesOf({ a: calm, b: calm })[0]).toBe('No difference from a on any of 10 seeds');
+  expect(linesOf({ a: calm, b: noisy })[0]).toBe('No clear difference from a in 10 seeds');
+  expect(linesOf({ a: calm, b: down(8000) }, 3)[0]).toBe('Too few seeds (3) to tell a difference from a');
+});
+
+it('gives long names a line each', () => {
+  const lines = linesOf({ ['a'.repeat(40)]: calm, ['b'.repeat(40)]: down(8000) }).slice(1);
+  expect(lines.filter((line = '') => line.length > 100)).toEqual([]);
+});

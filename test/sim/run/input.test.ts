@@ -1,0 +1,99 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import * as fc from 'fast-check';
+import { expect, expectTypeOf, it, onTestFinished } from 'vitest';
+import { httpStub, replay, run, scenario, shrink, unique } from '../../../sim/api/library.ts';
+import { readRunFile } from '../../../sim/files/run_files.ts';
+import { DrawnInput } from '../../../sim/run/workload/input.ts';
+import { RandomStream } from '../../../sim/world/random.ts';
+
+const draw = (arbitrary: fc.Arbitrary<unknown>, seed: number, path: readonly number[] = []): DrawnInput =>
+  DrawnInput.draw(arbitrary, new RandomStream(String(seed)), path);
+
+/** The client retries only payments of 100 or more, and without an idempotency key. */
+const paying = scenario({
+  machines: { pay: httpStub({ faults: ['lostResponse'] }) },
+  input: fc.array(fc.record({ cents: fc.nat(1000) })),
+  clients: 1,
+  durationMs: 5000,
+  nemesis: { faults: ['service'] },
+  *workload(client) {
+    expectTypeOf(client.input).toEqualTypeOf<{ cents: number }[]>();
+    for (const [order, { cents }] of client.input.entries()) {
+      yield* client.sleep(500);
+      const { status } = yield* client.fetch(`http://pay/${order}`);
+      if (status !== 'ok' && cents >= 100) yield* client.fetch(`http://pay/${order}`);
+    }
+  },
+  check: ({ services }) => unique(services.pay.requests.map(({ path }) => path)),
+});
+
+it('the input is shrunk together with the faults, and its trace replays', { tags: 'slow' }, () => {
+  const failed = Array.from({ length: 10 }, (_, seed) => run(paying, { seed })).find(({ passed }) => !passed);
+  if (failed === undefined) return expect.unreachable('no seed paid twice');
+  const shrunk = shrink(failed);
+  const folder = mkdtempSync(join(tmpdir(), 'detcd-input-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const { trace } = shrunk.save(folder);
+  const { info } = readRunFile(trace);
+  expect(info).toMatchObject({
+    input: '[{"cents": 100}]',
+    faultSchedule: [{ kind: 'lostResponse', requests: 1 }],
+  });
+  expect(shrunk.steps[0]).toContain(info.input);
+  expect(replay(trace, paying)).toMatchObject({ digest: shrunk.digest, passed: false });
+  expect(() => replay(trace, { ...paying, input: fc.constant([]) })).toThrow(
+    expect.objectContaining({ name: 'UsageError', path: ['input'] }),
+  );
+});
+
+it('each client and the properties get their own copy of one value', () => {
+  const { violations } = run({
+    machines: { api: httpStub() },
+    input: fc.array(fc.nat(), { minLength: 2 }),
+    *workload(client) {
+      client.log('took', { items: client.input.splice(0) });
+      yield* client.sleep(1);
+    },
+    check: ({ logs, input }) => expect(logs('took').map(({ items }) => items)).toEqual([input, input, input]),
+  });
+  expect(violations).toEqual([]);
+});
+
+it('a workload whose input is empty is not reported as idle', () => {
+  expect(
+    run({ ...paying, input: fc.array(fc.record({ cents: fc.nat() }), { maxLength: 0 }) }).violations,
+  ).toEqual([]);
+});
+
+it.each<[string, fc.Arbitrary<unknown>]>([
+  ['json', fc.jsonValue()],
+  ['double', fc.double()],
+  ['bigInt', fc.bigInt()],
+  ['maxSafeInteger', fc.maxSafeInteger()],
+  ['chain', fc.nat(9).chain((length) => fc.array(fc.uuid(), { minLength: length }))],
+])('a value of %s is a function of the seed and the path', (_, arbitrary) => {
+  const texts = new Set<string>();
+  for (let seed = 0; seed < 20; seed++) {
+    let input = draw(arbitrary, seed);
+    texts.add(input.text);
+    for (let depth = 0; depth < 3; depth++) {
+      const [first = input, second = first] = input.candidates();
+      input = second;
+      expect(draw(arbitrary, seed, input.path).copy()).toEqual(input.copy());
+    }
+  }
+  expect(texts.size).toBeGreaterThan(10);
+});
+
+it('draws cover a range with both its ends', () => {
+  const values = Array.from({ length: 100 }, (_, seed) => draw(fc.integer({ min: -2, max: 2 }), seed).copy());
+  expect(new Set(values)).toEqual(new Set([-2, -1, 0, 1, 2]));
+});
+
+it.each([[[1, 2]], [fc.date()]])('anything but an arbitrary of plain data is a usage error', (input) => {
+  expect(() => run({ ...paying, input: input as never })).toThrow(
+    expect.objectContaining({ name: 'UsageError', path: ['input'] }),
+  );
+});

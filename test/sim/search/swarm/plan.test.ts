@@ -1,0 +1,110 @@
+import { describe, expect, it } from 'vitest';
+import { swarmOptions } from '../../../../cli/commands/swarm.ts';
+import { catalogue } from '../../../../scenarios/catalogue.ts';
+import { swarmRound } from '../../../../scenarios/swarm_round.ts';
+import { plannedRuns } from '../../../../sim/pool/campaign.ts';
+import { whyNotOnUpstream } from '../../../../sim/services/etcd/service.ts';
+import { canary, shortDurationMs, type SwarmPlan, swarmRuns } from '../../../../sim/search/swarm.ts';
+
+const plan: SwarmPlan = {
+  scenarios: ['a', 'b', 'c'],
+  firstSeed: 5,
+  runs: 7,
+  shard: { number: 1, count: 1 },
+  canaryEvery: 0,
+};
+
+const names = (changed: Partial<SwarmPlan>): string[] =>
+  [...swarmRuns({ ...plan, ...changed })].map(
+    (run) => `${run.canary ? 'canary ' : ''}${run.scenario}/${run.seed}`,
+  );
+
+describe('a plan', () => {
+  it('runs every scenario with one seed before moving to the next seed', () => {
+    expect(names({})).toEqual(['a/5', 'b/5', 'c/5', 'a/6', 'b/6', 'c/6', 'a/7']);
+  });
+
+  it('gives a scenario one seed for each time that it is listed', () => {
+    expect(names({ scenarios: ['a', 'b', 'a'] })).toEqual(['a/5', 'b/5', 'a/6', 'a/7', 'b/6', 'a/8', 'a/9']);
+  });
+
+  it.each([2, 3, 5, 8])('is divided among %i shards: nothing is lost, nothing is run twice', (count) => {
+    const runs = 60;
+    const canaryEvery = 20;
+    const shards = Array.from({ length: count }, (_, i) =>
+      names({ runs, canaryEvery, shard: { number: i + 1, count } }),
+    );
+    expect(shards.flat().sort((x, y) => (x < y ? -1 : 1))).toEqual(
+      names({ runs, canaryEvery }).sort((x, y) => (x < y ? -1 : 1)),
+    );
+    for (const shard of shards) expect(shard.length).toBeLessThanOrEqual(Math.ceil(runs / count) + 4);
+  });
+
+  it('gives every shard every scenario, even where their numbers have a common divisor', () => {
+    for (const number of [1, 2, 3]) {
+      const own = names({ runs: 90, shard: { number, count: 3 } });
+      expect(new Set(own.map((name) => name[0]))).toEqual(new Set(['a', 'b', 'c']));
+    }
+  });
+
+  it('mixes canaries in, the first one early, each with a seed of its own', () => {
+    const all = names({ runs: 100, canaryEvery: 20 });
+    const canaries = all.filter((name) => name.startsWith('canary'));
+    expect(all.indexOf(canaries[0] ?? '')).toBe(10);
+    expect(canaries).toHaveLength(5);
+    expect(new Set(canaries).size).toBe(5);
+    expect(canaries[0]).toContain(canary.scenario);
+    expect(all.length).toBe(105);
+  });
+
+  it('can be unbounded', () => {
+    const runs = swarmRuns({ ...plan, runs: Infinity });
+    let last = '';
+    for (let i = 0; i < 3000; i++) last = (runs.next().value as { seed: string }).seed;
+    expect(last).toBe(String(5 + 999));
+  });
+});
+
+it('gives every third seed a full run, whichever seed comes first', () => {
+  const runs = [...swarmRuns({ ...plan, scenarios: ['a'], hasShortRuns: true, canaryEvery: 2 })];
+  expect(runs.flatMap((run) => (run.isShort ? [run.seed] : []))).toEqual(['5', '7', '8', '10', '11']);
+  expect([30_000, 20_000, 500].map(shortDurationMs)).toEqual([10_000, 7000, 500]);
+});
+
+describe('the default swarm', { tags: 'slow' }, () => {
+  const isWholeApi = ({ scenario }: { scenario: string }): boolean => scenario.startsWith('whole-api');
+
+  it('starts with short runs of the whole API, and then runs each other scenario once', () => {
+    const options = swarmOptions([], { from: 1, jobs: 1, out: 'unused', canary: false });
+    const round = [...plannedRuns(options.plan)].slice(0, catalogue.length);
+    expect(round.slice(0, 2)).toMatchObject([
+      { scenario: 'whole-api-alone', isShort: true },
+      { scenario: 'whole-api', isShort: true },
+    ]);
+    expect(new Set(round.map(({ scenario }) => scenario))).toEqual(
+      new Set(catalogue.map(({ name }) => name)),
+    );
+  });
+
+  it('on upstream etcd, gives the whole API the first runs and every second one after them', () => {
+    const applicable = catalogue.filter((scenario) => whyNotOnUpstream(scenario) === null);
+    const scenarios = swarmRound(
+      applicable.map(({ name }) => name),
+      true,
+    );
+    const runs = [...swarmRuns({ ...plan, scenarios, firstSeed: 1, runs: 200, hasShortRuns: true })];
+    expect(
+      runs.slice(0, 9).map(({ scenario, isShort }) => `${scenario} ${isShort ? 'short' : 'full'}`),
+    ).toEqual([
+      ...['short', 'short', 'full', 'short', 'short'].map((length) => `whole-api-alone ${length}`),
+      'whole-api short',
+      'whole-api short',
+      'whole-api-alone full',
+      'snapshot-storm short',
+    ]);
+    expect(runs.slice(7, 107).every((run, at) => isWholeApi(run) === (at % 2 === 0))).toBe(true);
+    expect(new Set(runs.map(({ scenario }) => scenario))).toEqual(
+      new Set(applicable.map(({ name }) => name)),
+    );
+  });
+});

@@ -1,0 +1,139 @@
+import * as fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { failureReasons, tally, unreachedGoals } from '../../../../sim/search/swarm.ts';
+import { failing, result } from './results.ts';
+import { msg } from '../../../../sim/base/message.ts';
+import {
+  createViolation,
+  failureSignature,
+  violationKey,
+  type Violation,
+} from '../../../../sim/trace/violation.ts';
+import { verdictOf } from '../../../../sim/run/verdict/verdict.ts';
+
+describe('violationKey', () => {
+  const lost = (index: number): Violation =>
+    createViolation(
+      { id: 'test/durability' },
+      msg('test/entry-lost', 'lost entry {index}', { index }),
+      index,
+    );
+
+  it('ignores field values and times', () => {
+    expect(violationKey(lost(17))).toBe(violationKey(lost(9)));
+  });
+
+  it('separates properties, kinds of message and source lines', () => {
+    const changes = [
+      {},
+      { id: 'test/other' },
+      { messageId: 'test/vote-lost' },
+      { location: { file: 'a.ts', line: 8 } },
+      { location: { file: 'a.ts', line: 13 } },
+    ];
+    expect(new Set(changes.map((change) => violationKey({ ...lost(1), ...change }))).size).toBe(
+      changes.length,
+    );
+  });
+});
+
+describe('failureSignature', () => {
+  const staleRead = createViolation(
+    { id: 'history/linearizability' },
+    msg('test/stale', '{key}', { key: 'a' }),
+    1,
+    {
+      operations: [4],
+    },
+  );
+
+  it('separates scenarios', () => {
+    expect(failureSignature('a', staleRead)).not.toBe(failureSignature('b', staleRead));
+  });
+
+  it('ignores how a history checker describes the violation, but not that it was undecided', () => {
+    const lostWrite = { ...staleRead, ...msg('test/lost', '{key}', { key: 'b' }), operations: [9] };
+    const undecided = createViolation(staleRead, msg('test/undecided', 'undecided'), 0);
+    expect(failureSignature('a', lostWrite)).toBe(failureSignature('a', staleRead));
+    expect(failureSignature('a', undecided)).not.toBe(failureSignature('a', staleRead));
+  });
+});
+
+describe('a tally', () => {
+  const results = [
+    result('a', 1, { reached: ['g'], missed: ['h'], faults: { crash: 2 } }),
+    result('a', 2, { reached: ['g'], missed: ['h'], faults: { crash: 1, heal: 4 } }),
+    failing('b', 1, 'history/linearizability', 'get(key1) = c1.2'),
+    failing('b', 12, 'history/linearizability', 'get(key4) = c9.1'),
+    failing('b', 3, 'progress', 'no leader'),
+    result('power-failure', 1, { canary: true, passed: false, bugs: ['respond-before-fsync'] }),
+  ];
+
+  it('counts runs, failure groups, goals and faults, and counts canaries separately', () => {
+    const counted = tally(results);
+    expect(counted).toMatchObject({
+      runs: 5,
+      failedRuns: 3,
+      faults: { crash: 3, heal: 4 },
+      canary: { runs: 1, found: 1 },
+      disagreements: [],
+    });
+    expect(counted.scenarios.map(({ scenario, runs, failedRuns }) => [scenario, runs, failedRuns])).toEqual([
+      ['a', 2, 0],
+      ['b', 3, 3],
+    ]);
+    expect(counted.scenarios[0]?.goals).toEqual([
+      { goal: 'g', reached: 2, of: 2 },
+      { goal: 'h', reached: 0, of: 2 },
+    ]);
+    expect(counted.groups.map(({ runs }) => runs.map(({ seed }) => seed))).toEqual([['1', '12'], ['3']]);
+  });
+
+  it('does not depend on the order in which the results came', () => {
+    const expected = tally(results);
+    fc.assert(
+      fc.property(fc.shuffledSubarray(results, { minLength: results.length }), (shuffled) => {
+        expect(tally(shuffled)).toEqual(expected);
+      }),
+      { numRuns: 30 },
+    );
+  });
+
+  it('fails for each failure reason, and passes without one', () => {
+    const passing = [result('a', 1, { reached: ['g'] }), result('a', 2, { missed: ['g'] })];
+    expect(failureReasons(tally(passing), 2)).toEqual([]);
+    expect(verdictOf([...passing, failing('a', 3, 'c', 's')], 'test').reasons).toMatchObject([
+      { message: '1 of 3 runs failed' },
+    ]);
+    const missed = tally([result('a', 1, { missed: ['g'] }), result('a', 2, { missed: ['g'] })]);
+    expect(failureReasons(missed, 2)).toMatchObject([{ message: 'a never reached this goal in 2 runs: g' }]);
+    expect(failureReasons(missed, 3)).toEqual([]);
+    expect(unreachedGoals(missed, 0)).toEqual([]);
+    const silent = tally([...passing, result('power-failure', 1, { canary: true })]);
+    expect(failureReasons(silent, 2)).toMatchObject([
+      { message: 'the canary, respond-before-fsync, was not found in 1 runs' },
+    ]);
+    const threw = tally([
+      ...passing,
+      result('power-failure', 1, { canary: true, passed: false, digest: null }),
+    ]);
+    expect(failureReasons(threw, 2)).toHaveLength(1);
+  });
+
+  it('counts a repeated run once, reports differing digests, and keeps the failure', () => {
+    const twice = tally([result('a', 1), result('a', 1)]);
+    expect(twice.runs).toBe(1);
+    expect(failureReasons(twice, 1)).toEqual([]);
+    const other = tally([result('a', 1), { ...failing('a', 1, 'c', 's'), digest: 'other' }]);
+    expect(other.runs).toBe(1);
+    expect(other.failedRuns).toBe(1);
+    expect(other.disagreements).toEqual([{ scenario: 'a', seed: '1', digests: ['a-1', 'other'] }]);
+    expect(
+      failureReasons(other, 1)
+        .map(({ message }) => message)
+        .join(),
+    ).toContain('a seed 1 is not deterministic');
+    // A different cluster size makes it a different run.
+    expect(tally([result('a', 1), result('a', 1, { members: 5, digest: 'x' })]).disagreements).toEqual([]);
+  });
+});

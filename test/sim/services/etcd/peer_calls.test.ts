@@ -1,0 +1,46 @@
+import { expect, it } from 'vitest';
+import type { RequestId } from '../../../../core/base/ids.ts';
+import type { PeerResponse, PeerCall } from '../../../../core/server/ports.ts';
+import { peerCallTimeoutNs } from '../../../../sim/services/etcd/state/limits.ts';
+import {
+  type PeerResponseEnvelope,
+  type PeerCallEnvelope,
+  PeerCallTransport,
+} from '../../../../sim/services/etcd/builtin/member/streams.ts';
+import { Ev, type World } from '../../../../sim/services/etcd/state/world.ts';
+import { openCluster } from './open_cluster.ts';
+
+const call: PeerCall = { kind: 'version' };
+const response: PeerResponse = { kind: 'version', server: '3.6.0', cluster: '3.6.0' };
+
+/** Sends a call from n1 to n2 and delivers it. */
+function pendingCall(): { readonly world: World; readonly peers: PeerCallTransport; readonly id: RequestId } {
+  const { world } = openCluster({ seed: '1', members: 2, clients: 0 }).cluster;
+  // Discard the boot events, so that only the call's events are pending.
+  while (world.scheduler.pending > 0) world.scheduler.next();
+  const peers = new PeerCallTransport(world);
+  peers.call(2, -1, { from: 1, token: 7, incarnation: 3, call });
+  world.scheduler.next();
+  expect([world.scheduler.kind, world.scheduler.target]).toEqual([Ev.peerRequest, 2]);
+  const id = peers.arrive(2, world.scheduler.payload as PeerCallEnvelope, true);
+  if (id === null) throw new Error('the call was not delivered');
+  return { world, peers, id };
+}
+
+it('a call times out if the callee dies before responding', () => {
+  const { world, peers, id } = pendingCall();
+  const { scheduler } = world;
+  const diedNs = scheduler.nowNs;
+  peers.memberDown(1);
+  expect(scheduler.pending).toBe(0);
+  peers.memberDown(2);
+  expect(scheduler.pending).toBe(1);
+  // A late response is ignored.
+  peers.respond(id, -1, response);
+  expect(scheduler.pending).toBe(1);
+  scheduler.next();
+  expect([scheduler.kind, scheduler.target, scheduler.b]).toEqual([Ev.peerResponse, 1, 3]);
+  expect((scheduler.payload as PeerResponseEnvelope).response).toBeNull();
+  expect((scheduler.payload as PeerResponseEnvelope).token).toBe(7);
+  expect(scheduler.nowNs).toBe(diedNs + peerCallTimeoutNs);
+});

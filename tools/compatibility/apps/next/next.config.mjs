@@ -1,4 +1,0 @@
-import { resolve } from 'node:path';
-
-// The app is built in tools/compatibility/dist/next, two levels below its node_modules.
-export default { output: 'standalone', outputFileTracingRoot: resolve('../..') };
