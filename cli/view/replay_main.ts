@@ -1,7 +1,7 @@
 /** The process that does one replay for replay_server.ts. */
 import { join } from 'node:path';
 import { faultsOf } from '../../sim/faults/registry.ts';
-import { isRepair } from '../../sim/faults/strategies/classify.ts';
+import { isRepair } from '../../sim/faults/classify.ts';
 import { isAnnotation } from '../../sim/faults/schedule.ts';
 import { writeTrace } from '../../sim/files/run_files.ts';
 import type { LoadedRequest } from '../../sim/load/loader.ts';

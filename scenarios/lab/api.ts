@@ -1,6 +1,6 @@
 /** `detcd/lab`: the stages of the Raft lab (docs/how-to/lab.md). It also loads in a browser. */
 import { describeValue, UsageError } from '../../sim/base/input.ts';
-import type { FaultFamily } from '../../sim/faults/strategies/default_nemesis.ts';
+import type { FaultFamily } from '../../sim/faults/families.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
 import type { Machine, Program } from '../../sim/runtimes/callback/callback.ts';
 import { finalRequests, putWorkload, retryWorkload } from './clients.ts';

@@ -5,11 +5,8 @@ import { type DefaultMachines } from '../load/scenario_schema.ts';
 export { msg } from '../base/message.ts';
 export { UsageError } from '../base/usage_error.ts';
 export { anyOf, impossible, type Model } from '../checkers/linearizability/model.ts';
-export {
-  defaultNemesis,
-  type FaultFamily,
-  type NemesisOptions,
-} from '../faults/strategies/default_nemesis.ts';
+export { defaultNemesis, type NemesisOptions } from '../faults/strategies/default_nemesis.ts';
+export type { FaultFamily } from '../faults/families.ts';
 export type { ScheduledFault } from '../faults/schedule.ts';
 export { type Nemesis, usualDisk } from '../faults/nemesis.ts';
 export type {

@@ -22,6 +22,8 @@ const paceOf = (ppm: number): StructuredMessage =>
 
 const clockDrift = fault('clockDrift', { member: aMachine, ppm: wholeNumber(-driftPpmMax, driftPpmMax) })({
   does: "makes a machine's clock run fast or slow, by up to 500,000 ppm",
+  family: 'clock',
+  whyNotDrawn: null,
   hasEffect: (world, action) => action.ppm !== world.machine(action.member).clock.driftPpm,
   apply: (world, action) => world.machine(action.member).clock.run({ driftPpm: action.ppm }),
   restoresMachine: ({ number, clock }) =>
@@ -61,6 +63,7 @@ const clockDrift = fault('clockDrift', { member: aMachine, ppm: wholeNumber(-dri
   repairs: (action) => action.ppm === 0,
   shrink: (action) => smaller(action.ppm, 10).map((ppm) => ({ ...action, ppm })),
   line: (action) => `clockDrift(${action.member}, ${action.ppm})`,
+  parameters: { clockDrift: ['member', 'ppm'] },
   nemesisMethods: {
     clockDrift(this: VerbHost, member: MachineRef, ppm: number): void {
       this.inject({ kind: 'clockDrift', member, ppm });
@@ -81,8 +84,12 @@ const clockDrift = fault('clockDrift', { member: aMachine, ppm: wholeNumber(-dri
   },
 });
 
+const breaksLeases = 'A frozen clock breaks every lease. A pause has the tolerable effects.';
+
 const clockFreeze = fault('clockFreeze', { member: aMachine })({
   does: "freezes a machine's clock until `clockThaw`, while its process keeps running",
+  family: 'clock',
+  whyNotDrawn: breaksLeases,
   hasEffect: (world, action) => !world.machine(action.member).clock.frozen,
   apply: (world, action) => world.machine(action.member).clock.run({ frozen: true }),
   describe: (action, nameOf) =>
@@ -95,6 +102,7 @@ const clockFreeze = fault('clockFreeze', { member: aMachine })({
       msg('fault/clock-freeze-short', 'freeze clock {machines}', { machines: namesIn(actions, nameOf) }),
     ),
   line: (action) => `freezeClock(${action.member})`,
+  parameters: { freezeClock: ['member'] },
   nemesisMethods: {
     freezeClock(this: VerbHost, member: MachineRef): void {
       this.inject({ kind: 'clockFreeze', member });
@@ -109,6 +117,8 @@ const clockFreeze = fault('clockFreeze', { member: aMachine })({
 
 const clockThaw = fault('clockThaw', { member: aMachine })({
   does: 'resumes a frozen clock from the time at which it froze',
+  family: null,
+  whyNotDrawn: breaksLeases,
   ends: ['clockFreeze'],
   hasEffect: (world, action) => world.machine(action.member).clock.frozen,
   apply: (world, action) => world.machine(action.member).clock.run({ frozen: false }),
@@ -122,6 +132,7 @@ const clockThaw = fault('clockThaw', { member: aMachine })({
     ),
   repairs: () => true,
   line: (action) => `thawClock(${action.member})`,
+  parameters: { thawClock: ['member'] },
   nemesisMethods: {
     thawClock(this: VerbHost, member: MachineRef): void {
       this.inject({ kind: 'clockThaw', member });
@@ -148,6 +159,8 @@ const clockStep = fault('clockStep', {
   byNs: wholeNumber(-clockStepNsMax, clockStepNsMax),
 })({
   does: "steps a machine's wall clock forward or back, by up to 30 days",
+  family: 'clock',
+  whyNotDrawn: null,
   hasEffect: (_, action) => action.byNs !== 0,
   apply: (world, action) => world.machine(action.member).clock.step(action.byNs),
   restoresMachine: ({ number, clock }) =>
@@ -169,6 +182,7 @@ const clockStep = fault('clockStep', {
   },
   shrink: (action) => smaller(action.byNs, 1000).map((byNs) => ({ ...action, byNs })),
   line: (action) => `clockStep(${action.member}, ${action.byNs / nsPerMs})`,
+  parameters: { clockStep: ['member', 'ms'] },
   nemesisMethods: {
     clockStep(this: VerbHost, member: MachineRef, ms: number): void {
       checkArguments('clockStep', { ms }, { ms: stepMs });
@@ -192,5 +206,25 @@ const clockStep = fault('clockStep', {
     ];
   },
 });
+
+/** The nemesis methods of the clock faults. */
+export interface ClockFaultMethods {
+  /**
+   * Makes the machine's clock run fast by `ppm` parts per million, or slow if `ppm` is negative. The limit is
+   * 500,000 either way. 0 ends the drift.
+   */
+  clockDrift(member: MachineRef, ppm: number): void;
+  /**
+   * Freezes the machine's clock until `thawClock`. The process keeps running, but none of its timers fire.
+   */
+  freezeClock(member: MachineRef): void;
+  /** Restarts a frozen clock from the reading at which it stopped. */
+  thawClock(member: MachineRef): void;
+  /**
+   * Steps the machine's wall clock forward by `ms`, or back if `ms` is negative, by up to 30 days. Monotonic
+   * time and timers are not affected.
+   */
+  clockStep(member: MachineRef, ms: number): void;
+}
 
 export const clockFaults = [clockDrift, clockFreeze, clockThaw, clockStep] as const;

@@ -16,6 +16,7 @@ import {
   noDiskFaults,
 } from '../world/disk/faults.ts';
 import type { RandomStream } from '../world/random.ts';
+import type { Family } from './families.ts';
 import {
   type DiskPolicy,
   type DiskView,
@@ -50,6 +51,8 @@ function corruptionKind(place: string, policy: DiskPolicy): DamageKind {
   return policy.hasChecksums?.(place) === true ? 'bitRot' : 'stateRot';
 }
 
+const losesSyncedData = 'They lose or corrupt synced data. Only some systems guarantee to survive that.';
+
 /** A relative, normalized folder path. Any other spelling would match no file on the disk. */
 const aFolder = z.custom<string>(
   (value) => typeof value === 'string' && value.split('/').every((part) => !['', '.', '..'].includes(part)),
@@ -71,6 +74,8 @@ const disk = fault('disk', {
   under: aFolder.optional(),
 })({
   does: "sets a machine's fsync latency (a minimum plus an exponential part). `under` limits it to one folder. With `lyingSync`, fsync also reports success without persisting, until `diskFaults` turns that off",
+  family: 'slowDisk',
+  whyNotDrawn: null,
   replicaDamage: (_, action) =>
     action.lyingSync ? { kinds: ['lyingSync'], members: [action.member] } : null,
   apply: (world, action, cause) =>
@@ -134,6 +139,7 @@ const disk = fault('disk', {
         : `{ syncMinMs: ${min}, syncMeanMs: ${mean}, under: ${JSON.stringify(under)} }`;
     return action.lyingSync ? null : `slowDisk(${action.member}, ${change})`;
   },
+  parameters: { slowDisk: ['member', 'change'] },
   nemesisMethods: {
     slowDisk(
       this: VerbHost,
@@ -248,6 +254,13 @@ function describeSettings(faults: DiskFaultSettings): StructuredMessage[] {
   ].filter((each) => each !== false);
 }
 
+function familyOfSettings(faults: DiskFaultSettings): Family {
+  if ('writeErrorPer10k' in faults || 'syncError' in faults || 'readError' in faults) return 'diskError';
+  if ('fullAtBytes' in faults) return 'fullDisk';
+  if ('openFilesMax' in faults) return 'openFiles';
+  return Object.keys(faults).join() === 'readDelayNs' ? 'slowDisk' : 'disk';
+}
+
 /** Replaces all of a disk's fault settings. */
 function setDiskFaults(nemesis: VerbHost, member: MachineRef, faults: DiskFaultSettings): boolean {
   const probabilities = [faults.bitRotPer10k, faults.misdirectPer10k, faults.staleReadPer10k];
@@ -258,6 +271,18 @@ function setDiskFaults(nemesis: VerbHost, member: MachineRef, faults: DiskFaultS
 
 const diskFaults = fault('diskFaults', { member: aMachine, faults: settingsSchema })({
   does: "replaces all fault settings of a machine's disk. Omitted settings are turned off, so `{}` clears them all",
+  family: ({ faults }) => familyOfSettings(faults),
+  whyNotDrawn: {
+    lyingSync: losesSyncedData,
+    lostDirectorySync: losesSyncedData,
+    lostRename: losesSyncedData,
+    misdirectPer10k: losesSyncedData,
+    staleReadPer10k: losesSyncedData,
+    bitRotPer10k: losesSyncedData,
+    mediaUnder: losesSyncedData,
+    syncError: 'Linux then drops the data but still serves it, so the only safe recovery is a reboot.',
+    bytesPerSecond: 'A drawn fsync latency has the same effects.',
+  },
   replicaDamage: (world, action) => ({
     kinds: kindsOf(action.faults, world.diskPolicy(action.member)),
     members: [action.member],
@@ -306,6 +331,7 @@ const diskFaults = fault('diskFaults', { member: aMachine, faults: settingsSchem
   repairs: (action) => Object.keys(action.faults).length === 0,
   shrink: (action) => withoutOne(action.faults).map((faults) => ({ ...action, faults })),
   line: (action, literal) => `diskFaults(${action.member}, ${literal(action.faults)})`,
+  parameters: { diskFaults: ['member', 'faults'], fillDisk: ['member', 'spareBytes'] },
   nemesisMethods: {
     diskFaults(this: VerbHost, member: MachineRef, faults: DiskFaultSettings): boolean {
       checkInput(settingsInputSchema, faults, 'diskFaults');
@@ -327,6 +353,8 @@ const diskFaults = fault('diskFaults', { member: aMachine, faults: settingsSchem
 
 const diskStall = fault('diskStall', { member: aMachine })({
   does: 'stalls a disk until `diskRelease`: no sync completes and no process can start',
+  family: 'slowDisk',
+  whyNotDrawn: null,
   hasEffect: (world, action) => !world.machine(action.member).disk.stalled,
   replicaDamage: (_, action) => ({ kinds: ['stall'], members: [action.member] }),
   apply: (world, action, cause) => world.changeDisk(action.member, cause, (changed) => changed.stall()),
@@ -342,6 +370,7 @@ const diskStall = fault('diskStall', { member: aMachine })({
       msg('fault/disk-stall-short', 'stall {machines}', { machines: namesIn(actions, nameOf) }),
     ),
   line: (action) => `stallDisk(${action.member})`,
+  parameters: { stallDisk: ['member'] },
   nemesisMethods: {
     stallDisk(this: VerbHost, member: MachineRef): boolean {
       return this.inject({ kind: 'diskStall', member });
@@ -356,6 +385,8 @@ const diskStall = fault('diskStall', { member: aMachine })({
 
 const diskRelease = fault('diskRelease', { member: aMachine })({
   does: 'ends a stall: the pending syncs complete in order',
+  family: null,
+  whyNotDrawn: null,
   ends: ['diskStall'],
   hasEffect: (world, action) => world.machine(action.member).disk.stalled,
   apply: (world, { member }, cause) =>
@@ -376,6 +407,7 @@ const diskRelease = fault('diskRelease', { member: aMachine })({
     ),
   repairs: () => true,
   line: (action) => `releaseDisk(${action.member})`,
+  parameters: { releaseDisk: ['member'] },
   nemesisMethods: {
     releaseDisk(this: VerbHost, member: MachineRef): boolean {
       return this.inject({ kind: 'diskRelease', member });
@@ -431,6 +463,8 @@ const bitList: z.ZodType<readonly number[]> = z.array(wholeNumber(0));
 
 const diskRot = fault('diskRot', { member: aMachine, file: z.string(), bits: bitList })({
   does: "flips the given bits in a file's durable contents (bit 0 is the lowest bit of byte 0). If a script picks the bits at random, the fault schedule records the bits that were picked",
+  family: 'disk',
+  whyNotDrawn: losesSyncedData,
   whyImpossible(world, { member, file, bits }, nameOf) {
     const files = world.machine(member).disk.durableFiles();
     const bytes = files.find(({ path }) => path === file)?.bytes ?? 0;
@@ -483,6 +517,7 @@ const diskRot = fault('diskRot', { member: aMachine, file: z.string(), bits: bit
     );
   },
   shrink: (action) => (action.bits.length < 2 ? [] : action.bits.map((bit) => ({ ...action, bits: [bit] }))),
+  parameters: { rotDisk: ['member', 'place'] },
   nemesisMethods: {
     rotDisk(this: VerbHost, member: MachineRef, place: BitRotOptions = {}): boolean {
       checkInput(rotPlace, place, 'rotDisk');
@@ -517,6 +552,8 @@ const pair: MachineField<readonly [number, number], MachineList> = {
 
 const diskSwap = fault('diskSwap', { members: pair })({
   does: 'swaps the disks of two machines that are down. A second swap puts them back',
+  family: 'disk',
+  whyNotDrawn: losesSyncedData,
   whyImpossible: (world, { members: [one, two] }, nameOf) =>
     whyInUse(world.machine(one), nameOf) ?? whyInUse(world.machine(two), nameOf),
   hasEffect: (_, { members: [one, two] }) => one !== two,
@@ -541,6 +578,7 @@ const diskSwap = fault('diskSwap', { members: pair })({
       msg('fault/disk-swap-short', 'swap {one} {two}', { one: nameOf(members[0]), two: nameOf(members[1]) }),
     ),
   line: (action) => `swapDisks(${action.members.join(', ')})`,
+  parameters: { swapDisks: ['one', 'two'] },
   nemesisMethods: {
     swapDisks(this: VerbHost, one: MachineRef, two: MachineRef): boolean {
       for (const each of [one, two]) powerOff(this, each);
@@ -560,6 +598,8 @@ function whyInUse(
 
 const diskWipe = fault('diskWipe', { member: aMachine })({
   does: 'replaces the disk of a machine that is down with an empty one',
+  family: 'disk',
+  whyNotDrawn: losesSyncedData,
   whyImpossible: (world, action, nameOf) => whyInUse(world.machine(action.member), nameOf),
   replicaDamage: (_, action) => ({ kinds: ['emptied'], members: [action.member] }),
   apply: (world, { member }, cause) =>
@@ -577,6 +617,7 @@ const diskWipe = fault('diskWipe', { member: aMachine })({
       msg('fault/disk-wipe-short', 'wipe {machines}', { machines: namesIn(actions, nameOf) }),
     ),
   line: (action) => `wipeDisk(${action.member})`,
+  parameters: { wipeDisk: ['member'] },
   nemesisMethods: {
     wipeDisk(this: VerbHost, member: MachineRef): boolean {
       powerOff(this, member);
@@ -584,6 +625,43 @@ const diskWipe = fault('diskWipe', { member: aMachine })({
     },
   },
 });
+
+/** The nemesis methods of the disk faults. */
+export interface DiskFaultMethods {
+  /**
+   * Sets a machine's fsync latency: `syncMinMs`, plus a random time with the mean `syncMeanMs` (default 0).
+   * With `under`, only files in that folder are affected, and all other files get the default latency.
+   * `{ syncMinMs: 0.3, syncMeanMs: 1.7 }` restores that default.
+   */
+  slowDisk(
+    member: MachineRef,
+    change: { readonly syncMinMs: number; readonly syncMeanMs?: number; readonly under?: string },
+  ): void;
+  /**
+   * Replaces all fault settings of a machine's disk (see `DiskFaults`). Omitted settings are turned off, so
+   * `{}` clears them all.
+   *
+   * Bit rot, misdirected writes and stale reads affect only the service's `mediaFolder`, unless `mediaUnder`
+   * names another folder.
+   */
+  diskFaults(member: MachineRef, faults: DiskFaultSettings): boolean;
+  /**
+   * Limits a disk to its current usage plus `spareBytes`. The disk's other faults stay active. `spareBytes`
+   * defaults to 0. Each file can still grow to the end of its last block of 4 KiB. `diskFaults(member, {})`
+   * frees the space.
+   */
+  fillDisk(member: MachineRef, spareBytes?: number): boolean;
+  /** Stalls the machine's disk: no sync completes until `releaseDisk`. */
+  stallDisk(member: MachineRef): boolean;
+  /** Ends a stall. The pending syncs complete in order. */
+  releaseDisk(member: MachineRef): boolean;
+  /** Flips bits in one durable sector of a file, or of any file in a folder. There must be such a sector. */
+  rotDisk(member: MachineRef, place?: BitRotOptions): boolean;
+  /** Swaps the disks of two machines, which must be down. */
+  swapDisks(one: MachineRef, two: MachineRef): boolean;
+  /** Replaces the disk of a machine, which must be down, with an empty one. */
+  wipeDisk(member: MachineRef): boolean;
+}
 
 export const diskFaultRecords = [
   disk,

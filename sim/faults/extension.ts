@@ -13,7 +13,7 @@ import * as z from 'zod';
 import { durationMsMax, nsPerMs } from '../../core/limits.ts';
 import { wholeNumber } from '../base/input.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
-import { fault, faultLabel, formatShortDuration, type VerbHost } from './fault.ts';
+import { breaksNothing, fault, faultLabel, formatShortDuration, type VerbHost } from './fault.ts';
 import { checkArguments, millisecondsBetween, nanoseconds } from './fields.ts';
 
 /**
@@ -40,10 +40,13 @@ function describe({ forNs, pace }: { readonly forNs: number; readonly pace: stri
 
 export const extendFaults = fault('extendFaults', { forNs: nanoseconds, pace: aPace })({
   does: "makes the fault phase last for at least `forNs` more, even beyond `durationMs`. With the `pace` `slow`, the workload's operations are delayed, so that each client starts about 40 of them. It replaces the previous extension",
+  family: null,
+  whyNotDrawn: null,
   apply: (world, { forNs, pace }) => world.extendFaults(forNs, pace === 'slow'),
   describe,
   flag: ([action]) => faultLabel(describe(action), msg('fault/extend-short', 'longer run')),
   line: ({ forNs, pace }, literal) => `extendFaults(${forNs / nsPerMs}, ${literal(pace)})`,
+  parameters: { extendFaults: ['forMs', 'pace'] },
   nemesisMethods: {
     extendFaults(this: VerbHost, forMs: number, pace: 'normal' | 'slow' = 'normal'): void {
       checkArguments(
@@ -65,10 +68,13 @@ function describeShortening({ forNs }: { readonly forNs: number }): StructuredMe
 
 export const shortenFaults = fault('shortenFaults', { forNs: wholeNumber(restMsMin * nsPerMs) })({
   does: 'makes the fault phase last for at most `forNs` more, even if `durationMs` has not passed by then',
+  family: null,
+  whyNotDrawn: breaksNothing,
   apply: (world, { forNs }) => world.shortenFaults(forNs),
   describe: describeShortening,
   flag: ([action]) => faultLabel(describeShortening(action), msg('fault/shorten-short', 'shorter run')),
   line: ({ forNs }) => `shortenFaults(${forNs / nsPerMs})`,
+  parameters: { shortenFaults: ['forMs'] },
   nemesisMethods: {
     shortenFaults(this: VerbHost, forMs: number): void {
       checkArguments('shortenFaults', { forMs }, { forMs: millisecondsBetween(restMsMin, durationMsMax) });
@@ -76,3 +82,15 @@ export const shortenFaults = fault('shortenFaults', { forNs: wholeNumber(restMsM
     },
   },
 });
+
+/** The nemesis methods of the faults that set the fault phase's length. */
+export interface ExtensionMethods {
+  /**
+   * Makes the fault phase last for at least `forMs` more, even beyond the scenario's `durationMs`. With the
+   * `pace` 'slow', each client starts only about 40 operations in that time (default 'normal'). It replaces
+   * the previous call, and after `durationMs` it can only shorten the phase.
+   */
+  extendFaults(forMs: number, pace?: 'normal' | 'slow'): void;
+  /** Makes the fault phase last for at most `forMs` more, which must be at least 1,000. */
+  shortenFaults(forMs: number): void;
+}

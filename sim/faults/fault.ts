@@ -8,8 +8,13 @@
  *     restores                        what heals it in the recovery phase
  *     describe, flag                  its description in reports and on the timeline
  *     shrink, line                    its shrink candidates, and the fault as a line of a script
- *     nemesisMethods, menu, draw      how a script, the viewer and the default nemesis inject it
- *     does                            its row in docs/reference/fault-kinds.md
+ *     nemesisMethods, parameters      how a script injects it
+ *     menu, draw                      how the viewer and the default nemesis inject it
+ *     family                          the name by which users select it and reports count it
+ *     does, whyNotDrawn               its rows in docs/reference/fault-kinds.md and faults.md
+ *
+ * The record's module also declares and documents its nemesis methods, in an interface. Give a new fault's
+ * method the name of its kind. Where the two differ, both stay, because users' files contain both.
  *
  * A generic fault acts on the `FaultWorld`, and a service's fault on that service's `faultContext`. The
  * viewer loads the records too, so they must not import the simulator code that they act on.
@@ -24,7 +29,9 @@ import type { LinkParameters, VirtualNetwork } from '../world/network.ts';
 import type { Preemption } from '../world/preemption.ts';
 import type { RandomStream } from '../world/random.ts';
 import type { TcpNetwork } from '../world/tcp.ts';
+import type { Family } from './families.ts';
 import type { ActionOf, Fields, MachineRef } from './fields.ts';
+import { type ParameterNames, withParameters } from './parameters.ts';
 
 /**
  * The source of a fault, which decides what can keep it from being injected:
@@ -71,6 +78,13 @@ export interface FaultRules<Action, Methods, Context> {
    * @internal
    */
   readonly does?: string;
+  /**
+   * The reason why the default nemesis never draws this fault, or null if it does. If it leaves out only some
+   * settings or operations, this is the reason for each of those.
+   *
+   * @internal
+   */
+  readonly whyNotDrawn?: string | Readonly<Record<string, string>> | null;
   /**
    * Describes what is wrong with a fault that names something its machine does not have.
    * @internal
@@ -215,19 +229,48 @@ export interface AnyFaultType extends FaultRules<AnyAction, unknown, unknown> {
   readonly fields: Fields;
 }
 
-/** Returns a function for defining fault types that act on a `Context`. It is used like `fault` below. */
-export function faultFor<Context>() {
+/** The `whyNotDrawn` of the entries that only annotate or shorten a run. */
+export const breaksNothing = 'They break nothing.';
+
+/** The parts that the record of a built-in fault must have, although `defineFault` does not ask for them. */
+type RequiredParts<Methods> = Required<Pick<AnyFaultType, 'does' | 'whyNotDrawn'>> &
+  (unknown extends Methods ? unknown : { readonly parameters: ParameterNames<Methods> });
+
+/** What the record of each generic fault states besides its rules. */
+export interface GenericFaultTraits<Action> {
+  /** The fault's family. It is null for a kind that breaks nothing, such as a repair or a note. */
+  readonly family: Family | ((action: Action) => Family) | null;
+}
+
+function createRecord<
+  Rules extends { readonly nemesisMethods?: unknown },
+  Kind extends string,
+  Of extends Fields,
+>(kind: Kind, fields: Of, rules: Rules): Rules & { readonly kind: Kind; readonly fields: Of } {
+  const { nemesisMethods = {}, parameters = {} } = rules as { nemesisMethods?: object; parameters?: object };
+  withParameters(nemesisMethods, parameters);
+  return { kind, fields, ...rules };
+}
+
+/**
+ * Returns a function for defining a service's fault types, which act on a `Context` and must have the
+ * service's `Traits`. It is used like `fault` below.
+ */
+export function faultFor<Context, Traits>() {
   return <const Kind extends string, Of extends Fields>(kind: Kind, fields: Of) =>
     <Methods = unknown>(
-      rules: FaultRules<ActionOf<Kind, Of>, Methods, Context>,
-    ): FaultType<Kind, Of, Methods, Context> => ({ kind, fields, ...rules });
+      rules: FaultRules<ActionOf<Kind, Of>, Methods, Context> & NoInfer<RequiredParts<Methods>> & Traits,
+    ): FaultType<Kind, Of, Methods, Context> & Traits =>
+      createRecord(kind, fields, rules);
 }
 
 /**
  * Defines a generic fault, which works on machines of any service: `fault('pause', { member: aMachine })({
  * ... })`. The TypeScript type of its parameters is inferred from the fields.
  */
-export const fault = faultFor<FaultWorld>();
+export function fault<const Kind extends string, Of extends Fields>(kind: Kind, fields: Of) {
+  return faultFor<FaultWorld, GenericFaultTraits<ActionOf<Kind, Of>>>()(kind, fields);
+}
 
 /** The nemesis methods that these fault types add. */
 export type NemesisMethodsOf<Faults extends readonly AnyFaultType[]> = {
@@ -235,6 +278,13 @@ export type NemesisMethodsOf<Faults extends readonly AnyFaultType[]> = {
 }[number] extends (methods: infer All) => void
   ? All
   : never;
+
+/** `Declared` is the interface that documents these fault types' methods. It must have exactly those methods. */
+export type DeclaredMethods<Declared, Faults extends readonly AnyFaultType[]> = Declared &
+  Record<
+    Exclude<keyof NemesisMethodsOf<Faults>, keyof Declared>,
+    'a method that its module does not declare'
+  >;
 
 /** Collects the nemesis methods of these fault types in one object. */
 export function nemesisMethodsOf<Faults extends readonly AnyFaultType[]>(

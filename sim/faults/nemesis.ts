@@ -20,6 +20,7 @@ import type { CustomFault } from './define.ts';
 import { latencyChange } from './disk.ts';
 import {
   type AnyAction,
+  type DeclaredMethods,
   type DiskView,
   type DrawOptions,
   type FaultOrigin,
@@ -41,8 +42,8 @@ import {
   type ReferenceTarget,
   splitByMachine,
 } from './fields.ts';
-import type { FaultMethods } from './methods.ts';
-import { genericFaults, type ScheduledFault } from './schedule.ts';
+import { withParameters, withParametersOf } from './parameters.ts';
+import { type FaultMethods, genericFaults, type ScheduledFault } from './schedule.ts';
 import { aCrashMode, canRestart, findUnknownProcess, graceMsMax } from './process.ts';
 import type { FaultRegistry } from './registry.ts';
 import type { StrategyScheduler } from './strategy.ts';
@@ -182,17 +183,17 @@ type MachineMethod = (this: Nemesis, member: MachineRef, ...rest: unknown[]) => 
 
 /** Makes a method for one machine take a group or a zone. It returns false if it does for any member. */
 function forEachMachine(method: MachineMethod): MachineMethod {
-  return function (member, ...rest) {
+  return withParametersOf<MachineMethod>(method, function (member, ...rest) {
     const results = this.machines([member]).map((each) => method.call(this, each, ...rest));
     return results.includes(false) ? false : results[0];
-  };
+  });
 }
 
 const machineMethods = genericFaults
   .filter(({ fields }) => 'member' in fields)
   .flatMap((type) => Object.entries(nemesisMethodsOf([type]) as Record<string, MachineMethod>));
 
-const genericMethods: FaultMethods = {
+const genericMethods: DeclaredMethods<FaultMethods, typeof genericFaults> = {
   ...nemesisMethodsOf(genericFaults),
   ...Object.fromEntries(machineMethods.map(([name, method]) => [name, forEachMachine(method)])),
 };
@@ -233,8 +234,12 @@ export class Nemesis implements VerbHost {
   inject(actionOrType: AnyAction, values?: object): boolean {
     checkArguments('inject', { action: actionOrType }, { action: anAction });
     // Decide which overload was called. A fault type that has no fields may be passed without `values`, so
-    // also check whether the first argument has an `apply` method.
-    const isType = values !== undefined || typeof Reflect.get(actionOrType, 'apply') === 'function';
+    // check whether the first argument has an `apply` method.
+    const isType = typeof Reflect.get(actionOrType, 'apply') === 'function';
+    if (!isType && values !== undefined)
+      throw new UsageError(
+        'inject: too many arguments: write inject(action), or inject(type, values) for a fault type from defineFault.',
+      );
     const action = isType ? { ...values, kind: actionOrType.kind } : actionOrType;
     const fields = this.host.faults.find(action)?.fields ?? {};
     const mapperFor = (target: ReferenceTarget): ReferenceMapper => ({
@@ -901,3 +906,58 @@ export class Nemesis implements VerbHost {
     for (const member of this.members) this.clockDrift(member, this.random.between(-ppmMax, ppmMax));
   }
 }
+
+withParameters<Omit<Nemesis, keyof FaultMethods>>(Nemesis.prototype, {
+  inject: ['type', 'values'],
+  ifPossible: ['inject'],
+  asDrawn: [],
+  machine: ['name'],
+  machines: ['names'],
+  zoneOf: ['machine'],
+  lane: ['machine'],
+  leader: [],
+  believesItLeads: ['member'],
+  isUp: ['member', 'process'],
+  isPaused: ['member', 'process'],
+  canStart: ['member', 'process'],
+  processes: ['member'],
+  childProcesses: ['member'],
+  isLearner: ['member'],
+  isExempt: ['machine'],
+  tcpPeers: ['machine'],
+  disk: ['member'],
+  mediaFolder: ['member'],
+  followers: [],
+  others: ['...machines'],
+  peers: ['...machines'],
+  some: ['count', 'from'],
+  endpointOfClient: ['client'],
+  sleep: ['ms'],
+  sleepBetween: ['lowMs', 'highMs'],
+  until: ['condition', 'timeoutMs'],
+  untilBoundary: ['filter', 'timeoutMs'],
+  untilLog: ['text', 'timeoutMs'],
+  untilLeader: ['timeoutMs', 'except'],
+  untilCaughtUp: ['member', 'timeoutMs'],
+  untilDown: ['member', 'timeoutMs'],
+  reached: ['goal'],
+  note: ['text'],
+  partition: ['...groups'],
+  isolate: ['member'],
+  split: ['groups'],
+  ring: [],
+  bridge: ['member'],
+  partitionClient: ['client', 'members'],
+  partitionClients: ['members'],
+  swizzle: ['members', 'stepMsMax'],
+  bounce: ['member', 'downMs', 'mode'],
+  restartGracefully: ['member', 'downMs'],
+  rollingRestart: ['how', 'downMs'],
+  rollingUpgrade: ['machines', 'version', 'options'],
+  killInALoop: ['member', 'times', 'upMsMax'],
+  huntLeaders: ['times', 'attack'],
+  slowLeaderDisk: ['forMs', 'change'],
+  suspend: ['member'],
+  unsuspend: ['member'],
+  driftClocks: ['ppmMax'],
+});

@@ -137,10 +137,14 @@ function linkOf({ from, to, type }: Extract<MenuTarget, { readonly kind: 'link' 
   return { from: [from], to: [to], type: isMessageType(type) ? type : undefined };
 }
 
+const hasDrawnEquivalent = 'A drawn hold, loss or delay has the same effects.';
+
 // --- Faults that drop or hold back all messages on a link
 
 const partition = fault('partition', { from: endpointList, to: endpointList, only })({
   does: "drops messages from the endpoints in `from` to those in `to`, including messages in flight. It affects one direction only. `only: ['MsgApp', ...]` limits it to these raft message types (etcd's names)",
+  family: 'partition',
+  whyNotDrawn: null,
   apply: ({ network, tcp }, action, cause) =>
     eachLink(action, (from, to) => {
       if (action.only === undefined)
@@ -160,6 +164,7 @@ const partition = fault('partition', { from: endpointList, to: endpointList, onl
   shrink: (action) => [...fewerEnds(action), ...fewerTypes(action)],
   line: (action, literal) =>
     `partitionOneWay(${literal(action.from)}, ${literal(action.to)}${action.only === undefined ? '' : `, ${literal(action.only)}`})`,
+  parameters: { partitionOneWay: ['from', 'to', 'types'] },
   nemesisMethods: {
     partitionOneWay(
       this: VerbHost,
@@ -193,6 +198,8 @@ const partition = fault('partition', { from: endpointList, to: endpointList, onl
 
 const hold = fault('hold', { from: endpointList, to: endpointList, only })({
   does: 'holds messages on these links. `only` limits it to some raft message types',
+  family: 'network',
+  whyNotDrawn: null,
   apply: ({ network }, action) =>
     eachLink(action, (from, to) => network.startHolding(from, to, trafficOf(action.only))),
   hitCounter: ({ network }, { from, to }) => network.counter('held', from, to),
@@ -208,6 +215,7 @@ const hold = fault('hold', { from: endpointList, to: endpointList, only })({
   shrink: (action) => [...fewerEnds(action), ...fewerTypes(action)],
   line: (action, literal) =>
     `hold(${literal(action.from)}, ${literal(action.to)}${action.only === undefined ? '' : `, ${literal(action.only)}`})`,
+  parameters: { hold: ['from', 'to', 'types'] },
   nemesisMethods: {
     hold(this: VerbHost, from: MachineList, to: MachineList, types?: readonly MessageTypeName[]): void {
       checkArguments('hold', { types }, { types: only });
@@ -268,6 +276,8 @@ const letThrough = fault('letThrough', {
   ...choiceFields,
 })({
   does: 'delivers (`inOrder`, `reversed`) or drops (`lost`) the messages that these links hold. `only` selects message types, and `first` limits the count per link. The links keep holding new messages',
+  family: 'network',
+  whyNotDrawn: hasDrawnEquivalent,
   apply(world, action) {
     const choice = { traffic: trafficOf(action.only), first: action.first ?? Infinity };
     eachLink(action, (from, to) => {
@@ -315,6 +325,7 @@ const letThrough = fault('letThrough', {
     const { from, to, how, only: types, first } = action;
     return `letThrough(${literal(from)}, ${literal(to)}, ${literal({ how, only: types, first })})`;
   },
+  parameters: { letThrough: ['from', 'to', 'choice'] },
   nemesisMethods: {
     letThrough(this: VerbHost, from: MachineList, to: MachineList, choice: LetThroughChoice = {}): void {
       checkInput(letThroughChoice, choice, 'letThrough');
@@ -347,6 +358,8 @@ const letThrough = fault('letThrough', {
 
 const release = fault('release', { from: endpointList, to: endpointList })({
   does: 'ends partitions, holds and TCP stalls on the given links, and delivers the held messages',
+  family: null,
+  whyNotDrawn: null,
   ends: ['partition', 'hold', 'tcpStall'],
   apply({ network, tcp }, action) {
     tcp.endStalls(tcp.connectionsBetween(action.from, action.to).map(({ path }) => path));
@@ -359,6 +372,7 @@ const release = fault('release', { from: endpointList, to: endpointList })({
   repairs: () => true,
   shrink: (action) => fewerEnds(action),
   line: (action, literal) => `release(${literal(action.from)}, ${literal(action.to)})`,
+  parameters: { release: ['from', 'to'] },
   nemesisMethods: {
     release(this: VerbHost, from: MachineList, to: MachineList): void {
       this.inject({ kind: 'release', from, to });
@@ -371,6 +385,8 @@ const heal = fault(
   {},
 )({
   does: 'ends partitions, holds and TCP stalls on all links, and delivers the held messages',
+  family: null,
+  whyNotDrawn: null,
   ends: ['partition', 'hold', 'tcpStall'],
   apply(world) {
     world.tcp.endStalls();
@@ -382,6 +398,7 @@ const heal = fault(
   flag: () => faultLabel(msg('fault/heal', 'heal every link'), msg('fault/heal-short', 'heal')),
   repairs: () => true,
   line: () => 'heal()',
+  parameters: { heal: [] },
   nemesisMethods: {
     heal(this: VerbHost): void {
       this.inject({ kind: 'heal' });
@@ -428,6 +445,8 @@ const linksChange = z
 
 const links = fault('links', { ...rateFields, delayMinNs: nanoseconds, delayMeanNs: nanoseconds })({
   does: "sets every link's loss, duplication and reordering (parts per 10,000 per message) and delay (minimum plus an exponential part)",
+  family: 'network',
+  whyNotDrawn: null,
   apply: ({ network }, action) => network.setParameters(action),
   hitCounter: ({ network, endpoints }) => network.counter('sent', endpoints, endpoints),
   restores: ({ network, usualLinks }) =>
@@ -461,6 +480,7 @@ const links = fault('links', { ...rateFields, delayMinNs: nanoseconds, delayMean
     const delays = { delayMinMs: delayMinNs / nsPerMs, delayMeanMs: delayMeanNs / nsPerMs };
     return `links(${literal({ ...rates, ...delays })})`;
   },
+  parameters: { links: ['change'] },
   nemesisMethods: {
     links(this: VerbHost, change: LinksChange): void {
       checkInput(linksChange, change, 'links');
@@ -525,6 +545,8 @@ export interface LinkChange extends Omit<LinkSettings, 'delayMinNs' | 'delayMean
 
 const link = fault('link', { from: endpointList, to: endpointList, settings: linkSettings })({
   does: 'overrides the parameters of directed links: those of `links`, plus `corruptPer10k`, `bytesPerSecond` and `queueBytes`. Omitted parameters follow the other links, so `{}` removes the override',
+  family: 'network',
+  whyNotDrawn: null,
   apply: ({ network }, action) => eachLink(action, (from, to) => network.setLink(from, to, action.settings)),
   hitCounter: ({ network }, { from, to }) => network.counter('sent', from, to),
   restores: ({ network, endpoints: all }) =>
@@ -561,6 +583,7 @@ const link = fault('link', { from: endpointList, to: endpointList, settings: lin
     };
     return `link(${literal(action.from)}, ${literal(action.to)}, ${literal(change)})`;
   },
+  parameters: { link: ['from', 'to', 'change'] },
   nemesisMethods: {
     link(this: VerbHost, from: MachineList, to: MachineList, change: LinkChange): void {
       checkInput(linkChange, change, 'link');
@@ -592,6 +615,8 @@ const link = fault('link', { from: endpointList, to: endpointList, settings: lin
 
 const clog = fault('clog', { from: endpointList, to: endpointList, forNs: nanoseconds })({
   does: 'delays messages on these links until `forNs` has passed, then delivers them. 0 ends the clog',
+  family: 'network',
+  whyNotDrawn: hasDrawnEquivalent,
   apply: ({ network, nowNs }, action) =>
     eachLink(action, (from, to) => network.clog(from, to, nowNs + action.forNs)),
   hitCounter: ({ network }, { from, to }) => network.counter('clogged', from, to),
@@ -621,6 +646,7 @@ const clog = fault('clog', { from: endpointList, to: endpointList, forNs: nanose
   shrink: (action) => fewerEnds(action),
   line: (action, literal) =>
     `clog(${literal(action.from)}, ${literal(action.to)}, ${action.forNs / nsPerMs})`,
+  parameters: { clog: ['from', 'to', 'forMs'] },
   nemesisMethods: {
     clog(this: VerbHost, from: MachineList, to: MachineList, forMs: number): void {
       checkArguments('clog', { forMs }, { forMs: aDuration });
@@ -638,5 +664,39 @@ const clog = fault('clog', { from: endpointList, to: endpointList, forNs: nanose
         ]
       : [],
 });
+
+/** The nemesis methods of the network faults. */
+export interface NetworkFaultMethods {
+  /**
+   * Drops all messages from `from` to `to`, or only raft messages of the given types. The reverse direction
+   * stays open.
+   */
+  partitionOneWay(from: MachineList, to: MachineList, types?: readonly MessageTypeName[]): void;
+  /**
+   * Holds all messages from `from` to `to`, or only raft messages of the given types, until `release` or
+   * `heal`.
+   */
+  hold(from: MachineList, to: MachineList, types?: readonly MessageTypeName[]): void;
+  /** Delivers the messages that are held from `from` to `to`. The links keep holding new messages. */
+  letThrough(from: MachineList, to: MachineList, choice?: LetThroughChoice): void;
+  /** Ends partitions, holds and TCP stalls on these links, and delivers the held messages. */
+  release(from: MachineList, to: MachineList): void;
+  /** Ends all partitions, holds and TCP stalls, and delivers the held messages. Other faults stay active. */
+  heal(): void;
+  /**
+   * Changes the parameters of every link from now on. An omitted parameter returns to its value in the
+   * scenario's `links`, so `{}` restores the normal network. Probabilities are per message, in parts per
+   * 10,000.
+   */
+  links(change: LinksChange): void;
+  /**
+   * Overrides the parameters of these directed links, replacing any earlier override. Omitted parameters keep
+   * the network-wide values, so `{}` removes the override. Probabilities are per message, in parts per
+   * 10,000. Delays are in ms.
+   */
+  link(from: MachineList, to: MachineList, change: LinkChange): void;
+  /** Clogs these directed links: messages sent from now on arrive only after `forMs` has passed. */
+  clog(from: MachineList, to: MachineList, forMs: number): void;
+}
 
 export const networkFaults = [partition, hold, letThrough, release, heal, links, link, clog] as const;

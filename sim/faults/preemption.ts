@@ -93,6 +93,8 @@ export const preempt = fault('preempt', {
   stalls: z.array(stallSchema).readonly().optional(),
 })({
   does: "stalls goroutines of a machine's Go programs at random preemption points, for `forNs`",
+  family: 'preemption',
+  whyNotDrawn: null,
   whyImpossible(world, { member, forNs }, nameOf) {
     const { isUp, booting, isClient, isPreemptible } = world.machine(member);
     // A machine becomes preemptible when its Go program starts.
@@ -172,6 +174,7 @@ export const preempt = fault('preempt', {
     };
     return `preempt(${member}, ${literal(options)})`;
   },
+  parameters: { preempt: ['member', 'options'] },
   nemesisMethods: {
     preempt(this: VerbHost, member: MachineRef, options: PreemptOptions = {}): void {
       checkInput(optionsSchema, options, 'preempt');
@@ -201,3 +204,12 @@ export const preempt = fault('preempt', {
     },
   },
 });
+
+/** The nemesis methods of the `preempt` fault. */
+export interface PreemptionMethods {
+  /**
+   * Stalls goroutines of the machine's Go programs at random preemption points, for a while. It replaces the
+   * machine's previous `preempt`. The machine must run a Go program.
+   */
+  preempt(member: MachineRef, options?: PreemptOptions): void;
+}

@@ -105,6 +105,8 @@ function named(process: string | undefined): { readonly process?: string } {
 
 const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boolean().optional() })({
   does: 'power loss: the process ends at once, and `mode` decides which unsynced writes survive. `keep` makes them all durable, unlike SIGKILL (`kill`). With `closes`, peers see the connections close',
+  family: 'crash',
+  whyNotDrawn: null,
   ends: ['pause'],
   hasEffect(world, { member }) {
     const { disk, isUp, booting } = world.machine(member);
@@ -140,6 +142,7 @@ const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boo
     crashModes.slice(0, crashModes.indexOf(action.mode)).map((mode) => ({ ...action, mode })),
   line: (action, literal) =>
     `crash(${action.member}, ${literal(action.mode)}${action.closes === true ? ', true' : ''})`,
+  parameters: { crash: ['member', 'mode', 'closes'] },
   nemesisMethods: {
     crash(this: VerbHost, member: MachineRef, mode: CrashMode = 'random', closes = false): void {
       checkArguments('crash', { mode, closes }, { mode: aCrashMode, closes: z.boolean() });
@@ -178,6 +181,8 @@ const restart = fault(
   processFields,
 )({
   does: 'starts the process 20 ms later, from the contents of its disk. A process that is handling SIGTERM exits first',
+  family: null,
+  whyNotDrawn: null,
   ends: ['crash', 'kill', 'stop'],
   findProblem,
   hasEffect: canRestart,
@@ -203,6 +208,7 @@ const restart = fault(
     faultLabel(msg('fault/restart-flag', 'restart {machines}', { machines: targetNames(actions, nameOf) })),
   repairs: () => true,
   line: lineOf('restart'),
+  parameters: { restart: ['member', 'process'] },
   nemesisMethods: {
     restart(this: VerbHost, member: MachineRef, process?: string): boolean {
       if (!this.isUp(member) && this.disk(member).hidesLoss)
@@ -221,6 +227,8 @@ const pause = fault(
   processFields,
 )({
   does: 'pauses the process and queues its events. Its disk keeps working',
+  family: 'pause',
+  whyNotDrawn: null,
   findProblem,
   waitsForTurn: true,
   whyImpossible: (world, action, nameOf) =>
@@ -234,6 +242,7 @@ const pause = fault(
   flag: (actions, nameOf) =>
     faultLabel(msg('fault/pause-flag', 'pause {machines}', { machines: targetNames(actions, nameOf) })),
   line: lineOf('pause'),
+  parameters: { pause: ['member', 'process'] },
   nemesisMethods: {
     pause(this: VerbHost, member: MachineRef, process?: string): void {
       this.inject({ kind: 'pause', member, ...named(process) });
@@ -250,6 +259,8 @@ const resume = fault(
   processFields,
 )({
   does: 'resumes the process, which handles the queued events',
+  family: null,
+  whyNotDrawn: null,
   ends: ['pause'],
   findProblem,
   waitsForTurn: true,
@@ -261,6 +272,7 @@ const resume = fault(
     faultLabel(msg('fault/resume-flag', 'resume {machines}', { machines: targetNames(actions, nameOf) })),
   repairs: () => true,
   line: lineOf('resume'),
+  parameters: { resume: ['member', 'process'] },
   nemesisMethods: {
     resume(this: VerbHost, member: MachineRef, process?: string): void {
       this.inject({ kind: 'resume', member, ...named(process) });
@@ -277,6 +289,8 @@ const stop = fault(
   processFields,
 )({
   does: 'SIGTERM, and SIGKILL if the process outlives its grace period',
+  family: 'stop',
+  whyNotDrawn: null,
   ends: ['pause'],
   findProblem,
   waitsForTurn: true,
@@ -287,6 +301,7 @@ const stop = fault(
   flag: (actions, nameOf) =>
     faultLabel(msg('fault/stop-flag', 'stop {machines}', { machines: targetNames(actions, nameOf) })),
   line: lineOf('stop'),
+  parameters: { stop: ['member', 'process'] },
   nemesisMethods: {
     stop(this: VerbHost, member: MachineRef, process?: string): boolean {
       return this.inject({ kind: 'stop', member, ...named(process) });
@@ -305,6 +320,8 @@ const kill = fault(
   processFields,
 )({
   does: 'SIGKILL: unsynced writes stay in the page cache',
+  family: 'kill',
+  whyNotDrawn: null,
   ends: ['pause'],
   findProblem,
   hasEffect: (world, action) => targetOf(world, action).acceptsSignals,
@@ -314,6 +331,7 @@ const kill = fault(
   flag: (actions, nameOf) =>
     faultLabel(msg('fault/kill-flag', 'kill {machines}', { machines: targetNames(actions, nameOf) })),
   line: lineOf('kill'),
+  parameters: { kill: ['member', 'process'] },
   nemesisMethods: {
     kill(this: VerbHost, member: MachineRef, process?: string): boolean {
       return this.inject({ kind: 'kill', member, ...named(process) });
@@ -335,6 +353,8 @@ const kill = fault(
 
 const upgrade = fault('upgrade', { ...processFields, version: z.string() })({
   does: 'installs another of the `versions` of a process, and restarts the process gracefully if it is running',
+  family: 'upgrade',
+  whyNotDrawn: null,
   waitsForTurn: true,
   findProblem(world, action, nameOf) {
     const { versions } = targetOf(world, action);
@@ -361,12 +381,50 @@ const upgrade = fault('upgrade', { ...processFields, version: z.string() })({
     ),
   line: ({ member, version, process }, literal) =>
     `upgrade(${member}, ${literal(version)}${process === undefined ? '' : `, ${literal(process)}`})`,
+  parameters: { upgrade: ['member', 'version', 'process'] },
   nemesisMethods: {
     upgrade(this: VerbHost, member: MachineRef, version: string, process?: string): void {
       this.inject({ kind: 'upgrade', member, ...named(process), version });
     },
   },
 });
+
+/** The nemesis methods of the process faults. */
+export interface ProcessFaultMethods {
+  /**
+   * Simulates a power loss. For SIGKILL, use `kill`. `mode` decides which unsynced writes survive (default
+   * 'random'). If `closes` is true, peers see the machine's connections close.
+   *
+   * If the disk has reported a sync as successful without persisting it, 'random' means 'drop', which
+   * leaves a stale database. 'tear' leaves a corrupt one.
+   */
+  crash(member: MachineRef, mode?: CrashMode, closes?: boolean): void;
+  /**
+   * Starts a machine that is down, or one that is handling SIGTERM once it has exited. If its page cache
+   * still serves data from a failed sync, the machine is power-cycled first. Returns false if it is running:
+   * to reboot it, use `bounce`.
+   */
+  restart(member: MachineRef, process?: string): boolean;
+  /** Pauses a running process until `resume`, like SIGSTOP. Its disk keeps working. */
+  pause(member: MachineRef, process?: string): void;
+  /** Resumes a paused process, which then handles its queued events. */
+  resume(member: MachineRef, process?: string): void;
+  /**
+   * Sends SIGTERM, and SIGKILL if the process outlives its grace period. It then stays down until `restart`.
+   * Returns false if it is not running.
+   */
+  stop(member: MachineRef, process?: string): boolean;
+  /**
+   * Sends SIGKILL: the process ends at once and the machine keeps running. Returns false if the process is
+   * not running.
+   */
+  kill(member: MachineRef, process?: string): boolean;
+  /**
+   * Installs another of the machine's `versions`, newer or older. A running process gets SIGTERM, and that
+   * version starts once it has exited. Throws UsageError if there is no such version.
+   */
+  upgrade(member: MachineRef, version: string, process?: string): void;
+}
 
 /**
  * The process faults. They are split into two lists, `lifeFaults` and `endFaults`, so that `genericFaults`

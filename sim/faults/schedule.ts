@@ -5,20 +5,22 @@
 import * as z from 'zod';
 import { nsPerMs } from '../../core/limits.ts';
 import { msg, verbatim } from '../base/message.ts';
-import { clockFaults } from './clock.ts';
-import { diskFaultRecords } from './disk.ts';
-import { type AnyAction, fault, faultLabel } from './fault.ts';
+import { clockFaults, type ClockFaultMethods } from './clock.ts';
+import { diskFaultRecords, type DiskFaultMethods } from './disk.ts';
+import { type AnyAction, breaksNothing, fault, faultLabel } from './fault.ts';
 import type { ActionOf, Fields } from './fields.ts';
-import { networkFaults } from './network.ts';
-import { preempt } from './preemption.ts';
-import { endFaults, lifeFaults } from './process.ts';
+import { networkFaults, type NetworkFaultMethods } from './network.ts';
+import { preempt, type PreemptionMethods } from './preemption.ts';
+import { endFaults, lifeFaults, type ProcessFaultMethods } from './process.ts';
 import type { FaultTrigger } from './trigger.ts';
-import { tcpFaults } from './tcp.ts';
-import { endAfterExtension, extendFaults, shortenFaults } from './extension.ts';
+import { tcpFaults, type TcpFaultMethods } from './tcp.ts';
+import { endAfterExtension, extendFaults, shortenFaults, type ExtensionMethods } from './extension.ts';
 
 // A script's notes and goals are part of the fault schedule, so that a replay reproduces them too.
 const note = fault('note', { text: z.string() })({
   does: "has no effect: adds a script's note to the timeline",
+  family: null,
+  whyNotDrawn: breaksNothing,
   isAnnotation: true,
   apply: (world, action) => world.annotate('note', action.text),
   describe: ({ text }) => msg('fault/note', 'note: {text}', { text }),
@@ -28,6 +30,8 @@ const note = fault('note', { text: z.string() })({
 
 const goal = fault('goal', { goal: z.string() })({
   does: 'has no effect: records that the script reached a goal',
+  family: null,
+  whyNotDrawn: breaksNothing,
   isAnnotation: true,
   apply: (world, action) => world.reached(action.goal),
   describe: (action) => msg('fault/goal', 'goal: {goal}', { goal: action.goal }),
@@ -49,6 +53,24 @@ export const genericFaults = [
   note,
   goal,
 ] as const;
+
+/**
+ * The nemesis methods of the generic faults. Each module declares those of its own records, because the
+ * compiler drops docstrings from inferred types.
+ *
+ * `member` may also be a group or a zone, which stands for each of its members.
+ * A method with a `process` parameter acts on that process of the machine, and by default on all of them.
+ * A method throws UsageError if its fault is impossible. A result of false means that nothing changed.
+ */
+export interface FaultMethods
+  extends
+    ProcessFaultMethods,
+    PreemptionMethods,
+    NetworkFaultMethods,
+    TcpFaultMethods,
+    ClockFaultMethods,
+    DiskFaultMethods,
+    ExtensionMethods {}
 
 /**
  * The fault types that are known at compile time. A service adds its own by augmenting this interface. At run

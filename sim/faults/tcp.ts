@@ -85,12 +85,15 @@ const tcpReset = fault(
   connectionFields,
 )({
   does: 'resets the open TCP connections between the machines in `from` and those in `to`: both ends get ECONNRESET, and only a prefix of the data in flight arrives. `nth` selects one connection, counting from 0 for the oldest and wrapping around',
+  family: 'connection',
+  whyNotDrawn: null,
   ...connectionRules({
     method: 'resetConnections',
     change: (socket, { tcp }, cause) => tcp.reset(socket, cause),
     describe: (connections) => msg('fault/tcp-reset', 'reset {connections}', { connections }),
     label: msg('fault/tcp-reset-short', 'reset'),
   }),
+  parameters: { resetConnections: ['from', 'to', 'nth'] },
   nemesisMethods: {
     resetConnections(this: VerbHost, from: MachineList, to: MachineList, nth?: number): boolean {
       return this.inject({ kind: 'tcpReset', from, to, ...(nth === undefined ? {} : { nth }) });
@@ -103,12 +106,15 @@ const tcpClose = fault(
   connectionFields,
 )({
   does: 'like `tcpReset`, but both ends read the end of the stream and no error: a proxy has closed the connections',
+  family: 'connection',
+  whyNotDrawn: null,
   ...connectionRules({
     method: 'closeConnections',
     change: (socket, { tcp }, cause) => tcp.close(socket, cause),
     describe: (connections) => msg('fault/tcp-close', 'make a proxy close {connections}', { connections }),
     label: msg('fault/tcp-close-short', 'proxy closes'),
   }),
+  parameters: { closeConnections: ['from', 'to', 'nth'] },
   nemesisMethods: {
     closeConnections(this: VerbHost, from: MachineList, to: MachineList, nth?: number): boolean {
       return this.inject({ kind: 'tcpClose', from, to, ...(nth === undefined ? {} : { nth }) });
@@ -121,6 +127,8 @@ const tcpStall = fault(
   connectionFields,
 )({
   does: 'silently drops all segments of the open TCP connections that it selects like `tcpReset`, until `release` or `heal`. New connections work',
+  family: 'connection',
+  whyNotDrawn: null,
   ...connectionRules({
     method: 'stallConnections',
     change: (socket, { tcp }, cause) => tcp.breakPath(socket, 'stall', cause),
@@ -128,6 +136,7 @@ const tcpStall = fault(
     label: msg('fault/tcp-stall-short', 'stall'),
   }),
   hitCounter: dropCounter,
+  parameters: { stallConnections: ['from', 'to', 'nth'] },
   nemesisMethods: {
     stallConnections(this: VerbHost, from: MachineList, to: MachineList, nth?: number): boolean {
       return this.inject({ kind: 'tcpStall', from, to, ...(nth === undefined ? {} : { nth }) });
@@ -140,6 +149,8 @@ const tcpBlackhole = fault(
   connectionFields,
 )({
   does: 'like `tcpStall`, but nothing ends it, not even the recovery phase: a NAT or firewall has forgotten the connections',
+  family: 'connection',
+  whyNotDrawn: null,
   ...connectionRules({
     method: 'blackholeConnections',
     change: (socket, { tcp }, cause) => tcp.breakPath(socket, 'blackhole', cause),
@@ -148,6 +159,7 @@ const tcpBlackhole = fault(
     label: msg('fault/tcp-blackhole-short', 'blackhole'),
   }),
   hitCounter: dropCounter,
+  parameters: { blackholeConnections: ['from', 'to', 'nth'] },
   nemesisMethods: {
     blackholeConnections(this: VerbHost, from: MachineList, to: MachineList, nth?: number): boolean {
       return this.inject({ kind: 'tcpBlackhole', from, to, ...(nth === undefined ? {} : { nth }) });
@@ -160,6 +172,8 @@ const tcpForget = fault(
   connectionFields,
 )({
   does: 'like `tcpBlackhole`, but an end gets a reset in response to its next segment. An end that sends nothing never finds out',
+  family: 'connection',
+  whyNotDrawn: null,
   ...connectionRules({
     method: 'forgetConnections',
     change: (socket, { tcp }, cause) => tcp.breakPath(socket, 'forgotten', cause),
@@ -167,6 +181,7 @@ const tcpForget = fault(
     label: msg('fault/tcp-forget-short', 'NAT forgets'),
   }),
   hitCounter: dropCounter,
+  parameters: { forgetConnections: ['from', 'to', 'nth'] },
   nemesisMethods: {
     forgetConnections(this: VerbHost, from: MachineList, to: MachineList, nth?: number): boolean {
       return this.inject({ kind: 'tcpForget', from, to, ...(nth === undefined ? {} : { nth }) });
@@ -218,6 +233,8 @@ const tcpSegmentation = fault('tcpSegmentation', {
   mode: z.enum(['normal', 'split', 'coalesce']),
 })({
   does: "changes how these machines' TCP reads divide the byte stream. With `split`, a read may end at any byte. With `coalesce`, the reader wakes up 40 to 200 ms late and gets everything that has arrived. `normal` ends the fault",
+  family: 'segmentation',
+  whyNotDrawn: null,
   apply: ({ tcp }, action) => setMode(tcp.segmentation, action),
   hitCounter: ({ tcp }, { machines }) => counterOf(tcp.disturbedReads, machines),
   restores: ({ tcp }) => restoreModes('tcpSegmentation' as const, tcp.segmentation),
@@ -227,6 +244,7 @@ const tcpSegmentation = fault('tcpSegmentation', {
   repairs: ({ mode }) => mode === 'normal',
   shrink: (action) => fewerMachines(action),
   line: ({ machines, mode }, literal) => `segmentation(${literal(machines)}, ${literal(mode)})`,
+  parameters: { segmentation: ['machines', 'mode'] },
   nemesisMethods: {
     segmentation(this: VerbHost, machines: MachineList, mode: Segmentation): void {
       this.inject({ kind: 'tcpSegmentation', machines, mode });
@@ -251,6 +269,8 @@ const dnsLabels: Record<DnsMode, StructuredMessage> = {
 
 const dns = fault('dns', { machines: endpointList, mode: z.enum(['normal', 'slow', 'fail', 'stale']) })({
   does: "changes these machines' DNS lookups. With `slow` they take up to 5 s, with `fail` they fail with EAI_AGAIN, and with `stale` the first address is one where nothing responds. `normal` ends the fault",
+  family: 'dns',
+  whyNotDrawn: null,
   apply: ({ resolver }, action) => setMode(resolver.modes, action),
   hitCounter: ({ resolver }, { machines }) => counterOf(resolver.disturbedLookups, machines),
   restores: ({ resolver }) => restoreModes('dns' as const, resolver.modes),
@@ -260,12 +280,47 @@ const dns = fault('dns', { machines: endpointList, mode: z.enum(['normal', 'slow
   repairs: ({ mode }) => mode === 'normal',
   shrink: (action) => fewerMachines(action),
   line: ({ machines, mode }, literal) => `dns(${literal(machines)}, ${literal(mode)})`,
+  parameters: { dns: ['machines', 'mode'] },
   nemesisMethods: {
     dns(this: VerbHost, machines: MachineList, mode: DnsMode): void {
       this.inject({ kind: 'dns', machines, mode });
     },
   },
 });
+
+/** The nemesis methods of the faults of TCP and DNS. */
+export interface TcpFaultMethods {
+  /**
+   * Resets the open TCP connections between these machines, whichever side opened them. `nth` selects one,
+   * counting from 0 for the oldest and wrapping around. Returns false if there is none.
+   */
+  resetConnections(from: MachineList, to: MachineList, nth?: number): boolean;
+  /**
+   * Like `resetConnections`, but closes them cleanly, as a proxy does. Both ends read the end of the stream,
+   * and data in flight may be lost.
+   */
+  closeConnections(from: MachineList, to: MachineList, nth?: number): boolean;
+  /**
+   * Silently drops all segments of the connections that `resetConnections` would select, until `release` or
+   * `heal`. New connections work. Returns false if there is none.
+   */
+  stallConnections(from: MachineList, to: MachineList, nth?: number): boolean;
+  /**
+   * Makes a NAT or firewall forget the connections that `resetConnections` would select, and silently drop
+   * their segments. Nothing ends this fault, not even the recovery phase. New connections work. Returns false
+   * if there is none.
+   */
+  blackholeConnections(from: MachineList, to: MachineList, nth?: number): boolean;
+  /**
+   * Like `blackholeConnections`, but an end gets a reset in response to its next segment. An end that sends
+   * nothing never finds out.
+   */
+  forgetConnections(from: MachineList, to: MachineList, nth?: number): boolean;
+  /** Splits or coalesces these machines' TCP reads, until the mode is set to 'normal'. */
+  segmentation(machines: MachineList, mode: Segmentation): void;
+  /** Makes these machines' DNS lookups slow, failing or stale, until the mode is set to 'normal'. */
+  dns(machines: MachineList, mode: DnsMode): void;
+}
 
 export const tcpFaults = [
   tcpReset,

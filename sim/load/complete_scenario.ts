@@ -10,7 +10,7 @@ import { discardPromise } from '../run/machines/process.ts';
 import type { CompleteScenario, HistoryModel, RunState, Scenario } from '../run/scenario/scenario.ts';
 import { useProjectPaths } from '../host/project_paths.ts';
 import { type CallKind, watched } from '../world/open_call.ts';
-import { nemesisRules } from '../faults/call_rules.ts';
+import { nemesisRules } from '../faults/parameters.ts';
 import { type CallRules, type Script, runUserScript } from '../world/script.ts';
 import { scenarioSchema, withDefaults } from './scenario_schema.ts';
 import { findField, withUserLine } from './user_code.ts';
@@ -57,9 +57,9 @@ export function completeScenario(given: unknown, file: string): CompleteScenario
   return {
     ...guardMethods(file, scenario, ['operationKind', 'metrics']),
     ...watchProperties(scenario),
-    ...(typeof workload === 'function' && { workload: guardScript(file, workload, clientRules) }),
-    ...(setup && { setup: guardScript(file, setup, clientRules) }),
-    ...(finalReads && { finalReads: guardScript(file, finalReads, clientRules) }),
+    ...(typeof workload === 'function' && { workload: guardScript(file, workload, () => clientRules) }),
+    ...(setup && { setup: guardScript(file, setup, () => clientRules) }),
+    ...(finalReads && { finalReads: guardScript(file, finalReads, () => clientRules) }),
     ...(typeof nemesis === 'function' &&
       nemesis.length > 0 && { nemesis: guardScript(file, nemesis, nemesisRules) }),
     ...(model && { model: guardModel(file, model) }),
@@ -70,11 +70,11 @@ export function completeScenario(given: unknown, file: string): CompleteScenario
 function guardScript<Subject>(
   file: string,
   start: (subject: Subject) => Script,
-  rules?: CallRules,
+  rulesOf: (subject: object) => CallRules | undefined,
 ): (subject: Subject) => Script {
   return function* (subject) {
     try {
-      yield* runUserScript(subject as Subject & object, start, rules);
+      yield* runUserScript(subject as Subject & object, start, rulesOf(subject as object));
     } catch (error) {
       throw withUserLine(file, error);
     }

@@ -1,7 +1,7 @@
 /** Reduces the results of runs to the data of the results page. The viewer uses it too, for dropped files. */
 import { groupBy } from '../base/group_by.ts';
 import { messageOf, verbatim } from '../base/message.ts';
-import { faultFamilies } from '../faults/strategies/default_nemesis.ts';
+import { faultFamilies } from '../faults/families.ts';
 import { hasHeldOnData } from '../run/verdict/tested_something.ts';
 import { groupFailures, settingsOf, type SwarmResult, tallyGoals } from '../search/swarm.ts';
 import { notesOf, sumNotes } from '../trace/summary/notes.ts';

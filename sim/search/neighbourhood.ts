@@ -46,7 +46,7 @@ import {
 import { describeTrigger } from '../faults/trigger.ts';
 import { injectsFaults, openRun, type Run, type RunRequest } from '../run/run.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
-import { familyOf, isFault } from '../faults/strategies/classify.ts';
+import { familyOf, isFault } from '../faults/classify.ts';
 import type { Knobs, RunInfo } from '../trace/run_info.ts';
 import { type Boundary, boundaryKinds } from '../world/boundaries.ts';
 import { defaultLinks } from '../world/network.ts';

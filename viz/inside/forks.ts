@@ -3,7 +3,7 @@
  * the faults up to that step, adds its own, and is then recorded again from the same start. The run itself
  * never changes.
  */
-import { isRepair } from '../../sim/faults/strategies/classify.ts';
+import { isRepair } from '../../sim/faults/classify.ts';
 import type { FaultAction, ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { ClientCall } from '../../sim/services/etcd/faults/client.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';

@@ -3,7 +3,7 @@
  * worker that loads traces does not have to bundle every fault type's descriptions.
  */
 import { type FaultGroup, groupFaults } from '../../sim/trace/summary/fault_groups.ts';
-import { familyOf, isRepair } from '../../sim/faults/strategies/classify.ts';
+import { familyOf, isRepair } from '../../sim/faults/classify.ts';
 import { type FaultAction, isSetting } from '../../sim/faults/schedule.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import type { RunFault, RunInfo, Verdict } from '../../sim/trace/run_info.ts';

@@ -1,6 +1,6 @@
 /** The top of the inspector while nothing is selected: what happened in the run, in totals and by chapter. */
 import { groupBy } from '../../sim/base/group_by.ts';
-import type { Family } from '../../sim/faults/strategies/classify.ts';
+import type { Family } from '../../sim/faults/families.ts';
 import { formatSpan } from '../../sim/trace/summary/service_text.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { clampWindow, type TimeWindow } from '../drawing/frame.ts';

@@ -2,7 +2,7 @@
  * Counts the faults of a run by family, for the summary of a passing test and for rule 5. A family groups
  * related kinds of fault, such as all partitions.
  */
-import { familyOf, isFault } from '../../faults/strategies/classify.ts';
+import { familyOf, isFault } from '../../faults/classify.ts';
 import type { FaultRegistry } from '../../faults/registry.ts';
 import type { ScheduledFault } from '../../faults/schedule.ts';
 import type { LinkParameters } from '../../world/network.ts';

@@ -3,7 +3,7 @@
  * miss has a counter of what it hits (`FaultRules.hitCounter`). The fault has reached something if that
  * counter has grown by the time of its repair, or by the end of the run. Counting never changes a run.
  */
-import { isFault } from '../../faults/strategies/classify.ts';
+import { isFault } from '../../faults/classify.ts';
 import type { AnyAction } from '../../faults/fault.ts';
 import { referencesIn } from '../../faults/fields.ts';
 import type { FaultRegistry } from '../../faults/registry.ts';

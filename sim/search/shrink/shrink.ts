@@ -56,7 +56,7 @@ import {
   mayBeLackOfProgress,
   mayDependOnOutcomes,
 } from '../kept_parts.ts';
-import { isRepair } from '../../faults/strategies/classify.ts';
+import { isRepair } from '../../faults/classify.ts';
 import { shrinkInput, withSimplestInput } from './shrink_input.ts';
 import { type Violation, violationKey } from '../../trace/violation.ts';
 import { type FaultRegistry, faultsOf } from '../../faults/registry.ts';

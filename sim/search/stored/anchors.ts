@@ -29,7 +29,7 @@ import {
   victimsOf,
 } from '../../faults/steps.ts';
 import type { Run } from '../../run/run.ts';
-import { familyOf, isFault } from '../../faults/strategies/classify.ts';
+import { familyOf, isFault } from '../../faults/classify.ts';
 import type { Boundary } from '../../world/boundaries.ts';
 
 /** The families whose harm depends on the instant at which they land. */

@@ -10,6 +10,7 @@ import { checkInput, plainFunction, wholeNumber } from '../../base/input.ts';
 import { parseJson } from '../../base/parse_json.ts';
 import { aDuration, type MachineRef } from '../../faults/fields.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
+import { withParameters } from '../../faults/parameters.ts';
 import { discardPromise, type ProcessHost, ScenarioCodeError } from '../../run/machines/process.ts';
 import type { Service } from '../../run/scenario/service.ts';
 import { ArmedFaults, defaultDelayMs, defineStubFault, type StubFault, stubFaults } from './faults.ts';
@@ -192,7 +193,7 @@ export function httpStub<State = undefined>(
 }
 
 function stubNemesisMethods(nemesis: Nemesis): HttpStubNemesisMethods {
-  return {
+  const methods: HttpStubNemesisMethods = {
     stubFault(stub, fault, options = {}) {
       checkInput(verbSchema, { fault, options }, 'stubFault');
       const { requests = 1, delayMs } = options;
@@ -200,6 +201,7 @@ function stubNemesisMethods(nemesis: Nemesis): HttpStubNemesisMethods {
       nemesis.inject(action);
     },
   };
+  return withParameters(methods, { stubFault: ['stub', 'fault', 'options'] });
 }
 
 const serverError: StubResponse = { status: 500, body: { error: 'Internal Server Error' } };

@@ -6,6 +6,7 @@ import { type CustomFault, defineFault } from '../../faults/define.ts';
 import type { AnyAction, DrawOptions, NameOf } from '../../faults/fault.ts';
 import { field, type MachineRef } from '../../faults/fields.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
+import { withParameters } from '../../faults/parameters.ts';
 import type { Cluster } from './cluster.ts';
 
 /** The methods that `postgres` adds to the nemesis. */
@@ -61,12 +62,15 @@ export function replicationFaults(failover: boolean): CustomFault[] {
       : msg('postgres/not-a-replica', '{machine} is not a replica that accepts connections', {
           machine: nameOf(machine),
         });
-  return [replicaLag, { ...promote, whyImpossible }];
+  const whyNotDrawn = failover
+    ? null
+    : "A failover loses acknowledged writes. Postgres's `failover: true` draws it.";
+  return [replicaLag, { ...promote, whyImpossible, whyNotDrawn }];
 }
 
 /** Returns the nemesis' methods for these faults. */
 export function replicationNemesisMethods(nemesis: Nemesis): PostgresNemesisMethods {
-  return {
+  const methods: PostgresNemesisMethods = {
     promote(machine) {
       const action = { kind: 'promote', machine };
       nemesis.inject(action);
@@ -77,4 +81,5 @@ export function replicationNemesisMethods(nemesis: Nemesis): PostgresNemesisMeth
       nemesis.inject(action);
     },
   };
+  return withParameters(methods, { promote: ['replica'], replicaLag: ['replica', 'lagMs'] });
 }

@@ -5,7 +5,7 @@
 import { groupBy } from '../../base/group_by.ts';
 import type { LaneId } from '../../base/lane.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import { isRepair } from '../../faults/strategies/classify.ts';
+import { isRepair } from '../../faults/classify.ts';
 import { referencesIn } from '../../faults/fields.ts';
 import type { FaultRegistry } from '../../faults/registry.ts';
 import { type FaultAction, isAnnotation, isSetting, type ScheduledFault } from '../../faults/schedule.ts';

@@ -6,7 +6,7 @@
 import { groupBy } from '../../base/group_by.ts';
 import { isMachine } from '../../base/lane.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import { familyOf } from '../../faults/strategies/classify.ts';
+import { familyOf } from '../../faults/classify.ts';
 import type { FaultRegistry } from '../../faults/registry.ts';
 import type { ScheduledFault } from '../../faults/schedule.ts';
 import {

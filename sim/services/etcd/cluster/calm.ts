@@ -15,6 +15,7 @@ import type { FaultInjector } from '../../../run/machines/fault_injector.ts';
 import { argument, Kind } from '../../../trace/kinds.ts';
 import { defaultDiskLatency, isFaultless } from '../../../world/disk/faults.ts';
 import type { Calm, Connectivity } from '../checkers/api/exchanges.ts';
+import { etcdFaults } from '../faults/index.ts';
 import type { EtcdMachine } from '../state/machine.ts';
 import type { World } from '../state/world.ts';
 
@@ -33,8 +34,8 @@ interface ObservedCluster {
   lastIndex(member: number): number;
 }
 
-/** The faults that only send requests, like a client. */
-const requestFaults: ReadonlySet<string> = new Set(['call', 'hostile', 'admin', 'maintain']);
+/** The `disturbs` of etcd's faults. A generic fault disturbs its `member`, or else the whole cluster. */
+const disturbedByKind = new Map(etcdFaults.map(({ kind, disturbs }) => [kind as string, disturbs]));
 /** The trace events after which a member may have dropped requests, or restarted its leases and watches. */
 const changeKinds: ReadonlySet<number> = new Set([Kind.role, Kind.snapshotInstalled]);
 /** How long a member takes to give up a silent connection to a peer (etcd: ConnReadTimeout). */
@@ -136,11 +137,11 @@ export class CalmTracker implements Calm {
 
   private onFault(text: string): void {
     const { kind, member } = JSON.parse(text) as { kind: string; member?: unknown };
-    if (requestFaults.has(kind)) return;
+    const disturbs = disturbedByKind.get(kind);
+    if (disturbs === 'nothing') return;
     const { nowNs } = this.cluster.world.scheduler;
     this.hasHadFault = true;
-    // A flood reaches all members through the log.
-    if (typeof member !== 'number' || kind === 'flood') this.networkNs = nowNs;
+    if (typeof member !== 'number' || disturbs === 'cluster') this.networkNs = nowNs;
     else if (member < this.ownNs.length) {
       this.faulted.add(member);
       this.ownNs[member] = Math.max(this.ownNs[member] as number, nowNs);

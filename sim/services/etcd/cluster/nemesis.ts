@@ -3,9 +3,10 @@ import * as z from 'zod';
 import { type BugId, isBugId } from '../../../../core/bugs.ts';
 import { failpointSites } from '../../../../core/server/config.ts';
 import { type Script, until } from '../../../world/script.ts';
-import { nemesisMethodsOf } from '../../../faults/fault.ts';
+import { type DeclaredMethods, nemesisMethodsOf } from '../../../faults/fault.ts';
 import { checkArguments, type MachineList, type MachineRef } from '../../../faults/fields.ts';
 import type { Nemesis } from '../../../faults/nemesis.ts';
+import { type ParameterNames, withParameters, withParametersOf } from '../../../faults/parameters.ts';
 import type { FaultAction } from '../../../faults/schedule.ts';
 import { UsageError } from '../../../base/input.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
@@ -55,7 +56,24 @@ export interface EtcdNemesisMethods extends EtcdFaultMethods, RunbookSteps {
   addMember(member: MachineRef, how?: 'addMember' | 'addLearner'): Script<string>;
 }
 
-const faultMethods = nemesisMethodsOf(etcdFaults) satisfies EtcdFaultMethods;
+type OwnMethods = Omit<EtcdNemesisMethods, keyof EtcdFaultMethods | keyof RunbookSteps>;
+
+const parameters: ParameterNames<OwnMethods> = {
+  commitIndex: ['member'],
+  bugsOf: ['member'],
+  version: ['member', 'bugs'],
+  failpointSites: ['effect'],
+  armFailpoints: ['members'],
+  disarmFailpoints: ['members'],
+  admin: ['request', 'member', 'via'],
+  sendAdmin: ['request', 'member', 'via'],
+  addMember: ['member', 'how'],
+};
+
+const faultMethods = nemesisMethodsOf(etcdFaults) satisfies DeclaredMethods<
+  EtcdFaultMethods,
+  typeof etcdFaults
+>;
 const bugList = z.array(z.string().refine(isBugId, 'the id of an injected bug'));
 
 /** Connects a cluster to the fault injector. */
@@ -94,11 +112,14 @@ function createNemesisMethods(cluster: BaseCluster, nemesis: Nemesis): EtcdNemes
     ...createRunbookSteps(cluster, nemesis, (request, member, via) => methods.admin(request, member, via)),
     // Validate `site` here. The fault type's own schema cannot list the failpoint sites, because the viewer
     // loads it without the server that defines them.
-    failpoint(member, site, skip, action) {
-      const sites = (['crash', 'sleep', 'error'] as const).flatMap((each) => methods.failpointSites(each));
-      checkArguments('failpoint', { site }, { site: z.enum([...new Set([...failpointSites, ...sites])]) });
-      return faultMethods.failpoint.call(nemesis, member, site, skip, action);
-    },
+    failpoint: withParametersOf<EtcdFaultMethods['failpoint']>(
+      faultMethods.failpoint,
+      (member, site, skip, action) => {
+        const sites = (['crash', 'sleep', 'error'] as const).flatMap((each) => methods.failpointSites(each));
+        checkArguments('failpoint', { site }, { site: z.enum([...new Set([...failpointSites, ...sites])]) });
+        return faultMethods.failpoint.call(nemesis, member, site, skip, action);
+      },
+    ),
     failpointSites: (effect = 'crash') => cluster.faultContext.failpointSites(effect),
     commitIndex: (member) => (member === 0 ? 0 : cluster.commitIndex(processOf(member).number)),
     bugsOf: (member) => processOf(member).plannedBugs,
@@ -146,5 +167,6 @@ function createNemesisMethods(cluster: BaseCluster, nemesis: Nemesis): EtcdNemes
       return result;
     },
   };
+  withParameters<OwnMethods>(methods, parameters);
   return methods;
 }

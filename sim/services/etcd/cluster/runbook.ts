@@ -6,6 +6,7 @@ import { checkInput, UsageError } from '../../../base/input.ts';
 import type { MachineRef } from '../../../faults/fields.ts';
 import type { FaultAction } from '../../../faults/schedule.ts';
 import type { Nemesis } from '../../../faults/nemesis.ts';
+import { type ParameterNames, withParameters } from '../../../faults/parameters.ts';
 import { type Script, sleep, until } from '../../../world/script.ts';
 import type { ClusterRequest } from '../faults/context.ts';
 import { aRevisionBump, type MaintenanceTask } from '../faults/runbook.ts';
@@ -44,17 +45,16 @@ export interface RunbookSteps {
   forceNewCluster(member: MachineRef): Script<string>;
 }
 
-/** The parameter of each step, if it has one. */
-const parameters: Readonly<Record<keyof RunbookSteps, string>> = {
-  moveLeader: 'member',
-  compact: '',
-  defragment: 'member',
-  disarmAlarms: '',
-  growCluster: '',
-  replaceMember: 'member',
-  saveSnapshot: 'member',
-  restoreSnapshot: '{ bumpRevision }',
-  forceNewCluster: 'member',
+const parameters: ParameterNames<RunbookSteps> = {
+  moveLeader: ['member'],
+  compact: [],
+  defragment: ['member'],
+  disarmAlarms: [],
+  growCluster: [],
+  replaceMember: ['member'],
+  saveSnapshot: ['member'],
+  restoreSnapshot: ['options'],
+  forceNewCluster: ['member'],
 };
 
 const restoreOptions = z.strictObject({ bumpRevision: aRevisionBump }).partial();
@@ -67,15 +67,13 @@ export function createRunbookSteps(cluster: BaseCluster, nemesis: Nemesis, admin
   const runbook = new Runbook(cluster, nemesis, admin);
   const steps = (Object.keys(parameters) as (keyof RunbookSteps)[]).map((step) => [
     step,
-    function* (...args: unknown[]): Script<string> {
-      if (args.length > (parameters[step] === '' ? 0 : 1))
-        throw new UsageError(`${step}: too many arguments: write ${step}(${parameters[step]}).`);
-      const hasMember = parameters[step] === 'member' && args[0] !== undefined;
-      const member = hasMember ? nemesis.lane(args[0] as MachineRef).name : '';
-      return yield* cluster.steps.record(`${step}(${member})`, runbook[step](args[0] as never));
+    function* (argument: unknown): Script<string> {
+      const hasMember = parameters[step][0] === 'member' && argument !== undefined;
+      const member = hasMember ? nemesis.lane(argument as MachineRef).name : '';
+      return yield* cluster.steps.record(`${step}(${member})`, runbook[step](argument as never));
     },
   ]);
-  return Object.fromEntries(steps) as RunbookSteps;
+  return withParameters(Object.fromEntries(steps) as RunbookSteps, parameters);
 }
 
 class Runbook implements RunbookSteps {

@@ -21,7 +21,9 @@ import {
   type MachineRef,
   type MachineField,
 } from '../../../faults/fields.ts';
-import { etcdFault, type EtcdFaultContext } from './context.ts';
+import { etcdFault, type EtcdFaultContext, testsEtcdItself } from './context.ts';
+
+const needsBuiltInClients = "They act on the clients of etcd's built-in workload.";
 
 /** A read interval of one day. It is longer than any run, so the client never reads. */
 const neverMs = 86_400_000;
@@ -38,6 +40,8 @@ function whyGone(
 
 const slowClient = etcdFault('slowClient', { client: aClient, takeEveryMs: wholeNumber(0) })({
   does: 'makes a client read one watch response every `takeEveryMs` (0: immediately, the default)',
+  disturbs: 'cluster',
+  whyNotDrawn: needsBuiltInClients,
   hasEffect: (world, action) => world.client(action.client).takeEveryMs !== action.takeEveryMs,
   apply: (world, action) => world.client(action.client).takeEvery(action.takeEveryMs),
   restores: ({ clients }) =>
@@ -70,6 +74,7 @@ const slowClient = etcdFault('slowClient', { client: aClient, takeEveryMs: whole
     action.takeEveryMs === 0 || action.takeEveryMs === neverMs ? [] : [{ ...action, takeEveryMs: neverMs }],
   line: ({ client: number, takeEveryMs }) =>
     `slowClient(${number}, ${takeEveryMs === 0 ? 'false' : `{ takeEveryMs: ${takeEveryMs} }`})`,
+  parameters: { slowClient: ['client', 'slow'] },
   nemesisMethods: {
     slowClient(this: VerbHost, client: MachineRef, slow: boolean | { readonly takeEveryMs: number }): void {
       checkInput(slowness, slow, 'slowClient');
@@ -273,6 +278,8 @@ function simplerCalls(request: ClientCall): ClientCall[] {
 
 const call = etcdFault('call', { client: aClient, request: clientCall })({
   does: 'makes a client send an extra request: a put, get, range, delete, lease, watch, compaction or defragmentation. `via` pins it to one member. It is checked like any other call',
+  disturbs: 'nothing',
+  whyNotDrawn: needsBuiltInClients,
   isRequest: true,
   whyImpossible: whyGone,
   hasEffect: (world, action) => world.client(action.client).permits(action.request),
@@ -294,6 +301,7 @@ const call = etcdFault('call', { client: aClient, request: clientCall })({
     ),
   shrink: (action) => simplerCalls(action.request).map((request) => ({ ...action, request })),
   line: (action, literal) => `call(${action.client}, ${literal(action.request)})`,
+  parameters: { call: ['client', 'request'] },
   nemesisMethods: {
     call(this: VerbHost, client: MachineRef, request: NamedVia<ClientCall>): boolean {
       return this.inject({ kind: 'call', client, request });
@@ -313,6 +321,8 @@ const hostile = etcdFault('hostile', {
   asAdmin: z.boolean().optional(),
 })({
   does: 'makes a client send a burst of fuzzed requests, mostly hostile (`sim/services/etcd/workload/any_request.ts`). Each request is generated from its number, so it is the same in every run. `asAdmin` includes administrative requests that can stop a cluster',
+  disturbs: 'nothing',
+  whyNotDrawn: testsEtcdItself,
   whyImpossible: whyGone,
   apply: (world, { client, first, count, asAdmin = false }, cause) =>
     world.client(client).sendHostile(first, count, asAdmin, cause),
@@ -345,6 +355,7 @@ const hostile = etcdFault('hostile', {
   },
   line: ({ client, first, count, asAdmin }, literal) =>
     `sendHostile(${client}, ${count}, ${literal({ first, asAdmin })})`,
+  parameters: { sendHostile: ['client', 'count', 'which'] },
   nemesisMethods: {
     sendHostile(
       this: VerbHost,
@@ -380,6 +391,8 @@ function numbersOf({
 
 const deafClient = etcdFault('deafClient', { client: aClient, deaf: z.boolean() })({
   does: 'makes a client keep sending requests while it ignores all responses and watch streams',
+  disturbs: 'cluster',
+  whyNotDrawn: needsBuiltInClients,
   hasEffect: (world, action) => world.client(action.client).isDeaf !== action.deaf,
   apply: (world, action) => world.client(action.client).setDeaf(action.deaf),
   restores: ({ clients }) =>
@@ -402,6 +415,7 @@ const deafClient = etcdFault('deafClient', { client: aClient, deaf: z.boolean() 
         ),
   repairs: (action) => !action.deaf,
   line: ({ client, deaf }) => `deafClient(${client}, ${deaf})`,
+  parameters: { deafClient: ['client', 'deaf'] },
   nemesisMethods: {
     deafClient(this: VerbHost, client: MachineRef, deaf = true): void {
       this.inject({ kind: 'deafClient', client, deaf });
@@ -411,6 +425,8 @@ const deafClient = etcdFault('deafClient', { client: aClient, deaf: z.boolean() 
 
 const vanish = etcdFault('vanish', { client: aClient })({
   does: "kills a client's process during a call, so that it stops reading responses, renewing leases and serving watches. It applies only while a call is pending",
+  disturbs: 'cluster',
+  whyNotDrawn: needsBuiltInClients,
   hasEffect: (world, action) => world.client(action.client).busy && !world.client(action.client).isGone,
   apply: (world, action) => world.client(action.client).vanish(),
   describe: ({ client }) => msg('fault/vanish', 'c{client} dies during a call', { client }),
@@ -422,6 +438,7 @@ const vanish = etcdFault('vanish', { client: aClient })({
     );
   },
   line: (action) => `vanish(${action.client})`,
+  parameters: { vanish: ['client'] },
   nemesisMethods: {
     vanish(this: VerbHost, client: MachineRef): boolean {
       return this.inject({ kind: 'vanish', client });
@@ -431,6 +448,8 @@ const vanish = etcdFault('vanish', { client: aClient })({
 
 const comeBack = etcdFault('comeBack', { client: aClient })({
   does: 'replaces a killed client with a new process, which has no script and no state',
+  disturbs: 'cluster',
+  whyNotDrawn: needsBuiltInClients,
   ends: ['vanish'],
   hasEffect: (world, action) => world.client(action.client).isGone,
   apply: (world, action) => world.client(action.client).comeBack(),
@@ -444,11 +463,48 @@ const comeBack = etcdFault('comeBack', { client: aClient })({
     ),
   repairs: () => true,
   line: (action) => `comeBack(${action.client})`,
+  parameters: { comeBack: ['client'] },
   nemesisMethods: {
     comeBack(this: VerbHost, client: MachineRef): void {
       this.inject({ kind: 'comeBack', client });
     },
   },
 });
+
+/** The nemesis methods of the faults of clients. */
+export interface ClientFaultMethods {
+  /**
+   * Makes a client stop reading its watch streams (`true`) or read one response every `takeEveryMs`, so that
+   * its member must buffer events. `false` restores normal reading.
+   */
+  slowClient(client: MachineRef, slow: boolean | { readonly takeEveryMs: number }): void;
+  /**
+   * Makes a client send an extra request, concurrently with its script. Throws UsageError if the client has
+   * died.
+   */
+  call(client: MachineRef, request: NamedVia<ClientCall>): boolean;
+  /**
+   * Makes a client send `count` fuzzed requests. They are generated from consecutive seeds, starting at
+   * `first` (default: random). With `asAdmin`, they include administrative requests that can stop the
+   * cluster.
+   */
+  sendHostile(
+    client: MachineRef,
+    count: number,
+    which?: { readonly first?: number; readonly asAdmin?: boolean },
+  ): void;
+  /**
+   * Makes a client keep sending requests while it ignores all responses. `false` restores normal behaviour.
+   * `deaf` defaults to true.
+   */
+  deafClient(client: MachineRef, deaf?: boolean): void;
+  /**
+   * Kills a client's process and its script. Returns false if the client has no pending call, in which case
+   * you can try again later.
+   */
+  vanish(client: MachineRef): boolean;
+  /** Replaces a client that was killed by `vanish` with a new process, which has no script and no state. */
+  comeBack(client: MachineRef): void;
+}
 
 export const clientFaults = [slowClient, call, hostile, deafClient, vanish, comeBack] as const;

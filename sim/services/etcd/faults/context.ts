@@ -22,8 +22,21 @@ export interface EtcdFaultContext {
   flood(member: number, count: number, cause: number): void;
 }
 
+/** What the record of each of etcd's faults states besides its rules. Its family is always `service`. */
+export interface EtcdFaultTraits {
+  /**
+   * The part of the cluster that may be slow or unavailable for a while after the fault: the fault's `member`,
+   * the whole cluster, or nothing if the fault only sends requests, like a client.
+   */
+  readonly disturbs: 'nothing' | 'member' | 'cluster';
+}
+
 /** Defines a fault of etcd. */
-export const etcdFault = faultFor<EtcdFaultContext>();
+export const etcdFault = faultFor<EtcdFaultContext, EtcdFaultTraits>();
+
+/** The `whyNotDrawn` of the faults whose target is etcd's own code. */
+export const testsEtcdItself =
+  'They test etcd itself, and look like a crash or a delay to your program. The built-in scenarios have them.';
 
 /** Returns why a member cannot be sent a request. */
 export function whyNotServing(world: EtcdFaultContext, member: number): StructuredMessage | undefined {

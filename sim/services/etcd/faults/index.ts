@@ -1,12 +1,15 @@
 /** The faults that etcd adds to the generic ones. */
 import { FaultRegistry } from '../../../faults/registry.ts';
-import { clientFaults } from './client.ts';
-import { memberFaults } from './member.ts';
-import { messageFaults } from './messages.ts';
+import { type ClientFaultMethods, clientFaults } from './client.ts';
+import { type MemberFaultMethods, memberFaults } from './member.ts';
+import { type MessageFaultMethods, messageFaults } from './messages.ts';
 import { runbookFaults } from './runbook.ts';
 
-// Importing this type from here also loads the `KnownFaults` augmentation below into the public declarations.
-export type { EtcdFaultMethods } from './methods.ts';
+/**
+ * The methods that etcd's fault types add to the nemesis. Importing this type also loads the `KnownFaults`
+ * augmentation below into the public declarations.
+ */
+export interface EtcdFaultMethods extends MemberFaultMethods, MessageFaultMethods, ClientFaultMethods {}
 
 /** etcd's fault types. When all faults are healed, they are healed in this order. */
 export const etcdFaults = [...messageFaults, ...memberFaults, ...clientFaults, ...runbookFaults] as const;

@@ -13,16 +13,26 @@ import {
 } from '../../../faults/fault.ts';
 import { aMember, checkArguments, type MachineRef, millisecondsBetween } from '../../../faults/fields.ts';
 import { aCrashMode, runningOf } from '../../../faults/process.ts';
+import type { CrashMode } from '../../../world/disk/faults.ts';
 import {
   type ArmedFailpoint,
   type ClusterRequest,
   effectOf,
   etcdFault,
+  testsEtcdItself,
   timesOf,
   whyNoFailpoint,
   whyNotServing,
 } from './context.ts';
-import type { FailpointAction } from './methods.ts';
+
+/**
+ * The action of a failpoint. Only upstream etcd has the last two.
+ *
+ * - A `CrashMode`: the member loses power, and the mode decides which unsynced writes survive.
+ * - `error`: the function fails, as its gofail comment says.
+ * - `sleepMs`: the goroutine sleeps this long (at most 60,000), at `times` passes in a row (default 1).
+ */
+export type FailpointAction = CrashMode | 'error' | { readonly sleepMs: number; readonly times?: number };
 
 const sleepMsMax = 60_000;
 
@@ -36,6 +46,8 @@ const failpoint = etcdFault('failpoint', {
   times: wholeNumber(1).optional(),
 })({
   does: 'arms a failpoint: the member loses power when it reaches `site`, after `skip` earlier passes. `mode` is as for `crash` (default: `random`). On upstream etcd, the goroutine can instead sleep for `sleepNs` at `times` passes, or else return an `error`',
+  disturbs: 'member',
+  whyNotDrawn: testsEtcdItself,
   whyImpossible: whyNoFailpoint,
   apply: (world, action) => world.machine(action.member).failpoints.arm(action),
   describe: (action, nameOf) => {
@@ -79,6 +91,7 @@ const failpoint = etcdFault('failpoint', {
       sleepNs === undefined ? ((error && 'error') ?? mode) : { sleepMs: sleepNs / nsPerMs, times };
     return `failpoint(${member}, ${literal(site)}, ${skip}${action === undefined ? '' : `, ${literal(action)}`})`;
   },
+  parameters: { failpoint: ['member', 'site', 'skip', 'action'] },
   nemesisMethods: {
     failpoint(this: VerbHost, member: MachineRef, site: string, skip = 0, action?: FailpointAction): boolean {
       return this.inject({ kind: 'failpoint', member, site, skip, ...fieldsOf(action) });
@@ -117,6 +130,8 @@ function describeWithoutCrash(armed: ArmedFailpoint, machine: MessageField): Str
 
 const disarm = etcdFault('disarm', { member: aMember })({
   does: "disarms a member's failpoints that have not fired",
+  disturbs: 'member',
+  whyNotDrawn: testsEtcdItself,
   ends: ['failpoint'],
   hasEffect: (world, action) => world.machine(action.member).failpoints.isArmed,
   apply: (world, action) => world.machine(action.member).failpoints.disarm(),
@@ -149,12 +164,21 @@ const requests: Readonly<Record<ClusterRequest, (name: string) => FaultLabel>> =
     ),
 };
 
+const needsEndpoints = 'A membership change needs new endpoints in your configuration.';
+
 const admin = etcdFault('admin', {
   via: aMember,
   request: z.enum(Object.keys(requests) as ClusterRequest[]),
   member: aMember,
 })({
   does: 'sends the member `via` a request to change the membership or transfer leadership',
+  disturbs: 'nothing',
+  whyNotDrawn: {
+    addMember: needsEndpoints,
+    addLearner: needsEndpoints,
+    promoteMember: needsEndpoints,
+    removeMember: needsEndpoints,
+  },
   whyImpossible: (world, { via }) => whyNotServing(world, via),
   apply: (world, action, cause) => world.changeCluster(action.via, action.request, action.member, cause),
   describe: (action, nameOf) =>
@@ -188,6 +212,9 @@ const floodMax = 1000;
 
 const flood = etcdFault('flood', { member: aMember, count: wholeNumber(1, floodMax) })({
   does: 'sends a member `count` no-op requests that go through the log. On an isolated leader, this creates a long unreplicated tail',
+  // A flood reaches all members through the log.
+  disturbs: 'cluster',
+  whyNotDrawn: testsEtcdItself,
   whyImpossible: (world, { member }) => whyNotServing(world, member),
   apply: (world, action, cause) => world.flood(action.member, action.count, cause),
   describe: (action, nameOf) =>
@@ -205,6 +232,7 @@ const flood = etcdFault('flood', { member: aMember, count: wholeNumber(1, floodM
     ),
   shrink: (action) => (action.count > 1 ? [{ ...action, count: Math.floor(action.count / 2) }] : []),
   line: ({ member, count }) => `flood(${member}, ${count})`,
+  parameters: { flood: ['member', 'count'] },
   nemesisMethods: {
     flood(this: VerbHost, member: MachineRef, count: number): boolean {
       return this.inject({ kind: 'flood', member, count });
@@ -222,6 +250,8 @@ const presenceOf = (on: boolean): StructuredMessage =>
 
 const switchBug = etcdFault('switchBug', { member: aMember, bug, on: z.boolean() })({
   does: 'enables or disables an injected bug in a member from its next start on, which models another version',
+  disturbs: 'member',
+  whyNotDrawn: testsEtcdItself,
   hasEffect: (world, action) => world.machine(action.member).hasBug(action.bug) !== action.on,
   apply: (world, action) => world.machine(action.member).switchBug(action.bug, action.on),
   describe: (action, nameOf) =>
@@ -244,5 +274,20 @@ const switchBug = etcdFault('switchBug', { member: aMember, bug, on: z.boolean()
       }),
     ),
 });
+
+/** The nemesis methods of the faults of members. */
+export interface MemberFaultMethods {
+  /**
+   * Arms a failpoint, which fires when the member reaches `site`, after `skip` earlier passes (default 0).
+   * `failpointSites` lists the sites. `action` defaults to `random`. Throws UsageError if this etcd lacks
+   * the site or the action.
+   */
+  failpoint(member: MachineRef, site: string, skip?: number, action?: FailpointAction): boolean;
+  /**
+   * Sends the member `count` no-op requests, each of which adds an entry to the Raft log. Throws UsageError
+   * if the member does not accept requests now.
+   */
+  flood(member: MachineRef, count: number): boolean;
+}
 
 export const memberFaults = [failpoint, disarm, admin, flood, switchBug] as const;

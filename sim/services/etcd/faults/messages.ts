@@ -7,7 +7,7 @@ import { rememberedMessages } from '../../../world/network.ts';
 import { faultLabel, type VerbHost } from '../../../faults/fault.ts';
 import { aMember, type MachineList, type MachineRef, memberList } from '../../../faults/fields.ts';
 import { arrow, describeLinks, eachLink, fewerEnds } from '../../../faults/network.ts';
-import { etcdFault } from './context.ts';
+import { etcdFault, testsEtcdItself } from './context.ts';
 
 /**
  * The Raft message types that may be delivered twice. Proposals and snapshots are excluded, because TCP
@@ -33,6 +33,8 @@ const repeat = etcdFault('repeat', {
   last: wholeNumber(1, rememberedMessages),
 })({
   does: 'delivers the `last` messages of a type again, immediately. A link keeps eight of each type. Proposals and snapshots cannot be repeated',
+  disturbs: 'cluster',
+  whyNotDrawn: testsEtcdItself,
   apply(world, action) {
     const type = messageTypeNames.indexOf(action.type);
     eachLink(action, (from, to) => world.repeat(from, to, type, action.last));
@@ -54,6 +56,7 @@ const repeat = etcdFault('repeat', {
   shrink: (action) => [...fewerEnds(action), ...(action.last === 1 ? [] : [{ ...action, last: 1 }])],
   line: (action, literal) =>
     `repeat(${literal(action.from)}, ${literal(action.to)}, ${literal(action.type)}, ${action.last})`,
+  parameters: { repeat: ['from', 'to', 'type', 'last'] },
   nemesisMethods: {
     repeat(this: VerbHost, from: MachineList, to: MachineList, type: MessageTypeName, last = 1): void {
       this.inject({ kind: 'repeat', from, to, type, last });
@@ -70,6 +73,8 @@ const forge = etcdFault('forge', {
   percent: wholeNumber(1, 100),
 })({
   does: 'an attacker replays the `last` messages of a type to the member `reaches`, whole or truncated to `percent` of their bytes. The attacker cannot craft messages: as in etcd, members trust their peers and rely on TLS',
+  disturbs: 'cluster',
+  whyNotDrawn: testsEtcdItself,
   apply: (world, action) =>
     world.forge(action.from, action.to, messageTypeNames.indexOf(action.type), action),
   describe: (action, nameOf) => {
@@ -118,6 +123,7 @@ const forge = etcdFault('forge', {
   ],
   line: ({ from, to, type, last, reaches, percent: share }, literal) =>
     `forge(${from}, ${to}, ${literal(type)}, ${literal({ last, reaches, percent: share })})`,
+  parameters: { forge: ['from', 'to', 'type', 'how'] },
   nemesisMethods: {
     forge(
       this: VerbHost,
@@ -138,5 +144,23 @@ const forge = etcdFault('forge', {
     },
   },
 });
+
+/** The nemesis methods of the faults of messages. */
+export interface MessageFaultMethods {
+  /**
+   * Immediately delivers a second copy of the most recent Raft messages of this type on each link from `from`
+   * to `to`. `last` is the number of messages per link (default 1, at most 8).
+   */
+  repeat(from: MachineList, to: MachineList, type: MessageTypeName, last?: number): void;
+  /**
+   * Replays the last messages that `from` sent to `to`, optionally truncated or redirected to another member.
+   */
+  forge(
+    from: MachineRef,
+    to: MachineRef,
+    type: MessageTypeName,
+    how?: { readonly last?: number; readonly reaches?: MachineRef; readonly percent?: number },
+  ): void;
+}
 
 export const messageFaults = [repeat, forge] as const;

@@ -4,7 +4,7 @@ import { wholeNumber } from '../../../base/input.ts';
 import { msg } from '../../../base/message.ts';
 import { faultFor } from '../../../faults/fault.ts';
 import { aMember } from '../../../faults/fields.ts';
-import { type EtcdFaultContext, whyNotServing } from './context.ts';
+import { type EtcdFaultContext, type EtcdFaultTraits, whyNotServing } from './context.ts';
 
 const tasks = {
   compact: msg('fault/compact-now', 'compact at the current revision'),
@@ -26,13 +26,18 @@ export interface OperatorCommands {
   forceNewCluster(member: number, cause: number): void;
 }
 
-const runbookFault = faultFor<EtcdFaultContext & { readonly operator: OperatorCommands }>();
+const runbookFault = faultFor<EtcdFaultContext & { readonly operator: OperatorCommands }, EtcdFaultTraits>();
+
+const isInvisible = 'A client of a healthy cluster cannot notice them.';
+const losesWrites = 'They lose acknowledged writes.';
 
 const maintain = runbookFault('maintain', {
   member: aMember,
   task: z.enum(Object.keys(tasks) as MaintenanceTask[]),
 })({
   does: 'makes a member compact, defragment, disarm all alarms or save a snapshot, as etcdctl does',
+  disturbs: 'nothing',
+  whyNotDrawn: { saveSnapshot: isInvisible, disarmAlarms: isInvisible },
   waitsForTurn: true,
   whyImpossible: (world, { member }) => whyNotServing(world, member),
   apply: ({ operator }, { member, task }, cause) => operator.maintain(member, task, cause),
@@ -50,6 +55,8 @@ export const aRevisionBump = wholeNumber(0, 1e12);
 
 const restoreSnapshot = runbookFault('restoreSnapshot', { bumpRevision: aRevisionBump })({
   does: 'kills all members, and starts the initial ones from the last saved snapshot. `bumpRevision` raises its revision and marks it compacted',
+  disturbs: 'cluster',
+  whyNotDrawn: losesWrites,
   waitsForTurn: true,
   whyImpossible: ({ operator }) =>
     operator.hasSnapshot ? undefined : msg('fault/no-snapshot', 'no snapshot was saved'),
@@ -65,6 +72,8 @@ const restoreSnapshot = runbookFault('restoreSnapshot', { bumpRevision: aRevisio
 
 const forceNewCluster = runbookFault('forceNewCluster', { member: aMember })({
   does: 'kills all members, and starts one with `--force-new-cluster`',
+  disturbs: 'member',
+  whyNotDrawn: losesWrites,
   waitsForTurn: true,
   whyImpossible: ({ operator }, { member }) =>
     operator.canForce(member)

@@ -1,7 +1,7 @@
 /** The failpoints of upstream etcd's builds (hooks.ts), and the script that arms them by default. */
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { formatShortDuration } from '../../../faults/fault.ts';
-import type { FaultFamily } from '../../../faults/strategies/default_nemesis.ts';
+import type { FaultFamily } from '../../../faults/families.ts';
 import type { Hook } from '../../../runtimes/go/patch.ts';
 import type { Script } from '../../../world/script.ts';
 import type { ArmedFailpoint, FailpointEffect } from '../faults/context.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { FaultFamily } from '../../../../sim/faults/strategies/default_nemesis.ts';
+import type { FaultFamily } from '../../../../sim/faults/families.ts';
 import type { Nemesis } from '../../../../sim/faults/nemesis.ts';
 import type { Scenario } from '../../../../sim/run/scenario/scenario.ts';
 import type { NodeOptions } from '../../../../sim/runtimes/node/node.ts';

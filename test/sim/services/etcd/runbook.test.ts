@@ -5,7 +5,7 @@ import { Backend } from '../../../../core/storage/backend/backend.ts';
 import { Buckets } from '../../../../core/storage/backend/bucket_names.ts';
 import { revisionKey } from '../../../../core/store/mvcc/revision.ts';
 import { catalogue } from '../../../../scenarios/catalogue.ts';
-import { nemesisRules } from '../../../../sim/faults/call_rules.ts';
+import { nemesisRules } from '../../../../sim/faults/parameters.ts';
 import { readCommitted, restoredDirectories } from '../../../../sim/services/etcd/cluster/offline.ts';
 import type { EtcdNemesis, EtcdScenario } from '../../../../sim/services/etcd/service.ts';
 import { VirtualDisk } from '../../../../sim/world/disk/disk.ts';
@@ -172,10 +172,10 @@ describe('runbook steps', { tags: 'slow' }, () => {
     ['`forceNewCluster`', 'restart', 1, { forceNewCluster: true }],
     ['`process`', 'isUp', 1, 5],
     ['`action`', 'inject', null],
-    ['isolate(machine)', 'isolate', 1, 500],
+    ['isolate(member)', 'isolate', 1, 500],
   ])('an error names %s for %s', ([text, name, ...args]) => {
     runRunbook(function* (nemesis) {
-      const method = watchCalls(nemesis, nemesisRules)[name] as (...args: unknown[]) => Script;
+      const method = watchCalls(nemesis, nemesisRules(nemesis))[name] as (...args: unknown[]) => Script;
       expect(() => method(...args).next()).toThrow(text);
       yield* nemesis.sleep(1);
     }).expectPass();
