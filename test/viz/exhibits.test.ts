@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { injectedBugs } from '../../../scenarios/bugs/registry.ts';
-import { findScenario } from '../../../scenarios/catalogue.ts';
-import { linkParams, sourceOf } from '../../../viz/model/run_source.ts';
-import { translatedMessage } from '../../../viz/model/text.ts';
-import { exhibitAddress, families, familyOf, translateExhibit } from '../../../viz/page/gallery.ts';
-import { galleryForPage } from '../../../viz/worker/requests.ts';
-import { inChinese } from '../languages.ts';
-import { ignoredTranslations } from '../translated.ts';
+import { injectedBugs } from '../../scenarios/bugs/registry.ts';
+import { findScenario } from '../../scenarios/catalogue.ts';
+import { linkParams, sourceOf } from '../../viz/model/run_source.ts';
+import { translatedMessage } from '../../viz/model/text.ts';
+import { exhibitAddress, families, familyOf, translateExhibit } from '../../viz/page/gallery.ts';
+import { galleryForPage } from '../../viz/worker/requests.ts';
+import { inChinese } from './languages.ts';
+import { ignoredTranslations } from './translated.ts';
 
 const { exhibits, totals } = galleryForPage();
 

@@ -1,0 +1,27 @@
+import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { root, sources } from './sources.ts';
+
+/** The directories of `test` that stand for a kind of test, and not for a part of the repository. */
+const kinds = ['e2e', 'external', 'soak', 'support', 'tidy'];
+
+it('test has only directories, beside its configuration', () => {
+  const entries = readdirSync(join(root, 'test'), { withFileTypes: true });
+  const files = entries.filter((entry) => entry.isFile() && !entry.name.startsWith('.'));
+  expect(files.map(({ name }) => name)).toEqual(['tsconfig.json']);
+});
+
+it('every other directory of tests has the path of the code that it tests', () => {
+  // Below a runtime, a service or a workload, and below any other second level, tests group themselves.
+  const mirrored = /^test\/(sim\/(?:runtimes|services|workloads)\/\w+|\w+\/\w+|\w+)\//;
+  const directories = new Set(
+    sources(/^test\/.*\.test\.ts$/).map(({ path }) => mirrored.exec(path)?.[1] ?? path),
+  );
+  expect(directories).toContain('sim/services/etcd');
+  expect(
+    [...directories].filter(
+      (directory) => !kinds.includes(directory.split('/')[0] ?? '') && !existsSync(join(root, directory)),
+    ),
+  ).toEqual([]);
+});
