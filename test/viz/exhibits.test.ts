@@ -20,7 +20,7 @@ describe('the gallery', () => {
 
   it('gives the first-try rate of the blind trial beside the tuned rate', () => {
     const page = readFileSync(
-      new URL('../../../docs/reference/upstream-scoreboard.md', import.meta.url),
+      new URL('../../docs/reference/upstream-scoreboard.md', import.meta.url),
       'utf8',
     );
     const found = page.match(/`, seed \d+ +\|/g)?.length ?? 0;
