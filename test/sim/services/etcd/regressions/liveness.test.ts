@@ -46,8 +46,11 @@ testRegressions([
     reach(run) {
       run.electFirst();
       run.enableAuth();
+      const { mock: leaseChecks } = vi.spyOn(run.state(1).lessor, 'takeExpired');
       awaitExpiry(run);
-      // An auth change is in flight at all times, because no sync is this fast. So the revoke carries an
+      const nextCheckMs = (leaseChecks.lastCall?.[0] ?? 0) / nsPerMs + leaseCheckIntervalMs;
+      run.sleep(Math.max(0, nextCheckMs - run.nowMs - 5));
+      // An auth change is in flight from now on, because no sync is this fast. So the revoke carries an
       // outdated auth revision.
       const stepMs = defaultDiskLatency.syncMinNs / nsPerMs;
       const isRevoking = observeRevoke(run);
