@@ -20,7 +20,7 @@ export const benchRegisters: RegistersOptions = { ...mixedRegisters, anyCallsPer
 
 /** Runs for `virtualMs` and returns the CPU time per trace event in µs. */
 function eventMicros(cluster: Cluster, virtualMs: number): number {
-  const { scheduler, trace } = cluster.world;
+  const { scheduler, trace } = cluster.clusterState;
   const before = trace.length;
   const seconds = cpuSecondsOf(() => cluster.run(scheduler.nowNs + virtualMs * nsPerMs));
   return (seconds * 1e6) / (trace.length - before);

@@ -29,7 +29,7 @@ export function benchCluster(count: number, clients: number, seed: string, wire 
   for (let attempt = 0; ; attempt++) {
     const { cluster } = openCluster({ seed: `${seed}/${attempt}`, members: count, clients });
     cluster.liveness = { nextNs: Infinity, check: () => undefined };
-    if (cluster.world.wireMode === wire) return cluster;
+    if (cluster.clusterState.wireMode === wire) return cluster;
   }
 }
 
@@ -40,8 +40,8 @@ function idle(): Figure[] {
     { seed: 'idle', wire: true, goal: {} },
   ].map(({ seed, wire, goal }) => {
     const seconds = leastCpuSeconds(repeats, () => {
-      const world = benchCluster(members, 1, seed, wire);
-      world.run(virtualSeconds * 1000 * nsPerMs);
+      const cluster = benchCluster(members, 1, seed, wire);
+      cluster.run(virtualSeconds * 1000 * nsPerMs);
     });
     const name = `idle five-member cluster${wire ? ', messages as bytes' : ''}`;
     return { name, unit: `simulated s ${perSecond}`, value: virtualSeconds / seconds, ...goal };
@@ -56,12 +56,12 @@ function loaded(): Figure[] {
   let schedulerEvents = 0;
   let committed = 0;
   const seconds = leastCpuSeconds(repeats, () => {
-    const world = benchCluster(members, clients, 'loaded');
-    for (const client of world.clients) client.start(workload(client.workloadClient));
-    world.run(virtualSeconds * 1000 * nsPerMs);
-    traceEvents = world.world.trace.length;
-    schedulerEvents = world.world.scheduler.processed;
-    committed = Math.max(...world.processes.map((process) => process.member?.appliedIndex ?? 0));
+    const cluster = benchCluster(members, clients, 'loaded');
+    for (const client of cluster.clients) client.start(workload(client.workloadClient));
+    cluster.run(virtualSeconds * 1000 * nsPerMs);
+    traceEvents = cluster.clusterState.trace.length;
+    schedulerEvents = cluster.clusterState.scheduler.processed;
+    committed = Math.max(...cluster.processes.map((process) => process.member?.appliedIndex ?? 0));
   });
   return [
     {
@@ -110,9 +110,9 @@ const calmSeeds = ['1', '2', '3', '4'];
 function calmRuns(): Figure[] {
   const virtualSeconds = calm.durationMs / 1000;
   const under = leastCpuSeconds(repeats, () => {
-    const world = benchCluster(members, calm.clients, 'objects');
-    for (const client of world.clients) client.start(calm.workload(client.workloadClient));
-    world.run(virtualSeconds * 1000 * nsPerMs);
+    const cluster = benchCluster(members, calm.clients, 'objects');
+    for (const client of cluster.clients) client.start(calm.workload(client.workloadClient));
+    cluster.run(virtualSeconds * 1000 * nsPerMs);
   });
   const often = wholeRuns(calm);
   const seldom = wholeRuns(calmer);

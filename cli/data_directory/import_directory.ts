@@ -23,7 +23,7 @@ import { noSnapshot, verifyWal } from '../../core/storage/wal/recover.ts';
 import { scheduledCompactKey } from '../../core/store/mvcc/compaction.ts';
 import { decodeRecord, decodeRevision, parseRevisionKey } from '../../core/store/mvcc/revision.ts';
 import { releaseOf } from '../../core/version.ts';
-import { type ImportedDirectory, recordOf } from '../../sim/services/etcd/state/world.ts';
+import { type ImportedDirectory, recordOf } from '../../sim/services/etcd/state/cluster_state.ts';
 import type { ImportedRecord, RunOptions } from '../../sim/trace/run_info.ts';
 import { type DumpedSnap, dumpSnaps, dumpWal, findMember, type WalDump } from './member_files.ts';
 import { grouped } from '../../sim/base/format_values.ts';

@@ -71,8 +71,8 @@ function exportMember(runName: string | undefined, flags: ExportFlags): number {
   const member = memberNumber(flags.member, clusterOf(run).members.length);
   advance(run, flags.at, recorded);
   if (!matchesRecording(run, recorded, runPath)) return exitCodes.failed;
-  const { world, processes } = clusterOf(run);
-  const atNs = world.scheduler.nowNs;
+  const { clusterState, processes } = clusterOf(run);
+  const atNs = clusterState.scheduler.nowNs;
   const process = processes[member - 1] as (typeof processes)[number];
   const wasUp = process.isUp;
   if (mode === 'clean' && wasUp && !stopCleanly(run, member)) return exitCodes.failed;

@@ -211,7 +211,7 @@ const openingNs = 900_000_000;
  */
 function openDirectories(request: RunRequest, imports: readonly ImportedMember[]): OpenResult {
   const run = openRun({ ...request, faultSchedule: [] });
-  const { processes, world } = clusterOf(run);
+  const { processes, clusterState } = clusterOf(run);
   const opened: OpenedMember[] = [];
   for (let atNs = stepNs; atNs <= openingNs && opened.length < imports.length; atNs += stepNs) {
     run.runUntil(atNs);
@@ -226,8 +226,10 @@ function openDirectories(request: RunRequest, imports: readonly ImportedMember[]
   if (opened.length === imports.length) return { kind: 'opened', members: opened };
   const { path } = imports[opened.length] as ImportedMember;
   const lane = opened.length + 1;
-  const failures = eventsOfKind(world.trace, 'failed').filter((row) => world.trace.lanes[row] === lane);
-  const why = failures.map((row) => world.trace.text(row, 0)).join('; ');
+  const failures = eventsOfKind(clusterState.trace, 'failed').filter(
+    (row) => clusterState.trace.lanes[row] === lane,
+  );
+  const why = failures.map((row) => clusterState.trace.text(row, 0)).join('; ');
   const message = why === '' ? 'it did not apply its committed entries' : why;
   return { kind: 'refused', message: `${path}: ${message}` };
 }

@@ -82,7 +82,7 @@ describe('the work of a real run', () => {
     () => {
       const [plain, copying] = [
         countEdited('etcd'),
-        countEdited('etcd', 'sendMessage(from, cause, message) {', 'this.world.trace.kinds.slice();'),
+        countEdited('etcd', 'sendMessage(from, cause, message) {', 'this.clusterState.trace.kinds.slice();'),
       ];
       expect(changed(copying.buffers, plain.buffers)).toEqual(['total']);
     },

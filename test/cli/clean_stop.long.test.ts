@@ -12,7 +12,7 @@ import { contentsOfStore, storeOf } from '../core/storage/directories.ts';
 import { DiskBench } from '../sim/world/disk/host.ts';
 import { terminateMember } from '../../cli/etcd/export.ts';
 import { clusterOf } from '../../sim/services/etcd/service.ts';
-import type { ImportedDirectory } from '../../sim/services/etcd/state/world.ts';
+import type { ImportedDirectory } from '../../sim/services/etcd/state/cluster_state.ts';
 
 function started(scenarioName: string, seed: string): Run {
   const scenario = findScenario(scenarioName);

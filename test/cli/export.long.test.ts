@@ -55,12 +55,12 @@ describe('a run that is opened', () => {
     const run = openRun(request());
     for (const atNs of [0, 700_000_001, 700_000_001, 2_345_678_901, 4_000_000_000]) {
       expect(run.runUntil(atNs)).toBe(atNs);
-      const { trace: part } = clusterOf(run).world;
+      const { trace: part } = clusterOf(run).clusterState;
       expect(firstDifference(whole.trace, part)).toBe(part.length);
     }
     expect(run.runUntil(9_000_000_000)).toBe((run.bootMs + 4000) * 1e6);
     run.finish();
-    const { trace: end, scheduler } = clusterOf(run).world;
+    const { trace: end, scheduler } = clusterOf(run).clusterState;
     expect(firstDifference(whole.trace, end)).toBe(end.length);
     expect(scheduler.nowNs).toBe(whole.info.summary.virtualNs);
   });
@@ -78,7 +78,9 @@ describe('a run that is opened', () => {
         );
       }
     }
-    expect(clusterOf(watched).world.trace.digestText).toBe(clusterOf(plain).world.trace.digestText);
+    expect(clusterOf(watched).clusterState.trace.digestText).toBe(
+      clusterOf(plain).clusterState.trace.digestText,
+    );
   });
 });
 

@@ -361,6 +361,13 @@ describe('bundling', () => {
   });
 });
 
+it("only the simulator's world is called World", () => {
+  const declaring = all.filter(({ code }) =>
+    /\b(?:class|interface) World\b|\btype World\s*[<=]|\bWorld as\b/.test(code),
+  );
+  expect(declaring.map(({ path }) => path)).toEqual(['sim/run/world/world.ts']);
+});
+
 /** Returns the strongly connected components with more than one node (Tarjan 1972). */
 function findCycles(edges: ReadonlyMap<string, readonly string[]>): string[] {
   const order = new Map<string, number>();

@@ -69,7 +69,7 @@ type Process = Cluster['processes'][number];
 /** Reads a member's state at the run's current time. `requestedNs` is copied into the result. */
 export function stateAt(run: Run, member: number, requestedNs: number): MemberInspection {
   const cluster = clusterOf(run);
-  const { trace, scheduler } = cluster.world;
+  const { trace, scheduler } = cluster.clusterState;
   const process = cluster.processes[member - 1];
   if (process === undefined)
     throw new MessageError(

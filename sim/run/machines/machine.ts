@@ -81,7 +81,7 @@ export abstract class VirtualMachine implements Endpoint {
   /** The trace event of the input being handled. It is recorded as the cause of the events that follow. */
   cause = -1;
   protected readonly diskBridge: DiskBridge;
-  protected readonly sharedWorld: World;
+  protected readonly world: World;
   private readonly crashRandom: RandomStream;
   private readonly backlog: Deferred[] = [];
   private readonly callbacks = new Map<Token, (error: DiskErrorCode | null, cause: number) => void>();
@@ -91,7 +91,7 @@ export abstract class VirtualMachine implements Endpoint {
 
   /** @internal */
   constructor(world: World, number: number, watch: DiskObserver | null) {
-    this.sharedWorld = world;
+    this.world = world;
     this.number = number;
     this.isClient = world.lanes[number]?.kind === 'client';
     this.diskBridge = new DiskBridge(world, number, () => this.cause, watch);
@@ -103,7 +103,7 @@ export abstract class VirtualMachine implements Endpoint {
 
   /** The random stream of its processes. */
   get programRandom(): RandomStream {
-    return (this.programStream ??= this.sharedWorld.random.fork(`program/n${this.number}`));
+    return (this.programStream ??= this.world.random.fork(`program/n${this.number}`));
   }
 
   /** @internal */
@@ -218,10 +218,10 @@ export abstract class VirtualMachine implements Endpoint {
 
   /** Starts the process after `delayNs` of virtual time (default: 20 ms). */
   scheduleBoot(delayNs = bootDelayNs): void {
-    tcpOf(this.sharedWorld).powerOn(this.number);
+    tcpOf(this.world).powerOn(this.number);
     this.booting = true;
     this.incarnation++;
-    const { scheduler } = this.sharedWorld;
+    const { scheduler } = this.world;
     scheduler.schedule(scheduler.nowNs + delayNs, WorldEvent.boot, this.number, 0, this.incarnation, null);
   }
 
@@ -229,8 +229,8 @@ export abstract class VirtualMachine implements Endpoint {
   crash(mode: CrashMode, cause: number): void {
     const damage = this.disk.crash(this.crashRandom, mode);
     this.onPowerLoss(damage);
-    this.sharedWorld.counts.crashes++;
-    const { trace, recorder } = this.sharedWorld;
+    this.world.counts.crashes++;
+    const { trace, recorder } = this.world;
     recorder?.crashes.set(trace.length, damage);
     trace.begin(Kind.crash, this.number, cause);
     trace.argument(damage.keptSectors);
@@ -238,7 +238,7 @@ export abstract class VirtualMachine implements Endpoint {
     trace.argument(damage.tornFiles);
     trace.argument(crashModeNames.indexOf(damage.mode));
     trace.argument(trace.string(formatCrashOutcome(damage)));
-    const tcp = tcpOf(this.sharedWorld);
+    const tcp = tcpOf(this.world);
     if (damage.mode === 'tear') tcp.tearOutput(this.number, cause);
     tcp.powerOff(this.number);
     this.end(true);
@@ -251,7 +251,7 @@ export abstract class VirtualMachine implements Endpoint {
 
   /** SIGKILL: ends the process. Unsynced writes stay in the page cache, neither lost nor durable. */
   kill(cause: number): void {
-    const { trace } = this.sharedWorld;
+    const { trace } = this.world;
     trace.add(Kind.failed, this.number, cause, trace.string('killed'));
     this.end();
   }
@@ -271,13 +271,13 @@ export abstract class VirtualMachine implements Endpoint {
   /** Pauses the process. Its events are queued until `resume`. */
   pause(cause: number): void {
     this.paused = true;
-    this.sharedWorld.trace.add(Kind.pause, this.number, cause);
+    this.world.trace.add(Kind.pause, this.number, cause);
   }
 
   /** Resumes a paused process, which then handles its queued events. */
   resume(cause: number): void {
     this.paused = false;
-    const { scheduler, trace } = this.sharedWorld;
+    const { scheduler, trace } = this.world;
     trace.add(Kind.resume, this.number, cause);
     const rank = ({ kind }: Deferred): number => (kind === WorldEvent.machineTimer ? 0 : 1);
     if (this.firesTimersFirst) this.backlog.sort((one, other) => rank(one) - rank(other));

@@ -117,9 +117,9 @@ export class ProcessMachine extends VirtualMachine {
     const known = this.units.find((each) => each.name === name);
     if (known?.programs.some((each) => each.version === version) === true)
       throw new UsageError(
-        `${this.sharedWorld.nameOf(this.number)} has two processes called ${name}: pass \`spawn\` another \`process\` or \`version\`.`,
+        `${this.world.nameOf(this.number)} has two processes called ${name}: pass \`spawn\` another \`process\` or \`version\`.`,
       );
-    const unit = known ?? new Unit(this.sharedWorld, this, name, program);
+    const unit = known ?? new Unit(this.world, this, name, program);
     if (known === undefined) this.units.push(unit);
     else known.programs.push(program);
     return {
@@ -160,7 +160,7 @@ export class ProcessMachine extends VirtualMachine {
       if (condition === undefined) return [];
       const process = this.isShared ? name : undefined;
       return {
-        name: this.sharedWorld.nameOf(this.number) + (this.isShared ? `/${name}` : ''),
+        name: this.world.nameOf(this.number) + (this.isShared ? `/${name}` : ''),
         machine: this.number,
         process,
         condition,
@@ -175,7 +175,7 @@ export class ProcessMachine extends VirtualMachine {
     const { process } = this.receiverFor('inspect');
     return process?.inspect === undefined
       ? null
-      : checkView(process.inspect(), this.sharedWorld.nameOf(this.number));
+      : checkView(process.inspect(), this.world.nameOf(this.number));
   }
 
   /** Returns the first running process that has this handler, or else any running process. */
@@ -257,11 +257,11 @@ export class ProcessMachine extends VirtualMachine {
 
   /** Starts these processes in one event, in the order of their declaration. */
   scheduleStart(units: readonly Unit[], delayNs: number): void {
-    const { scheduler } = this.sharedWorld;
+    const { scheduler } = this.world;
     for (const unit of units) unit.startsAfterExit = unit.isUp;
     const down = units.filter(({ isUp }) => !isUp);
     if (down.length === 0) return;
-    tcpOf(this.sharedWorld).powerOn(this.number);
+    tcpOf(this.world).powerOn(this.number);
     this.booting = true;
     this.incarnation++;
     for (const unit of down) unit.startsAs = this.incarnation;

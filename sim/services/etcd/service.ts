@@ -26,7 +26,7 @@ import { LivenessChecker } from './builtin/liveness.ts';
 import { explainNoProgress } from './builtin/no_progress.ts';
 import type { EtcdNemesisMethods } from './cluster/nemesis.ts';
 import type { MemberSettings, WorkloadClient } from './workload/scenario.ts';
-import type { ImportedDirectory, WorldOptions } from './state/world.ts';
+import type { ImportedDirectory, ClusterStateOptions } from './state/cluster_state.ts';
 import { lagMsOf } from './invariants/timing.ts';
 import { type ClusterFlags, initialClusterSize, noteUnapplied, readFlags } from './state/flags.ts';
 import { type DatabaseOptions, databaseSchema } from './state/database_size.ts';
@@ -224,7 +224,7 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
           'etcd() was imported from a different copy of detcd than the one that runs the scenario. Run the copy that the scenario imports, for example with `npx detcd` instead of a global install.',
         );
       if (parameters.knobs !== undefined) checkKnobs(parameters.knobs);
-      const worldOptions: WorldOptions = {
+      const stateOptions: ClusterStateOptions = {
         members: context.members.length,
         clients: providesClients ? world.sizes.clients : 0,
         spares: spares ?? 0,
@@ -241,9 +241,9 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
             : knobs),
       };
       if ((parameters.etcd ?? version) !== undefined)
-        return createUpstream(context, options, worldOptions, flags);
+        return createUpstream(context, options, stateOptions, flags);
       noteUnapplied(world, flags, ({ appliedBy }) => appliedBy === 'upstream');
-      const cluster = new Cluster(world, injector, worldOptions);
+      const cluster = new Cluster(world, injector, stateOptions);
       cluster.liveness = new LivenessChecker(cluster);
       return instanceOf(cluster, triggeredFaults);
     },
@@ -254,7 +254,7 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
 export type UpstreamFactory = (
   context: ServiceContext,
   options: EtcdOptions,
-  world: WorldOptions,
+  stateOptions: ClusterStateOptions,
   flags: ClusterFlags,
 ) => EtcdInstance;
 
@@ -328,8 +328,8 @@ export function clusterOf(run: Pick<Run, 'world'>): Cluster {
 const allKeys = { kind: 'span', low: emptyByteString, high: null } as const;
 
 function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
-  const { scheduler, timing } = cluster.world;
-  const bootMsMax = cluster.world.knob('earlyStart') === 1 ? 0 : timing.progressMs;
+  const { scheduler, timing } = cluster.clusterState;
+  const bootMsMax = cluster.clusterState.knob('earlyStart') === 1 ? 0 : timing.progressMs;
   return {
     ...createInstance(cluster, triggeredFaults, {
       converge: (catchUp) => converge(cluster, catchUp),
@@ -353,9 +353,9 @@ function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
     // and its checks report why the cluster does not serve.
     startsEarly: () => cluster.injector.record.length > 0 || scheduler.nowNs >= bootMsMax * nsPerMs,
     shareWith(further) {
-      const { history, world } = clusterOf({ world: further });
+      const { history, clusterState } = clusterOf({ world: further });
       cluster.history.shareWith(history);
-      cluster.world.exchanges.shareWith(world.exchanges);
+      cluster.clusterState.exchanges.shareWith(clusterState.exchanges);
     },
   };
 }

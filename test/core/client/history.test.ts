@@ -92,7 +92,7 @@ describe('a run with all of etcd’s API', () => {
   });
 
   it('records watchers’ events in the trace', () => {
-    const { trace } = cluster.world;
+    const { trace } = cluster.clusterState;
     const rows = eventsOfKind(trace, 'watched');
     const counted = rows.reduce((sum, row) => sum + trace.arg(row, 2), 0);
     const received = cluster.history.watches.flatMap(({ responses }) => responses);

@@ -76,11 +76,11 @@ describe('a lease that is kept alive', () => {
       })(holder.workloadClient),
     );
     runMs(cluster, 6000);
-    const client = cluster.world.shared.endpointOfClient(2);
+    const client = cluster.clusterState.world.endpointOfClient(2);
     cluster.injector.apply({ kind: 'partition', from: [client], to: [1, 2, 3] });
     while (keyIsThere(cluster)) runMs(cluster, 50);
     expect(lostNs).toBeGreaterThan(0);
-    expect(lostNs).toBeLessThanOrEqual(cluster.world.scheduler.nowNs);
+    expect(lostNs).toBeLessThanOrEqual(cluster.clusterState.scheduler.nowNs);
   });
 });
 
@@ -135,7 +135,7 @@ describe('an authenticated client', () => {
     }
     expect(received.length).toBeGreaterThan(100);
     received.forEach((revision, i) => expect(revision).toBe((received[0] ?? 0) + i));
-    const { trace } = cluster.world;
+    const { trace } = cluster.clusterState;
     const signIns = eventsOfKind(trace, 'invoke').filter((row) =>
       trace.text(row, 3).includes('authenticate'),
     );

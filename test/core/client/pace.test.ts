@@ -116,7 +116,7 @@ describe('a workload’s keys', () => {
   const shareOfFirst = (workload: Workload): number => {
     const run = openRun({ scenario: { ...calm, clients: 3, workload }, seed: '2' });
     run.runUntil(10 * seconds);
-    const { trace } = clusterOf(run).world;
+    const { trace } = clusterOf(run).clusterState;
     const texts = lateRows(trace, Kind.invoke).map((row) => trace.text(row, argument('invoke', 'text')));
     expect(texts.length).toBeGreaterThan(300);
     return texts.filter((text) => /\bkey0\b/.test(text)).length / texts.length;

@@ -14,7 +14,7 @@ export function simulated(seed: string, clients: number): Cluster {
 }
 
 export function runMs(cluster: Cluster, ms: number): void {
-  cluster.run(cluster.world.scheduler.nowNs + ms * nsPerMs);
+  cluster.run(cluster.clusterState.scheduler.nowNs + ms * nsPerMs);
 }
 
 /** Runs one script of a client to its end. */
@@ -22,7 +22,7 @@ export function finish(cluster: Cluster, client: number, script: (client: Worklo
   const actor = cluster.clients[client - 1];
   if (actor === undefined) throw new Error(`there is no client ${client}`);
   actor.start(script(actor.workloadClient));
-  cluster.run(cluster.world.scheduler.nowNs + 60_000 * nsPerMs, () => actor.finished);
+  cluster.run(cluster.clusterState.scheduler.nowNs + 60_000 * nsPerMs, () => actor.finished);
   if (!actor.finished) throw new Error(`the script of client ${client} did not end`);
 }
 

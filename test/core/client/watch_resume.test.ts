@@ -74,7 +74,7 @@ describe.each(seeds)('watches, seed %s', (seed) => {
     const last = settle(cluster);
     for (const each of logs) expectEverything(each, last);
     for (const each of logs) expectAcknowledged(cluster, each);
-    expect(cluster.world.facts.watchesResumed).toBeGreaterThan(watchers);
+    expect(cluster.clusterState.facts.watchesResumed).toBeGreaterThan(watchers);
   });
 
   it('resume across partitions of clients and of members', { tags: 'long' }, () => {
@@ -82,7 +82,7 @@ describe.each(seeds)('watches, seed %s', (seed) => {
     for (let round = 0; round < 6; round++) {
       runMs(cluster, 500);
       const member = (round % 3) + 1;
-      const clients = logs.map((_, i) => cluster.world.shared.endpointOfClient(2 + i));
+      const clients = logs.map((_, i) => cluster.clusterState.world.endpointOfClient(2 + i));
       if (round % 2 === 0) cluster.injector.apply({ kind: 'partition', from: [member], to: clients });
       else
         cluster.injector.apply({
@@ -96,7 +96,7 @@ describe.each(seeds)('watches, seed %s', (seed) => {
     const last = settle(cluster);
     for (const each of logs) expectEverything(each, last);
     for (const each of logs) expectAcknowledged(cluster, each);
-    expect(cluster.world.facts.watchesResumed).toBeGreaterThan(0);
+    expect(cluster.clusterState.facts.watchesResumed).toBeGreaterThan(0);
   });
 
   it('that fall behind a compaction are notified, and miss only compacted events', { tags: 'slow' }, () => {

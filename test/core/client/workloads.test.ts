@@ -70,7 +70,7 @@ describe('watch readers', () => {
       );
       for (const kind of ['created', 'events', 'progress', 'canceled'] as const)
         expect(kinds).toContain(kind);
-      expect(clusterOf(run).world.facts.watchesResumed).toBeGreaterThan(0);
+      expect(clusterOf(run).clusterState.facts.watchesResumed).toBeGreaterThan(0);
     },
   );
 });

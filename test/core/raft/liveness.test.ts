@@ -1,11 +1,11 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { World, type WorldOptions } from './world.ts';
+import { RaftCluster, type RaftClusterOptions } from './raft_cluster.ts';
 import { runs } from '../../support/runs.ts';
 
 const calmTurnsMax = 600;
 
-function options(overrides: Partial<WorldOptions>): WorldOptions {
+function options(overrides: Partial<RaftClusterOptions>): RaftClusterOptions {
   return {
     async: false,
     preVote: true,
@@ -23,12 +23,12 @@ function options(overrides: Partial<WorldOptions>): WorldOptions {
  * Runs without faults until every member has applied a new proposal. Returns how many steps (calls of
  * `calmTurn`) that took.
  */
-function turnsToCommit(world: World): number {
+function turnsToCommit(cluster: RaftCluster): number {
   let target = 0;
   for (let turn = 1; turn <= calmTurnsMax; turn++) {
-    world.calmTurn();
+    cluster.calmTurn();
     // Pick the leader with the highest term, since a deposed leader may not have stepped down yet.
-    const leaders = world.nodes.filter((node) => node.raw.role === 'leader');
+    const leaders = cluster.nodes.filter((node) => node.raw.role === 'leader');
     const leader = leaders.sort((a, b) => b.raw.term - a.raw.term)[0];
     if (leader === undefined) continue;
     if (target === 0 || turn % 50 === 0) {
@@ -36,7 +36,7 @@ function turnsToCommit(world: World): number {
       target = leader.raw.lastIndex;
     }
     const { config } = leader.raw.status();
-    const members = world.nodes.filter(
+    const members = cluster.nodes.filter(
       ({ id }) => config.voters.includes(id) || config.learners.includes(id),
     );
     if (members.every((node) => node.raw.appliedIndex >= target)) return turn;
@@ -59,9 +59,9 @@ describe('liveness', () => {
     });
     fc.assert(
       fc.property(arbitrary, fc.nat(), decisions, (option, seed, history) => {
-        const world = new World(options(option), seed);
-        for (const decision of history) world.decide(decision);
-        expect(turnsToCommit(world)).toBeLessThanOrEqual(calmTurnsMax);
+        const cluster = new RaftCluster(options(option), seed);
+        for (const decision of history) cluster.decide(decision);
+        expect(turnsToCommit(cluster)).toBeLessThanOrEqual(calmTurnsMax);
       }),
       { numRuns: runs(25, 300), endOnFailure: true },
     );
@@ -77,15 +77,15 @@ describe('liveness', () => {
     );
     fc.assert(
       fc.property(fc.nat(), partitionArbitrary, (seed, partitions) => {
-        const world = new World(options({}), seed);
-        expect(turnsToCommit(world)).toBeLessThanOrEqual(calmTurnsMax);
-        const leader = world.nodes.find((node) => node.raw.role === 'leader');
+        const cluster = new RaftCluster(options({}), seed);
+        expect(turnsToCommit(cluster)).toBeLessThanOrEqual(calmTurnsMax);
+        const leader = cluster.nodes.find((node) => node.raw.role === 'leader');
         const term = leader?.raw.term;
         for (const { member, turns } of partitions) {
-          const isolated = world.nodes[member]?.id;
+          const isolated = cluster.nodes[member]?.id;
           const isolatedTurns = isolated === leader?.id ? 0 : turns;
-          for (let i = 0; i < isolatedTurns; i++) world.calmTurn(isolated);
-          for (let i = 0; i < 40; i++) world.calmTurn();
+          for (let i = 0; i < isolatedTurns; i++) cluster.calmTurn(isolated);
+          for (let i = 0; i < 40; i++) cluster.calmTurn();
           expect(leader?.raw.role).toBe('leader');
           expect(leader?.raw.term).toBe(term);
         }
@@ -95,13 +95,13 @@ describe('liveness', () => {
   });
 
   it('without pre-vote and check-quorum, a rejoining member deposes the leader', () => {
-    const world = new World(options({ preVote: false, checkQuorum: false }), 1);
-    turnsToCommit(world);
-    const leader = world.nodes.find((node) => node.raw.role === 'leader');
-    const other = world.nodes.find((node) => node.id !== leader?.id);
+    const cluster = new RaftCluster(options({ preVote: false, checkQuorum: false }), 1);
+    turnsToCommit(cluster);
+    const leader = cluster.nodes.find((node) => node.raw.role === 'leader');
+    const other = cluster.nodes.find((node) => node.id !== leader?.id);
     const term = leader?.raw.term ?? 0;
-    for (let i = 0; i < 80; i++) world.calmTurn(other?.id);
-    for (let i = 0; i < 40; i++) world.calmTurn();
+    for (let i = 0; i < 80; i++) cluster.calmTurn(other?.id);
+    for (let i = 0; i < 40; i++) cluster.calmTurn();
     expect(leader?.raw.term).toBeGreaterThan(term);
   });
 });

@@ -1,9 +1,9 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { World, type WorldOptions } from './world.ts';
+import { RaftCluster, type RaftClusterOptions } from './raft_cluster.ts';
 import { runs } from '../../support/runs.ts';
 
-const options: fc.Arbitrary<WorldOptions> = fc.record({
+const options: fc.Arbitrary<RaftClusterOptions> = fc.record({
   async: fc.boolean(),
   preVote: fc.boolean(),
   checkQuorum: fc.boolean(),
@@ -20,9 +20,9 @@ describe("the paper's five safety properties", () => {
     const sums = { elections: 0, commits: 0, crashes: 0, snapshots: 0, joint: 0, simple: 0 };
     fc.assert(
       fc.property(options, fc.nat(), decisions, (option, seed, history) => {
-        const world = new World(option, seed);
-        for (const decision of history) world.decide(decision);
-        const { checker } = world;
+        const cluster = new RaftCluster(option, seed);
+        for (const decision of history) cluster.decide(decision);
+        const { checker } = cluster;
         sums.elections += checker.elections;
         sums.commits += checker.commits;
         sums.crashes += checker.crashes;

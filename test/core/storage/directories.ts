@@ -7,7 +7,7 @@ import { keyRange, type KeyValue } from '../../../core/store/mvcc/revision.ts';
 import type { MvccStore } from '../../../core/store/mvcc/store.ts';
 import { inspectDirectory, readDirectory } from '../../../cli/data_directory/import_directory.ts';
 import type { Cluster } from '../../../sim/services/etcd/builtin/cluster.ts';
-import type { ImportedDirectory } from '../../../sim/services/etcd/state/world.ts';
+import type { ImportedDirectory } from '../../../sim/services/etcd/state/cluster_state.ts';
 import type { DiskImage } from '../../../sim/world/disk/image.ts';
 import type { EtcdProcess } from '../../support/etcd_process.ts';
 

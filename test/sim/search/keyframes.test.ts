@@ -122,13 +122,13 @@ describe('seeking', () => {
     const written = (atNs: number) => clusterOf(keyframes.seek(atNs).run);
     const late = written(2900 * nsPerMs);
     const early = written(1000 * nsPerMs);
-    expect(early.world.trace.kinds).toBe(late.world.trace.kinds);
+    expect(early.clusterState.trace.kinds).toBe(late.clusterState.trace.kinds);
     expect(early.history.calls.length).toBeGreaterThan(10);
     expect(early.history.calls[0]).toBe(late.history.calls[0]);
     const after = straightRun(2900 * nsPerMs, stored);
     // Compare the encoded events rather than the digests, because each copy of the simulation computes its
     // rolling digest separately.
-    const file = { info: whole.info, trace: written(2900 * nsPerMs).world.trace };
+    const file = { info: whole.info, trace: written(2900 * nsPerMs).clusterState.trace };
     expect(encodeRunFile(file)).toEqual(encodeRunFile({ info: whole.info, trace: after }));
   });
 

@@ -280,7 +280,7 @@ describe('the recovery phase', () => {
       const before = cluster.commitIndex(cluster.leader());
       missDeadline(run);
       expect(cluster.commitIndex(cluster.leader())).toBeGreaterThan(before + 10);
-      expect(cluster.world.scheduler.nowNs / seconds).toBeLessThan(17.5);
+      expect(cluster.clusterState.scheduler.nowNs / seconds).toBeLessThan(17.5);
     });
 
     it('does not wait forever for a member that keeps restarting', () => {
@@ -304,7 +304,7 @@ describe('the recovery phase', () => {
       run.runUntil(6 * seconds);
       for (const member of [1, 2]) run.injector.apply({ kind: 'pause', member });
       missDeadline(run);
-      expect(cluster.world.scheduler.nowNs / seconds).toBeCloseTo(16, 0);
+      expect(cluster.clusterState.scheduler.nowNs / seconds).toBeCloseTo(16, 0);
     });
   });
 

@@ -4,7 +4,7 @@ import type { ClientRequest } from '../../../../core/api/rpcs.ts';
 import { nodeId, requestId } from '../../../../core/base/ids.ts';
 import { lastIndex } from '../../../../core/raft/log.ts';
 import type { FaultInjector } from '../../../run/machines/fault_injector.ts';
-import type { Endpoint, World as SharedWorld } from '../../../run/world/world.ts';
+import type { Endpoint, World } from '../../../run/world/world.ts';
 import { BaseCluster, type Respond } from '../cluster/base_cluster.ts';
 import { ClusterFaultContext } from './cluster_fault_context.ts';
 import { memberConfigs, MemberProcess } from './member/process.ts';
@@ -17,7 +17,13 @@ import {
   simulatorToken,
   Transport,
 } from './member/transport.ts';
-import { adminEndpoint, type CommittedEntry, Ev, World, type WorldOptions } from '../state/world.ts';
+import {
+  adminEndpoint,
+  type CommittedEntry,
+  Ev,
+  ClusterState,
+  type ClusterStateOptions,
+} from '../state/cluster_state.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { about } from '../../../trace/subject.ts';
 
@@ -31,19 +37,21 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
   };
   private readonly transport: Transport;
 
-  constructor(shared: SharedWorld, injector: FaultInjector, options: WorldOptions) {
-    const world = new World(shared, options);
-    const transport = new Transport(world);
-    const processes = memberConfigs(options).map((config) => new MemberProcess(world, transport, config));
-    super(world, injector, processes, transport);
+  constructor(world: World, injector: FaultInjector, options: ClusterStateOptions) {
+    const clusterState = new ClusterState(world, options);
+    const transport = new Transport(clusterState);
+    const processes = memberConfigs(options).map(
+      (config) => new MemberProcess(clusterState, transport, config),
+    );
+    super(clusterState, injector, processes, transport);
     this.transport = transport;
-    this.faultContext = new ClusterFaultContext(world, transport, processes, this.clients);
-    const { v2, v2Watches } = world;
+    this.faultContext = new ClusterFaultContext(clusterState, transport, processes, this.clients);
+    const { v2, v2Watches } = clusterState;
     v2.sender = (member, call, request) => processes[member - 1]?.v2Request(call, request) ?? false;
     v2Watches.opener = (member, request) => processes[member - 1]?.v2Watch(request) ?? null;
-    for (const { number } of processes) shared.routes[number] = this;
-    for (const { endpoint } of this.clients) shared.routes[endpoint] = this;
-    shared.observe(() => this.check());
+    for (const { number } of processes) world.routes[number] = this;
+    for (const { endpoint } of this.clients) world.routes[endpoint] = this;
+    world.observe(() => this.check());
   }
 
   lastIndex(member: number): number {
@@ -52,7 +60,7 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
   }
 
   committedEntries(): readonly CommittedEntry[] {
-    return this.world.applied;
+    return this.clusterState.applied;
   }
 
   sendRead(via: number, key: string): number {
@@ -64,7 +72,7 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
     if (!process.serves) return respond(null);
     const envelope = { client: adminEndpoint, call: requestId(0), operation: 0, token: simulatorToken };
     // The member must finish its turn before it gets another request.
-    const later: Respond = (response) => this.world.shared.after(0, () => respond(response));
+    const later: Respond = (response) => this.clusterState.world.after(0, () => respond(response));
     process.request({ ...envelope, request, respond: later }, cause);
   }
 
@@ -87,15 +95,15 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
 
   override resetMembers(founders: readonly number[]): void {
     super.resetMembers(founders);
-    this.transport.restoreEvent = this.world.trace.length;
-    this.world.applied.length = 0;
-    this.world.crashPointCounts.clear();
+    this.transport.restoreEvent = this.clusterState.trace.length;
+    this.clusterState.applied.length = 0;
+    this.clusterState.crashPointCounts.clear();
   }
 
   // --- Checking and routing events
 
   private check(): void {
-    const { nowNs } = this.world.scheduler;
+    const { nowNs } = this.clusterState.scheduler;
     if (nowNs >= this.liveness.nextNs) this.liveness.check(nowNs);
     if (this.hasNewViolations) this.traceViolations();
   }
@@ -150,7 +158,7 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
    */
   private at(address: number): MemberProcess {
     const process = this.process(address);
-    const standIn = process.isUp ? 0 : this.world.standInOf(address);
+    const standIn = process.isUp ? 0 : this.clusterState.standInOf(address);
     return standIn > 0 && this.process(standIn).isUp ? this.process(standIn) : process;
   }
 

@@ -10,29 +10,29 @@ import type { ClientActor } from '../clients/client_actor.ts';
 import { adminRequest, machineAt } from '../state/machine.ts';
 import type { MemberProcess } from './member/process.ts';
 import { simulatorToken, type Transport } from './member/transport.ts';
-import { adminEndpoint, type World } from '../state/world.ts';
+import { adminEndpoint, type ClusterState } from '../state/cluster_state.ts';
 import type { ClusterRequest, EtcdFaultContext, FailpointEffect, Forgery } from '../faults/context.ts';
 
 export class ClusterFaultContext implements EtcdFaultContext {
   readonly clients: readonly ClientActor[];
-  private readonly world: World;
+  private readonly clusterState: ClusterState;
   private readonly transport: Transport;
   private readonly processes: readonly MemberProcess[];
 
   constructor(
-    world: World,
+    clusterState: ClusterState,
     transport: Transport,
     processes: readonly MemberProcess[],
     clients: readonly ClientActor[],
   ) {
-    this.world = world;
+    this.clusterState = clusterState;
     this.transport = transport;
     this.processes = processes;
     this.clients = clients;
   }
 
   machine(member: number): MemberProcess {
-    return machineAt(this.world, this.processes, member);
+    return machineAt(this.clusterState, this.processes, member);
   }
 
   client(client: number): ClientActor {
@@ -73,7 +73,7 @@ export class ClusterFaultContext implements EtcdFaultContext {
    */
   sendRead(via: number, key: string): number {
     if (!this.machine(via).serves) return 0;
-    const cause = this.world.shared.addEvent('note', `n${via} receives a linearizable read`);
+    const cause = this.clusterState.world.addEvent('note', `n${via} receives a linearizable read`);
     return this.send(via, { kind: 'range', range: { key: fromText(key) } }, cause);
   }
 
@@ -81,7 +81,7 @@ export class ClusterFaultContext implements EtcdFaultContext {
     via: number,
     request: ClientRequest,
     cause: number,
-    call = this.world.admin.allocate(),
+    call = this.clusterState.admin.allocate(),
   ): number {
     const envelope = {
       client: adminEndpoint,

@@ -38,15 +38,15 @@ export class ClusterHealth {
   private readonly voters: readonly number[];
 
   constructor(cluster: Cluster) {
-    const { scheduler, timing } = cluster.world;
+    const { scheduler, timing } = cluster.clusterState;
     this.cluster = cluster;
     // The deadlines of a calm cluster do not allow for slow links.
     this.calmSinceNs = timing.lagMs === 0 ? cluster.calm.allCalmSinceNs() : Infinity;
-    const { links, slowestLinks } = cluster.world.shared;
+    const { links, slowestLinks } = cluster.clusterState.world;
     // A delay is at most its minimum and seven times its mean.
     const dueNs = scheduler.nowNs + slowestLinks.delayMinNs + 7 * links.delayMeanNs + pollIntervalNs;
-    this.isNetworkHealthy = hasUsualLinks(cluster.world, dueNs);
-    this.voters = cluster.world.roster.voters;
+    this.isNetworkHealthy = hasUsualLinks(cluster.clusterState, dueNs);
+    this.voters = cluster.clusterState.roster.voters;
     this.leaders = cluster.processes.filter(
       ({ member, paused, clock }) =>
         member?.role === 'leader' && !member.isStopping && !paused && clock.isTrue,
@@ -58,7 +58,7 @@ export class ClusterHealth {
       const hasBacklog = disk.busyUntilNs > scheduler.nowNs + pollIntervalNs;
       const isFast = syncMinNs + syncMeanNs <= slowSyncNs && !disk.stalled && !hasBacklog;
       const isGood = isFast && isFaultless(disk.faults);
-      const awaitsSnapshot = cluster.world.databaseSize?.receivers.includes(number) === true;
+      const awaitsSnapshot = cluster.clusterState.databaseSize?.receivers.includes(number) === true;
       return serves && clock.isTrue && isGood && !awaitsSnapshot && members.includes(number);
     });
   }
@@ -76,7 +76,7 @@ export class ClusterHealth {
    * follower's response, because an injected fault may be replaying old responses.
    */
   isCutOffFromQuorum({ number, member, followerResponseNs }: MemberProcess): boolean {
-    const { network, scheduler } = this.cluster.world;
+    const { network, scheduler } = this.cluster.clusterState;
     if (scheduler.nowNs - followerResponseNs <= 2 * pollIntervalNs) return false;
     const config = member?.configuration ?? null;
     if (config === null || config.outgoing.length > 0) return false;
@@ -92,7 +92,7 @@ export class ClusterHealth {
   }
 
   areConnected(one: number, other: number): boolean {
-    const { network } = this.cluster.world;
+    const { network } = this.cluster.clusterState;
     return !network.isDisturbed(one, other) && !network.isDisturbed(other, one);
   }
 

@@ -34,7 +34,7 @@ function runningMembers({ processes, members }: Cluster): RunningMember[] {
 }
 
 function auditAll(cluster: Cluster): void {
-  const { audit } = cluster.world.invariants;
+  const { audit } = cluster.clusterState.invariants;
   for (const { member, disk, config, tokenHolders } of cluster.processes) {
     if (member === null || disk.faultsHit > 0 || !cluster.members.includes(config.id)) continue;
     audit.checkAll(member, config, tokenHolders);
@@ -126,7 +126,7 @@ function missingRevision(cluster: Cluster, watch: RecordedWatch): number {
  * describes the problem. Unlike the state digest, which tracks applied entries, this hashes the stored bytes.
  */
 export function differentHashes(cluster: Cluster): StructuredMessage | null {
-  const { invariants } = cluster.world;
+  const { invariants } = cluster.clusterState;
   const { local } = invariants;
   const known = invariants.violations.length;
   for (const { number, member } of runningMembers(cluster)) {

@@ -160,7 +160,7 @@ export class MaintenanceChecker {
 
   check(nowNs: number, healthy: readonly MemberProcess[]): void {
     this.nextNs = nowNs + maintenancePollIntervalNs;
-    const { invariants } = this.cluster.world;
+    const { invariants } = this.cluster.clusterState;
     this.obligations.beginPoll(nowNs);
     for (const process of healthy) {
       const { number, member, incarnation, disk, config } = process;
@@ -173,7 +173,7 @@ export class MaintenanceChecker {
       for (const { waitsMs, pendingWork } of maintenance) {
         const describe = pendingWork(process, hasApplied);
         if (describe === null) continue;
-        const withinMs = waitsMs(config, this.cluster.world.timing) + maintenanceGraceMs;
+        const withinMs = waitsMs(config, this.cluster.clusterState.timing) + maintenanceGraceMs;
         const description = describe({ seconds: withinMs / 1000, member: `n${number}` });
         if (this.obligations.track(description, withinMs, incarnation))
           invariants.violate('maintenance', description, [number]);

@@ -24,7 +24,7 @@ class ProgressExplainer {
   private readonly disturbed: ReadonlySet<string>;
 
   constructor(cluster: Cluster) {
-    const { network, roster } = cluster.world;
+    const { network, roster } = cluster.clusterState;
     this.cluster = cluster;
     this.voters = roster.voters.filter((voter) => cluster.members.includes(voter));
     this.majority = Math.floor(roster.voters.length / 2) + 1;
@@ -44,7 +44,7 @@ class ProgressExplainer {
       const unreachableMembers = cluster.members.filter(
         (member) => this.describeLinkFault(endpoint, member) !== null,
       );
-      const name = cluster.world.shared.nameOf(endpoint);
+      const name = cluster.clusterState.world.nameOf(endpoint);
       return unreachableMembers.length === 0
         ? []
         : [
@@ -93,7 +93,7 @@ class ProgressExplainer {
 
   /** Describes how the member's last process ended. */
   private endOf(member: number): StructuredMessage {
-    const { trace } = this.cluster.world;
+    const { trace } = this.cluster.clusterState;
     for (let row = trace.length - 1; row >= 0; row--) {
       if (trace.lanes[row] !== member) continue;
       const kind = trace.kinds[row];
@@ -259,7 +259,7 @@ class ProgressExplainer {
 
   private describeLinkFault(from: number, to: number): StructuredMessage | null {
     if (!this.disturbed.has(linkName(from, to))) return null;
-    const { network } = this.cluster.world;
+    const { network } = this.cluster.clusterState;
     const what = network.isOpen(from, to)
       ? msg('waiting/link-clogged', 'is holding messages')
       : msg('waiting/link-partitioned', 'is partitioned');
@@ -271,7 +271,7 @@ class ProgressExplainer {
   }
 
   private nameOf(endpoint: number): string {
-    return this.cluster.world.shared.nameOf(endpoint);
+    return this.cluster.clusterState.world.nameOf(endpoint);
   }
 }
 

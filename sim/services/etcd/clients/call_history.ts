@@ -69,7 +69,7 @@ import { argumentMax } from '../../../trace/codec.ts';
 import { Kind, operationKindNames, statusNames, type WatchedChange } from '../../../trace/kinds.ts';
 import { isGrpcRejection } from '../../../trace/summary/served.ts';
 import { Attempts, type CallProblem } from '../invariants/response_invariants.ts';
-import type { World } from '../state/world.ts';
+import type { ClusterState } from '../state/cluster_state.ts';
 import { toKvOperation } from '../checkers/register_conversion.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 
@@ -250,7 +250,7 @@ export class CallRecorder implements ClientObserver {
    */
   injected: { readonly cause: number } | null = null;
   private readonly usersByToken = new Map<ByteString | undefined, Credentials | null>();
-  private readonly world: World;
+  private readonly clusterState: ClusterState;
   private readonly history: CallHistory;
   private readonly endpoint: number;
   private readonly client: string;
@@ -286,17 +286,17 @@ export class CallRecorder implements ClientObserver {
    * records the script's first call.
    */
   constructor(
-    world: World,
+    clusterState: ClusterState,
     history: CallHistory,
     number: number,
     process: number,
     connectedSinceNs: () => number,
   ) {
     this.connectedSinceNs = connectedSinceNs;
-    this.world = world;
+    this.clusterState = clusterState;
     this.history = history;
-    this.endpoint = world.shared.endpointOfClient(number);
-    this.client = world.shared.nameOf(this.endpoint);
+    this.endpoint = clusterState.world.endpointOfClient(number);
+    this.client = clusterState.world.nameOf(this.endpoint);
     this.process = process;
   }
 
@@ -340,10 +340,10 @@ export class CallRecorder implements ClientObserver {
       id: this.history.nextId(),
       // An injected call is concurrent with all others, so it gets its own logical process.
       process: injected === null ? this.processOf(by) : this.history.newProcess(),
-      callNs: this.world.scheduler.nowNs,
+      callNs: this.clusterState.scheduler.nowNs,
       callSequence: this.history.nextSequence(),
     };
-    const timeoutNs = Math.round((options.timeoutMs ?? this.world.knob('clientTimeoutMs')) * nsPerMs);
+    const timeoutNs = Math.round((options.timeoutMs ?? this.clusterState.knob('clientTimeoutMs')) * nsPerMs);
     if (by.kind === 'client') this.signedInNs = Infinity;
     if (by.kind !== 'script' || injected !== null || request.kind === 'authenticate')
       this.history.unscripted.push(start.id);
@@ -370,7 +370,7 @@ export class CallRecorder implements ClientObserver {
   /** Called before the client handles a response. Null means that the connection was refused. */
   onResponse(attempt: RequestId, response: ClientResponse | null): void {
     for (const { attempts } of this.open.values())
-      if (attempts.inFlight === attempt) attempts.onResponse(response, this.world.scheduler.nowNs);
+      if (attempts.inFlight === attempt) attempts.onResponse(response, this.clusterState.scheduler.nowNs);
   }
 
   /**
@@ -396,7 +396,7 @@ export class CallRecorder implements ClientObserver {
     for (const [keeper, { open, untilNs }] of this.kept) {
       const state = stateOf(keeper);
       if (state.kind !== 'kept') this.kept.delete(keeper);
-      if (state.kind === 'lost' && state.reason === 'silent' && this.world.scheduler.nowNs < untilNs)
+      if (state.kind === 'lost' && state.reason === 'silent' && this.clusterState.scheduler.nowNs < untilNs)
         this.reportProblem(open, (context) =>
           msg(
             'client/lease-abandoned',
@@ -408,7 +408,7 @@ export class CallRecorder implements ClientObserver {
   }
 
   private reportProblem({ operation }: PendingCall, problem: CallProblem | null): void {
-    this.world.invariants.responses.onCall(this.endpoint, operation, problem);
+    this.clusterState.invariants.responses.onCall(this.endpoint, operation, problem);
   }
 
   /**
@@ -462,7 +462,7 @@ export class CallRecorder implements ClientObserver {
     request: ClientRequest,
     isText: boolean,
   ): number {
-    const { trace } = this.world;
+    const { trace } = this.clusterState;
     const call = isText ? textCallJson(request) : null;
     const kind = operationKindNames.indexOf(call?.kind ?? 'other');
     const text = trace.string(JSON.stringify(call ?? invocationJson(request)));
@@ -475,7 +475,7 @@ export class CallRecorder implements ClientObserver {
     this.open.delete(id);
     const sequence = this.history.nextSequence();
     const { record } = open;
-    const { nowNs } = this.world.scheduler;
+    const { nowNs } = this.clusterState.scheduler;
     if (open.by.kind === 'client') this.signedInNs = nowNs;
     if (outcome.status !== 'ok')
       this.reportProblem(
@@ -489,7 +489,7 @@ export class CallRecorder implements ClientObserver {
       record.returnSequence = sequence;
       record.outcome = outcome;
     }
-    this.world.facts.operations[outcome.status]++;
+    this.clusterState.facts.operations[outcome.status]++;
     if (outcome.status === 'ok' && outcome.response.kind === 'authenticate')
       this.usersByToken.set(outcome.response.authenticate.token, open.signsInAs);
     this.traceReturn(open, outcome);
@@ -497,7 +497,7 @@ export class CallRecorder implements ClientObserver {
   }
 
   private traceReturn({ operation, invokeEvent, isText, isInjected }: PendingCall, outcome: Outcome): void {
-    const { trace } = this.world;
+    const { trace } = this.clusterState;
     const status = statusNames.indexOf(outcome.status);
     const revision = outcome.status === 'ok' ? traceable(revisionOf(outcome.response) ?? 0) : 0;
     const text = returnText(outcome, isText, isInjected);
@@ -511,7 +511,7 @@ export class CallRecorder implements ClientObserver {
       id: this.history.watches.length + 1,
       client: this.client,
       request,
-      callNs: this.world.scheduler.nowNs,
+      callNs: this.clusterState.scheduler.nowNs,
       callSequence: this.history.nextSequence(),
       responses: [],
     };
@@ -525,21 +525,26 @@ export class CallRecorder implements ClientObserver {
   }
 
   onWatchRequested(id: WatchId): void {
-    this.world.invariants.ordering.onWatchRequested(this.endpoint, this.watches.has(id));
+    this.clusterState.invariants.ordering.onWatchRequested(this.endpoint, this.watches.has(id));
   }
 
   onWatchResumed(id: WatchId, revision: number): void {
     const record = this.watches.get(id);
     if (record === undefined) return;
-    this.world.facts.watchesResumed++;
-    this.world.invariants.ordering.onResumed(this.endpoint, record.id, revision, nextRevisionOf(record));
+    this.clusterState.facts.watchesResumed++;
+    this.clusterState.invariants.ordering.onResumed(
+      this.endpoint,
+      record.id,
+      revision,
+      nextRevisionOf(record),
+    );
     this.traceWatch(record, revision, 0, { kind: 'resumed' });
   }
 
   onWatchResponse(id: WatchId, response: WatchResponse): void {
     const record = this.watches.get(id);
     if (record === undefined) return;
-    const ns = this.world.scheduler.nowNs;
+    const ns = this.clusterState.scheduler.nowNs;
     record.responses.push({ ns, sequence: this.history.nextSequence(), response });
     this.traceWatch(record, response.header.revision, response.events.length, watchJson(response));
     if (response.canceled) this.watches.delete(id);
@@ -559,7 +564,7 @@ export class CallRecorder implements ClientObserver {
     // A cancellation is never consumed: every later read returns it again.
     if (next?.canceled === false) reader.read++;
     const expected = next === undefined ? null : toWatchResult(next);
-    this.world.invariants.ordering.onWatchRead(this.endpoint, reader.record.id, result, expected);
+    this.clusterState.invariants.ordering.onWatchRead(this.endpoint, reader.record.id, result, expected);
   }
 
   onWatchCanceled(id: WatchId): void {
@@ -570,7 +575,7 @@ export class CallRecorder implements ClientObserver {
   }
 
   private traceWatch({ id }: RecordedWatch, revision: number, count: number, data: object, cause = -1): void {
-    const { trace } = this.world;
+    const { trace } = this.clusterState;
     const text = trace.string(JSON.stringify(data));
     trace.add(Kind.watched, this.endpoint, cause, id, traceable(revision), count, text);
   }

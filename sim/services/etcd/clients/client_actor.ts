@@ -60,7 +60,7 @@ import {
 import type { CallResult, WorkloadClient } from '../workload/scenario.ts';
 import type { StreamEnvelope, WatchTransport } from '../builtin/member/streams.ts';
 import type { RequestEnvelope, ResponseEnvelope } from '../builtin/member/transport.ts';
-import { Ev, type World } from '../state/world.ts';
+import { Ev, type ClusterState } from '../state/cluster_state.ts';
 import { copyLogFields } from '../../../run/machines/datagrams.ts';
 
 /** A script that makes this many calls in a row without waiting is assumed to be in an endless loop. */
@@ -119,7 +119,7 @@ export class ClientActor implements ClientPorts {
   /** Whether the workload phase is over, so that the script should finish. */
   over = false;
 
-  private readonly world: World;
+  private readonly clusterState: ClusterState;
   private readonly transport: ClientTransport;
   private readonly history: CallHistory;
   private readonly options: ClientOptions;
@@ -191,31 +191,31 @@ export class ClientActor implements ClientPorts {
   private waitsForText = false;
 
   constructor(
-    world: World,
+    clusterState: ClusterState,
     transport: ClientTransport,
     number: number,
     members: readonly NodeId[],
     history: CallHistory,
   ) {
-    this.world = world;
+    this.clusterState = clusterState;
     this.transport = transport;
     this.number = number;
-    this.endpoint = world.shared.endpointOfClient(number);
+    this.endpoint = clusterState.world.endpointOfClient(number);
     this.history = history;
-    const random = world.shared.random.fork(`client/${number}`);
+    const random = clusterState.world.random.fork(`client/${number}`);
     this.random = random.fork('retry');
     this.options = {
-      ...world.options.client,
+      ...clusterState.options.client,
       endpoints: members,
       start: number - 1,
-      timeoutMs: world.knob('clientTimeoutMs'),
-      watchWindow: world.knob('clientWatchWindow'),
+      timeoutMs: clusterState.knob('clientTimeoutMs'),
+      watchWindow: clusterState.knob('clientWatchWindow'),
     };
     this.process = this.newProcess(number);
     this.workloadClient = this.scriptClient(
       number,
       random,
-      etcdClient(random.fork('etcd'), world.options.bugs),
+      etcdClient(random.fork('etcd'), clusterState.options.bugs),
     );
   }
 
@@ -225,7 +225,7 @@ export class ClientActor implements ClientPorts {
    */
   private newProcess(process: number): ClientProcess {
     const recorder = new CallRecorder(
-      this.world,
+      this.clusterState,
       this.history,
       this.number,
       process,
@@ -294,14 +294,14 @@ export class ClientActor implements ClientPorts {
       this.hasRequested ||= !isSleep(wait);
       if (isSleep(wait) || isUntil(wait)) {
         const dueNs = this.nowNs() + wakeDelayNs(wait);
-        this.world.scheduler.schedule(dueNs, Ev.clientWake, this.endpoint, this.wait, 0, null);
+        this.clusterState.scheduler.schedule(dueNs, Ev.clientWake, this.endpoint, this.wait, 0, null);
         return;
       }
       if (wait.kind === 'request') checkRequest(wait['request']);
-      if (wait.kind === 'setEndpoints') checkEndpoints(wait['endpoints'], this.world.machines);
+      if (wait.kind === 'setEndpoints') checkEndpoints(wait['endpoints'], this.clusterState.machines);
       const { endpoint } = Object(wait['options']) as { readonly endpoint?: unknown };
       if (endpoint !== undefined)
-        checkInput(wholeNumber(1, this.world.machines), endpoint, 'the option `endpoint`');
+        checkInput(wholeNumber(1, this.clusterState.machines), endpoint, 'the option `endpoint`');
       this.waitsForText = wait.kind === 'call';
       this.lastWait = wait;
       this.requestedNs = this.nowNs();
@@ -418,15 +418,15 @@ export class ClientActor implements ClientPorts {
    * is a v2 request, and the rest go through the client library.
    */
   private sendOneHostile(number: number, asAdmin: boolean, cause: number): void {
-    const { revision, world } = this;
+    const { revision, clusterState } = this;
     const random = new RandomStream(`hostile/${number}`);
-    const member = random.between(1, world.options.members);
+    const member = random.between(1, clusterState.options.members);
     const options: AnyRequestOptions = {
       hostilePercent: 70,
       sizeMax: hostileSizeMax,
       revision,
       compacted: Math.max(0, revision - 20),
-      members: Array.from({ length: world.options.members }, (_, i) => BigInt(i + 1)),
+      members: Array.from({ length: clusterState.options.members }, (_, i) => BigInt(i + 1)),
       leases: this.leases,
       kinds: usualKinds.filter((kind) => asAdmin || !adminKinds.has(kind)),
     };
@@ -439,7 +439,7 @@ export class ClientActor implements ClientPorts {
       this.hostileStreams.add(stream);
       for (let i = random.between(1, 4); i > 0; i--)
         this.sendStream(stream, anyWatchRequest(random, options));
-    } else if (way === 1) world.v2.sender(member, ignoredCall, anyV2Request(random, options));
+    } else if (way === 1) clusterState.v2.sender(member, ignoredCall, anyV2Request(random, options));
     else {
       this.process.recorder.injected = { cause };
       const request = this.withNewLease(anyClientRequest(random, options), BigInt(number));
@@ -449,7 +449,7 @@ export class ClientActor implements ClientPorts {
   }
 
   private countHostile({ status }: Outcome): void {
-    const { facts } = this.world;
+    const { facts } = this.clusterState;
     if (status === 'ok') facts.hostileDone++;
     else if (status === 'fail') facts.hostileRefused++;
   }
@@ -465,12 +465,12 @@ export class ClientActor implements ClientPorts {
   // --- The client library's clock and network, and the events that reach the client
 
   nowNs(): number {
-    return this.world.scheduler.nowNs;
+    return this.clusterState.scheduler.nowNs;
   }
 
   armTimer(token: Token, delayNs: number): void {
     const dueNs = this.nowNs() + delayNs;
-    this.world.scheduler.schedule(dueNs, Ev.clientTimer, this.endpoint, token, this.generation, null);
+    this.clusterState.scheduler.schedule(dueNs, Ev.clientTimer, this.endpoint, token, this.generation, null);
   }
 
   connect(to: NodeId, events: ConnectionEvents): Connection {
@@ -507,7 +507,7 @@ export class ClientActor implements ClientPorts {
    * unknown, so clients use the transport's root token.
    */
   private get ownToken(): ByteString | undefined {
-    return this.world.options.imported === undefined ? undefined : this.transport.rootToken;
+    return this.clusterState.options.imported === undefined ? undefined : this.transport.rootToken;
   }
 
   openStream(route: Route, window: number): StreamId {
@@ -583,7 +583,7 @@ export class ClientActor implements ClientPorts {
 
   private scheduleTake(): void {
     const dueNs = this.nowNs() + this.takeEveryMs * nsPerMs;
-    this.world.scheduler.schedule(dueNs, Ev.clientTake, this.endpoint, this.pace, 0, null);
+    this.clusterState.scheduler.schedule(dueNs, Ev.clientTake, this.endpoint, this.pace, 0, null);
   }
 
   private take({ stream, frame }: StreamEnvelope): void {
@@ -620,7 +620,7 @@ export class ClientActor implements ClientPorts {
       requestedNs + TTL * nsPerSecond,
     );
     this.guaranteedUntilNs.set(ID, guaranteedUntilNs);
-    const { ordering } = this.world.invariants;
+    const { ordering } = this.clusterState.invariants;
     const { client, recorder } = this.process;
     recorder.onResponseHandled((keeper) => client.keeperState(keeper));
     const untilNs = client.keptUntilNs(ID);
@@ -655,16 +655,16 @@ export class ClientActor implements ClientPorts {
     const isOver = (): boolean => this.over;
     return {
       number,
-      members: this.world.options.members,
-      roundMs: this.world.timing.roundMs,
+      members: this.clusterState.options.members,
+      roundMs: this.clusterState.timing.roundMs,
       random,
       etcd,
       get over(): boolean {
         return isOver();
       },
-      v2: (member, request) => this.world.v2.call(number, member, request),
-      v2Watch: (member, request) => this.world.v2Watches.begin(number, member, request),
-      log: (topic, fields) => this.world.shared.addClientLog(number, topic, copyLogFields(fields)),
+      v2: (member, request) => this.clusterState.v2.call(number, member, request),
+      v2Watch: (member, request) => this.clusterState.v2Watches.begin(number, member, request),
+      log: (topic, fields) => this.clusterState.world.addClientLog(number, topic, copyLogFields(fields)),
       sleep,
       get: (key) => call<string | null>(textRequests.get(key)),
       put: (key, value) => call<null>(textRequests.put(key, value)),

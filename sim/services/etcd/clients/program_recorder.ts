@@ -22,7 +22,7 @@ import type { CallHistory, RecordedCall, RecordedWatch } from './call_history.ts
 /** The parts of a cluster that a recorder uses. */
 export interface RecordedCluster {
   readonly history: CallHistory;
-  readonly world: { readonly scheduler: { readonly nowNs: number } };
+  readonly clusterState: { readonly scheduler: { readonly nowNs: number } };
 }
 
 /** The arrival of a request at a member. */
@@ -47,7 +47,7 @@ export class ProgramRecorder {
 
   constructor(cluster: RecordedCluster) {
     this.cluster = cluster;
-    dataAccessOf(cluster.world).databases.add('etcd');
+    dataAccessOf(cluster.clusterState).databases.add('etcd');
   }
 
   /**
@@ -74,7 +74,7 @@ export class ProgramRecorder {
   ): (response: ClientResponse) => void {
     const {
       history,
-      world: { scheduler },
+      clusterState: { scheduler },
     } = this.cluster;
     const add = <Request extends ClientRequest>(
       calls: RecordedCall<Request>[],
@@ -163,12 +163,12 @@ export class WatchRecorder {
   }
 
   onRequest(request: WatchRequest): void {
-    const { history, world } = this.cluster;
+    const { history, clusterState } = this.cluster;
     if (request.kind === 'progress') this.progressRequests.push(history.nextSequence());
     else if (request.kind === 'create')
       this.requested.push({
         request: request.create,
-        callNs: world.scheduler.nowNs,
+        callNs: clusterState.scheduler.nowNs,
         callSequence: history.nextSequence(),
       });
   }
@@ -206,7 +206,7 @@ export class WatchRecorder {
   }
 
   private add({ responses }: RecordedWatch, response: WatchResponse): void {
-    const { history, world } = this.cluster;
-    responses.push({ ns: world.scheduler.nowNs, sequence: history.nextSequence(), response });
+    const { history, clusterState } = this.cluster;
+    responses.push({ ns: clusterState.scheduler.nowNs, sequence: history.nextSequence(), response });
   }
 }

@@ -17,7 +17,7 @@ import type { EtcdFaultContext } from '../faults/context.ts';
 import { invariantGuarantees, type InvariantViolation, latentInvariants } from '../invariants/invariants.ts';
 import { LogCopies } from '../state/log_copies.ts';
 import type { EtcdMachine } from '../state/machine.ts';
-import type { CommittedEntry, World } from '../state/world.ts';
+import type { CommittedEntry, ClusterState } from '../state/cluster_state.ts';
 import { CalmTracker } from './calm.ts';
 import type { Era } from './eras.ts';
 import { StepResults } from './step_results.ts';
@@ -34,7 +34,7 @@ export interface TracedViolation extends InvariantViolation {
 /** The members and clients of one run. */
 export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
   readonly injector: FaultInjector;
-  readonly world: World;
+  readonly clusterState: ClusterState;
   /** The members and spares, by number from 1. */
   readonly processes: readonly Machine[];
   readonly clients: readonly ClientActor[];
@@ -60,51 +60,51 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
   private violationsSeen = 0;
 
   constructor(
-    world: World,
+    clusterState: ClusterState,
     injector: FaultInjector,
     processes: readonly Machine[],
     transport: ClientTransport,
-    images: readonly DiskImage[] = world.options.imported ?? [],
+    images: readonly DiskImage[] = clusterState.options.imported ?? [],
   ) {
-    const { shared, options, invariants, databaseSize } = world;
+    const { world, options, invariants, databaseSize } = clusterState;
     this.injector = injector;
-    this.world = world;
+    this.clusterState = clusterState;
     this.processes = processes;
     for (const [position, directory] of images.entries()) loadImage(this.disk(position + 1), directory);
     if (databaseSize !== undefined)
       for (const { number, disk } of processes)
         disk.paddingNs = (path) => databaseSize.onSync(number, path, this.leader());
     // Operation 0 stands for requests that belong to no client.
-    shared.nextOperationId();
-    this.history = new CallHistory(options.clients, () => shared.nextOperationId());
+    world.nextOperationId();
+    this.history = new CallHistory(options.clients, () => world.nextOperationId());
     const ids = processes.map(({ number }) => nodeId(number));
     this.clients = Array.from(
       { length: options.clients },
-      (_, i) => new ClientActor(world, transport, i + 1, ids, this.history),
+      (_, i) => new ClientActor(clusterState, transport, i + 1, ids, this.history),
     );
     // An operator adds a new member to the clients' endpoints, so its connections begin without a backoff.
     const announce = (spare: number): void =>
-      shared.after(world.timing.roundMs * nsPerMs, () => {
+      world.after(clusterState.timing.roundMs * nsPerMs, () => {
         if (!this.serves(spare)) announce(spare);
         else for (const client of this.clients) client.reconnect(spare);
       });
     ids.slice(options.members).forEach(announce);
-    const origin = { backup: null, bumpRevision: 0, founders: world.roster.voters, firstIndex: 0 };
+    const origin = { backup: null, bumpRevision: 0, founders: clusterState.roster.voters, firstIndex: 0 };
     this.eras = [{ ...origin, startNs: 0, start: { calls: -1, exchanges: 0 } }];
-    this.copies = new LogCopies(world, processes);
+    this.copies = new LogCopies(clusterState, processes);
     invariants.isDiskEffect = (violation) => this.copies.isDiskEffect(violation);
     invariants.logs.forgives = (member) => this.copies.hasForgotten(member);
-    world.exchanges.calm = this.calm = new CalmTracker(this);
+    clusterState.exchanges.calm = this.calm = new CalmTracker(this);
     // A narrow window makes a member wait a round trip for every few responses.
-    world.readsAtOnce = (endpoint) =>
-      !world.hasChanged('clientWatchWindow') &&
+    clusterState.readsAtOnce = (endpoint) =>
+      !clusterState.hasChanged('clientWatchWindow') &&
       this.clients.some((each) => each.endpoint === endpoint && each.takeEveryMs === 0 && !each.isDeaf);
-    world.onInternalRequest = (member, request) =>
-      this.history.addInternalRequest(`n${member}`, request, world.scheduler.nowNs);
+    clusterState.onInternalRequest = (member, request) =>
+      this.history.addInternalRequest(`n${member}`, request, clusterState.scheduler.nowNs);
   }
 
   /**
-   * Sends a member a linearizable read that belongs to no client. Returns the call's number in `world.admin`,
+   * Sends a member a linearizable read that belongs to no client. Returns the call's number in `clusterState.admin`,
    * or 0 if the member does not accept requests now.
    */
   abstract sendRead(via: number, key: string): number;
@@ -126,7 +126,7 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
 
   /** Forgets what was observed of the members, because a new cluster starts on the machines `founders`. */
   resetMembers(founders: readonly number[]): void {
-    const { roster, invariants, facts } = this.world;
+    const { roster, invariants, facts } = this.clusterState;
     const usable = [...founders, ...this.spares];
     roster.reset(
       founders,
@@ -143,21 +143,21 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
 
   /** Runs the simulation until `untilNs`, or until `stop` returns true. See `World.run`. */
   run(untilNs: number, stop: (() => boolean) | null = null): void {
-    this.world.shared.run(untilNs, stop);
+    this.clusterState.world.run(untilNs, stop);
   }
 
   protected get hasNewViolations(): boolean {
-    const { violations, diskEffects } = this.world.invariants;
+    const { violations, diskEffects } = this.clusterState.invariants;
     return violations.length + diskEffects.length > this.violationsSeen;
   }
 
   /** Adds new violations to the trace, with the current time. */
   traceViolations(): void {
-    const { invariants, trace } = this.world;
+    const { invariants, trace } = this.clusterState;
     // Treat the most recent trace event as the cause of the new violations.
     const cause = trace.length - 1;
     for (const violation of invariants.violations.slice(this.violations.length)) {
-      const event = this.world.shared.addEvent(
+      const event = this.clusterState.world.addEvent(
         'violation',
         invariantGuarantees[violation.invariant].id,
         cause,
@@ -169,10 +169,14 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
         continue;
       }
       this.isBroken = true;
-      if (!latentInvariants.has(violation.invariant)) this.world.shared.endFaultsEarly();
+      if (!latentInvariants.has(violation.invariant)) this.clusterState.world.endFaultsEarly();
     }
     for (const violation of invariants.diskEffects.slice(this.diskEffects.length)) {
-      const event = this.world.shared.addEvent('note', invariantGuarantees[violation.invariant].id, cause);
+      const event = this.clusterState.world.addEvent(
+        'note',
+        invariantGuarantees[violation.invariant].id,
+        cause,
+      );
       this.diskEffects.push({ ...violation, atNs: trace.nowNs, event });
     }
     this.violationsSeen = invariants.violations.length + invariants.diskEffects.length;
@@ -183,7 +187,7 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
   }
 
   protected client(endpoint: number): ClientActor {
-    return this.clients[endpoint - this.world.shared.sizes.machines - 1] as ClientActor;
+    return this.clients[endpoint - this.clusterState.world.sizes.machines - 1] as ClientActor;
   }
 
   /**
@@ -201,7 +205,7 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
   }
 
   get members(): readonly number[] {
-    const { members } = this.world.roster;
+    const { members } = this.clusterState.roster;
     const machines = this.processes.length;
     // A client can add a member at an address that has no machine.
     return (members.at(-1) ?? 0) <= machines ? members : members.filter((member) => member <= machines);
@@ -209,18 +213,18 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
 
   /** The number of voters, including those that have no machine. */
   get voterCount(): number {
-    return this.world.roster.voters.length;
+    return this.clusterState.roster.voters.length;
   }
 
   get spares(): readonly number[] {
     return this.processes
       .filter(({ incarnation, number }) => incarnation === 0 && !this.members.includes(number))
       .map(({ number }) => number)
-      .filter((number) => !this.world.roster.retired.includes(number));
+      .filter((number) => !this.clusterState.roster.retired.includes(number));
   }
 
   isLearner(member: number): boolean {
-    return this.world.roster.learners.includes(member);
+    return this.clusterState.roster.learners.includes(member);
   }
 
   leader(): number {
@@ -257,11 +261,11 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
   }
 
   get electionMs(): number {
-    return this.world.timing.electionMs;
+    return this.clusterState.timing.electionMs;
   }
 
   get restartMs(): number {
-    const { stopMs, progressMs, catchUpMs } = this.world.timing;
+    const { stopMs, progressMs, catchUpMs } = this.clusterState.timing;
     return Math.max(stopMs, progressMs, catchUpMs);
   }
 

@@ -17,11 +17,11 @@ import { defaultDiskLatency, isFaultless } from '../../../world/disk/faults.ts';
 import type { Calm, Connectivity } from '../checkers/api/exchanges.ts';
 import { etcdFaults } from '../faults/index.ts';
 import type { EtcdMachine } from '../state/machine.ts';
-import type { World } from '../state/world.ts';
+import type { ClusterState } from '../state/cluster_state.ts';
 
 /** The parts of a `BaseCluster` that show its disturbances. */
 interface ObservedCluster {
-  readonly world: World;
+  readonly clusterState: ClusterState;
   readonly injector: Pick<FaultInjector, 'tcp' | 'resolver'>;
   readonly processes: readonly EtcdMachine[];
   readonly clients: readonly { readonly endpoint: number }[];
@@ -45,9 +45,9 @@ const peerTimeoutMs = 5000;
  * Whether all links have the scenario's parameters, none is clogged, and none still delivers after `dueNs`.
  * Partitions do not count.
  */
-export function hasUsualLinks({ network, scheduler, shared }: World, dueNs: number): boolean {
+export function hasUsualLinks({ network, scheduler, world }: ClusterState, dueNs: number): boolean {
   return (
-    network.hasParameters(shared.links) &&
+    network.hasParameters(world.links) &&
     !network.hasOwnSettings() &&
     !network.isClogged(scheduler.nowNs) &&
     !network.hasBacklog(dueNs)
@@ -70,10 +70,10 @@ export class CalmTracker implements Calm {
   private voters = { list: [] as readonly number[], count: 0 };
 
   constructor(cluster: ObservedCluster) {
-    const { shared, scheduler, exchanges } = cluster.world;
+    const { world, scheduler, exchanges } = cluster.clusterState;
     this.cluster = cluster;
     this.ownNs = [0, ...cluster.processes.map(() => 0)];
-    shared.observe(() => {
+    world.observe(() => {
       if (scheduler.nowNs < this.nextPollNs) return;
       this.poll();
       exchanges.reportOverdue();
@@ -84,13 +84,13 @@ export class CalmTracker implements Calm {
    * Without a fault, nothing is lost that must be sent again, and the members only have to hear the leader.
    */
   get settleNs(): number {
-    const { roundMs, heartbeatMs, lagMs } = this.cluster.world.timing;
+    const { roundMs, heartbeatMs, lagMs } = this.cluster.clusterState.timing;
     return (this.hasHadFault ? roundMs : heartbeatMs + lagMs) * nsPerMs;
   }
 
   disturbedNs(member: number): number {
     const { cluster, ownNs } = this;
-    const { scheduler, roster } = cluster.world;
+    const { scheduler, roster } = cluster.clusterState;
     this.catchUp();
     const of = (each: number): number => (each === 0 ? undefined : ownNs[each]) ?? scheduler.nowNs;
     const quorumNs = roster.voters.map(of).sort((a, b) => a - b)[cluster.voterCount >> 1] ?? scheduler.nowNs;
@@ -98,18 +98,22 @@ export class CalmTracker implements Calm {
   }
 
   allCalmSinceNs(): number {
-    const { world, members, processes } = this.cluster;
+    const { clusterState, members, processes } = this.cluster;
     let lastNs = 0;
     // A deadline may be shorter than the time between two polls, so the members are examined now.
     for (const machine of processes)
       if (members.includes(machine.number))
-        lastNs = Math.max(lastNs, world.exchanges.disturbedNs(machine.number), this.impairedUntilNs(machine));
+        lastNs = Math.max(
+          lastNs,
+          clusterState.exchanges.disturbedNs(machine.number),
+          this.impairedUntilNs(machine),
+        );
     return lastNs + this.settleNs;
   }
 
   connectivity(member: number): Connectivity {
     const { cluster } = this;
-    const { scheduler, roster } = cluster.world;
+    const { scheduler, roster } = cluster.clusterState;
     const sinceNs = scheduler.nowNs - healthIntervalMs * nsPerMs - this.settleNs;
     const timeoutNs = peerTimeoutMs * nsPerMs;
     const isSteady = (each: number): boolean =>
@@ -121,8 +125,8 @@ export class CalmTracker implements Calm {
 
   /** Finds the disturbances that may have come and gone since the last poll. */
   private catchUp(): void {
-    const { world, voterCount: count } = this.cluster;
-    const { trace, scheduler, roster } = world;
+    const { clusterState, voterCount: count } = this.cluster;
+    const { trace, scheduler, roster } = clusterState;
     const { list } = this.voters;
     if (count !== this.voters.count || (list !== roster.voters && list.join() !== roster.voters.join()))
       this.changeNs = scheduler.nowNs;
@@ -139,7 +143,7 @@ export class CalmTracker implements Calm {
     const { kind, member } = JSON.parse(text) as { kind: string; member?: unknown };
     const disturbs = disturbedByKind.get(kind);
     if (disturbs === 'nothing') return;
-    const { nowNs } = this.cluster.world.scheduler;
+    const { nowNs } = this.cluster.clusterState.scheduler;
     this.hasHadFault = true;
     if (typeof member !== 'number' || disturbs === 'cluster') this.networkNs = nowNs;
     else if (member < this.ownNs.length) {
@@ -150,7 +154,7 @@ export class CalmTracker implements Calm {
 
   private poll(): void {
     const { cluster, ownNs, previous } = this;
-    const { scheduler, timing } = cluster.world;
+    const { scheduler, timing } = cluster.clusterState;
     const { nowNs } = scheduler;
     this.nextPollNs = nowNs + (timing.roundMs * nsPerMs) / 4;
     this.catchUp();
@@ -176,7 +180,7 @@ export class CalmTracker implements Calm {
   /** Returns the time until which a member's process, disk or clock is known to have a problem. */
   private impairedUntilNs({ number, disk, clock, preemption, failpoints }: EtcdMachine): number {
     const { cluster } = this;
-    const { scheduler, databaseSize, timing, roster } = cluster.world;
+    const { scheduler, databaseSize, timing, roster } = cluster.clusterState;
     const { nowNs } = scheduler;
     const { syncMinNs, syncMeanNs } = disk.latency;
     const isSound =
@@ -211,15 +215,15 @@ export class CalmTracker implements Calm {
 
   /** TCP's backoff outlasts a partition, and a forgotten connection outlasts its healing. */
   private isNetworkSound(members: readonly number[]): boolean {
-    const { world, injector, clients } = this.cluster;
-    const { network, scheduler, shared, timing } = world;
+    const { clusterState, injector, clients } = this.cluster;
+    const { network, scheduler, world, timing } = clusterState;
     const { tcp, resolver } = injector;
     const ends = [...members, ...clients.map(({ endpoint }) => endpoint)];
     for (const { local, remote, isRetransmitting } of tcp.live)
       if (isRetransmitting && ends.includes(local.machine) && ends.includes(remote.machine)) return false;
     return (
-      shared.links.lossPer10k === 0 &&
-      hasUsualLinks(world, scheduler.nowNs + (timing.roundMs * nsPerMs) / 4) &&
+      world.links.lossPer10k === 0 &&
+      hasUsualLinks(clusterState, scheduler.nowNs + (timing.roundMs * nsPerMs) / 4) &&
       network.disturbed().length + tcp.stalls.size + tcp.segmentation.size + resolver.modes.size === 0
     );
   }

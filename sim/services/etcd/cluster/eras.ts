@@ -27,7 +27,7 @@ import {
   type RecordedHistory,
   type RecordedWatch,
 } from '../clients/call_history.ts';
-import type { CommittedEntry } from '../state/world.ts';
+import type { CommittedEntry } from '../state/cluster_state.ts';
 import type { StoreContents } from './offline.ts';
 
 /** A saved snapshot, or the data directory from which a new cluster is forced. */

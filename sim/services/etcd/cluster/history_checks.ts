@@ -71,7 +71,7 @@ function checkEra(cluster: BaseCluster, era: Era): HistoryCheckResult {
   const recorded = historyIn(era, cluster.history);
   const history = wholeHistoryOf(cluster, era);
   const { gaps } = cluster.history;
-  const isImported = cluster.world.options.imported !== undefined;
+  const isImported = cluster.clusterState.options.imported !== undefined;
   const gap = isImported
     ? msg('check/imported-store', 'the writes of the imported data are not in the history')
     : (gaps.get(null) ?? [...gaps.values()][0]);
@@ -118,7 +118,7 @@ export function wholeHistoryOf(cluster: BaseCluster, era = cluster.era): EtcdHis
       const request = read?.kind === 'v3' ? (read.request as ClientRequest) : null;
       return request !== null && isCheckedRequest(request) ? { request, ...(revision && { revision }) } : [];
     }),
-    clocks: { fastPpm, slowPpm, electionMs: cluster.world.timing.electionMs },
+    clocks: { fastPpm, slowPpm, electionMs: cluster.clusterState.timing.electionMs },
   });
 }
 

@@ -19,7 +19,7 @@ import { heal, Recovery, type RecoveryChecks, waitForPendingCalls } from './reco
 import { reportDamage, reportProperties } from './report.ts';
 import type { RunFacts, WorkloadClient } from '../workload/scenario.ts';
 import { triggeredStrategies } from './triggered_faults.ts';
-import { clientPrefix, recordOf } from '../state/world.ts';
+import { clientPrefix, recordOf } from '../state/cluster_state.ts';
 
 /** The cluster's state, which a scenario's properties read as `services.etcd`. */
 export interface EtcdState {
@@ -59,9 +59,9 @@ export function createInstance(
   triggeredFaults: boolean,
   inspector: ClusterInspector,
 ): EtcdInstance {
-  const { world, copies } = cluster;
-  clusters.set(world.shared, cluster);
-  const { knobs = {}, imported } = world.options;
+  const { clusterState, copies } = cluster;
+  clusters.set(clusterState.world, cluster);
+  const { knobs = {}, imported } = clusterState.options;
   const records = imported?.map(recordOf);
   if (records !== undefined) cluster.history.freshPrefix = clientPrefix(records);
   const recovery = new Recovery(cluster, inspector);
@@ -105,11 +105,11 @@ function clientsOf(cluster: BaseCluster, recovery: Recovery, prefix: string): Cl
       }
     },
     finish(windDownMs) {
-      const { clients, world } = cluster;
+      const { clients, clusterState } = cluster;
       const areFinished = (): boolean => clients.every(({ finished }) => finished);
       if (windDownMs > 0) {
         for (const client of clients) client.over = true;
-        if (!areFinished()) cluster.run(world.scheduler.nowNs + windDownMs * nsPerMs, areFinished);
+        if (!areFinished()) cluster.run(clusterState.scheduler.nowNs + windDownMs * nsPerMs, areFinished);
       }
       const hasWoundDown = windDownMs > 0 && areFinished();
       for (const client of clients) client.stop();
@@ -133,7 +133,7 @@ function stateOf(cluster: BaseCluster, inspector: ClusterInspector): EtcdState {
   return {
     restores: cluster.restores,
     get facts() {
-      return cluster.world.facts.facts();
+      return cluster.clusterState.facts.facts();
     },
     get leader() {
       return cluster.leader();
@@ -145,7 +145,10 @@ function stateOf(cluster: BaseCluster, inspector: ClusterInspector): EtcdState {
   };
 }
 
-function summarize({ world: { facts }, processes, restores }: BaseCluster, summary: RunSummary): RunSummary {
+function summarize(
+  { clusterState: { facts }, processes, restores }: BaseCluster,
+  summary: RunSummary,
+): RunSummary {
   const { operations, messages } = summary;
   const firedFailpoints = processes.flatMap(({ failpoints }) => failpoints.fired);
   return {

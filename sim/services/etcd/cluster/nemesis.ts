@@ -17,7 +17,7 @@ import type { BaseCluster } from './base_cluster.ts';
 import { Operator } from './operator.ts';
 import { createRunbookSteps, type RunbookSteps } from './runbook.ts';
 import { machineAt } from '../state/machine.ts';
-import { memberBoundaryKinds } from '../state/world.ts';
+import { memberBoundaryKinds } from '../state/cluster_state.ts';
 
 /**
  * The extra nemesis methods of a scenario with etcd. Passing a machine of another service throws UsageError.
@@ -92,8 +92,8 @@ export function faultHooksOf(cluster: BaseCluster): FaultHooks<EtcdNemesisMethod
 }
 
 /** The members that a restore has left behind must stay down, because they could form a second cluster. */
-function whyImpossible({ world }: BaseCluster, action: FaultAction): StructuredMessage | undefined {
-  if (action.kind !== 'restart' || !world.roster.retired.includes(action.member)) return undefined;
+function whyImpossible({ clusterState }: BaseCluster, action: FaultAction): StructuredMessage | undefined {
+  if (action.kind !== 'restart' || !clusterState.roster.retired.includes(action.member)) return undefined;
   return msg('fault/retired', 'n{member} belongs to the old cluster. Add a spare with growCluster()', {
     member: action.member,
   });
@@ -102,7 +102,7 @@ function whyImpossible({ world }: BaseCluster, action: FaultAction): StructuredM
 function createNemesisMethods(cluster: BaseCluster, nemesis: Nemesis): EtcdNemesisMethods {
   const { random } = nemesis;
   const processOf = (member: MachineRef) =>
-    machineAt(cluster.world, cluster.processes, nemesis.machine(member));
+    machineAt(cluster.clusterState, cluster.processes, nemesis.machine(member));
   const pickServing = (): number => {
     const serving = cluster.members.filter((member) => cluster.serves(member));
     return random.pick(serving.length > 0 ? serving : cluster.members);
@@ -148,17 +148,17 @@ function createNemesisMethods(cluster: BaseCluster, nemesis: Nemesis): EtcdNemes
       for (const member of nemesis.machines(members)) nemesis.inject({ kind: 'disarm', member });
     },
     *admin(request, member, via = pickServing()) {
-      const { admin } = cluster.world;
+      const { admin } = cluster.clusterState;
       const call = admin.next;
       if (!methods.sendAdmin(request, member, via)) return 'no response';
-      yield* until(() => admin.resultOf(call) !== null, cluster.world.timing.adminMs);
+      yield* until(() => admin.resultOf(call) !== null, cluster.clusterState.timing.adminMs);
       return admin.resultOf(call) ?? 'no response';
     },
     sendAdmin: (request, member, via) => nemesis.inject({ kind: 'admin', via, request, member }),
     *addMember(member, how = 'addMember') {
       checkArguments('addMember', { how }, { how: z.enum(['addMember', 'addLearner']) });
       const { number } = processOf(member);
-      if (cluster.world.roster.retired.includes(number))
+      if (cluster.clusterState.roster.retired.includes(number))
         throw new UsageError(
           `addMember: n${number} belongs to the old cluster and cannot join the new one: use etcd({ spares: 2 }) and growCluster().`,
         );

@@ -37,14 +37,14 @@ export class Operator implements OperatorCommands {
     return this.snapshot !== null;
   }
 
-  /** The result appears in `world.admin`. */
+  /** The result appears in `clusterState.admin`. */
   maintain(member: number, task: MaintenanceTask, cause: number): void {
     const { cluster } = this;
-    const { admin, shared } = cluster.world;
+    const { admin, world } = cluster.clusterState;
     const call = admin.allocate();
     const finish = (result: string): void => {
       admin.setResult(call, result);
-      shared.addEvent('note', `n${member} responds: ${result}`, cause);
+      world.addEvent('note', `n${member} responds: ${result}`, cause);
     };
     if (task === 'saveSnapshot') return this.saveSnapshot(member, cause, finish);
     const requests = this.requestsOf(task, member);
@@ -62,7 +62,7 @@ export class Operator implements OperatorCommands {
     else if (task === 'compact') {
       const revision = revisionOf(yield { kind: 'status', status: {} }) ?? 0;
       const request = { kind: 'compact', compact: { revision, physical: true } } as const;
-      this.cluster.world.onInternalRequest(member, request);
+      this.cluster.clusterState.onInternalRequest(member, request);
       yield request;
     } else {
       const listed = yield { kind: 'alarm', alarm: { action: 'GET' } };
@@ -72,7 +72,7 @@ export class Operator implements OperatorCommands {
   }
 
   private saveSnapshot(member: number, cause: number, finish: (result: string) => void): void {
-    const { shared, databaseSize } = this.cluster.world;
+    const { world, databaseSize } = this.cluster.clusterState;
     const machine = this.cluster.injector.machine(member);
     const { incarnation } = machine;
     this.cluster.downloadSnapshot(member, cause, (database) => {
@@ -81,7 +81,7 @@ export class Operator implements OperatorCommands {
       if (contents === null) return finish('the snapshot is corrupt');
       // A snapshot has the state from the start of its download.
       const backup = this.recordBackup(contents);
-      shared.after(databaseSize?.transferNs(member) ?? 0, () => {
+      world.after(databaseSize?.transferNs(member) ?? 0, () => {
         if (machine.incarnation !== incarnation) return finish('the download failed');
         this.snapshot = { backup, database };
         if (databaseSize !== undefined) databaseSize.savedBytes = databaseSize.paddingOf(member);
@@ -92,7 +92,7 @@ export class Operator implements OperatorCommands {
 
   /** Adds the contents to the history as a read. It is serializable, because the member may lag. */
   private recordBackup(contents: StoreContents): Backup {
-    const { history, world, era } = this.cluster;
+    const { history, clusterState, era } = this.cluster;
     const { revision, kvs } = contents;
     const complete = new ProgramRecorder(this.cluster).begin(
       { kind: 'range', range: { key: endOfKeys, range_end: endOfKeys, serializable: true } },
@@ -100,7 +100,7 @@ export class Operator implements OperatorCommands {
     );
     const header = { cluster_id: 0n, member_id: 0n, raft_term: 0, revision };
     complete({ kind: 'range', range: { header, kvs, count: kvs.length, more: false } });
-    return { ...contents, era, atNs: world.scheduler.nowNs };
+    return { ...contents, era, atNs: clusterState.scheduler.nowNs };
   }
 
   restoreSnapshot(bumpRevision: number, cause: number): void {
@@ -115,15 +115,15 @@ export class Operator implements OperatorCommands {
       cluster.injector.restoreMachine(at + 1);
       cluster.copies.replaceDisk(at + 1);
       loadImage(cluster.disk(at + 1), image);
-      cluster.world.databaseSize?.onRestore(at + 1);
+      cluster.clusterState.databaseSize?.onRestore(at + 1);
     }
-    cluster.world.forcedMember = 0;
+    cluster.clusterState.forcedMember = 0;
     this.startEra('restoreSnapshot', { backup, bumpRevision, founders, firstIndex: 0 });
   }
 
   canForce(member: number): boolean {
-    const { world, copies } = this.cluster;
-    const isOfVoter = world.roster.voters.includes(member) && copies.hasOwnDisk(member);
+    const { clusterState, copies } = this.cluster;
+    const isOfVoter = clusterState.roster.voters.includes(member) && copies.hasOwnDisk(member);
     return isOfVoter && readCommitted(this.cluster.disk(member)) !== null;
   }
 
@@ -133,7 +133,7 @@ export class Operator implements OperatorCommands {
     // Flush the page cache, or a power loss could still change what the new cluster starts from.
     loadImage(disk, { directories: [], files: [] });
     const backup = this.recordBackup(assertDefined(readCommitted(disk), 'a readable data directory'));
-    this.cluster.world.forcedMember = member;
+    this.cluster.clusterState.forcedMember = member;
     this.startEra('forceNewCluster', {
       backup,
       bumpRevision: 0,
@@ -155,12 +155,12 @@ export class Operator implements OperatorCommands {
     origin: Omit<Era, 'start' | 'startNs'> & { readonly backup: Backup },
   ): void {
     const { cluster } = this;
-    const { world, history, era: before } = cluster;
+    const { clusterState, history, era: before } = cluster;
     const { backup, bumpRevision, founders } = origin;
-    const start = { calls: history.nextSequence(), exchanges: world.exchanges.events };
+    const start = { calls: history.nextSequence(), exchanges: clusterState.exchanges.events };
     // The next number is for the return of the writes that stand for a bump (renumbering.ts).
     history.nextSequence();
-    const era = { ...origin, start, startNs: world.scheduler.nowNs };
+    const era = { ...origin, start, startNs: clusterState.scheduler.nowNs };
     before.end = { ...start, log: cluster.committedEntries().slice() };
     cluster.eras.push(era);
     cluster.restores.push({
@@ -195,9 +195,9 @@ export class Operator implements OperatorCommands {
 
   /** A program resumes its watches on a new stream, so only its last stream with each range counts. */
   private openWatches(): RecordedWatch[] {
-    const { clients, history, world } = this.cluster;
-    const running = world.shared.endpoints.flatMap((each) =>
-      each instanceof VirtualMachine && each.isUp ? world.shared.nameOf(each.number) : [],
+    const { clients, history, clusterState } = this.cluster;
+    const running = clusterState.world.endpoints.flatMap((each) =>
+      each instanceof VirtualMachine && each.isUp ? clusterState.world.nameOf(each.number) : [],
     );
     const streams = history.programStreams;
     const byRange = groupBy([...streams.keys()], ({ client, request }) =>

@@ -6,9 +6,9 @@ import { UsageError } from '../../../base/usage_error.ts';
 import type { BaseCluster } from './base_cluster.ts';
 
 /** Returns the named member, or else the one that is furthest ahead. Throws UsageError if it is down. */
-export function memberToQuery({ processes, world }: BaseCluster, name: string | undefined): number {
+export function memberToQuery({ processes, clusterState }: BaseCluster, name: string | undefined): number {
   const [newest] = processes
-    .filter(({ number }) => name === undefined || name === world.shared.nameOf(number))
+    .filter(({ number }) => name === undefined || name === clusterState.world.nameOf(number))
     .flatMap(({ number, member, paused }) => (member?.ready === true ? { number, member, paused } : []))
     .sort((a, b) => b.member.appliedIndex - a.member.appliedIndex || Number(a.paused) - Number(b.paused));
   if (newest !== undefined) return newest.number;

@@ -88,16 +88,17 @@ export class Recovery {
   /** A random quorum must complete a write, or a read if a write could disturb the workload. */
   private *bareMajority(workloadContinues: boolean): RecoveryScript<void> {
     const { cluster } = this;
-    const { clients, violations, world } = cluster;
+    const { clients, violations, clusterState } = cluster;
     // A violation ends the fault phase early, which explains an unfinished step.
-    if (!cluster.isBroken) cluster.steps.report(world.shared);
+    if (!cluster.isBroken) cluster.steps.report(clusterState.world);
     this.hasRequested = clients.some(({ hasRequested }) => hasRequested);
     if (!workloadContinues) for (const client of clients) client.stop();
-    if (!workloadContinues && clients.length > 0) world.shared.stopMeasuring();
+    if (!workloadContinues && clients.length > 0) clusterState.world.stopMeasuring();
     // The shrinker cannot remove this partition, so it must not affect other programs. Even a known panic
     // rules it out: the quorum may then stall, which would replace the final reads.
-    const { sizes } = world.shared;
-    if (violations.length > 0 || world.machines < sizes.machines || clients.length < sizes.clients) return;
+    const { sizes } = clusterState.world;
+    if (violations.length > 0 || clusterState.machines < sizes.machines || clients.length < sizes.clients)
+      return;
     const quorum = drawQuorum(cluster);
     if (quorum === null) return;
     yield* heal(cluster, quorum);
@@ -127,7 +128,7 @@ export class Recovery {
       processes,
       clients: [client],
     } = cluster;
-    const { scheduler, timing } = cluster.world;
+    const { scheduler, timing } = cluster.clusterState;
     waitForPendingCalls(cluster);
     for (const each of cluster.clients) {
       if (!cluster.isBroken) each.setEndpoints();
@@ -166,7 +167,7 @@ export class Recovery {
   ): RecoveryGoal {
     const { cluster } = this;
     return {
-      defaultMs: cluster.world.timing.progressMs,
+      defaultMs: cluster.clusterState.timing.progressMs,
       isMet,
       ...(!cluster.isBroken && { backlog: measureBacklog(cluster) }),
       onMissed: (waitedMs) => {
@@ -195,7 +196,7 @@ export class Recovery {
     // An alarm rejects a read only after a quorum has confirmed it. `api/alarms` checks that it has a cause.
     const results: readonly unknown[] = ['ok', errors.corrupt.message];
     const isServed = (): boolean =>
-      calls.some((call) => results.includes(cluster.world.admin.resultOf(call)));
+      calls.some((call) => results.includes(cluster.clusterState.admin.resultOf(call)));
     yield {
       ...this.progress(isServed, (fields) =>
         msg('progress/no-read', 'no member could serve a read {within} {when}; {leadership}', {
@@ -217,12 +218,12 @@ export class Recovery {
     when: StructuredMessage,
   ): RecoveryScript<void> {
     const { cluster } = this;
-    const { timing } = cluster.world;
+    const { timing } = cluster.clusterState;
     const { workloadClient } = client;
     waitForPendingCalls(cluster);
     // The workload's timeout may be shorter than a write takes.
     client.textOptions = {
-      timeoutMs: Math.max(clientTimeoutMs + 4 * timing.lagMs, cluster.world.knob('clientTimeoutMs')),
+      timeoutMs: Math.max(clientTimeoutMs + 4 * timing.lagMs, cluster.clusterState.knob('clientTimeoutMs')),
     };
     let served = 0;
     function* script(): Script {
@@ -266,7 +267,7 @@ export class Recovery {
  * flight have arrived. Restarts and truncations repeat work, so up to twice its total counts.
  */
 export function measureBacklog(cluster: BaseCluster, watchLag = (): number => 0): () => number {
-  const { scheduler, timing } = cluster.world;
+  const { scheduler, timing } = cluster.clusterState;
   const startNs = scheduler.nowNs;
   let [lastIndex, lagMax, leftBefore, done] = [0, 0, 0, 0];
   return () => {
@@ -288,8 +289,8 @@ export function measureBacklog(cluster: BaseCluster, watchLag = (): number => 0)
 /** Runs until all pending calls have returned or timed out. */
 export function waitForPendingCalls(cluster: BaseCluster): void {
   const busy = (): boolean => cluster.clients.some((client) => client.busy);
-  const { nowNs } = cluster.world.scheduler;
-  if (busy()) cluster.run(nowNs + 2 * cluster.world.knob('clientTimeoutMs') * nsPerMs, () => !busy());
+  const { nowNs } = cluster.clusterState.scheduler;
+  if (busy()) cluster.run(nowNs + 2 * cluster.clusterState.knob('clientTimeoutMs') * nsPerMs, () => !busy());
 }
 
 /**
@@ -331,7 +332,7 @@ export function* heal(
     0,
     ...only.map((member) => cluster.processes[member - 1]?.failpoints.awakeNs ?? 0),
   );
-  const { scheduler, timing } = cluster.world;
+  const { scheduler, timing } = cluster.clusterState;
   yield waitAtMost((awakeNs - scheduler.nowNs) / nsPerMs);
   yield waitAtMost(timing.stopMs, () => !stopping.some(({ isTerminating }) => isTerminating));
   for (const { number: member, canStart } of stopping)
@@ -365,8 +366,8 @@ function describeLeadership(cluster: BaseCluster): StructuredMessage {
  * - The membership may have changed. An uncommitted change in some log could require a larger quorum.
  */
 export function drawQuorum(cluster: BaseCluster): readonly number[] | null {
-  const { world, injector } = cluster;
-  const { voters } = world.roster;
+  const { clusterState, injector } = cluster;
+  const { voters } = clusterState.roster;
   const size = Math.floor(voters.length / 2) + 1;
   if (size === voters.length || isHealthy(cluster) || injector.record.some(changesMembers)) return null;
   // A client can add a voter at an address that has no machine.
@@ -376,7 +377,7 @@ export function drawQuorum(cluster: BaseCluster): readonly number[] | null {
     (voter) => atlas.failureModeAt(voter) === null && !cluster.copies.isWiped(voter),
   );
   if (atlas.isUnsafe || whole.length < size) return null;
-  const drawn = world.random.fork('healed quorum').shuffle(whole).slice(0, size);
+  const drawn = clusterState.random.fork('healed quorum').shuffle(whole).slice(0, size);
   return drawn.sort((a, b) => a - b);
 }
 
@@ -384,8 +385,8 @@ export function drawQuorum(cluster: BaseCluster): readonly number[] | null {
  * Whether all members are running, none is paused or has a stalled disk, and no link is partitioned or
  * holding messages.
  */
-function isHealthy({ world, processes, members }: BaseCluster): boolean {
-  if (world.network.disturbed().length > 0) return false;
+function isHealthy({ clusterState, processes, members }: BaseCluster): boolean {
+  if (clusterState.network.disturbed().length > 0) return false;
   return processes.every(
     ({ number, member, paused, disk }) =>
       !members.includes(number) || (member !== null && !paused && !disk.stalled),

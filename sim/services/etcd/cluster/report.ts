@@ -29,12 +29,12 @@ import { flagValue } from '../state/flags.ts';
  * phase, or null if the final reads have not run.
  */
 export function reportProperties(cluster: BaseCluster, end: RecoveryResult | null): CheckReport {
-  const atEnd = end === null ? [] : endViolations(end, cluster.world.scheduler.nowNs);
+  const atEnd = end === null ? [] : endViolations(end, cluster.clusterState.scheduler.nowNs);
   // The models take time, so a run in progress does without them.
   const gap = whyNoModels(cluster);
   const api = end === null || gap !== undefined ? [] : cluster.eras.map((era) => checkApiIn(cluster, era));
   const ofApi = api.flatMap(({ violations }) => violations);
-  const { broken, diskEffectCounts, checkCounts } = cluster.world.invariants;
+  const { broken, diskEffectCounts, checkCounts } = cluster.clusterState.invariants;
   const names = Object.keys(invariantGuarantees) as InvariantName[];
   // Some properties are checked both in the members' memory and through the API.
   const properties = new Set<Property>([
@@ -69,7 +69,7 @@ export function reportDamage({ copies, diskEffects }: BaseCluster): DiskDamage |
 }
 
 function checkApiIn(cluster: BaseCluster, era: Era): ApiReport {
-  const { exchanges } = cluster.world;
+  const { exchanges } = cluster.clusterState;
   const all = exchangesIn(era, exchanges.all);
   const streamProblems = exchanges.streamProblems.filter(
     ({ atNs }) => era === cluster.eras.findLast(({ startNs }) => startNs <= atNs),
@@ -77,17 +77,17 @@ function checkApiIn(cluster: BaseCluster, era: Era): ApiReport {
   return checkApi({ all, streamProblems }, apiSettingsOf(cluster, era), era.start.exchanges);
 }
 
-function whyNoModels({ world, history }: BaseCluster): StructuredMessage | undefined {
-  return world.options.imported === undefined
+function whyNoModels({ clusterState, history }: BaseCluster): StructuredMessage | undefined {
+  return clusterState.options.imported === undefined
     ? history.gaps.get(null)
     : msg('api/imported', 'the requests that made the imported data are not known');
 }
 
 function apiSettingsOf(cluster: BaseCluster, { founders, backup }: Era): ApiSettings {
-  const { world, injector, copies, history } = cluster;
+  const { clusterState, injector, copies, history } = cluster;
   const isDamaged = copies.damagedMembers().length > 0;
   const limitOf = (flag: string): number | undefined => {
-    const value = flagValue(world.options.upstreamFlags ?? [], flag);
+    const value = flagValue(clusterState.options.upstreamFlags ?? [], flag);
     return value === undefined ? undefined : Number(value);
   };
   return {
@@ -95,26 +95,30 @@ function apiSettingsOf(cluster: BaseCluster, { founders, backup }: Era): ApiSett
       founders.includes(i + 1) ? cluster.firstIdOf(i + 1) : undefined,
     ),
     mayHaveJoined:
-      isDamaged || cluster.processes.slice(world.options.members).some(({ incarnation }) => incarnation > 0),
-    quotaBytes: world.options.member?.quotaBytes ?? memberDefaults.quotaBytes,
-    paddingBytes: world.databaseSize?.sizeBytes,
+      isDamaged ||
+      cluster.processes.slice(clusterState.options.members).some(({ incarnation }) => incarnation > 0),
+    quotaBytes: clusterState.options.member?.quotaBytes ?? memberDefaults.quotaBytes,
+    paddingBytes: clusterState.databaseSize?.sizeBytes,
     txnOperationsMax: limitOf('max-txn-ops'),
     requestBytesMax: limitOf('max-request-bytes'),
-    learnersMax: world.options.member?.learnersMax,
-    tokenTtlSeconds: world.knob('authTokenTtlSeconds'),
-    heartbeatMs: world.timing.heartbeatMs,
-    electionMs: world.timing.electionMs,
-    commitMs: world.knob('batchIntervalMs') + world.timing.roundMs / 2,
-    settleMs: 3 * world.timing.roundMs,
-    hasSnapshots: world.facts.snapshotsInstalled > 0 || backup !== null,
-    compactsItself: (world.options.member?.autoCompaction?.mode ?? 'off') !== 'off',
+    learnersMax: clusterState.options.member?.learnersMax,
+    tokenTtlSeconds: clusterState.knob('authTokenTtlSeconds'),
+    heartbeatMs: clusterState.timing.heartbeatMs,
+    electionMs: clusterState.timing.electionMs,
+    commitMs: clusterState.knob('batchIntervalMs') + clusterState.timing.roundMs / 2,
+    settleMs: 3 * clusterState.timing.roundMs,
+    hasSnapshots: clusterState.facts.snapshotsInstalled > 0 || backup !== null,
+    compactsItself: (clusterState.options.member?.autoCompaction?.mode ?? 'off') !== 'off',
     fastPpm: injector.clocks.fastestPpm,
     isDamaged,
     hasHiddenWrites: history.gaps.size > 0,
     hasHadFault: cluster.calm.hasHadFault,
-    requestTimeoutMs: Math.min(world.knob('requestTimeoutMs'), requestTimeoutMsOf(world.timing.electionMs)),
-    rejectsLoad: world.hasChanged('unappliedEntriesMax'),
-    compactsSlowly: world.hasChanged('compactionBatchLimit', 'compactionPauseMs'),
+    requestTimeoutMs: Math.min(
+      clusterState.knob('requestTimeoutMs'),
+      requestTimeoutMsOf(clusterState.timing.electionMs),
+    ),
+    rejectsLoad: clusterState.hasChanged('unappliedEntriesMax'),
+    compactsSlowly: clusterState.hasChanged('compactionBatchLimit', 'compactionPauseMs'),
     tolerates: cluster.tolerates,
   };
 }

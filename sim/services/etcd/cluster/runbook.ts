@@ -113,10 +113,12 @@ class Runbook implements RunbookSteps {
     if (added !== 'ok') return added;
     this.nemesis.restart(spare);
     // The run's short log may bring the learner up to date, but a real one would need the whole database.
-    const copyNs = cluster.world.databaseSize?.transferNs(cluster.leader() || spare);
+    const copyNs = cluster.clusterState.databaseSize?.transferNs(cluster.leader() || spare);
     if (copyNs !== undefined) yield* sleep(copyNs / nsPerMs);
     yield* this.untilHealthy([spare]);
-    return yield* this.change('promoteMember', spare, () => cluster.world.roster.voters.includes(spare));
+    return yield* this.change('promoteMember', spare, () =>
+      cluster.clusterState.roster.voters.includes(spare),
+    );
   }
 
   *replaceMember(member: MachineRef): Script<string> {
@@ -127,8 +129,8 @@ class Runbook implements RunbookSteps {
       throw new UsageError(`replaceMember: n${number} is a spare: name the member that it should replace.`);
     this.nextSpare('replaceMember');
     // Fewer voters need this one for the quorum that removes it. It then exits by itself.
-    if (cluster.world.roster.voters.length > 2) this.attempt({ kind: 'stop', member: number });
-    yield* until(() => !machine.isTerminating, cluster.world.timing.stopMs);
+    if (cluster.clusterState.roster.voters.length > 2) this.attempt({ kind: 'stop', member: number });
+    yield* until(() => !machine.isTerminating, cluster.clusterState.timing.stopMs);
     const removed = yield* this.change('removeMember', number, () => !cluster.members.includes(number));
     return removed === 'ok' ? yield* this.growCluster() : removed;
   }
@@ -144,7 +146,7 @@ class Runbook implements RunbookSteps {
 
   *restoreSnapshot(options: { readonly bumpRevision?: number } = {}): Script<string> {
     const { bumpRevision = 0 } = checkInput(restoreOptions, options, 'restoreSnapshot');
-    const copyMs = this.cluster.world.databaseSize?.restoreMs ?? 0;
+    const copyMs = this.cluster.clusterState.databaseSize?.restoreMs ?? 0;
     if (copyMs > 0) {
       for (const member of this.cluster.members) this.attempt({ kind: 'kill', member });
       yield* sleep(copyMs);
@@ -169,13 +171,13 @@ class Runbook implements RunbookSteps {
   }
 
   private machine(member: MachineRef): EtcdMachine {
-    return machineAt(this.cluster.world, this.cluster.processes, this.nemesis.machine(member));
+    return machineAt(this.cluster.clusterState, this.cluster.processes, this.nemesis.machine(member));
   }
 
   private nextSpare(step: string): number {
     const [spare] = this.cluster.spares;
     if (spare !== undefined) return spare;
-    const spares = (this.cluster.world.options.spares ?? 0) + 1;
+    const spares = (this.cluster.clusterState.options.spares ?? 0) + 1;
     throw new UsageError(
       `${step}: each new member needs an unused machine: use etcd({ spares: ${spares} }) or more.`,
     );
@@ -197,12 +199,12 @@ class Runbook implements RunbookSteps {
   private *untilLeader(): Script<number> {
     const { cluster } = this;
     const serves = (): boolean => cluster.leader() !== 0 && cluster.isHealthy(cluster.leader());
-    return (yield* until(serves, cluster.world.timing.progressMs)) ? cluster.leader() : 0;
+    return (yield* until(serves, cluster.clusterState.timing.progressMs)) ? cluster.leader() : 0;
   }
 
   /** Retries a request, because etcd refuses a change until its members have been connected for a while. */
   private *change(request: ClusterRequest, member: number, isDone: () => boolean): Script<string> {
-    const { progressMs, roundMs } = this.cluster.world.timing;
+    const { progressMs, roundMs } = this.cluster.clusterState.timing;
     const deadlineNs = this.nemesis.nowNs + progressMs * nsPerMs;
     let result = 'ok';
     while (!isDone() && this.nemesis.nowNs < deadlineNs) {
@@ -216,7 +218,7 @@ class Runbook implements RunbookSteps {
   }
 
   private *maintain(task: MaintenanceTask, given?: MachineRef): Script<string> {
-    const { admin, timing } = this.cluster.world;
+    const { admin, timing } = this.cluster.clusterState;
     const member = given === undefined ? yield* this.untilLeader() : this.machine(given).number;
     if (member === 0) return 'there is no leader';
     const machine = this.machine(member);

@@ -26,7 +26,7 @@ import { defaultDiskLatency } from '../../../world/disk/faults.ts';
 import type { Script } from '../../../world/script.ts';
 import type { Nemesis } from '../../../faults/nemesis.ts';
 import type { EtcdNemesisMethods } from './nemesis.ts';
-import type { Trigger } from '../state/world.ts';
+import type { Trigger } from '../state/cluster_state.ts';
 
 type EtcdNemesis = Nemesis & EtcdNemesisMethods;
 

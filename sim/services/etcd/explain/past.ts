@@ -15,11 +15,11 @@ import {
   type Place,
   type RecordKind,
 } from '../state/journal.ts';
-import type { World } from '../state/world.ts';
+import type { ClusterState } from '../state/cluster_state.ts';
 
 /** The parts of a cluster that an explanation reads. */
 export interface ExplainedCluster {
-  readonly world: World;
+  readonly clusterState: ClusterState;
   readonly processes: readonly { readonly number: number }[];
   readonly clients: readonly { readonly number: number }[];
   readonly history: CallHistory;
@@ -54,7 +54,7 @@ export class Past {
   private readonly logged: Map<number, readonly Entry[] | undefined>;
 
   constructor(cluster: ExplainedCluster, violation: Violation) {
-    const { trace, journal } = cluster.world;
+    const { trace, journal } = cluster.clusterState;
     this.cluster = cluster;
     this.trace = trace;
     this.journal = journal ?? new Journal(trace);
@@ -120,7 +120,7 @@ export class Past {
   }
 
   nameOf(lane: LaneId): string {
-    return this.cluster.world.shared.nameOf(lane);
+    return this.cluster.clusterState.world.nameOf(lane);
   }
 
   /** Names members by their ids, which need not have a machine. */
@@ -146,8 +146,8 @@ export class Past {
 
   /** The lanes of the clients that the violation names, by name or by number. */
   get namedClients(): number[] {
-    const { clients, world } = this.cluster;
-    const lanes = clients.map(({ number }) => world.shared.endpointOfClient(number));
+    const { clients, clusterState } = this.cluster;
+    const lanes = clients.map(({ number }) => clusterState.world.endpointOfClient(number));
     const { client } = this.violation.fields;
     return typeof client === 'number' ? lanes.slice(client - 1, client) : this.named(lanes);
   }

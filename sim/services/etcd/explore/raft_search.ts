@@ -3,22 +3,22 @@
  * lose unsynced writes, and messages arrive in any order or never. The search is breadth-first, so the first
  * violation has a shortest path.
  *
- * A world (a global state) consists of each member's state, the messages in flight and a history summary
+ * A global state consists of each member's state, the messages in flight and a history summary
  * (`Past`). Equal parts are interned, so `===` compares them. A member's next state depends only on its
  * current state and the action, so each such step runs once and is memoized. At depth 11, 38,116 transitions
  * need only 1,144 steps.
  *
- *     world 7     n1 leads      n2 voted for n1   n3 has not voted   MsgApp to n2, MsgVote to n3
+ *     state 7     n1 leads      n2 voted for n1   n3 has not voted   MsgApp to n2, MsgVote to n3
  *        |                                           | MsgVote arrives: a new step, which runs core/raft
- *     world 12    n1 leads      n2 voted for n1   n3 votes           MsgApp to n2
+ *     state 12    n1 leads      n2 voted for n1   n3 votes           MsgApp to n2
  *
- *     world 9     n1 campaigns  n2 voted for n1   n3 has not voted   MsgVote to n3
+ *     state 9     n1 campaigns  n2 voted for n1   n3 has not voted   MsgVote to n3
  *        |                                           | MsgVote arrives: a memoized step
- *     world 15    n1 campaigns  n2 voted for n1   n3 votes           no messages
+ *     state 15    n1 campaigns  n2 voted for n1   n3 votes           no messages
  *
- * A world's digest is the sum of its parts' digests, so their order does not matter. For symmetry reduction,
+ * A state's digest is the sum of its parts' digests, so their order does not matter. For symmetry reduction,
  * each part has a digest for every renumbering of the members, and the smallest sum represents all symmetric
- * worlds.
+ * states.
  */
 import { fromText, toBytes } from '../../../../core/base/bytes.ts';
 import type { NodeId } from '../../../../core/base/ids.ts';
@@ -84,7 +84,7 @@ interface PathNode {
 
 /** A global state that the search has reached but not yet expanded, with the path that led to it. */
 interface Visit {
-  readonly world: World;
+  readonly state: GlobalState;
   readonly pathNode: PathNode | null;
 }
 
@@ -94,7 +94,7 @@ export function explore(options: ExploreOptions): ExploreResult {
 
 class Exploration {
   private readonly options: ExploreOptions;
-  private readonly worlds: Worlds;
+  private readonly space: StateSpace;
   private readonly seen = new DigestSet();
   private transitions = 0;
   private duplicates = 0;
@@ -103,13 +103,13 @@ class Exploration {
   constructor(options: ExploreOptions) {
     this.options = options;
     const { members, bounds, bugs, symmetry } = options;
-    this.worlds = new Worlds(members, bounds, bugs ?? noBugs, symmetry ?? true);
+    this.space = new StateSpace(members, bounds, bugs ?? noBugs, symmetry ?? true);
   }
 
   run(): ExploreResult {
-    const { options, worlds } = this;
-    this.seen.add(worlds.digestOf(worlds.first));
-    let frontier: Visit[] = [{ world: worlds.first, pathNode: null }];
+    const { options, space } = this;
+    this.seen.add(space.digestOf(space.first));
+    let frontier: Visit[] = [{ state: space.first, pathNode: null }];
     for (let depth = 0; ; depth++) {
       if (depth === options.depth || frontier.length === 0) return this.found(depth, frontier.length);
       options.onDepth?.(this.found(depth, frontier.length));
@@ -129,15 +129,15 @@ class Exploration {
    * Applies every enabled action to a global state, and adds the new states to `next`. Returns false if an
    * action violates an invariant.
    */
-  private visit({ world, pathNode: from }: Visit, next: Visit[]): boolean {
-    for (const action of this.worlds.actionsIn(world)) {
+  private visit({ state, pathNode: from }: Visit, next: Visit[]): boolean {
+    for (const action of this.space.actionsIn(state)) {
       this.transitions++;
-      const after = this.worlds.after(world, action);
+      const after = this.space.after(state, action);
       if (typeof after === 'string') {
         this.violation = { message: after, path: pathOf({ from, action }) };
         return false;
       }
-      if (this.seen.add(this.worlds.digestOf(after))) next.push({ world: after, pathNode: { from, action } });
+      if (this.seen.add(this.space.digestOf(after))) next.push({ state: after, pathNode: { from, action } });
       else this.duplicates++;
     }
     return true;
@@ -207,7 +207,7 @@ export interface ExploreBounds {
 }
 
 /** A global state. It is immutable: an action creates a new one. */
-export interface World {
+export interface GlobalState {
   readonly members: readonly Member[];
   /** The messages in flight. Any of them may arrive next. A lost message is one that never arrives. */
   readonly network: readonly InFlightMessage[];
@@ -278,11 +278,11 @@ interface Step {
 }
 
 /**
- * The state space that the model checker explores. It interns the components of global states (`World`). A
+ * The state space that the model checker explores. It interns the components of global states. A
  * transition that violates an invariant returns the violation's message instead of a new state.
  */
-export class Worlds {
-  readonly first: World;
+export class StateSpace {
+  readonly first: GlobalState;
   private readonly bounds: ExploreBounds;
   private readonly numberings: readonly Renumbering[];
   private readonly members = new Map<string, Member>();
@@ -303,7 +303,7 @@ export class Worlds {
   }
 
   /** Returns all actions that are enabled in a global state. Identical in-flight messages count once. */
-  actionsIn({ members, network, past: { spent } }: World): Action[] {
+  actionsIn({ members, network, past: { spent } }: GlobalState): Action[] {
     const { bounds } = this;
     const actions: Action[] = [];
     network.forEach((envelope, i) => {
@@ -322,7 +322,7 @@ export class Worlds {
     return actions;
   }
 
-  after({ members, network, past }: World, action: Action): World | string {
+  after({ members, network, past }: GlobalState, action: Action): GlobalState | string {
     const before = members[action.at] as Member;
     const step = before.steps.get(action) ?? this.step(before, action);
     if (typeof step === 'string') return step;
@@ -375,7 +375,7 @@ export class Worlds {
    * Returns a global state's digest. It is the smallest digest among all renumberings of the members, so that
    * symmetric states have the same digest.
    */
-  digestOf({ members, network, past }: World): HalfDigests {
+  digestOf({ members, network, past }: GlobalState): HalfDigests {
     let leastHigh = 0;
     let leastLow = 0;
     for (let i = 0; i < past.digests.length; i += 2) {

@@ -36,7 +36,7 @@ export function withGateway(service: EtcdService): EtcdService {
 }
 
 function addGateways(instance: EtcdInstance, cluster: Cluster): EtcdInstance {
-  const world = cluster.world.shared;
+  const world = cluster.clusterState.world;
   const session = sessionOf(world);
   const recorder = new ProgramRecorder(cluster);
   const serving = new Set<number>();

@@ -8,7 +8,7 @@ import type { Violation } from '../../../trace/violation.ts';
 import { Atlas, type DamageKind, isFaultless, isUnder } from '../../../world/disk/faults.ts';
 import type { InvariantViolation } from '../invariants/invariants.ts';
 import type { EtcdMachine } from './machine.ts';
-import { Ev, type World } from './world.ts';
+import { Ev, type ClusterState } from './cluster_state.ts';
 
 const logFolder = 'member/wal';
 
@@ -56,7 +56,7 @@ export class LogCopies implements DiskPolicy {
   readonly atlas: Atlas;
   /** The time from which disk damage has voided Raft's safety, or Infinity. */
   private unsafeFromNs = Infinity;
-  private readonly world: World;
+  private readonly clusterState: ClusterState;
   private readonly processes: readonly EtcdMachine[];
   /**
    * By member number: the member whose files are on that member's disk, or 0 after a wipe. The two numbers
@@ -67,12 +67,12 @@ export class LogCopies implements DiskPolicy {
   /** By member: the incarnation whose start is waiting for a stalled disk. */
   private readonly waitingStarts = new Map<number, number>();
 
-  constructor(world: World, processes: readonly EtcdMachine[]) {
-    this.world = world;
+  constructor(clusterState: ClusterState, processes: readonly EtcdMachine[]) {
+    this.clusterState = clusterState;
     this.processes = processes;
     this.owners = [0, ...processes.map(({ number }) => number)];
-    this.atlas = new Atlas(world.roster.voters);
-    world.roster.onChange = (voters) => {
+    this.atlas = new Atlas(clusterState.roster.voters);
+    clusterState.roster.onChange = (voters) => {
       this.atlas.setVoters(voters);
       if (this.atlas.isUnsafe) this.markUnsafe();
     };
@@ -116,7 +116,7 @@ export class LogCopies implements DiskPolicy {
   }
 
   private markUnsafe(): void {
-    this.unsafeFromNs = Math.min(this.unsafeFromNs, this.world.scheduler.nowNs);
+    this.unsafeFromNs = Math.min(this.unsafeFromNs, this.clusterState.scheduler.nowNs);
   }
 
   /**
@@ -196,7 +196,7 @@ export class LogCopies implements DiskPolicy {
     const process = this.process(member);
     if (!process.disk.stalled || process.incarnation !== incarnation) return false;
     this.waitingStarts.set(member, incarnation);
-    const { trace } = this.world;
+    const { trace } = this.clusterState;
     trace.add(Kind.diskFault, member, -1, trace.string('start waits'), trace.string(''), 0, 0);
     return true;
   }
@@ -205,7 +205,7 @@ export class LogCopies implements DiskPolicy {
     const incarnation = this.waitingStarts.get(member);
     if (incarnation === undefined) return;
     this.waitingStarts.delete(member);
-    const { scheduler } = this.world;
+    const { scheduler } = this.clusterState;
     scheduler.schedule(scheduler.nowNs, Ev.boot, member, 0, incarnation, null);
   }
 
@@ -254,7 +254,7 @@ export class LogCopies implements DiskPolicy {
   isDiskEffect({ invariant, members }: InvariantViolation): boolean {
     if (members.length === 0 || !members.every((member) => this.hasForgotten(member))) return false;
     // See `isUnsafeToStart`.
-    const { hasOldTail } = this.world.invariants;
+    const { hasOldTail } = this.clusterState.invariants;
     if (invariant === 'stateMachineSafety' && members.some((each) => hasOldTail.has(each))) this.markUnsafe();
     return invariant === 'durableState' || invariant === 'noPanic';
   }
@@ -267,7 +267,7 @@ export class LogCopies implements DiskPolicy {
     return (
       this.unsafeFromNs === Infinity &&
       this.hasForgotten(member) &&
-      this.world.invariants.logs.hasStaleTail(member)
+      this.clusterState.invariants.logs.hasStaleTail(member)
     );
   }
 
@@ -292,7 +292,7 @@ export class LogCopies implements DiskPolicy {
         'These faults exceed what Raft tolerates: from {time} on, {members} could lose or corrupt synced data without noticing.',
         { time: formatShortTime(this.unsafeFromNs), members: namesOf(forgetful) },
       );
-    const { voters } = this.world.roster;
+    const { voters } = this.clusterState.roster;
     const lost = this.lostMembers().filter((member) => voters.includes(member));
     if (kind !== 'liveness' || 2 * lost.length < voters.length) return null;
     return msg(

@@ -6,7 +6,7 @@ import { UsageError } from '../../../base/input.ts';
 import type { VirtualMachine } from '../../../run/machines/machine.ts';
 import type { ArmedFailpoints } from './failpoints.ts';
 import type { ClusterRequest } from '../faults/context.ts';
-import type { World } from './world.ts';
+import type { ClusterState } from './cluster_state.ts';
 
 /** The state of a running member. */
 export interface MemberState {
@@ -34,9 +34,14 @@ export interface EtcdMachine extends VirtualMachine {
 }
 
 /** Returns the machine with this number. Throws UsageError if it belongs to another service. */
-export function machineAt<Machine>(world: World, machines: readonly Machine[], member: number): Machine {
+export function machineAt<Machine>(
+  clusterState: ClusterState,
+  machines: readonly Machine[],
+  member: number,
+): Machine {
   const machine = machines[member - 1];
-  if (machine === undefined) throw new UsageError(`${world.shared.nameOf(member)} is not a machine of etcd.`);
+  if (machine === undefined)
+    throw new UsageError(`${clusterState.world.nameOf(member)} is not a machine of etcd.`);
   return machine;
 }
 

@@ -9,7 +9,7 @@ import { WatchStream } from '../checkers/api/watch_streams.ts';
 import type { ClientActor, ClientTransport } from '../clients/client_actor.ts';
 import type { StreamFrame } from '../builtin/member/streams.ts';
 import type { RequestEnvelope } from '../builtin/member/transport.ts';
-import type { World } from '../state/world.ts';
+import type { ClusterState } from '../state/cluster_state.ts';
 import { CallTraffic } from './call_traffic.ts';
 import { Channel, type WatchCall } from './channel.ts';
 import { avoidedResponse, type IssueFilter } from './issue_filter.ts';
@@ -27,7 +27,7 @@ export class GrpcTransport implements ClientTransport {
   };
   /** Decodes the calls for the trace. The members' sockets need it too. */
   readonly calls = new CallTraffic();
-  private readonly world: World;
+  private readonly clusterState: ClusterState;
   private readonly membership: Membership;
   private readonly issues: IssueFilter;
   private readonly subject: Subject;
@@ -37,10 +37,10 @@ export class GrpcTransport implements ClientTransport {
   private readonly userTokens = new Set<string | undefined>();
   private lastStream = 0;
 
-  constructor(world: World, membership: Membership, issues: IssueFilter, subject: Subject) {
+  constructor(clusterState: ClusterState, membership: Membership, issues: IssueFilter, subject: Subject) {
     this.subject = subject;
     this.issues = issues;
-    this.world = world;
+    this.clusterState = clusterState;
     this.membership = membership;
   }
 
@@ -52,14 +52,14 @@ export class GrpcTransport implements ClientTransport {
     const { client, call, operation, token } = envelope;
     const request = this.membership.withIds(envelope.request);
     const isAvoided = this.issues.avoidsRequest(request, this.userTokens.has(token));
-    this.subject.onRequest(request.kind, isAvoided, this.world.scheduler.nowNs);
+    this.subject.onRequest(request.kind, isAvoided, this.clusterState.scheduler.nowNs);
     if (isAvoided) {
       const response = { call, operation, response: avoidedResponse };
-      return this.world.shared.after(nsPerMs, () => this.clientAt(client)?.response(response));
+      return this.clusterState.world.after(nsPerMs, () => this.clientAt(client)?.response(response));
     }
-    const exchange = this.world.exchanges.begin({ member: to, token, operation, deadlineNs }, request);
+    const exchange = this.clusterState.exchanges.begin({ member: to, token, operation, deadlineNs }, request);
     this.channelOf(client).request(to, request, { ...envelope, deadlineNs, cause }, (response) => {
-      this.world.exchanges.complete(exchange, response);
+      this.clusterState.exchanges.complete(exchange, response);
       if (
         request.kind === 'authenticate' &&
         response?.kind === 'authenticate' &&
@@ -69,18 +69,18 @@ export class GrpcTransport implements ClientTransport {
       if (response?.kind === 'auth_enable') this.userTokens.add(undefined);
       else if (response?.kind === 'auth_disable' || response === errors.authNotEnabled)
         this.userTokens.delete(undefined);
-      if (response?.kind === 'lease_grant') this.world.onTrigger('lease', to);
+      if (response?.kind === 'lease_grant') this.clusterState.onTrigger('lease', to);
       this.clientAt(client)?.response({ call, operation, response });
     });
   }
 
   private channelOf(client: number): Channel {
-    const { shared } = this.world;
+    const { world } = this.clusterState;
     let channel = this.channels.get(client);
     if (channel === undefined) {
-      tcpOf(shared).powerOn(client);
-      shared.recorder?.traced.add(client);
-      this.channels.set(client, (channel = new Channel(shared, client, this.calls)));
+      tcpOf(world).powerOn(client);
+      world.recorder?.traced.add(client);
+      this.channels.set(client, (channel = new Channel(world, client, this.calls)));
     }
     return channel;
   }
@@ -90,15 +90,15 @@ export class GrpcTransport implements ClientTransport {
     const stream = ++this.lastStream;
     const receive = (frame: StreamFrame): void => this.clientAt(client)?.frame({ stream, frame });
     const progress = new StreamProgress();
-    const observer = new WatchStream(this.world.exchanges, { member, token }, () =>
-      this.world.readsAtOnce(client),
+    const observer = new WatchStream(this.clusterState.exchanges, { member, token }, () =>
+      this.clusterState.readsAtOnce(client),
     );
     const call: WatchCall = this.channelOf(client).watch(member, route, window, {
       onResponse: (response) => {
         observer.onResponse(response);
         if (progress.mayBeEarly(response) && this.issues.avoids('earlyProgress')) return call.take(1);
-        if (response.fragment) this.world.onTrigger('fragment', member);
-        this.world.journal?.add('watchResponse', Number(member), { client, response });
+        if (response.fragment) this.clusterState.onTrigger('fragment', member);
+        this.clusterState.journal?.add('watchResponse', Number(member), { client, response });
         receive({ kind: 'response', response });
       },
       onClosed: () => {
@@ -129,7 +129,7 @@ export class GrpcTransport implements ClientTransport {
 
   /** The client's machine loses power, so the members are not notified. */
   private dropClient(client: number): void {
-    tcpOf(this.world.shared).powerOff(client);
+    tcpOf(this.clusterState.world).powerOff(client);
     this.channels.get(client)?.close();
     this.channels.delete(client);
   }

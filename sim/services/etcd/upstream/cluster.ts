@@ -17,7 +17,7 @@ import { msg } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
 import type { FaultInjector } from '../../../run/machines/fault_injector.ts';
 import type { ProcessHost, Runtime } from '../../../run/machines/process.ts';
-import type { Endpoint, World as SharedWorld } from '../../../run/world/world.ts';
+import type { Endpoint, World } from '../../../run/world/world.ts';
 import type { Hook } from '../../../runtimes/go/patch.ts';
 import { GoRuntime } from '../../../runtimes/go/runtime.ts';
 import type { Exchange } from '../checkers/api/exchanges.ts';
@@ -25,7 +25,7 @@ import { BaseCluster, type Respond } from '../cluster/base_cluster.ts';
 import { type ClientActor, ignoredCall } from '../clients/client_actor.ts';
 import type { EtcdFaultContext } from '../faults/context.ts';
 import { adminRequest, machineAt } from '../state/machine.ts';
-import { type CommittedEntry, Ev, World, type WorldOptions } from '../state/world.ts';
+import { type CommittedEntry, Ev, ClusterState, type ClusterStateOptions } from '../state/cluster_state.ts';
 import type { CallTraffic } from './call_traffic.ts';
 import { GrpcTransport } from './client_transport.ts';
 import { siteOf, sitesOf } from './failpoints.ts';
@@ -88,38 +88,38 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
    * whether the cluster has other clients than the workload's.
    */
   constructor(
-    shared: SharedWorld,
+    world: World,
     injector: FaultInjector,
-    options: WorldOptions,
+    options: ClusterStateOptions,
     versionsOf: (machine: number) => readonly string[],
     hasPrograms: boolean,
     issues: IssueFilter,
     subject: Subject,
   ) {
-    const world = new World(shared, options);
-    const membership = new Membership(world);
-    const transport = new GrpcTransport(world, membership, issues, subject);
+    const clusterState = new ClusterState(world, options);
+    const membership = new Membership(clusterState);
+    const transport = new GrpcTransport(clusterState, membership, issues, subject);
     const machines = Array.from(
-      { length: world.machines },
-      (_, i) => new UpstreamMachine(world, i + 1, issues.evidence),
+      { length: clusterState.machines },
+      (_, i) => new UpstreamMachine(clusterState, i + 1, issues.evidence),
     );
-    super(world, injector, machines, transport, withSimulatedPeerUrls(options.imported ?? []));
+    super(clusterState, injector, machines, transport, withSimulatedPeerUrls(options.imported ?? []));
     this.membership = membership;
     this.tolerates = (issue) => issue !== 'lateAlarm' && issues.avoids(issue);
     this.hasPrograms = hasPrograms;
     this.calls = transport.calls;
-    this.traffic = new PeerTraffic(shared, world.invariants);
+    this.traffic = new PeerTraffic(world, clusterState.invariants);
     this.faultContext = this.createFaultContext();
     const { evidence } = issues;
-    this.traffic.onEntry = (entry) => evidence.onEntry(entry, world.scheduler.nowNs);
+    this.traffic.onEntry = (entry) => evidence.onEntry(entry, clusterState.scheduler.nowNs);
     evidence.machineOf = (id) => membership.machineOf(id);
     evidence.batchBytesMax =
       { ...options.knobs, ...options.member }.messageBytesMax ?? evidence.batchBytesMax;
     transport.clientAt = (endpoint) => this.client(endpoint);
-    world.v2Watches.opener = rejectV2;
-    world.v2.sender = (_, call) => {
+    clusterState.v2Watches.opener = rejectV2;
+    clusterState.v2.sender = (_, call) => {
       if (call !== ignoredCall) rejectV2();
-      shared.warn(msg('upstream/no-v2', 'hostile v2 requests are not applicable to upstream etcd'), {
+      world.warn(msg('upstream/no-v2', 'hostile v2 requests are not applicable to upstream etcd'), {
         kind: 'leftOut',
       });
       return false;
@@ -133,9 +133,9 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
         machine.install(runtime, { version, restart: 'never' });
       }
     }
-    for (const { endpoint } of this.clients) shared.routes[endpoint] = this;
-    shared.boundaries.listen((boundary) => machines[boundary.machine - 1]?.onBoundary(boundary));
-    shared.observe(() => {
+    for (const { endpoint } of this.clients) world.routes[endpoint] = this;
+    world.boundaries.listen((boundary) => machines[boundary.machine - 1]?.onBoundary(boundary));
+    world.observe(() => {
       if (this.hasNewViolations) this.traceViolations();
     });
   }
@@ -143,9 +143,9 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
   // --- Starting members
 
   private createRuntime(version: string): Runtime {
-    const { world } = this;
+    const { clusterState } = this;
     const build = buildEtcd(version);
-    const { member: settings = {}, knobs = {}, upstreamFlags } = world.options;
+    const { member: settings = {}, knobs = {}, upstreamFlags } = clusterState.options;
     const { args, env } = configure(
       { ...findVersion(version), hooks: build.hooks },
       settings,
@@ -155,7 +155,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     this.hooks.push(...build.hooks);
     // A name is a constant of the build, so it need be decoded only once.
     const sitesByAddress = new Map<number, string>();
-    const runtime: Runtime = new GoRuntime(world.shared, {
+    const runtime: Runtime = new GoRuntime(clusterState.world, {
       build,
       args: (host) => [...this.placementFlags(host), ...args],
       // A member's heap is small, so with Go's default of 100 its GC would run several times per start.
@@ -187,7 +187,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     return {
       name: runtime.name,
       start: (host) => {
-        const member = new UpstreamMember(world, host, this.membership, this.traffic);
+        const member = new UpstreamMember(clusterState, host, this.membership, this.traffic);
         this.process(host.machine.number).onStart(host, member, version);
         this.traffic.attach(host, this.calls.decoder);
         this.programCalls.attach(host);
@@ -198,17 +198,17 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
 
   /** Throws UsageError if a founding member has exited before it had a WAL, and before any fault. */
   private checkFlagsAccepted({ number, hasLog, version, firstError }: UpstreamMachine): void {
-    const { options, shared } = this.world;
+    const { options, world } = this.clusterState;
     if (hasLog || firstError === undefined || number > options.members || this.injector.record.length > 0)
       return;
     // Inside the process's turn, the error would count as its crash.
-    shared.after(0, () => {
+    world.after(0, () => {
       throw new UsageError(`etcd ${version} does not start with these settings: ${firstError}`);
     });
   }
 
   private placementFlags({ machine: { number } }: ProcessHost): string[] {
-    const { roster, options, forcedMember } = this.world;
+    const { roster, options, forcedMember } = this.clusterState;
     if (number === forcedMember) return [...memberFlags(number, [number], false), '--force-new-cluster'];
     if (number > options.members) return memberFlags(number, [...new Set([...roster.members, number])], true);
     const initial = Array.from({ length: options.members }, (_, i) => i + 1);
@@ -241,15 +241,15 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
           this.send(via, request, cause, respond);
         });
       };
-      signIn([...new Set(this.world.exchanges.all.flatMap(rootPasswordIn).reverse())]);
+      signIn([...new Set(this.clusterState.exchanges.all.flatMap(rootPasswordIn).reverse())]);
     });
   }
 
   private send(via: number, given: ClientRequest, cause: number, respond: Respond): void {
-    const { scheduler, exchanges } = this.world;
+    const { scheduler, exchanges } = this.clusterState;
     const request = this.membership.withIds(given);
     const token = request.kind === 'authenticate' ? undefined : this.rootToken;
-    const deadlineNs = scheduler.nowNs + this.world.timing.adminMs * nsPerMs;
+    const deadlineNs = scheduler.nowNs + this.clusterState.timing.adminMs * nsPerMs;
     const exchange = exchanges.begin({ member: via, token, operation: 0, deadlineNs }, request);
     this.process(via).channel.request(via, request, { token, deadlineNs, cause }, (response) => {
       exchanges.complete(exchange, response);
@@ -293,9 +293,9 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
 
   sendRead(via: number, key: string): number {
     if (!this.process(via).serves) return 0;
-    const { admin, shared } = this.world;
+    const { admin, world } = this.clusterState;
     const call = admin.allocate();
-    const cause = shared.addEvent('note', `n${via} receives a linearizable read`);
+    const cause = world.addEvent('note', `n${via} receives a linearizable read`);
     this.request(via, { kind: 'range', range: { key: fromText(key) } }, cause, (response) => {
       // etcd checks permissions only after a quorum has confirmed the read.
       if (response !== null)
@@ -305,12 +305,12 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
   }
 
   private createFaultContext(): EtcdFaultContext {
-    const { admin, shared } = this.world;
+    const { admin, world } = this.clusterState;
     // The service declares these faults impossible, so they are never applied.
     const [repeat, forge] = [(): void => undefined, (): void => undefined];
     return {
       clients: this.clients,
-      machine: (member) => machineAt(this.world, this.processes, member),
+      machine: (member) => machineAt(this.clusterState, this.processes, member),
       client: (client) => this.clients[client - 1] as ClientActor,
       repeat,
       forge,
@@ -319,7 +319,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
         const call = admin.allocate();
         this.request(via, adminRequest(request, member), cause, (response) => {
           if (response !== null)
-            shared.addEvent('note', `n${via} responds: ${admin.onResponse(call, response)}`);
+            world.addEvent('note', `n${via} responds: ${admin.onResponse(call, response)}`);
         });
       },
       flood: (member, count, cause) => {

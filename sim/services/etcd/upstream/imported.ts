@@ -12,7 +12,7 @@ import { NodeIdTable } from '../../../../core/base/ids.ts';
 import { decodeSnapFile, encodeSnapFile, SnapError } from '../../../../core/storage/snap/snapshotter.ts';
 import { FrameWriter, RecordType, SegmentReader } from '../../../../core/storage/wal/record.ts';
 import { UsageError } from '../../../base/usage_error.ts';
-import type { ImportedDirectory } from '../state/world.ts';
+import type { ImportedDirectory } from '../state/cluster_state.ts';
 import { peerUrlOf } from './flags.ts';
 
 /** A member as JSON, in the backend or in a membership change. */

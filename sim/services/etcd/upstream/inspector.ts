@@ -98,7 +98,7 @@ export class UpstreamInspector implements ClusterInspector {
     this.hasPrograms = hasPrograms;
     if (!hasPrograms) return;
     this.setMirror(0, []);
-    cluster.world.shared.observe(() => {
+    cluster.clusterState.world.observe(() => {
       for (const machine of cluster.processes)
         if (machine.serves && !this.followed.has(machine)) this.follow(machine);
     });
@@ -116,15 +116,18 @@ export class UpstreamInspector implements ClusterInspector {
 
   readKeysOf(member: number): readonly KeyValue[] {
     const { cluster } = this;
-    const { scheduler, shared } = cluster.world;
+    const { scheduler, world } = cluster.clusterState;
     let response = undefined as ClientResponse | null | undefined;
     // The member's usual connection may have had a segment in flight when the run ended.
-    (cluster.processes[member - 1] as UpstreamMachine).channel = new Channel(shared, member);
+    (cluster.processes[member - 1] as UpstreamMachine).channel = new Channel(world, member);
     cluster.request(member, readAll, -1, (received) => (response = received));
-    cluster.run(scheduler.nowNs + cluster.world.timing.adminMs * nsPerMs, () => response !== undefined);
+    cluster.run(
+      scheduler.nowNs + cluster.clusterState.timing.adminMs * nsPerMs,
+      () => response !== undefined,
+    );
     if (response?.kind === 'range') return response.range.kvs;
     const problem = response?.kind === 'error' ? response.message : 'it is paused, or does not serve clients';
-    throw new UsageError(`${shared.nameOf(member)}: ${problem}.`);
+    throw new UsageError(`${world.nameOf(member)}: ${problem}.`);
   }
 
   private setMirror(revision: number, kvs: readonly KeyValue[]): void {
@@ -137,7 +140,8 @@ export class UpstreamInspector implements ClusterInspector {
   /** Reads all keys of a member and watches them from there on. It starts over if the watch ends. */
   private follow(machine: UpstreamMachine): void {
     const { cluster, followed } = this;
-    const retry = (): void => cluster.world.shared.after(pollMs * nsPerMs, () => followed.delete(machine));
+    const retry = (): void =>
+      cluster.clusterState.world.after(pollMs * nsPerMs, () => followed.delete(machine));
     followed.add(machine);
     cluster.request(machine.number, readAll, -1, (range) => {
       this.isLockedOut = needsCredentials(range);
@@ -187,7 +191,7 @@ export class UpstreamInspector implements ClusterInspector {
 
   *converge(catchUp: CatchUpGoal): RecoveryScript<StructuredMessage | null> {
     const { cluster } = this;
-    const { invariants } = cluster.world;
+    const { invariants } = cluster.clusterState;
     const compare = () => this.findDifference();
     let difference = yield* compare();
     function* probe(): RecoveryScript<void> {
@@ -206,17 +210,19 @@ export class UpstreamInspector implements ClusterInspector {
    * the cluster since.
    */
   *recordFinalRead(): RecoveryScript<void> {
-    const { world, processes, programCalls } = this.cluster;
-    const machine = processes.find(({ number, serves }) => serves && world.roster.voters.includes(number));
+    const { clusterState, processes, programCalls } = this.cluster;
+    const machine = processes.find(
+      ({ number, serves }) => serves && clusterState.roster.voters.includes(number),
+    );
     if (machine === undefined || this.isLockedOut) return;
     // The history does not have the simulator's login.
     if (this.cluster.rootToken !== undefined) return;
     const request = { kind: 'range', range: allKeys } as const;
     const complete = programCalls.recorder.begin(request, {
-      id: world.shared.nextOperationId(),
+      id: clusterState.world.nextOperationId(),
       client: 'detcd',
       isInspection: true,
-      event: world.shared.addEvent('note', `n${machine.number} receives the final read of all keys`),
+      event: clusterState.world.addEvent('note', `n${machine.number} receives the final read of all keys`),
       token: undefined,
     });
     try {
@@ -290,7 +296,7 @@ export class UpstreamInspector implements ClusterInspector {
       const [first, ...others] = replies.map((reply) => ({ member: reply.member, items: itemsOf(reply) }));
       if (first === undefined) break;
       const violates = request.kind === 'member_list' ? 'oneMembership' : 'audited';
-      this.cluster.world.invariants.checkCounts[violates]++;
+      this.cluster.clusterState.invariants.checkCounts[violates]++;
       const odd = others.find(({ items }) => items !== first.items);
       if (odd !== undefined) {
         const description = msg(
@@ -334,7 +340,7 @@ export class UpstreamInspector implements ClusterInspector {
       // it.
       if (compacted !== other.compact_revision && Math.max(compacted, other.compact_revision) === revision)
         continue;
-      this.cluster.world.invariants.checkCounts.equalHashes++;
+      this.cluster.clusterState.invariants.checkCounts.equalHashes++;
       if (other.hash === hash && other.compact_revision === compacted) continue;
       const description = msg(
         'upstream/hash-differs',
@@ -387,7 +393,7 @@ export class UpstreamInspector implements ClusterInspector {
     const responses = new Map<number, ClientResponse | null>();
     for (const { number } of machines)
       cluster.request(number, request, -1, (each) => responses.set(number, each));
-    yield waitAtMost(2 * cluster.world.timing.roundMs, () => responses.size === machines.length);
+    yield waitAtMost(2 * cluster.clusterState.timing.roundMs, () => responses.size === machines.length);
     return machines.map(({ number }) => {
       const [member, response = null] = [`n${number}`, responses.get(number)];
       if (response === null || response.kind === 'error') throw new NoReply(member, response);

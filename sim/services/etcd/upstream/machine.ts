@@ -13,7 +13,7 @@ import type { CrashOutcome } from '../../../world/disk/disk.ts';
 import { ArmedFailpoints } from '../state/failpoints.ts';
 import type { MemberMachine } from '../faults/context.ts';
 import type { EtcdMachine } from '../state/machine.ts';
-import type { World } from '../state/world.ts';
+import type { ClusterState } from '../state/cluster_state.ts';
 import { Channel } from './channel.ts';
 import type { Evidence } from './evidence.ts';
 import { describeFiring } from './failpoints.ts';
@@ -37,14 +37,14 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   /** The first error that etcd printed. It reports an invalid flag as plain text, or as a mere warning. */
   firstError: string | undefined;
   private segmentsBeforeCrash: readonly string[] = [];
-  private readonly world: World;
+  private readonly clusterState: ClusterState;
   private readonly evidence: Evidence;
 
-  constructor(world: World, number: number, evidence: Evidence) {
-    super(world.shared, number);
+  constructor(clusterState: ClusterState, number: number, evidence: Evidence) {
+    super(clusterState.world, number);
     this.evidence = evidence;
-    this.world = world;
-    this.channel = new Channel(world.shared, number);
+    this.clusterState = clusterState;
+    this.channel = new Channel(clusterState.world, number);
   }
 
   get member(): UpstreamMember | null {
@@ -76,14 +76,14 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   onStart(host: ProcessHost, member: UpstreamMember, version: string): void {
     this.latest = member;
     this.version = version;
-    this.world.invariants.checkCounts.noPanic++;
+    this.clusterState.invariants.checkCounts.noPanic++;
     this.knownPanic = null;
     this.evidence.processes.push(member.evidence);
-    member.evidence.isSecondVoter = this.world.roster.voters.length === 2 && !this.hasLog;
+    member.evidence.isSecondVoter = this.clusterState.roster.voters.length === 2 && !this.hasLog;
     host.onEnd((lostPower) => {
       this.failpoints.awakeNs = 0;
-      if (!lostPower && host.isTerminating) this.world.facts.gracefulStops++;
-      member.evidence.endNs = this.world.scheduler.nowNs;
+      if (!lostPower && host.isTerminating) this.clusterState.facts.gracefulStops++;
+      member.evidence.endNs = this.clusterState.scheduler.nowNs;
       this.channel.close();
     });
   }
@@ -94,53 +94,56 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     const error = line === null ? text : line['error'];
     if (kind === 'log' && typeof error === 'string') this.firstError ??= error;
     if (line !== null) this.member?.onLine(line);
-    else if (kind === 'sync' && target.endsWith('/db')) this.world.onTrigger('commit', this.number);
+    else if (kind === 'sync' && target.endsWith('/db')) this.clusterState.onTrigger('commit', this.number);
   }
 
   /** Called when the process passes a failpoint. Returns the result of the import (hooks.ts). */
   onFailpoint(site: string, host: ProcessHost): number {
-    const { world, number, failpoints } = this;
+    const { clusterState, number, failpoints } = this;
     const before = failpoints.fired.length;
     const failpoint = failpoints.reach(site);
     if (site === 'beforeApplyOneEntryNormal' || site === 'beforeApplyOneConfChange')
       this.latest?.onApply(failpoint?.sleepNs ?? 0);
     if (failpoint === null) return 0;
     const { sleepNs, error, mode = this.disk.hasLied ? 'drop' : 'random' } = failpoint;
-    failpoints.awakeNs = Math.max(failpoints.awakeNs, world.scheduler.nowNs + (sleepNs ?? 0));
+    failpoints.awakeNs = Math.max(failpoints.awakeNs, clusterState.scheduler.nowNs + (sleepNs ?? 0));
     // Only the first of a series of sleeps is traced.
     if (failpoints.fired.length === before) return sleepNs ?? failpointFails;
     const label = describeFiring(failpoint, `n${number}`);
-    const event = world.shared.addEvent('note', label.message, this.cause);
-    world.journal?.add('failpoint', number, { site, label }, event);
+    const event = clusterState.world.addEvent('note', label.message, this.cause);
+    clusterState.journal?.add('failpoint', number, { site, label }, event);
     if (sleepNs !== undefined || error === true) return sleepNs ?? failpointFails;
     this.crash(mode, event);
-    world.onTrigger('failpoint', number);
+    clusterState.onTrigger('failpoint', number);
     host.checkRunning();
     return 0;
   }
 
   /** Called when the process is about to exit by itself. A damaged disk excuses that. */
   onExit(code: number, crash: GoCrash | null, isDamaged: boolean): void {
-    const { world, number, latest } = this;
-    if (latest === null || latest.isStopping || !world.roster.members.includes(number)) return;
+    const { clusterState, number, latest } = this;
+    if (latest === null || latest.isStopping || !clusterState.roster.members.includes(number)) return;
     const restartSoon = (): void =>
-      world.shared.after(nsPerSecond, () => this.canStart && this.latest === latest && this.scheduleBoot());
+      clusterState.world.after(
+        nsPerSecond,
+        () => this.canStart && this.latest === latest && this.scheduleBoot(),
+      );
     // The exit for an error of the fault phase may come after the recovery phase has restarted the members
     // that were down: the WAL allocates its next file in advance, and a goroutine can stall.
-    const { faultsEndNs } = world.shared;
-    const isLate = latest.evidence.startNs < faultsEndNs && world.scheduler.nowNs >= faultsEndNs;
+    const { faultsEndNs } = clusterState.world;
+    const isLate = latest.evidence.startNs < faultsEndNs && clusterState.scheduler.nowNs >= faultsEndNs;
     if (isDamaged) return isLate ? restartSoon() : undefined;
     const failure = (latest.failure ??= crash?.text ?? `exit code ${code}`);
     // etcd gives up after most errors of its storage, on purpose.
     if (failure.includes(injectedError(''))) {
-      world.onTrigger('failpoint', number);
+      clusterState.onTrigger('failpoint', number);
       if (isLate) restartSoon();
     }
     // A new member exits if no peer responds, or if the membership differs from its flags. It gets new ones.
     else if (!this.hasLog && /cannot fetch cluster info|error validating peerURLs/.test(failure))
       restartSoon();
     else
-      world.invariants.onPanic(
+      clusterState.invariants.onPanic(
         number,
         crash?.stack[0] === undefined ? failure : `${failure}, at ${crash.stack[0]}`,
         crash?.location,
@@ -153,7 +156,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   }
 
   protected override onPowerLoss({ droppedSectors, tornFiles }: CrashOutcome): void {
-    const { facts, scheduler } = this.world;
+    const { facts, scheduler } = this.clusterState;
     const files = { before: this.segmentsBeforeCrash, after: this.listSegments() };
     this.evidence.powerLosses.push({ machine: this.number, ns: scheduler.nowNs, ...files });
     facts.crashes++;

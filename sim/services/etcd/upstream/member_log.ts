@@ -6,7 +6,7 @@
 import type { ProcessHost } from '../../../run/machines/process.ts';
 import { Kind, type RoleName, roleNames } from '../../../trace/kinds.ts';
 import type { MemberState } from '../state/machine.ts';
-import type { Trigger, World } from '../state/world.ts';
+import type { Trigger, ClusterState } from '../state/cluster_state.ts';
 import { type LogFields, ProcessEvidence } from './evidence.ts';
 import type { Membership } from './membership.ts';
 import type { PeerTraffic } from './peer_traffic.ts';
@@ -49,18 +49,18 @@ export class UpstreamMember implements MemberState {
   installedIndex = 0;
   readonly host: ProcessHost;
   readonly evidence: ProcessEvidence;
-  private readonly world: World;
+  private readonly clusterState: ClusterState;
   private readonly membership: Membership;
   private readonly traffic: PeerTraffic;
   private leader = 0;
   private recoveredCommit = 0;
 
-  constructor(world: World, host: ProcessHost, membership: Membership, traffic: PeerTraffic) {
-    this.world = world;
+  constructor(clusterState: ClusterState, host: ProcessHost, membership: Membership, traffic: PeerTraffic) {
+    this.clusterState = clusterState;
     this.host = host;
     this.membership = membership;
     this.traffic = traffic;
-    this.evidence = new ProcessEvidence(host.machine.number, world.scheduler.nowNs);
+    this.evidence = new ProcessEvidence(host.machine.number, clusterState.scheduler.nowNs);
   }
 
   get isStopping(): boolean {
@@ -70,7 +70,7 @@ export class UpstreamMember implements MemberState {
   /** A sole voter sends no messages that would reveal its commit index, but it commits what it writes. */
   get commitIndex(): number {
     const { traffic, number } = this;
-    const isAlone = this.role === 'leader' && this.world.roster.voters.length === 1;
+    const isAlone = this.role === 'leader' && this.clusterState.roster.voters.length === 1;
     return Math.max(
       this.recoveredCommit,
       isAlone ? traffic.lastIndexOf(number) : traffic.commitIndexOf(number),
@@ -88,19 +88,19 @@ export class UpstreamMember implements MemberState {
 
   /** Called at the failpoint before each apply, where the member then sleeps for `sleepNs`. */
   onApply(sleepNs: number): void {
-    const { evidence, world } = this;
-    evidence.appliedNs.set(++evidence.appliedIndex, world.scheduler.nowNs + sleepNs);
-    this.traffic.onApply(this.number, this.term, evidence.appliedIndex, world.roster.voters);
+    const { evidence, clusterState } = this;
+    evidence.appliedNs.set(++evidence.appliedIndex, clusterState.scheduler.nowNs + sleepNs);
+    this.traffic.onApply(this.number, this.term, evidence.appliedIndex, clusterState.roster.voters);
   }
 
   onLine(line: LogFields): void {
-    const { world, membership, number } = this;
+    const { clusterState, membership, number } = this;
     const { msg: message, level, error } = line;
-    this.evidence.onLine(line, world.scheduler.nowNs);
+    this.evidence.onLine(line, clusterState.scheduler.nowNs);
     if (level === 'fatal' || level === 'panic')
       this.failure ??= typeof error === 'string' ? `${message}: ${error}` : message;
     const trigger = triggers.get(message);
-    if (trigger !== undefined) return world.onTrigger(trigger, number);
+    if (trigger !== undefined) return clusterState.onTrigger(trigger, number);
     switch (message) {
       case 'starting local member':
       case 'restarting local member':
@@ -117,23 +117,23 @@ export class UpstreamMember implements MemberState {
         return;
       case 'starting auto periodic compaction':
       case 'starting auto revision compaction':
-        return world.onInternalRequest(number, {
+        return clusterState.onInternalRequest(number, {
           kind: 'compact',
           compact: { revision: Number(line['revision']) },
         });
       case 'saved snapshot':
       case 'saved snapshot to disk':
-        world.facts.snapshotsSaved++;
+        clusterState.facts.snapshotsSaved++;
         this.trace(Kind.snapshotSaved, Number(line['snapshot-index']), this.term);
-        return world.onTrigger('snapshotSaved', number);
+        return clusterState.onTrigger('snapshotSaved', number);
       case 'applied snapshot':
-        world.facts.snapshotsInstalled++;
+        clusterState.facts.snapshotsInstalled++;
         this.installedIndex = Number(line['incoming-leader-snapshot-index']);
         this.evidence.appliedIndex = this.installedIndex;
         this.trace(Kind.snapshotInstalled, this.installedIndex, this.term, 0);
-        return world.onTrigger('snapshotInstalled', number);
+        return clusterState.onTrigger('snapshotInstalled', number);
       case 'Recovering from snapshot backend':
-        world.facts.snapshotsFoundAtBoot++;
+        clusterState.facts.snapshotsFoundAtBoot++;
         return;
       default:
         if (line['logger'] === 'raft') this.onRaftLine(message);
@@ -142,7 +142,7 @@ export class UpstreamMember implements MemberState {
 
   /** The Raft library formats its lines as text. */
   private onRaftLine(message: string): void {
-    const { world, membership, number } = this;
+    const { clusterState, membership, number } = this;
     let match: RegExpExecArray | null;
     if ((match = / became ([\w-]+) at term (\d+)/.exec(message)) !== null) {
       const role = match[1] === 'pre-candidate' ? 'preCandidate' : (match[1] as RoleName);
@@ -166,36 +166,36 @@ export class UpstreamMember implements MemberState {
         Number(match[2]),
       );
       this.traceRole();
-      world.onTrigger('start', number);
+      clusterState.onTrigger('start', number);
     } else if ((match = /to configuration voters=\((.*?)\)(?: learners=\((.*?)\))?/.exec(message)) !== null) {
       for (const id of parseIds(match[1])) membership.advance(id, 'voter');
       for (const id of parseIds(match[2])) membership.advance(id, 'learner');
-      if (this.ready) world.onTrigger('change', number);
-    } else if (message.includes(' cast MsgVote for ')) world.onTrigger('vote', number);
+      if (this.ready) clusterState.onTrigger('change', number);
+    } else if (message.includes(' cast MsgVote for ')) clusterState.onTrigger('vote', number);
   }
 
   private setRole(role: RoleName, term: number, leader: number): void {
-    const { world, number, role: before } = this;
+    const { clusterState, number, role: before } = this;
     if (role === before && term === this.term && leader === this.leader) return;
     [this.role, this.term, this.leader] = [role, term, leader];
     if (this.ready) this.traceRole();
-    if (role === 'candidate') world.facts.becameCandidate(number, term);
+    if (role === 'candidate') clusterState.facts.becameCandidate(number, term);
     if (before === 'leader' && role !== 'leader') {
-      world.facts.stepDowns++;
-      for (const period of this.evidence.led.slice(-1)) period.toNs = world.scheduler.nowNs;
+      clusterState.facts.stepDowns++;
+      for (const period of this.evidence.led.slice(-1)) period.toNs = clusterState.scheduler.nowNs;
     }
     if (before === 'leader' || role !== 'leader') return;
-    this.evidence.led.push({ fromNs: world.scheduler.nowNs, toNs: Infinity });
-    world.facts.becameLeader(term);
-    world.onTrigger('lead', number);
+    this.evidence.led.push({ fromNs: clusterState.scheduler.nowNs, toNs: Infinity });
+    clusterState.facts.becameLeader(term);
+    clusterState.onTrigger('lead', number);
   }
 
   private traceRole(): void {
-    const isLearner = this.role === 'follower' && this.world.roster.learners.includes(this.number);
+    const isLearner = this.role === 'follower' && this.clusterState.roster.learners.includes(this.number);
     this.trace(Kind.role, roleNames.indexOf(isLearner ? 'learner' : this.role), this.term, this.leader);
   }
 
   private trace(kind: number, ...values: [number, number, number?, number?]): void {
-    this.world.trace.add(kind, this.number, this.host.machine.cause, ...values);
+    this.clusterState.trace.add(kind, this.number, this.host.machine.cause, ...values);
   }
 }

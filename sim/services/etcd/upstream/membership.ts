@@ -7,7 +7,7 @@
  */
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
 import { getOrInsert } from '../../../../core/base/maps.ts';
-import type { World } from '../state/world.ts';
+import type { ClusterState } from '../state/cluster_state.ts';
 
 const stages = ['unknown', 'learner', 'voter', 'removed'] as const;
 type Stage = (typeof stages)[number];
@@ -20,14 +20,14 @@ interface KnownMember {
 
 /** The members of one run, past and present. */
 export class Membership {
-  private readonly world: World;
+  private readonly clusterState: ClusterState;
   private readonly members = new Map<bigint, KnownMember>();
   /** An alarm must keep its id, or one that was raised before its member joined could not be disarmed. */
   private readonly alarmIds = new Map<bigint, bigint>();
   private changes = 0;
 
-  constructor(world: World) {
-    this.world = world;
+  constructor(clusterState: ClusterState) {
+    this.clusterState = clusterState;
   }
 
   /** Returns the machine of a member, or 0 if it is unknown. */
@@ -109,7 +109,7 @@ export class Membership {
   }
 
   private updateRoster(): void {
-    const { roster, options } = this.world;
+    const { roster, options } = this.clusterState;
     // The initial members are voters from the start, although they are added one by one.
     const byMachine = new Map<number, Stage>(
       Array.from({ length: options.members }, (_, i) => [i + 1, 'voter']),

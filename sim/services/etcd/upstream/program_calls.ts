@@ -81,7 +81,7 @@ export class ProgramCalls {
     tcp.tapAccepted = ({ local, remote, path }) => {
       if (local.port !== clientPort || isOfChannel(path)) return undefined;
       const client = world.nameOf(remote.machine);
-      if (this.cluster.world.options.imported !== undefined && remote.machine !== local.machine)
+      if (this.cluster.clusterState.options.imported !== undefined && remote.machine !== local.machine)
         this.cluster.history.gaps.set(
           null,
           msg(
@@ -92,7 +92,9 @@ export class ProgramCalls {
             },
           ),
         );
-      return new GrpcTap(new ProgramConnection(this.recorder, this.cluster.world.exchanges, client, machine));
+      return new GrpcTap(
+        new ProgramConnection(this.recorder, this.cluster.clusterState.exchanges, client, machine),
+      );
     };
   }
 }

@@ -20,7 +20,7 @@ import { createInstance, type EtcdInstance } from '../cluster/instance.ts';
 import { invariantGuarantees, type InvariantName } from '../invariants/invariants.ts';
 import { type ArmedFailpoint, whyNoFailpoint } from '../faults/context.ts';
 import { type EtcdNemesis, type EtcdOptions, isEtcdService, whyOptionsNotOnUpstream } from '../service.ts';
-import type { WorldOptions } from '../state/world.ts';
+import type { ClusterStateOptions } from '../state/cluster_state.ts';
 import { UpstreamCluster } from './cluster.ts';
 import { armRepeatedly, familyOf, sitesOf } from './failpoints.ts';
 import { findSpelling, hasSetting } from './flags.ts';
@@ -111,7 +111,7 @@ function versionsOf(
 function createUpstreamInstance(
   context: ServiceContext,
   options: EtcdOptions,
-  worldOptions: WorldOptions,
+  worldOptions: ClusterStateOptions,
   flags: ClusterFlags,
 ): EtcdInstance {
   const { world, injector, parameters, machines } = context;
@@ -175,7 +175,7 @@ function createUpstreamInstance(
     cluster.members.every((number) => cluster.processes[number - 1]?.serves === true);
   const noChecks: CheckReport = { checks: [], violations: [] };
   const { history, processes } = cluster;
-  const run = { history, evidence: issues.evidence, timing: cluster.world.timing };
+  const run = { history, evidence: issues.evidence, timing: cluster.clusterState.timing };
   cluster.isKnownPanic = ({ invariant, description, atNs, members: [member = 0] }) => {
     const panic = createViolation(invariantGuarantees[invariant], description, atNs);
     const machine = invariant === 'noPanic' ? processes[member - 1] : undefined;
@@ -213,20 +213,20 @@ function createUpstreamInstance(
     knownFailures: [...issues.knownFailures, afterOmission],
     identify(violation) {
       if (hasPrograms) issues.addTriggersOf(history);
-      const voters = processes.filter(({ number }) => cluster.world.roster.voters.includes(number));
+      const voters = processes.filter(({ number }) => cluster.clusterState.roster.voters.includes(number));
       const identified = issues.identify(instance.identify?.(violation) ?? violation, run, voters);
       const isSettled = identified.cause?.['issue'] !== undefined || ownIds.has(violation.id);
       return isSettled ? identified : subject.setAside(identified);
     },
     isReady,
-    bootMsMax: cluster.world.timing.progressMs,
+    bootMsMax: cluster.clusterState.timing.progressMs,
     // The setup does the waiting.
     startsEarly: () => true,
     // No fault lands before the cluster has formed, because upstream does not survive a crash during its
     // bootstrap (docs/reference/upstream-findings.md). That would hide every other bug in many seeds.
     *setup() {
       // After this long, the run goes on, and its checks report why the cluster does not serve.
-      yield* until(isReady, cluster.world.timing.progressMs);
+      yield* until(isReady, cluster.clusterState.timing.progressMs);
     },
     whyImpossible: (action) => instance.whyImpossible?.(action) ?? whyNotApplicable(cluster, action),
     avoids(action, isDrawn) {

@@ -38,7 +38,7 @@ const v2Topics = { requested: 'v2-request', responded: 'v2-response', applied: '
 interface V2Host {
   readonly scheduler: { readonly nowNs: number };
   knob(name: 'clientTimeoutMs'): number;
-  readonly shared: { addClientLog(client: number, topic: string, fields: object): void };
+  readonly world: { addClientLog(client: number, topic: string, fields: object): void };
 }
 
 /**
@@ -50,19 +50,19 @@ type V2Sender = (member: number, call: number, request: StoreRequest) => boolean
 export class V2Calls {
   /** Set by the cluster once its processes exist. */
   sender: V2Sender = () => false;
-  private readonly world: V2Host;
+  private readonly clusterState: V2Host;
   private readonly responses = new Map<number, { readonly response: V2Result; readonly ns: number }>();
   /** The client of each write that no member has applied, by call. */
   private readonly unapplied = new Map<number, number>();
   private last = 0;
   private sequence = 0;
 
-  constructor(world: V2Host) {
-    this.world = world;
+  constructor(clusterState: V2Host) {
+    this.clusterState = clusterState;
   }
 
   onResponse(call: number, response: V2Result): void {
-    this.responses.set(call, { response, ns: this.world.scheduler.nowNs });
+    this.responses.set(call, { response, ns: this.clusterState.scheduler.nowNs });
   }
 
   /** Called whenever a member applies a v2 request. */
@@ -76,10 +76,10 @@ export class V2Calls {
 
   /** Runs one v2 operation on a member for a client's script. */
   *call(client: number, member: number, input: V2Request): Script<V2Operation['outcome']> {
-    const { world } = this;
-    const callNs = world.scheduler.nowNs;
+    const { clusterState } = this;
+    const callNs = clusterState.scheduler.nowNs;
     const id = ++this.last;
-    world.shared.addClientLog(client, v2Topics.requested, {
+    clusterState.world.addClientLog(client, v2Topics.requested, {
       id,
       input,
       callNs,
@@ -89,7 +89,7 @@ export class V2Calls {
     // Only a SYNC uses the field `time`, so it can carry the call's number through the log.
     if (!this.sender(member, id, { ...storeRequest(input, callNs), time: BigInt(id) }))
       return this.record('responded', client, id, { status: 'fail' });
-    yield* until(() => this.responses.has(id), world.knob('clientTimeoutMs'));
+    yield* until(() => this.responses.has(id), clusterState.knob('clientTimeoutMs'));
     const found = this.responses.get(id);
     if (found === undefined || (found.response.kind !== 'event' && found.response.kind !== 'error'))
       return { status: 'unknown' };
@@ -107,9 +107,9 @@ export class V2Calls {
     client: number,
     id: number,
     outcome: V2Operation['outcome'],
-    returnNs = this.world.scheduler.nowNs,
+    returnNs = this.clusterState.scheduler.nowNs,
   ): V2Operation['outcome'] {
-    this.world.shared.addClientLog(client, v2Topics[topic], {
+    this.clusterState.world.addClientLog(client, v2Topics[topic], {
       id,
       outcome,
       returnNs,
@@ -240,12 +240,12 @@ type V2WatchOpener = (member: number, request: StoreRequest) => V2ReadResult | n
 export class V2Watches {
   /** Set by the cluster once its processes exist. */
   opener: V2WatchOpener = () => null;
-  private readonly world: V2Host;
+  private readonly clusterState: V2Host;
   private readonly open = new Set<Listener>();
   private last = 0;
 
-  constructor(world: V2Host) {
-    this.world = world;
+  constructor(clusterState: V2Host) {
+    this.clusterState = clusterState;
   }
 
   /** Starts a v2 watch on a member for a client's script. */
@@ -264,7 +264,7 @@ export class V2Watches {
       recursive,
       stream,
       waitIndex,
-      callNs: this.world.scheduler.nowNs,
+      callNs: this.clusterState.scheduler.nowNs,
     };
     if (found.kind === 'error') {
       const { code, index } = found.error;
@@ -274,7 +274,7 @@ export class V2Watches {
     }
     const { watcher } = found;
     this.log(client, 'requested', { ...requested, etcdIndex: watcher.startIndex, refused: null });
-    const watch = new Listener(this.world, member, requested.id, watcher, (topic, data) => {
+    const watch = new Listener(this.clusterState, member, requested.id, watcher, (topic, data) => {
       this.log(client, topic, { id: requested.id, ...data });
       if (topic === 'ended') this.open.delete(watch);
     });
@@ -296,7 +296,7 @@ export class V2Watches {
   }
 
   private log(client: number, topic: keyof typeof v2WatchTopics, data: object): void {
-    this.world.shared.addClientLog(client, v2WatchTopics[topic], data);
+    this.clusterState.world.addClientLog(client, v2WatchTopics[topic], data);
   }
 }
 
@@ -305,13 +305,13 @@ type LogWatch = (topic: keyof typeof v2WatchTopics, data: object) => void;
 class Listener implements OpenV2Watch {
   readonly id: number;
   readonly member: number;
-  private readonly world: V2Host;
+  private readonly clusterState: V2Host;
   private readonly watcher: V2Watcher;
   private readonly record: LogWatch;
   private ended = false;
 
-  constructor(world: V2Host, member: number, id: number, watcher: V2Watcher, record: LogWatch) {
-    this.world = world;
+  constructor(clusterState: V2Host, member: number, id: number, watcher: V2Watcher, record: LogWatch) {
+    this.clusterState = clusterState;
     this.id = id;
     this.member = member;
     this.watcher = watcher;
@@ -337,7 +337,7 @@ class Listener implements OpenV2Watch {
       if (!this.ended) found ??= watcher.take();
       return found !== null || watcher.isClosed;
     }, timeoutMs);
-    const event = found === null ? null : eventOf(found, this.world.scheduler.nowNs);
+    const event = found === null ? null : eventOf(found, this.clusterState.scheduler.nowNs);
     if (event !== null) this.record('received', { event });
     // End the watch once it has nothing more to deliver: after the single event of a non-streaming watch, or
     // after the last event before an overflow.
@@ -349,7 +349,7 @@ class Listener implements OpenV2Watch {
     if (this.ended) return;
     this.ended = true;
     this.watcher.remove();
-    this.record('ended', { returnNs: this.world.scheduler.nowNs });
+    this.record('ended', { returnNs: this.clusterState.scheduler.nowNs });
   }
 
   skip(index: number): void {

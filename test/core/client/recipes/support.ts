@@ -15,7 +15,7 @@ export function together(seed: string, ...scripts: ((client: WorkloadClient) => 
     actor?.start(script(actor.workloadClient));
   });
   const ended = (): boolean => cluster.clients.every(({ finished }) => finished);
-  cluster.run(cluster.world.scheduler.nowNs + 60_000 * nsPerMs, ended);
+  cluster.run(cluster.clusterState.scheduler.nowNs + 60_000 * nsPerMs, ended);
   if (!ended()) throw new Error('the scripts did not end in a minute');
   return cluster;
 }

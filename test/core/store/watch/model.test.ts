@@ -99,7 +99,7 @@ interface Client {
 }
 
 /** The system under test and its oracle. */
-class World {
+class WatchHarness {
   readonly bench: WatchBench;
   readonly history = new History();
   readonly clients: Client[];
@@ -254,10 +254,10 @@ describe('watchers compared with the full history', () => {
           limits,
           fc.array(step, { minLength: 20, maxLength: 80, size: 'max' }),
           (limitsOfRun, steps) => {
-            const world = new World(limitsOfRun);
-            for (const one of steps) world.run(one);
-            world.settle();
-            for (const key of Object.keys(seen) as (keyof typeof seen)[]) seen[key] += world.seen[key];
+            const harness = new WatchHarness(limitsOfRun);
+            for (const one of steps) harness.run(one);
+            harness.settle();
+            for (const key of Object.keys(seen) as (keyof typeof seen)[]) seen[key] += harness.seen[key];
           },
         ),
         { numRuns: runs(60, 1500) },

@@ -25,7 +25,7 @@ function start() {
   const directed = new DirectedRun(run);
   directed.electFirst();
   directed.sleep(2000);
-  const { exchanges } = directed.cluster.world;
+  const { exchanges } = directed.cluster.clusterState;
   const calmAfter = (ms: number): number[] => {
     directed.sleep(ms);
     return [1, 2, 3].filter((member) => exchanges.isCalm(member, directed.nowMs * nsPerMs));

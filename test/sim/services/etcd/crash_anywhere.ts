@@ -41,7 +41,7 @@ export function crashEveryMemberAt(plan: CrashPlan): string[] {
     snapshotCount: plan.snapshotCount,
     catchUpEntries: Math.min(5, plan.snapshotCount - 1),
   });
-  const { scheduler } = cluster.world;
+  const { scheduler } = cluster.clusterState;
   const last = [plan.members];
   const others = cluster.members.slice(0, -1);
   for (const events of plan.events) {

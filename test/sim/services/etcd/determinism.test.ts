@@ -48,7 +48,8 @@ const calm: EtcdScenario = {
 describe('a run', () => {
   it('passes through the wire codec as well as with messages passed by reference', () => {
     const seeds = Array.from({ length: 12 }, (_, seed) => String(seed));
-    const inWireMode = (seed: string): boolean => clusterOf(openRun({ scenario: calm, seed })).world.wireMode;
+    const inWireMode = (seed: string): boolean =>
+      clusterOf(openRun({ scenario: calm, seed })).clusterState.wireMode;
     expect(seeds.some(inWireMode)).toBe(true);
     expect(seeds.every(inWireMode)).toBe(false);
     for (const seed of seeds) {

@@ -20,7 +20,7 @@ interface Bench {
 function loaded(members: number, bugs: readonly BugId[] = [], seed = 'atlas'): Bench {
   const workload = registers({ ...mixedRegisters, anyCallsPer100: 0, pauseMeanMs: 10 });
   const { cluster, run } = openCluster({ seed, members, clients: 2, bugs, workload });
-  const wait = (ms: number): void => cluster.run(cluster.world.scheduler.nowNs + ms * nsPerMs);
+  const wait = (ms: number): void => cluster.run(cluster.clusterState.scheduler.nowNs + ms * nsPerMs);
   wait(2000);
   return { cluster, wait, end: () => run.close().info };
 }
@@ -47,12 +47,12 @@ describe('the fault atlas in a cluster', () => {
   it('vetoes excess damage: the fault is neither injected nor recorded', () => {
     const { cluster } = loaded(3);
     expect(cluster.injector.apply(failing(1))).toBe(true);
-    const before = cluster.world.trace.length;
+    const before = cluster.clusterState.trace.length;
     expect(cluster.injector.apply(failing(2))).toBe(false);
     expect(cluster.injector.apply(lying(2))).toBe(false);
     expect(cluster.injector.apply({ kind: 'diskStall', member: 3 })).toBe(false);
     expect(cluster.injector.record.map(({ kind }) => kind)).toEqual(['diskFaults']);
-    expect(cluster.world.trace.length).toBe(before);
+    expect(cluster.clusterState.trace.length).toBe(before);
     expect(cluster.disk(2).faults.syncError).toBe(false);
   });
 
@@ -119,7 +119,7 @@ describe('the verdict on damaged disks', () => {
 
   it('restarts a member whose sync has failed while it was paused', () => {
     const { cluster, wait, end } = loaded(3);
-    const { scheduler } = cluster.world;
+    const { scheduler } = cluster.clusterState;
     cluster.run(scheduler.nowNs + 1000 * nsPerMs, () => cluster.disk(1).busyUntilNs > scheduler.nowNs);
     cluster.injector.apply({ kind: 'pause', member: 1 });
     cluster.injector.apply(failing(1));
@@ -163,7 +163,7 @@ describe('the verdict on damaged disks', () => {
   it('does not excuse other members because of a forgetful one', () => {
     const { cluster, wait } = loaded(4);
     cluster.injector.apply(lying(1));
-    const { invariants } = cluster.world;
+    const { invariants } = cluster.clusterState;
     const blamed = (): unknown => invariants.violations.map(({ members }) => members);
     // The disk has not yet falsely acknowledged a sync, so a panic is not excused and counts as a violation.
     invariants.onPanic(1, 'made up');

@@ -620,7 +620,7 @@ describe('the invariants detect a latent bug', () => {
   it('message validation that rejects genuine peer messages', () => {
     vi.spyOn(Member.prototype, 'invalidMessageReason').mockReturnValue('it is too good');
     const run = openRun({ scenario: calm, seed: '1' });
-    Object.assign(clusterOf(run).world, { wireMode: true });
+    Object.assign(clusterOf(run).clusterState, { wireMode: true });
     run.runUntil(2 * nsPerSecond);
     expect(clusterOf(run).violations[0]?.description.message).toMatch(
       /^n\d rejects a Msg\w+ with "it is too good"/,

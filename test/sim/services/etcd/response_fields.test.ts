@@ -203,9 +203,9 @@ function* corrupt(schema: AnySchema, message: unknown, parent: string): Generato
 }
 
 /** Corrupts a finished run's responses in turn, wherever it has recorded them. Yields each field's path. */
-function* corruptRun({ history, world }: BaseCluster): Generator<string> {
+function* corruptRun({ history, clusterState }: BaseCluster): Generator<string> {
   const calls = [...history.calls, ...history.authCalls];
-  for (const exchange of world.exchanges.all) {
+  for (const exchange of clusterState.exchanges.all) {
     const { route, response } = exchange;
     if (!response || response.kind === 'error' || response.kind === 'watch') continue;
     const { kind } = response;

@@ -125,7 +125,7 @@ describe('runbook steps', { tags: 'slow' }, () => {
     const run = runRunbook(
       function* (nemesis, cluster) {
         yield* succeed(nemesis.defragment(1), nemesis.saveSnapshot(1), nemesis.restoreSnapshot());
-        expect(cluster.world.databaseSize?.paddingOf(2)).toBe(8e8);
+        expect(cluster.clusterState.databaseSize?.paddingOf(2)).toBe(8e8);
       },
       { database: { sizeBytes: 1e9, inUseBytes: 8e8 } },
     );

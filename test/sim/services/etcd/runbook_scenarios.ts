@@ -180,7 +180,7 @@ export const runbookCases: Record<string, (options: EtcdOptions) => unknown> = {
     runRunbook(function* (nemesis, cluster) {
       yield* nemesis.rollingRestart();
       expect(nemesis.members.filter((member) => cluster.isHealthy(member))).toEqual([1, 2, 3]);
-      expect(cluster.world.facts.gracefulStops).toBe(3);
+      expect(cluster.clusterState.facts.gracefulStops).toBe(3);
     }, options).expectPass(),
   'a compaction, a defragmentation and a disarm end a full quota': (options) => {
     let isFull = false;

@@ -43,7 +43,9 @@ describe('the verdict', () => {
       ].map((id) => [id, 'not exercised']),
     );
     for (const { guarantee } of verdict.checks) expect(guarantee.length).toBeGreaterThan(20);
-    const unseen = Object.entries(cluster.world.invariants.checkCounts).filter(([, times]) => times === 0);
+    const unseen = Object.entries(cluster.clusterState.invariants.checkCounts).filter(
+      ([, times]) => times === 0,
+    );
     // These invariants are never evaluated, because no member restarts and the clients only read and write.
     expect(unseen.map(([name]) => name)).toEqual([
       'singleChanges',
@@ -102,8 +104,8 @@ describe('the verdict', () => {
     const { cluster, run } = loaded();
     const [first] = cluster.processes;
     first?.requireMember().onDisk(99_999, null);
-    cluster.world.invariants.onPanic(1, 'made up');
-    cluster.run(cluster.world.scheduler.nowNs + 1_000_000_000);
+    cluster.clusterState.invariants.onPanic(1, 'made up');
+    cluster.run(cluster.clusterState.scheduler.nowNs + 1_000_000_000);
     expect(statuses(run)).toMatchObject({
       'etcd/no-panic': 'violated',
       'etcd/progress': 'unknown',

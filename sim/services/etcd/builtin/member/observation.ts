@@ -48,7 +48,7 @@ import type { TokenHolder } from '../../invariants/backend_invariants.ts';
 import { type RecoveredState, unreadableIn } from '../../invariants/ordering_invariants.ts';
 import { inSnapshot } from '../../../../checkers/consensus/raft_safety.ts';
 import type { JournalWriter } from '../../state/journal.ts';
-import type { World } from '../../state/world.ts';
+import type { ClusterState } from '../../state/cluster_state.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
 const { append: kindAppend, apply: kindApply, commit: kindCommit, role: kindRole, vote: kindVote } = Kind;
@@ -121,7 +121,7 @@ interface RaftState {
 export class Observation implements MemberObserver {
   /** The index of the newest snapshot that the member considers durable. */
   snapshotIndex = 0;
-  private readonly world: World;
+  private readonly clusterState: ClusterState;
   private readonly process: WatchedProcess;
   /** The state as of the last call of `compare`. */
   private readonly seen: RaftState = { role: 'follower', term: 0, leader: 0, vote: 0, commitIndex: 0 };
@@ -186,8 +186,8 @@ export class Observation implements MemberObserver {
   private alarms = 0;
   private finishedCompactRevision = -1;
 
-  constructor(world: World, process: WatchedProcess) {
-    this.world = world;
+  constructor(clusterState: ClusterState, process: WatchedProcess) {
+    this.clusterState = clusterState;
     this.process = process;
     this.beganUnsynced = process.disk.hasUnsynced();
     this.logBytesAtStart = process.logBytes;
@@ -204,7 +204,11 @@ export class Observation implements MemberObserver {
     if (!this.hasFoundLog) return;
     this.hasFoundLog = false;
     const { number, syncsDone } = this.process;
-    this.world.invariants.ordering.onLogUsed(number, logUses[use], syncsDone.log > this.logSyncsAtStart);
+    this.clusterState.invariants.ordering.onLogUsed(
+      number,
+      logUses[use],
+      syncsDone.log > this.logSyncsAtStart,
+    );
   }
 
   /** Called when the member acknowledges its log up to `index` to the leader of `leaderTerm`. */
@@ -213,7 +217,7 @@ export class Observation implements MemberObserver {
     const { member, number, disk } = this.process;
     // In a later term, the entry may have been replaced while the acknowledgement waited for the disk.
     const term = member?.term === leaderTerm ? member.termAt(index) : 0;
-    const { logs, ordering } = this.world.invariants;
+    const { logs, ordering } = this.clusterState.invariants;
     if (term > 0 && disk.faultsHit === 0)
       ordering.onAcknowledgementSent(number, index, logs.holds(number, index, term));
   }
@@ -221,7 +225,7 @@ export class Observation implements MemberObserver {
   /** Called when the member sends its vote for `candidate`, which may be itself. */
   onVoteSent(term: number, candidate: number): void {
     const { number, disk } = this.process;
-    const { invariants } = this.world;
+    const { invariants } = this.clusterState;
     invariants.onVoteGranted(number, term, candidate);
     if (disk.faultsHit === 0)
       invariants.ordering.onVoteSent(number, term, invariants.logs.holdsVote(number, term));
@@ -231,7 +235,7 @@ export class Observation implements MemberObserver {
     const { member, number } = this.process;
     if (member === null) return;
     this.traceRaftState(member);
-    this.world.invariants.logs.onHardState(number, member.term, member.vote);
+    this.clusterState.invariants.logs.onHardState(number, member.term, member.vote);
   }
 
   /**
@@ -241,7 +245,7 @@ export class Observation implements MemberObserver {
   private traceRaftState(member: Member): void {
     const { role, term, leader, vote, commitIndex } = member;
     const { traced } = this;
-    const { trace } = this.world;
+    const { trace } = this.clusterState;
     const { number, cause } = this.process;
     if (vote !== traced.vote && vote !== 0) trace.add(kindVote, number, cause, term, vote);
     if (role !== traced.role || term !== traced.term || leader !== traced.leader)
@@ -261,12 +265,12 @@ export class Observation implements MemberObserver {
     const { term } = entries.at(-1) as Entry;
     let bytes = 0;
     for (const { data } of entries) bytes += data.length;
-    const event = this.world.trace.add(kindAppend, number, cause, index, entries.length, term, bytes);
+    const event = this.clusterState.trace.add(kindAppend, number, cause, index, entries.length, term, bytes);
     journal?.onAppend(event, entries);
   }
 
   onAppend(entries: readonly Entry[], previousTerm: number): void {
-    const { world, process } = this;
+    const { clusterState, process } = this;
     const first = entries[0];
     if (first === undefined) return;
     let hasChange = false;
@@ -274,27 +278,34 @@ export class Observation implements MemberObserver {
     while ((this.changes.at(-1) ?? 0) >= first.index) this.changes.pop();
     let before = previousTerm;
     for (const entry of entries) {
-      world.invariants.onAppend(process.number, entry.index, entry.term, before, entryHashes.of(entry));
-      world.invariants.logs.onAppend(process.number, entry.index, entry.term);
+      clusterState.invariants.onAppend(
+        process.number,
+        entry.index,
+        entry.term,
+        before,
+        entryHashes.of(entry),
+      );
+      clusterState.invariants.logs.onAppend(process.number, entry.index, entry.term);
       if (entry.data.length === 0 && before === entry.term) this.onEmpty(entry);
       before = entry.term;
       if (entry.type === EntryType.normal) continue;
       hasChange = true;
       this.onChange(entry);
     }
-    world.invariants.logs.onAppended(process.number);
+    clusterState.invariants.logs.onAppended(process.number);
     const { member } = process;
     this.appliedBefore = this.appliedAtAppend;
     this.appliedAtAppend = member?.appliedIndex ?? 0;
     const led = member?.role === 'leader' && member.term === first.term ? member.configuration : null;
     if (led !== null)
-      world.invariants.ordering.onLeaderAppend(process.number, first.term, first.index, led.voters);
+      clusterState.invariants.ordering.onLeaderAppend(process.number, first.term, first.index, led.voters);
     if (process.config.autoCompaction.mode !== 'off') this.noteCompactions(entries);
     // Fire the trigger for membership changes, except for the entries with which a new cluster adds its
     // initial members.
-    if (hasChange && first.index > world.options.members) world.onTrigger('change', process.number);
+    if (hasChange && first.index > clusterState.options.members)
+      clusterState.onTrigger('change', process.number);
     if (first.index <= this.appendedIndex) {
-      world.facts.truncatedEntries += this.appendedIndex - first.index + 1;
+      clusterState.facts.truncatedEntries += this.appendedIndex - first.index + 1;
       this.hasReplacedTail = true;
       this.replacedIndex = Math.min(this.replacedIndex, first.index);
     }
@@ -314,14 +325,19 @@ export class Observation implements MemberObserver {
         read.request.kind === 'compact' &&
         this.countOccurrence(`${entry.index}/${entry.term}`) === 1
       )
-        this.world.onInternalRequest(this.process.number, read.request);
+        this.clusterState.onInternalRequest(this.process.number, read.request);
     }
   }
 
   private onChange({ index, term }: Entry): void {
     const { member, number } = this.process;
     if (member?.role === 'leader' && member.term === term)
-      this.world.invariants.ordering.onChange(number, index, this.changes.at(-1) ?? 0, member.appliedIndex);
+      this.clusterState.invariants.ordering.onChange(
+        number,
+        index,
+        this.changes.at(-1) ?? 0,
+        member.appliedIndex,
+      );
     this.changes.push(index);
   }
 
@@ -337,19 +353,19 @@ export class Observation implements MemberObserver {
     if (member?.role !== 'leader' || member.term !== term || type !== EntryType.normal) return;
     const isNeeded =
       (this.changes.at(-1) ?? 0) > this.appliedBefore || member.termAt(this.appliedBefore) !== term;
-    this.world.invariants.ordering.onChangeDropped(number, index, isNeeded);
+    this.clusterState.invariants.ordering.onChangeDropped(number, index, isNeeded);
   }
 
   /** Called when the member sends MsgTimeoutNow to `to`. */
   onTimeoutNowSent(to: number, term: number): void {
     const { member, number } = this.process;
     if (member?.role === 'leader' && member.term === term)
-      this.world.invariants.ordering.onTimeoutNow(number, term, to, this.appendedIndex);
+      this.clusterState.invariants.ordering.onTimeoutNow(number, term, to, this.appendedIndex);
   }
 
   onSnapshotSent({ index, term }: SnapshotMetadata): void {
     const { number, config, member } = this.process;
-    const { local, responses } = this.world.invariants;
+    const { local, responses } = this.clusterState.invariants;
     responses.compareReported(
       number,
       msg('status/entry-term', 'term of entry {index}', { index }),
@@ -362,7 +378,7 @@ export class Observation implements MemberObserver {
   /** Called when the member learns whether a snapshot that it sent has arrived. */
   onSnapshotReported(): void {
     this.snapshotsUnderWay--;
-    this.snapshotReportedNs = this.world.scheduler.nowNs;
+    this.snapshotReportedNs = this.clusterState.scheduler.nowNs;
   }
 
   /**
@@ -371,7 +387,7 @@ export class Observation implements MemberObserver {
    */
   private checkLogCompacted(member: Member): void {
     const { number, config, clock } = this.process;
-    const { invariants, scheduler } = this.world;
+    const { invariants, scheduler } = this.clusterState;
     const keptNs = (config.releaseDelayAfterSnapshotMs + clockSlackMs) * nsPerMs;
     if (this.snapshotsUnderWay > 0 || scheduler.nowNs - this.snapshotReportedNs < keptNs || !clock.isTrue)
       return;
@@ -381,37 +397,37 @@ export class Observation implements MemberObserver {
   }
 
   onApply(entry: Entry, revision: number, digest: number): void {
-    const { world, process } = this;
-    world.invariants.onApply(process.number, entry.index, entryHashes.of(entry), digest);
+    const { clusterState, process } = this;
+    clusterState.invariants.onApply(process.number, entry.index, entryHashes.of(entry), digest);
     if (process.disk.faultsHit === 0)
-      world.invariants.ordering.onApply(
+      clusterState.invariants.ordering.onApply(
         process.number,
         entry.index,
-        world.invariants.logs.holds(process.number, entry.index, entry.term),
+        clusterState.invariants.logs.holds(process.number, entry.index, entry.term),
       );
     this.onLogUsed('apply');
     this.logFilesAtApply = process.syncsDone.newLogFiles;
-    world.applied[entry.index] ??= {
+    clusterState.applied[entry.index] ??= {
       entry,
       revision: revision > process.appliedRevision ? revision : undefined,
     };
     process.appliedRevision = revision;
-    if (entry.type !== EntryType.normal) world.invariants.ordering.changes.add(entry.index);
+    if (entry.type !== EntryType.normal) clusterState.invariants.ordering.changes.add(entry.index);
     const state = process.member?.state;
     if (entry.type === EntryType.confChange && state)
-      world.invariants.audit.onChange(process.number, entry, this.membersBefore, state);
+      clusterState.invariants.audit.onChange(process.number, entry, this.membersBefore, state);
     const alarms = state?.alarms.count ?? 0;
     if (alarms !== this.alarms) {
-      world.alarmsChangedNs = world.scheduler.nowNs;
-      world.onTrigger('alarm', process.number);
+      clusterState.alarmsChangedNs = clusterState.scheduler.nowNs;
+      clusterState.onTrigger('alarm', process.number);
     }
     this.alarms = alarms;
-    world.trace.add(kindApply, process.number, process.cause, entry.index, revision);
-    process.journal?.onApply(world.trace.length - 1, entry);
+    clusterState.trace.add(kindApply, process.number, process.cause, entry.index, revision);
+    process.journal?.onApply(clusterState.trace.length - 1, entry);
   }
 
   onV2Applied(request: V2Request, result: V2ApplyResult): void {
-    this.world.v2.onApplied(request, result);
+    this.clusterState.v2.onApplied(request, result);
   }
 
   onRejected(error: string): void {
@@ -421,26 +437,26 @@ export class Observation implements MemberObserver {
   onMembers(members: readonly ClusterMember[], index: number, isChange: boolean): void {
     this.membersBefore = this.members;
     this.members = members;
-    this.world.invariants.elections.onMembers(this.process.number, members, index);
-    this.world.roster.learn(members, index);
-    this.world.invariants.health.onMembers(this.process.number, index, members, isChange);
+    this.clusterState.invariants.elections.onMembers(this.process.number, members, index);
+    this.clusterState.roster.learn(members, index);
+    this.clusterState.invariants.health.onMembers(this.process.number, index, members, isChange);
   }
 
   onSnapshotSaved(index: number, term: number, { voters, learners }: ConfState): void {
-    const { world, process } = this;
+    const { clusterState, process } = this;
     const named = [...voters, ...learners].map((id) => ({ id, isLearner: learners.includes(id) }));
     const inOrder = named.sort((a, b) => a.id - b.id);
-    world.invariants.health.onMembers(process.number, index, inOrder, false);
-    world.facts.snapshotsSaved++;
+    clusterState.invariants.health.onMembers(process.number, index, inOrder, false);
+    clusterState.facts.snapshotsSaved++;
     this.snapshotIndex = index;
     this.snapshotEvent = 'has saved a snapshot';
-    world.trace.add(Kind.snapshotSaved, process.number, process.cause, index, term);
-    world.onTrigger('snapshotSaved', process.number);
+    clusterState.trace.add(Kind.snapshotSaved, process.number, process.cause, index, term);
+    clusterState.onTrigger('snapshotSaved', process.number);
   }
 
   onSnapshotInstalled(index: number, term: number, revision: number, digest: number): void {
-    const { world, process } = this;
-    world.facts.snapshotsInstalled++;
+    const { clusterState, process } = this;
+    clusterState.facts.snapshotsInstalled++;
     this.snapshotIndex = index;
     this.snapshotEvent = 'has installed a snapshot';
     this.isRestored = true;
@@ -449,21 +465,21 @@ export class Observation implements MemberObserver {
     if (!this.hasAppended) this.appendedIndex = index;
     this.changes = this.changes.filter((each) => each > index && each <= this.appendedIndex);
     process.appliedRevision = revision;
-    world.invariants.onInstalled(process.number, index, digest);
-    world.invariants.logs.onInstalled(process.number, index, this.appendedIndex);
+    clusterState.invariants.onInstalled(process.number, index, digest);
+    clusterState.invariants.logs.onInstalled(process.number, index, this.appendedIndex);
     // The snapshot's backend reflects all entries up to `index`.
-    world.invariants.local.onRestored(process.number, index);
+    clusterState.invariants.local.onRestored(process.number, index);
     this.knowsCompactions = false;
-    world.invariants.audit.onInstalled(process.number, process.tokenHolders.length);
-    world.trace.add(Kind.snapshotInstalled, process.number, process.cause, index, term, revision);
-    process.journal?.onLoad(world.trace.length - 1, index);
-    world.onTrigger('snapshotInstalled', process.number);
-    world.v2Watches.storeReplaced(process.number, process.member?.state?.v2.currentIndex ?? 0);
+    clusterState.invariants.audit.onInstalled(process.number, process.tokenHolders.length);
+    clusterState.trace.add(Kind.snapshotInstalled, process.number, process.cause, index, term, revision);
+    process.journal?.onLoad(clusterState.trace.length - 1, index);
+    clusterState.onTrigger('snapshotInstalled', process.number);
+    clusterState.v2Watches.storeReplaced(process.number, process.member?.state?.v2.currentIndex ?? 0);
   }
 
   onLeaseExpired(id: bigint, deleted: readonly ByteString[]): void {
     const [lease, keys] = [String(id), deleted.slice(0, 3).map(toText)];
-    this.world.shared.addServiceEvent(
+    this.clusterState.world.addServiceEvent(
       this.process.number,
       keys.length === 0
         ? msg('etcd/lease-expired', 'lease {lease} expires', { lease })
@@ -472,23 +488,24 @@ export class Observation implements MemberObserver {
   }
 
   onWriteAcknowledged(entry: Entry, request: RequestId): void {
-    const { world, process } = this;
+    const { clusterState, process } = this;
     const { index, term } = entry;
-    world.invariants.onAcked(process.member?.term ?? 0, index, term);
+    clusterState.invariants.onAcked(process.member?.term ?? 0, index, term);
     process.journal?.onAcknowledged(request, index);
     // Proposal ids derive from the clock, so they must be unique only while the clock is accurate.
     const read = process.clock.isTrue ? entryRequests.of(entry) : null;
-    if (read?.kind === 'v3') world.invariants.ordering.onProposalDone(process.number, read.header.ID, index);
+    if (read?.kind === 'v3')
+      clusterState.invariants.ordering.onProposalDone(process.number, read.header.ID, index);
     if (index <= this.acknowledgedIndex) return;
     this.acknowledgedIndex = index;
     this.acknowledgedTerm = term;
   }
 
   onRecovered(facts: RecoveryFacts): void {
-    const { world, process } = this;
+    const { clusterState, process } = this;
     const { entries } = facts;
     const firstIndex = facts.snapshotIndex + 1;
-    world.invariants.onRecovered(process.number, facts.term, facts.vote, (index) => {
+    clusterState.invariants.onRecovered(process.number, facts.term, facts.vote, (index) => {
       return index < firstIndex ? inSnapshot : (entries[index - firstIndex]?.term ?? -1);
     });
     this.appendedIndex = firstIndex + entries.length - 1;
@@ -499,7 +516,7 @@ export class Observation implements MemberObserver {
     this.changes = entries.filter(({ type }) => type !== EntryType.normal).map(({ index }) => index);
     const { number, member } = process;
     this.matchRecoveredLog(facts.snapshotTerm, entries);
-    world.invariants.onRecoveredState(
+    clusterState.invariants.onRecoveredState(
       number,
       facts.consistentIndex,
       this.appendedIndex,
@@ -508,23 +525,27 @@ export class Observation implements MemberObserver {
     );
     const { hidesLoss, hasLied } = process.disk;
     const isWhole = !hidesLoss && !hasLied && !this.beganUnsynced;
-    world.invariants.logs.onRecovered(number, facts.snapshotIndex, entries, isWhole);
-    world.invariants.local.onRestored(number, facts.consistentIndex);
-    const { health } = world.invariants;
+    clusterState.invariants.logs.onRecovered(number, facts.snapshotIndex, entries, isWhole);
+    clusterState.invariants.local.onRestored(number, facts.consistentIndex);
+    const { health } = clusterState.invariants;
     health.onStarted();
     if (facts.members.length > 0) health.onMembers(number, facts.snapshotIndex, facts.members, false);
     if (facts.cutBytes > 0 && process.disk.faultsHit === 0)
-      world.invariants.ordering.onRepaired(number, facts.cutBytes, this.logBytesAtStart - process.logBytes);
-    world.facts.repairedBytes += facts.cutBytes;
-    if (facts.backendReplaced) world.facts.snapshotsFoundAtBoot++;
-    const { trace } = world;
+      clusterState.invariants.ordering.onRepaired(
+        number,
+        facts.cutBytes,
+        this.logBytesAtStart - process.logBytes,
+      );
+    clusterState.facts.repairedBytes += facts.cutBytes;
+    if (facts.backendReplaced) clusterState.facts.snapshotsFoundAtBoot++;
+    const { trace } = clusterState;
     trace.begin(Kind.recovered, process.number, process.cause);
     trace.argument(entries.length);
     trace.argument(facts.commitIndex);
     trace.argument(facts.cutBytes);
     trace.argument(facts.snapshotIndex);
     process.journal?.onLoad(trace.length - 1, facts.consistentIndex, entries);
-    world.onTrigger('start', process.number);
+    clusterState.onTrigger('start', process.number);
   }
 
   /**
@@ -534,7 +555,7 @@ export class Observation implements MemberObserver {
   private matchRecoveredLog(snapshotTerm: number, entries: readonly Entry[]): void {
     let before = snapshotTerm;
     for (const entry of entries) {
-      this.world.invariants.matchLogs(
+      this.clusterState.invariants.matchLogs(
         this.process.number,
         entry.index,
         entry.term,
@@ -546,30 +567,30 @@ export class Observation implements MemberObserver {
   }
 
   onFailed(reason: string): void {
-    const { world, process } = this;
+    const { clusterState, process } = this;
     const { number, disk } = process;
     this.onEnded(reason);
     // A removed member is expected to stop.
-    if (world.roster.members.includes(number))
-      world.invariants.health.onStopped(number, reason, disk.faultsHit);
+    if (clusterState.roster.members.includes(number))
+      clusterState.invariants.health.onStopped(number, reason, disk.faultsHit);
   }
 
   /** Called when the member has stopped gracefully. */
   onStopped(member: Member): void {
-    const { world, process } = this;
-    world.trace.add(Kind.stopped, process.number, process.cause);
-    world.facts.gracefulStops++;
+    const { clusterState, process } = this;
+    clusterState.trace.add(Kind.stopped, process.number, process.cause);
+    clusterState.facts.gracefulStops++;
     this.testCrashRecovery(member, 'has stopped cleanly');
   }
 
   onPanic(text: string): void {
-    this.world.invariants.onPanic(this.process.number, text);
+    this.clusterState.invariants.onPanic(this.process.number, text);
     this.onEnded(`panic: ${text}`);
   }
 
   private onEnded(reason: string): void {
-    const { world, process } = this;
-    world.trace.add(Kind.failed, process.number, process.cause, world.trace.string(reason));
+    const { clusterState, process } = this;
+    clusterState.trace.add(Kind.failed, process.number, process.cause, clusterState.trace.string(reason));
   }
 
   /**
@@ -577,17 +598,18 @@ export class Observation implements MemberObserver {
    * writes the changes to the trace and checks the invariants.
    */
   compare(): void {
-    const { seen, process, world } = this;
+    const { seen, process, clusterState } = this;
     const member = process.member;
     if (member === null) return;
     // While a Ready waits for the disk, the state changes without another Ready.
     this.traceRaftState(member);
     const { role, term, leader, vote, commitIndex } = member;
     if (vote !== seen.vote && vote !== 0) {
-      world.onTrigger(term === seen.term ? 'lateVote' : 'vote', process.number);
+      clusterState.onTrigger(term === seen.term ? 'lateVote' : 'vote', process.number);
       if (vote !== process.number && !process.isLeaderTransfer && process.clock.isTrue) {
-        const silenceNs = seen.leader === 0 ? Infinity : world.scheduler.nowNs - process.leaderContactNs;
-        world.invariants.ordering.onVote(process.number, term, vote, silenceNs);
+        const silenceNs =
+          seen.leader === 0 ? Infinity : clusterState.scheduler.nowNs - process.leaderContactNs;
+        clusterState.invariants.ordering.onVote(process.number, term, vote, silenceNs);
       }
     }
     seen.vote = vote;
@@ -600,9 +622,13 @@ export class Observation implements MemberObserver {
     if (commitIndex !== seen.commitIndex) {
       seen.commitIndex = commitIndex;
       if (!hasCounted)
-        world.invariants.ordering.onFollowerCommit(process.number, commitIndex, process.confirmedCommit);
+        clusterState.invariants.ordering.onFollowerCommit(
+          process.number,
+          commitIndex,
+          process.confirmedCommit,
+        );
       const commitTerm = member.termAt(commitIndex);
-      world.invariants.onCommit(term, commitIndex, commitTerm);
+      clusterState.invariants.onCommit(term, commitIndex, commitTerm);
       if (isLeading) this.quorum(before, commitIndex, commitTerm);
     }
     if (this.snapshotEvent === 'has saved a snapshot') this.checkLogCompacted(member);
@@ -613,7 +639,7 @@ export class Observation implements MemberObserver {
       this.testCrashRecovery(member, 'has applied a replacing entry');
     }
     if (this.isRestored && process.disk.faultsHit === 0)
-      world.invariants.audit.check(member, process.config, process.tokenHolders);
+      clusterState.invariants.audit.check(member, process.config, process.tokenHolders);
     this.hasReplacedTail = this.hasAppended = this.isRestored = false;
     if (this.acknowledgedIndex === 0) return;
     this.quorum(before, this.acknowledgedIndex, this.acknowledgedTerm);
@@ -639,7 +665,7 @@ export class Observation implements MemberObserver {
       member,
       crashPoints[action],
       mode,
-      this.world.random.fork(`rehearsal/${kind}/${count}`),
+      this.clusterState.random.fork(`rehearsal/${kind}/${count}`),
     );
   }
 
@@ -662,14 +688,14 @@ export class Observation implements MemberObserver {
    * it may also test crash recovery. Each pair of consecutive failpoints gets one 1 in 4 chance per run.
    */
   onFailpoint(site: FailpointSite): void {
-    if (site === 'beforeCommit') this.world.onTrigger('commit', this.process.number);
+    if (site === 'beforeCommit') this.clusterState.onTrigger('commit', this.process.number);
     const { lastSite } = this;
     this.lastSite = rareSites.has(site) ? site : null;
     if (lastSite === null && this.lastSite === null) return;
     const { member } = this.process;
     const step = `${lastSite} ${site}`;
     if (member === null || this.countOccurrence(step) !== 1) return;
-    const random = this.world.random.fork(`rehearsal/${step}`);
+    const random = this.clusterState.random.fork(`rehearsal/${step}`);
     if (random.chance(1, 4))
       this.bootAfterPowerLoss(
         member,
@@ -680,7 +706,7 @@ export class Observation implements MemberObserver {
   }
 
   private countOccurrence(kind: string): number {
-    const { crashPointCounts } = this.world;
+    const { crashPointCounts } = this.clusterState;
     const count = (crashPointCounts.get(kind) ?? 0) + 1;
     crashPointCounts.set(kind, count);
     return count;
@@ -692,7 +718,7 @@ export class Observation implements MemberObserver {
     mode: CrashMode,
     random: RandomStream,
   ): void {
-    const { world, process, snapshotIndex } = this;
+    const { clusterState, process, snapshotIndex } = this;
     const { appliedIndex, failed, stopped, state } = member;
     if (failed || state === null || process.disk.faultsHit > 0) return;
     const disk = diskAfterCrash(process.disk, mode, random);
@@ -701,14 +727,14 @@ export class Observation implements MemberObserver {
     const found = startOn({ disk, random, log: { enabled: () => false, line() {} } }, config);
     const consistentIndex = stopped ? state.consistentIndex.position.index : snapshotIndex;
     const expected = { snapshotIndex, lastIndex: appliedIndex, consistentIndex };
-    world.invariants.ordering.onCrashRecoveryTest(process.number, action, expected, found);
+    clusterState.invariants.ordering.onCrashRecoveryTest(process.number, action, expected, found);
     if (typeof found === 'string') return;
     this.matchRecoveredLog(found.snapshotTerm, found.entries);
     const other = found.entries.find(
       ({ index, term }) => index <= appliedIndex && member.termAt(index) > 0 && member.termAt(index) !== term,
     );
     if (other !== undefined)
-      world.invariants.ordering.onRecoveredOtherEntry(process.number, action, other.index);
+      clusterState.invariants.ordering.onRecoveredOtherEntry(process.number, action, other.index);
   }
 
   /**
@@ -716,15 +742,15 @@ export class Observation implements MemberObserver {
    * current input, which may have changed it.
    */
   private quorum(before: Configuration | null, index: number, term: number): void {
-    const { configuration, world, process } = this;
+    const { configuration, clusterState, process } = this;
     if (configuration === null) return;
-    world.invariants.onQuorum(process.number, index, term, before ?? configuration, configuration);
+    clusterState.invariants.onQuorum(process.number, index, term, before ?? configuration, configuration);
   }
 
   private onGauges(member: Member): void {
-    const { gauges, process, world } = this;
+    const { gauges, process, clusterState } = this;
     this.configuration = gauges.configuration;
-    world.invariants.local.onGauges(process.number, gauges, process.config);
+    clusterState.invariants.local.onGauges(process.number, gauges, process.config);
     const { compactRevision, finishedCompactRevision } = gauges;
     const isPlanned = compactRevision !== this.compactRevision;
     const isDone = finishedCompactRevision !== this.finishedCompactRevision;
@@ -741,7 +767,7 @@ export class Observation implements MemberObserver {
    */
   private onCompaction(member: Member, isPlanned: boolean): void {
     const { store } = member;
-    const { local } = this.world.invariants;
+    const { local } = this.clusterState.invariants;
     const { number } = this.process;
     if (store === null) return;
     const revisions = isPlanned
@@ -752,29 +778,29 @@ export class Observation implements MemberObserver {
     const { state } = member;
     if (isPlanned || state === null) return;
     const left = unreadableIn(state.backend, store.finishedCompactRevision);
-    this.world.invariants.ordering.onCompacted(number, store.finishedCompactRevision, left);
+    this.clusterState.invariants.ordering.onCompacted(number, store.finishedCompactRevision, left);
     if (this.process.disk.faultsHit === 0 && testedOccurrences.includes(this.countOccurrence('compaction')))
-      this.world.invariants.audit.checkBatch(number, state.backend);
+      this.clusterState.invariants.audit.checkBatch(number, state.backend);
   }
 
   private onCampaign({ appliedIndex, commitIndex, role, configuration }: Member, term: number): void {
-    const { seen, process, world } = this;
+    const { seen, process, clusterState } = this;
     if (!process.isLeaderTransfer && process.clock.isTrue) {
-      const silenceNs = seen.leader === 0 ? Infinity : world.scheduler.nowNs - process.leaderContactNs;
+      const silenceNs = seen.leader === 0 ? Infinity : clusterState.scheduler.nowNs - process.leaderContactNs;
       const needsPreVote = process.config.preVote && (configuration?.voters.length ?? 0) > 1;
       const skippedPreVote = needsPreVote && role === 'candidate' && seen.role !== 'preCandidate';
-      world.invariants.ordering.onTimeout(process.number, silenceNs, skippedPreVote);
+      clusterState.invariants.ordering.onTimeout(process.number, silenceNs, skippedPreVote);
     }
     if (
       configuration !== null &&
       ![...configuration.voters, ...configuration.outgoing].includes(process.config.id)
     )
-      world.invariants.ordering.onCampaignOfNonVoter(process.number);
+      clusterState.invariants.ordering.onCampaignOfNonVoter(process.number);
     const unapplied =
-      [...this.world.invariants.ordering.changes].find(
+      [...this.clusterState.invariants.ordering.changes].find(
         (index) => index > appliedIndex && index <= commitIndex,
       ) ?? 0;
-    this.world.invariants.ordering.onCampaign(this.process.number, term, unapplied);
+    this.clusterState.invariants.ordering.onCampaign(this.process.number, term, unapplied);
   }
 
   private roleChanged(
@@ -784,19 +810,24 @@ export class Observation implements MemberObserver {
     leader: number,
     before: Configuration | null,
   ): void {
-    const { seen, process, world, configuration } = this;
+    const { seen, process, clusterState, configuration } = this;
     if (role !== seen.role && (role === 'candidate' || role === 'preCandidate'))
       this.onCampaign(member, term);
     const isCampaigning = role === 'candidate' || role === 'leader';
-    if (isCampaigning) world.facts.becameCandidate(process.number, term);
-    if (seen.role === 'leader' && role !== 'leader') world.facts.stepDowns++;
+    if (isCampaigning) clusterState.facts.becameCandidate(process.number, term);
+    if (seen.role === 'leader' && role !== 'leader') clusterState.facts.stepDowns++;
     if (role === 'leader' && (seen.role !== 'leader' || seen.term !== term)) {
-      world.facts.becameLeader(term);
-      world.invariants.ordering.onLeader(process.number, term, world.scheduler.nowNs);
-      world.onTrigger('lead', process.number);
-      world.invariants.onLeader(process.number, term, (index) => member.termAt(index));
+      clusterState.facts.becameLeader(term);
+      clusterState.invariants.ordering.onLeader(process.number, term, clusterState.scheduler.nowNs);
+      clusterState.onTrigger('lead', process.number);
+      clusterState.invariants.onLeader(process.number, term, (index) => member.termAt(index));
       if (configuration !== null)
-        world.invariants.elections.onLeader(process.number, term, before ?? configuration, configuration);
+        clusterState.invariants.elections.onLeader(
+          process.number,
+          term,
+          before ?? configuration,
+          configuration,
+        );
     }
     seen.role = role;
     seen.term = term;

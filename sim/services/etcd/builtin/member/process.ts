@@ -72,7 +72,7 @@ import { MemberViewer } from './member_view.ts';
 import { Observation, type SyncsDone } from './observation.ts';
 import type { PeerResponseEnvelope, StreamEnvelope, StreamFrame } from './streams.ts';
 import { type RequestEnvelope, simulatorToken, type Transport } from './transport.ts';
-import { adminEndpoint, Ev, type World, type WorldOptions } from '../../state/world.ts';
+import { adminEndpoint, Ev, type ClusterState, type ClusterStateOptions } from '../../state/cluster_state.ts';
 import { timingOf } from '../../invariants/timing.ts';
 
 interface OpenRequest {
@@ -147,7 +147,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   private input: number = Input.start;
   readonly syncsDone: SyncsDone;
 
-  private readonly world: World;
+  private readonly clusterState: ClusterState;
   private readonly transport: Transport;
   readonly config: MemberConfig;
   private readonly electionRandom: RandomStream;
@@ -182,17 +182,17 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   /** The injected bugs of the current process. */
   startedWith: BugSwitches;
 
-  constructor(world: World, transport: Transport, config: MemberConfig) {
+  constructor(clusterState: ClusterState, transport: Transport, config: MemberConfig) {
     const syncsDone = { log: 0, newLogFiles: 0, backend: 0 };
     super(
-      world.shared,
+      clusterState.world,
       config.id,
-      logWatch(world, config.id, syncsDone, (path) => this.observeRename(path)),
+      logWatch(clusterState, config.id, syncsDone, (path) => this.observeRename(path)),
     );
     this.syncsDone = syncsDone;
-    this.world = world;
+    this.clusterState = clusterState;
     this.transport = transport;
-    const { databaseSize } = world;
+    const { databaseSize } = clusterState;
     this.config = {
       ...config,
       ...(databaseSize && {
@@ -210,8 +210,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     };
     this.bugs = config.bugs;
     this.startedWith = config.bugs;
-    this.electionRandom = world.random.fork(`election/n${this.number}`);
-    this.observation = new Observation(world, this);
+    this.electionRandom = clusterState.random.fork(`election/n${this.number}`);
+    this.observation = new Observation(clusterState, this);
   }
 
   /** Whether the process is running or paused. */
@@ -257,7 +257,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   /** Whether a token names an entry that a restore has lost. As in etcd, the member waits for that index. */
   isFromLostEntry(token = emptyByteString): boolean {
     const index = this.transport.restoreEvent === 0 ? null : this.tokens?.awaitedIndex(token);
-    return (index ?? 0) > this.world.invariants.committedIndex;
+    return (index ?? 0) > this.clusterState.invariants.committedIndex;
   }
 
   override inspect(): MachineView | null {
@@ -277,9 +277,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   boot(incarnation: number): void {
     if (incarnation !== this.incarnation) return;
     this.booting = false;
-    this.connectedNs = this.world.scheduler.nowNs;
-    this.cause = this.world.trace.add(Kind.boot, this.number, -1, this.incarnation);
-    this.observation = new Observation(this.world, this);
+    this.connectedNs = this.clusterState.scheduler.nowNs;
+    this.cause = this.clusterState.trace.add(Kind.boot, this.number, -1, this.incarnation);
+    this.observation = new Observation(this.clusterState, this);
     this.openRequests.clear();
     this.startedWith = this.bugs;
     const ports: EtcdPorts = {
@@ -289,8 +289,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       random: this,
       log: this,
     };
-    const { responses } = this.world.invariants;
-    const tokens = new SimulatorTokens(this, this.world.knob('authTokenTtlSeconds'), {
+    const { responses } = this.clusterState.invariants;
+    const tokens = new SimulatorTokens(this, this.clusterState.knob('authTokenTtlSeconds'), {
       passwordOf: (name) => this.member?.state?.auth.records.users.get(name)?.password,
       hasApplied: (index) => index <= this.requireMember().appliedIndex,
       onTokenPresented: (isKnown, isOver) => {
@@ -302,7 +302,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.confirmedCommit = 0;
     this.peerActivity = new PeerActivity(this.clock);
     this.member = new Member(this.startConfig(), ports, this.observation, { tokens });
-    const { journal } = this.world;
+    const { journal } = this.clusterState;
     this.journal = journal && new JournalWriter(journal, this.number, this.member, this.clock);
     this.handle(Input.start, this.cause, 0, null);
   }
@@ -310,7 +310,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   /** Returns the configuration for the next start. */
   private startConfig(): MemberConfig {
     const config = this.bugs === this.config.bugs ? this.config : { ...this.config, bugs: this.bugs };
-    if (this.world.forcedMember === this.number) return { ...config, forceNewCluster: true };
+    if (this.clusterState.forcedMember === this.number) return { ...config, forceNewCluster: true };
     // A wiped member must not bootstrap, or its first entries would pass for those of the restored log.
     return this.transport.restoreEvent === 0 ? config : { ...config, joins: true };
   }
@@ -335,23 +335,23 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   protected override onPowerLoss({ droppedSectors, tornFiles }: CrashOutcome): void {
-    const { facts } = this.world;
+    const { facts } = this.clusterState;
     facts.crashes++;
     facts.droppedSectors += droppedSectors;
     facts.tornFiles += tornFiles;
   }
 
   override pause(cause: number): void {
-    this.pausedNs = this.world.scheduler.nowNs;
+    this.pausedNs = this.clusterState.scheduler.nowNs;
     super.pause(cause);
   }
 
   override resume(cause: number): void {
-    const { member, world, config } = this;
+    const { member, clusterState, config } = this;
     const electionNs = config.electionTicks * config.heartbeatIntervalMs * nsPerMs;
     const voters = member?.role === 'leader' ? member.configuration : null;
-    if (member !== null && voters !== null && world.scheduler.nowNs - this.pausedNs >= electionNs)
-      world.invariants.ordering.onLeaderResumed(this.number, member.term, voters);
+    if (member !== null && voters !== null && clusterState.scheduler.nowNs - this.pausedNs >= electionNs)
+      clusterState.invariants.ordering.onLeaderResumed(this.number, member.term, voters);
     super.resume(cause);
   }
 
@@ -411,8 +411,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   protected discardProcess(): void {
     this.transport.watches.memberDown(this.number);
     this.transport.peers.memberDown(this.number);
-    this.world.v2Watches.memberDown(this.number);
-    if (this.world.databaseSize) this.world.databaseSize.blockedUntilNs[this.number] = 0;
+    this.clusterState.v2Watches.memberDown(this.number);
+    if (this.clusterState.databaseSize) this.clusterState.databaseSize.blockedUntilNs[this.number] = 0;
     this.localStreams.clear();
     this.member = null;
     this.onTerminate = null;
@@ -438,16 +438,16 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   /** Reports an incoming message to the invariants before the member handles it. */
   private observeMessage(message: Message): void {
     const { type, from, to, term } = message;
-    const { ordering } = this.world.invariants;
+    const { ordering } = this.clusterState.invariants;
     const { role, state, term: ownTerm } = this.requireMember();
-    if (this.world.wireMode) this.checkValidation(message);
+    if (this.clusterState.wireMode) this.checkValidation(message);
     this.isLeaderTransfer =
       type === MessageType.timeoutNow || (type === MessageType.vote && (message.context ?? '') !== '');
     const isFromLeader = (type === MessageType.app || type === MessageType.heartbeat) && term >= ownTerm;
     // A member ignores messages from removed members and messages addressed to another member.
     const isAccepted = to === this.number && state?.membership.get(from) !== undefined;
     this.peerActivity.onReceived(from, isAccepted && this.serves);
-    if (isFromLeader && isAccepted) this.leaderContactNs = this.world.scheduler.nowNs;
+    if (isFromLeader && isAccepted) this.leaderContactNs = this.clusterState.scheduler.nowNs;
     if (type === MessageType.heartbeat) this.confirmedCommit = Math.max(this.confirmedCommit, message.commit);
     else if (type === MessageType.app) this.observeAppend(message);
     else if (type === MessageType.vote || type === MessageType.preVote) this.observeVoteRequest(message);
@@ -455,7 +455,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     if (type === MessageType.appResp && term === ownTerm && !messageReject(message))
       ordering.onAppendResponse(this.number, term, from, messageIndex(message));
     if (type === MessageType.appResp || type === MessageType.heartbeatResp)
-      this.followerResponseNs = this.world.scheduler.nowNs;
+      this.followerResponseNs = this.clusterState.scheduler.nowNs;
     const voters = this.requireMember().configuration;
     if (voters === null) return;
     if (type === MessageType.readIndex)
@@ -472,13 +472,13 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   private observeAppend({ term, index, logTerm, entries, commit }: AppMessage): void {
     const own = this.requireMember().termAt(index);
     const matched = own === logTerm || own === inSnapshot ? index + entries.length : 0;
-    this.world.invariants.ordering.onAppendMatched(this.number, term, matched);
+    this.clusterState.invariants.ordering.onAppendMatched(this.number, term, matched);
     this.confirmedCommit = Math.max(this.confirmedCommit, Math.min(commit, matched));
   }
 
   private observeVoteRequest({ type, from, term, logTerm, index }: VoteMessage): void {
     const member = this.requireMember();
-    const { ordering } = this.world.invariants;
+    const { ordering } = this.clusterState.invariants;
     const { lastIndex = 0 } = member.status() ?? {};
     const lastTerm = member.termAt(lastIndex);
     if (logTerm > lastTerm || (logTerm === lastTerm && index >= lastIndex))
@@ -508,7 +508,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     if (isLate || to !== this.number || this.disk.faultsHit > 0) return;
     const problem = member.invalidMessageReason(message);
     if (problem !== null)
-      this.world.invariants.responses.onRefusal(this.number, messageTypeName(type), problem, false);
+      this.clusterState.invariants.responses.onRefusal(this.number, messageTypeName(type), problem, false);
   }
 
   /**
@@ -518,7 +518,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   private leaderSilenceNs(): number {
     const { role, leader } = this.requireMember();
     const isLed = role === 'follower' && leader !== 0 && this.clock.isTrue;
-    return isLed ? this.world.scheduler.nowNs - this.leaderContactNs : Infinity;
+    return isLed ? this.clusterState.scheduler.nowNs - this.leaderContactNs : Infinity;
   }
 
   snapshot(message: Message, database: Uint8Array, cause: number): void {
@@ -528,7 +528,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     if (message.type === MessageType.snap)
       this.confirmedCommit = Math.max(this.confirmedCommit, message.snapshot.metadata.index);
     this.handle(Input.snapshot, cause, 0, arrived);
-    this.world.onTrigger('snapshotReceived', this.number);
+    this.clusterState.onTrigger('snapshotReceived', this.number);
   }
 
   snapshotSent(to: number, incarnation: number, delivered: boolean): void {
@@ -543,11 +543,11 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.peerActivity.onReceived(from);
     this.lastPeerResponse = null;
     this.journal?.onPeerCall(id, call);
-    if (call.kind === 'lease_keep_alive') this.renewalsArrivedNs.set(id, this.world.scheduler.nowNs);
+    if (call.kind === 'lease_keep_alive') this.renewalsArrivedNs.set(id, this.clusterState.scheduler.nowNs);
     this.handle(Input.peerRequest, cause, id, arrived);
     if (call.kind !== 'member_promote' || !this.serves) return;
     const at = this.responseContext();
-    if (at !== null) this.world.invariants.responses.onPromotion(at, call.ID, this.lastPeerResponse);
+    if (at !== null) this.clusterState.invariants.responses.onPromotion(at, call.ID, this.lastPeerResponse);
   }
 
   peerResponse({ from, token, response, sendEvent }: PeerResponseEnvelope, incarnation: number): void {
@@ -566,7 +566,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const isProgressRequest = frame.kind === 'request' && frame.request.kind === 'progress';
     const isServed = (isProgressRequest || frame.kind === 'closed') && this.respondedStreams.delete(stream);
     if (frame.kind === 'request' && frame.request.kind === 'create')
-      this.world.invariants.local.onWatchRequested(stream, frame.request.create);
+      this.clusterState.invariants.local.onWatchRequested(stream, frame.request.create);
     if (frame.kind === 'request' && frame.request.kind !== 'cancel')
       this.journal?.onWatchRequest(
         this.transport.watches.clientOf(stream),
@@ -576,13 +576,14 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     else if (frame.kind === 'closed') this.forgetStream(stream);
     if (frame.kind === 'open') this.openStream(stream, frame);
     else this.handle(Input.stream, -1, stream, frame);
-    if (frame.kind === 'closed') this.world.invariants.ordering.onStreamClosed(stream);
+    if (frame.kind === 'closed') this.clusterState.invariants.ordering.onStreamClosed(stream);
     if (frame.kind === 'request' && (this.member?.state?.watches.unsyncedCount ?? 0) > 0)
-      this.world.onTrigger('watchFromPast', this.number);
+      this.clusterState.onTrigger('watchFromPast', this.number);
     const isDue =
       isProgressRequest && isServed && this.watchStreams.get(stream)?.takesProgressRequests === true;
     const at = isDue && this.serves ? this.responseContext() : null;
-    if (at !== null) this.world.invariants.responses.onProgressRequest(at, this.respondedStreams.has(stream));
+    if (at !== null)
+      this.clusterState.invariants.responses.onProgressRequest(at, this.respondedStreams.has(stream));
   }
 
   private routeOf(token: string | undefined, operation?: number): Route {
@@ -595,13 +596,16 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   private openStream(stream: number, frame: StreamFrame & { readonly kind: 'open' }): void {
-    const isRead = (): boolean => this.world.readsAtOnce(this.transport.watches.clientOf(stream));
-    this.watchStreams.set(stream, new WatchStream(this.world.exchanges, this.routeOf(frame.token), isRead));
+    const isRead = (): boolean => this.clusterState.readsAtOnce(this.transport.watches.clientOf(stream));
+    this.watchStreams.set(
+      stream,
+      new WatchStream(this.clusterState.exchanges, this.routeOf(frame.token), isRead),
+    );
     const at = this.serves ? this.responseContext() : null;
     const due = at === null ? null : requiredRejection(at, likeWatch, false);
     this.handle(Input.stream, -1, stream, frame);
     if (due !== null && this.refusedStream !== stream)
-      this.world.invariants.responses.onWronglyAccepted(this.number, 'watch', due);
+      this.clusterState.invariants.responses.onWronglyAccepted(this.number, 'watch', due);
   }
 
   protected override onSynced(completion: SyncCompletion, cause: number): void {
@@ -609,7 +613,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   request(envelope: RequestEnvelope, cause: number): void {
-    const { databaseSize, scheduler } = this.world;
+    const { databaseSize, scheduler } = this.clusterState;
     const untilNs = databaseSize?.blockedUntilNs[this.number] ?? 0;
     if (untilNs <= scheduler.nowNs) return this.serve(envelope, cause);
     // etcd locks its backend while it defragments. Raft goes on, so a leader keeps its role.
@@ -621,10 +625,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   private serve(envelope: RequestEnvelope, cause: number): void {
     const id = requestId(this.nextRequest++);
-    const { scheduler, invariants } = this.world;
+    const { scheduler, invariants } = this.clusterState;
     this.openRequests.set(id, {
       envelope,
-      exchange: this.world.exchanges.begin(
+      exchange: this.clusterState.exchanges.begin(
         this.routeOf(envelope.token, envelope.operation),
         envelope.request,
       ),
@@ -689,9 +693,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       call,
       respond,
       bytes: request.path.length + request.val.length,
-      arrivedNs: this.world.scheduler.nowNs,
+      arrivedNs: this.clusterState.scheduler.nowNs,
     });
-    this.handle(Input.v2Request, this.world.trace.length - 1, id, request);
+    this.handle(Input.v2Request, this.clusterState.trace.length - 1, id, request);
     return true;
   }
 
@@ -714,13 +718,13 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.input = input;
     try {
       giveInput(this.requireMember(), input, token, payload);
-      this.world.invariants.onInput();
+      this.clusterState.invariants.onInput();
     } catch (error) {
       if (error instanceof FailpointCrash) {
-        const row = this.world.shared.addEvent('note', `n${this.number} ${error.message}`, cause);
+        const row = this.clusterState.world.addEvent('note', `n${this.number} ${error.message}`, cause);
         this.crash(this.failpoints.firedMode ?? (this.disk.hasLied ? 'drop' : 'random'), row);
         this.journal?.onFailpointCrash(row, this.failpoints.fired.at(-1) ?? '');
-        this.world.onTrigger('failpoint', this.number);
+        this.clusterState.onTrigger('failpoint', this.number);
         return;
       }
       if (!(error instanceof AssertionError)) throw error;
@@ -742,9 +746,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   // --- The network, random and log interfaces that the member calls
 
   connectionAgeNs(member: NodeId): number {
-    const peer = this.world.shared.endpoints[member];
+    const peer = this.clusterState.world.endpoints[member];
     const sinceNs = peer instanceof MemberProcess ? peer.connectedNs : null;
-    return sinceNs === null ? -1 : this.world.scheduler.nowNs - sinceNs;
+    return sinceNs === null ? -1 : this.clusterState.scheduler.nowNs - sinceNs;
   }
 
   callPeer(to: NodeId, call: PeerCall, token: Token): void {
@@ -757,14 +761,14 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.respondedStreams.add(stream);
     this.watchStreams.get(stream)?.onResponse(response);
     this.journal?.onWatchResponse(this.transport.watches.clientOf(stream), response);
-    this.world.invariants.ordering.onWatchResponse(this.number, stream, response);
-    this.world.invariants.local.onWatchResponse(
+    this.clusterState.invariants.ordering.onWatchResponse(this.number, stream, response);
+    this.clusterState.invariants.local.onWatchResponse(
       this.number,
       stream,
       response,
       this.config.watchResponseBytesMax,
     );
-    if (response.fragment) this.world.onTrigger('fragment', this.number);
+    if (response.fragment) this.clusterState.onTrigger('fragment', this.number);
     this.sendFrame(stream, { kind: 'response', response });
   }
 
@@ -773,7 +777,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.refusedStream = stream;
     this.forgetStream(stream);
     const at = this.responseContext();
-    if (at !== null) this.world.invariants.responses.onStreamRefused(at, reason);
+    if (at !== null) this.clusterState.invariants.responses.onStreamRefused(at, reason);
     this.sendFrame(stream, { kind: 'closed', reason });
   }
 
@@ -796,7 +800,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   sendSnapshot(_to: NodeId, message: Message, database: Uint8Array): void {
     if (message.type === MessageType.snap) this.observation.onSnapshotSent(message.snapshot.metadata);
     this.transport.sendSnapshot(this.number, this.cause, this.incarnation, message, database);
-    this.world.onTrigger('snapshotSent', this.number);
+    this.clusterState.onTrigger('snapshotSent', this.number);
   }
 
   /**
@@ -804,7 +808,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
    * granted vote, because those must survive a crash.
    */
   private observeSend(message: Message): void {
-    const { invariants } = this.world;
+    const { invariants } = this.clusterState;
     if (message.type === MessageType.appResp && !messageReject(message)) {
       const index = messageIndex(message);
       this.observation.onAcknowledged(message.term, index);
@@ -818,7 +822,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     } else if (message.type === MessageType.vote) {
       this.observation.onVoteSent(message.term, this.number);
     } else if (message.type === MessageType.heartbeat) {
-      this.heartbeatSentNs = this.world.scheduler.nowNs;
+      this.heartbeatSentNs = this.clusterState.scheduler.nowNs;
       invariants.ordering.onHeartbeat(this.number, message.term, message.context);
       invariants.ordering.onCommitSent(this.number, message.term, message.to, message.commit);
     } else if (message.type === MessageType.timeoutNow) {
@@ -850,16 +854,16 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.openV2Calls.delete(request);
     const at = this.responseContext();
     if (at !== null && response.kind === 'refused')
-      this.world.invariants.responses.onV2Refusal(at, open.bytes, response.reason);
-    if (open.respond === undefined) this.world.v2.onResponse(open.call, response);
+      this.clusterState.invariants.responses.onV2Refusal(at, open.bytes, response.reason);
+    if (open.respond === undefined) this.clusterState.v2.onResponse(open.call, response);
     else open.respond(response);
   }
 
-  private responseContext(arrivedNs = this.world.scheduler.nowNs): ResponseContext | null {
+  private responseContext(arrivedNs = this.clusterState.scheduler.nowNs): ResponseContext | null {
     const member = this.requireMember();
     const { state } = member;
     if (state === null) return null;
-    const { scheduler, roster, exchanges, machines } = this.world;
+    const { scheduler, roster, exchanges, machines } = this.clusterState;
     const { isTrue } = this.clock;
     // A client may have added a member that has no machine.
     const isAllHere = state.membership.list().every(({ id }) => id <= machines);
@@ -874,9 +878,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     };
   }
 
-  private renewed(arrivedNs = this.world.scheduler.nowNs): void {
+  private renewed(arrivedNs = this.clusterState.scheduler.nowNs): void {
     const { role, term, configuration } = this.requireMember();
-    const { invariants } = this.world;
+    const { invariants } = this.clusterState;
     if (role !== 'leader' || !this.clock.isTrue) return;
     invariants.ordering.onRenewal(this.number, term, arrivedNs);
     const isAtOnce = this.input === Input.request || this.input === Input.peerRequest;
@@ -886,7 +890,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   private observeRename(path: string): void {
     if (this.disk.faultsHit === 0)
-      this.world.invariants.ordering.onRename(this.number, path, this.disk.isUnsynced(path));
+      this.clusterState.invariants.ordering.onRename(this.number, path, this.disk.isUnsynced(path));
   }
 
   /** Reports a successful response to the invariants. */
@@ -894,14 +898,14 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     { envelope, arrivedNs, committedIndex }: OpenRequest,
     response: ClientResponse,
   ): void {
-    const { ordering } = this.world.invariants;
+    const { ordering } = this.clusterState.invariants;
     const { appliedIndex, term } = this.requireMember();
     if (isLinearizable(envelope.request)) ordering.onRead(this.number, appliedIndex, committedIndex);
     if (response.kind === 'lease_keep_alive')
       ordering.onLeaseResponse(term, response.lease_keep_alive, arrivedNs);
     if (response.kind !== 'lease_grant') return;
     ordering.onLeaseResponse(term, response.lease_grant, arrivedNs);
-    this.world.onTrigger('lease', this.number);
+    this.clusterState.onTrigger('lease', this.number);
   }
 
   respond(request: RequestId, response: ClientResponse): void {
@@ -911,7 +915,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     if (open === undefined) return;
     const { envelope } = open;
     this.openRequests.delete(request);
-    this.world.exchanges.complete(open.exchange, response);
+    this.clusterState.exchanges.complete(open.exchange, response);
     this.probe?.onResponse(envelope, response);
     this.journal?.onResponse(request, envelope.operation, envelope.request, response);
     if (response.kind !== 'error') {
@@ -919,12 +923,12 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       this.observeSuccess(open, response);
     }
     const at = this.responseContext(open.arrivedNs);
-    if (at !== null) this.world.invariants.responses.onResponse(at, envelope.request, response);
+    if (at !== null) this.clusterState.invariants.responses.onResponse(at, envelope.request, response);
     if (envelope.respond !== undefined) return envelope.respond(response);
     if (envelope.client === adminEndpoint) {
       if (envelope.call === 0) return;
-      const text = this.world.admin.onResponse(envelope.call, response);
-      this.world.shared.addEvent('note', `n${this.number} responds: ${text}`, this.cause);
+      const text = this.clusterState.admin.onResponse(envelope.call, response);
+      this.clusterState.world.addEvent('note', `n${this.number} responds: ${text}`, this.cause);
       return;
     }
     this.transport.sendResponse(this.cause, this.number, envelope.client, {
@@ -943,7 +947,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   line(level: LogLevel, text: string): void {
-    const { trace } = this.world;
+    const { trace } = this.clusterState;
     trace.add(Kind.log, this.number, this.cause, logLevelNames.indexOf(level), trace.string(text));
   }
 }
@@ -1038,7 +1042,7 @@ function newMemberId(peerUrls: readonly string[]): bigint {
 }
 
 /** Returns the configuration of each member. Members are named n1, n2, ... */
-export function memberConfigs(options: WorldOptions): MemberConfig[] {
+export function memberConfigs(options: ClusterStateOptions): MemberConfig[] {
   const { bugs, member, knobs = {}, imported = [] } = options;
   const machines = options.members + (options.spares ?? 0);
   const ids = Array.from({ length: machines }, (_, i) => nodeId(i + 1));
@@ -1073,19 +1077,19 @@ function isLog(path: string): boolean {
 }
 
 function logWatch(
-  world: World,
+  clusterState: ClusterState,
   member: number,
   done: SyncsDone,
   onRename: DiskObserver['onRename'],
 ): DiskObserver {
-  const { invariants } = world;
+  const { invariants } = clusterState;
   return {
     watches: isLog,
     onRename,
     onWrite: () => invariants.logs.onWrite(member),
     onSyncStarted(sync) {
       invariants.logs.onSyncStarted(member, sync);
-      world.onTrigger('sync', member);
+      clusterState.onTrigger('sync', member);
     },
     onSyncDone(path, sync, failed) {
       invariants.logs.onSyncDone(member, sync, path, failed);

@@ -13,7 +13,7 @@ import { Kind } from '../../../../trace/kinds.ts';
 import type { WatchView } from '../../../../trace/machine_view.ts';
 import { otherTraffic } from '../../../../world/network.ts';
 import { peerCallTimeoutNs, streamTimeoutNs } from '../../state/limits.ts';
-import { Ev, type World } from '../../state/world.ts';
+import { Ev, type ClusterState } from '../../state/cluster_state.ts';
 
 /** The state of a member that its clients' connections depend on. */
 interface ListeningMember extends VirtualMachine {
@@ -22,14 +22,16 @@ interface ListeningMember extends VirtualMachine {
   readonly isLeaderless: boolean;
 }
 
-export function memberAt(world: World, number: number): ListeningMember {
-  return world.shared.endpoints[number] as ListeningMember;
+export function memberAt(clusterState: ClusterState, number: number): ListeningMember {
+  return clusterState.world.endpoints[number] as ListeningMember;
 }
 
 /** Whether a client and the kernel of a member's machine receive each other's packets. */
-export function isReachable(world: World, client: number, member: number): boolean {
-  const { network } = world;
-  return !memberAt(world, member).isOff && network.isOpen(client, member) && network.isOpen(member, client);
+export function isReachable(clusterState: ClusterState, client: number, member: number): boolean {
+  const { network } = clusterState;
+  return (
+    !memberAt(clusterState, member).isOff && network.isOpen(client, member) && network.isOpen(member, client)
+  );
 }
 
 /** A frame on a watch stream, in either direction. */
@@ -62,12 +64,12 @@ interface Stream {
  * soon after that as it can reach the member.
  */
 export class WatchTransport {
-  private readonly world: World;
+  private readonly clusterState: ClusterState;
   private readonly streams = new Map<number, Stream>();
   private nextStream = 1;
 
-  constructor(world: World) {
-    this.world = world;
+  constructor(clusterState: ClusterState) {
+    this.clusterState = clusterState;
   }
 
   /** Returns an id that no other stream of the run has. */
@@ -86,16 +88,16 @@ export class WatchTransport {
 
   /** Ends a stream at its start, or after three election timeouts, if its member has no leader. */
   private requireLeader(id: number, number: number, checksLeft: number): boolean {
-    const { shared, timing } = this.world;
-    const left = memberAt(this.world, number).isLeaderless ? checksLeft - 1 : 3;
+    const { world, timing } = this.clusterState;
+    const left = memberAt(this.clusterState, number).isLeaderless ? checksLeft - 1 : 3;
     const frame: StreamFrame = { kind: 'closed', reason: 'no leader' };
     if (left > 0)
-      shared.after(
+      world.after(
         timing.electionMs * nsPerMs,
         () => this.streams.has(id) && this.requireLeader(id, number, left),
       );
     else {
-      this.schedule(shared.scheduler.nowNs, number, id, frame);
+      this.schedule(world.scheduler.nowNs, number, id, frame);
       this.toClient(id, frame);
     }
     return left > 0;
@@ -132,7 +134,7 @@ export class WatchTransport {
    * full link queue, is retransmitted until the stream timeout.
    */
   private carry(from: number, to: number, frame: StreamFrame): number {
-    const { network, scheduler } = this.world;
+    const { network, scheduler } = this.clusterState;
     const bytes = network.isBandwidthLimited(from, to) ? frameBytes(frame) : 0;
     for (let lateNs = 0; lateNs <= streamTimeoutNs; lateNs += streamTimeoutNs / 8) {
       const passage = network.send(from, to, scheduler.nowNs + lateNs, otherTraffic, bytes);
@@ -145,21 +147,21 @@ export class WatchTransport {
 
   private break(id: number, stream: Stream): void {
     this.streams.delete(id);
-    const { scheduler } = this.world;
+    const { scheduler } = this.clusterState;
     const frame: StreamFrame = { kind: 'closed', reason: 'connection lost' };
     const atNs = scheduler.nowNs + streamTimeoutNs;
     this.schedule(Math.max(atNs, stream.lastToMemberNs), stream.member, id, frame);
     const notify = (): void => {
-      if (isReachable(this.world, stream.client, stream.member))
+      if (isReachable(this.clusterState, stream.client, stream.member))
         this.schedule(scheduler.nowNs, stream.client, id, frame);
-      else this.world.shared.after(streamTimeoutNs / 8, notify);
+      else this.clusterState.world.after(streamTimeoutNs / 8, notify);
     };
-    this.world.shared.after(Math.max(atNs, stream.lastToClientNs) - scheduler.nowNs, notify);
+    this.clusterState.world.after(Math.max(atNs, stream.lastToClientNs) - scheduler.nowNs, notify);
   }
 
   private schedule(atNs: number, target: number, stream: number, frame: StreamFrame): void {
     const envelope: StreamEnvelope = { stream, frame };
-    this.world.scheduler.schedule(atNs, Ev.stream, target, 0, 0, envelope);
+    this.clusterState.scheduler.schedule(atNs, Ev.stream, target, 0, 0, envelope);
   }
 
   /** Returns the client of an open stream, or 0. */
@@ -169,7 +171,7 @@ export class WatchTransport {
 
   /** Returns a member's open streams, for the viewer. */
   servedBy(member: number): WatchView[] {
-    const { machines } = this.world.shared.sizes;
+    const { machines } = this.clusterState.world.sizes;
     return [...this.streams.values()]
       .filter((stream) => stream.member === member)
       .map(({ client, revision }) => ({ client: client - machines, revision }));
@@ -213,16 +215,16 @@ export interface PeerCallEnvelope {
 
 /** Carries the HTTP calls between members. The caller always gets either a response or a timeout. */
 export class PeerCallTransport {
-  private readonly world: World;
+  private readonly clusterState: ClusterState;
   private readonly open = new Map<RequestId, { readonly to: number; readonly envelope: PeerCallEnvelope }>();
   private nextId = 1;
 
-  constructor(world: World) {
-    this.world = world;
+  constructor(clusterState: ClusterState) {
+    this.clusterState = clusterState;
   }
 
   call(to: number, cause: number, envelope: PeerCallEnvelope): void {
-    const { machines, network, scheduler, trace } = this.world;
+    const { machines, network, scheduler, trace } = this.clusterState;
     const { from, call } = envelope;
     if (to > machines) {
       this.fail(envelope);
@@ -241,7 +243,7 @@ export class PeerCallTransport {
    * delivered.
    */
   arrive(to: number, envelope: PeerCallEnvelope, up: boolean): RequestId | null {
-    if (!up || !this.world.network.isOpen(envelope.from, to)) {
+    if (!up || !this.clusterState.network.isOpen(envelope.from, to)) {
       this.fail(envelope);
       return null;
     }
@@ -251,7 +253,7 @@ export class PeerCallTransport {
   }
 
   respond(id: RequestId, cause: number, response: PeerResponse): void {
-    const { network, scheduler, trace } = this.world;
+    const { network, scheduler, trace } = this.clusterState;
     const call = this.open.get(id);
     if (call === undefined) return;
     this.open.delete(id);
@@ -278,7 +280,7 @@ export class PeerCallTransport {
 
   /** Makes the caller time out. */
   private fail({ from, token, incarnation }: PeerCallEnvelope): void {
-    const { scheduler } = this.world;
+    const { scheduler } = this.clusterState;
     const payload: PeerResponseEnvelope = { from: 0, token, response: null, sendEvent: -1 };
     scheduler.schedule(scheduler.nowNs + peerCallTimeoutNs, Ev.peerResponse, from, -1, incarnation, payload);
   }

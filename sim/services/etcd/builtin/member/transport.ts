@@ -33,7 +33,7 @@ import { dropReasons, Kind } from '../../../../trace/kinds.ts';
 import { type DropReason, otherTraffic, rememberedMessages } from '../../../../world/network.ts';
 import { snapshotTimeoutNs } from '../../state/limits.ts';
 import { frameBytes, isReachable, memberAt, PeerCallTransport, WatchTransport } from './streams.ts';
-import { Ev, type World } from '../../state/world.ts';
+import { Ev, type ClusterState } from '../../state/cluster_state.ts';
 
 const { send: kindSend, deliver: kindDeliver, drop: kindDrop, duplicate: kindDuplicate } = Kind;
 
@@ -104,7 +104,7 @@ const reasonCode = Object.fromEntries(dropReasons.map((name, code) => [name, cod
 export const simulatorToken = fromText('world.0');
 
 export class Transport {
-  private readonly world: World;
+  private readonly clusterState: ClusterState;
 
   /** The trace's length at the last restore. Earlier Raft messages were for the old cluster. */
   restoreEvent = 0;
@@ -114,12 +114,12 @@ export class Transport {
   readonly corruption: Corruption;
   private readonly delivered: DeliveredMessages;
 
-  constructor(world: World) {
-    this.world = world;
-    this.corruption = new Corruption(world, this);
-    this.delivered = new DeliveredMessages(world.machines);
-    this.peers = new PeerCallTransport(world);
-    this.watches = new WatchTransport(world);
+  constructor(clusterState: ClusterState) {
+    this.clusterState = clusterState;
+    this.corruption = new Corruption(clusterState, this);
+    this.delivered = new DeliveredMessages(clusterState.machines);
+    this.peers = new PeerCallTransport(clusterState);
+    this.watches = new WatchTransport(clusterState);
   }
 
   /**
@@ -127,19 +127,19 @@ export class Transport {
    * (MsgProp) is never duplicated: etcd would apply it twice, and relies on TCP to prevent that.
    */
   sendMessage(from: number, cause: number, message: Message): void {
-    const { world } = this;
+    const { clusterState } = this;
     const { to, type } = message;
     // A client can add a member at an address that has no machine.
-    if (to > world.machines) return;
+    if (to > clusterState.machines) return;
     const sendEvent = this.recordSend(from, cause, message, 0);
-    const narrow = world.network.isBandwidthLimited(from, to);
+    const narrow = clusterState.network.isBandwidthLimited(from, to);
     const bytes = narrow ? encodeMessage(message).length : 0;
-    const passage = world.network.send(from, to, world.scheduler.nowNs, type, bytes);
+    const passage = clusterState.network.send(from, to, clusterState.scheduler.nowNs, type, bytes);
     if (passage.fate === 'drop') {
       this.drop(to, sendEvent, from, type, passage.reason);
       return;
     }
-    const payload: InFlight = world.wireMode ? encodeMessage(message) : message;
+    const payload: InFlight = clusterState.wireMode ? encodeMessage(message) : message;
     if (passage.fate === 'hold') {
       const held: HeldItem = { kind: Ev.message, trafficClass: type, to, sendEvent, from, payload };
       this.hold(held);
@@ -149,20 +149,27 @@ export class Transport {
       this.sendDamaged(passage.deliverNs, { kind: Ev.message, to, sendEvent, from, payload });
       return;
     }
-    world.scheduler.schedule(passage.deliverNs, Ev.message, message.to, sendEvent, from, payload);
+    clusterState.scheduler.schedule(passage.deliverNs, Ev.message, message.to, sendEvent, from, payload);
     if (passage.duplicateNs >= 0 && message.type !== MessageType.prop) {
-      world.scheduler.schedule(passage.duplicateNs, Ev.messageCopy, message.to, sendEvent, from, payload);
+      clusterState.scheduler.schedule(
+        passage.duplicateNs,
+        Ev.messageCopy,
+        message.to,
+        sendEvent,
+        from,
+        payload,
+      );
     }
   }
 
   private sendDamaged(atNs: number, { kind, to, sendEvent, from, payload }: InFlightItem): void {
     const frame = this.corruption.damage(from, to, kind, payload);
-    this.world.scheduler.schedule(atNs, Ev.corrupted, to, sendEvent, from, frame);
+    this.clusterState.scheduler.schedule(atNs, Ev.corrupted, to, sendEvent, from, frame);
   }
 
   /** Traces the send and returns its trace event. */
   private recordSend(from: number, cause: number, message: Message, otherBytes: number): number {
-    const { trace } = this.world;
+    const { trace } = this.clusterState;
     const sendEvent = trace.begin(kindSend, from, cause);
     const entries = messageEntries(message);
     let bytes = otherBytes;
@@ -177,7 +184,7 @@ export class Transport {
     trace.argument(messageReject(message) ? 1 : 0);
     trace.argument(messageRejectHint(message));
     trace.argument(bytes);
-    this.world.facts.sentMessages++;
+    this.clusterState.facts.sentMessages++;
     return sendEvent;
   }
 
@@ -189,15 +196,16 @@ export class Transport {
     message: Message,
     database: Uint8Array,
   ): void {
-    const { world } = this;
+    const { clusterState } = this;
     const sendEvent = this.recordSend(from, cause, message, database.length);
     const envelope: SnapshotEnvelope = {
-      message: world.wireMode ? encodeMessage(message) : message,
+      message: clusterState.wireMode ? encodeMessage(message) : message,
       database,
       incarnation,
     };
-    if (world.databaseSize === undefined) return this.transmitSnapshot(from, sendEvent, message, envelope);
-    world.databaseSize.transfer(from, message.to, (broken) => {
+    if (clusterState.databaseSize === undefined)
+      return this.transmitSnapshot(from, sendEvent, message, envelope);
+    clusterState.databaseSize.transfer(from, message.to, (broken) => {
       if (broken === null) return this.transmitSnapshot(from, sendEvent, message, envelope);
       this.drop(message.to, sendEvent, from, message.type, broken);
       this.reportSnapshot(from, message.to, incarnation, false);
@@ -210,17 +218,17 @@ export class Transport {
     message: Message,
     envelope: SnapshotEnvelope,
   ): void {
-    const { world } = this;
+    const { clusterState } = this;
     const { database, incarnation } = envelope;
     const { to, type } = message;
-    const bytes = world.network.isBandwidthLimited(from, to)
+    const bytes = clusterState.network.isBandwidthLimited(from, to)
       ? encodeMessage(message).length + database.length
       : 0;
-    const passage = world.network.send(from, to, world.scheduler.nowNs, type, bytes);
+    const passage = clusterState.network.send(from, to, clusterState.scheduler.nowNs, type, bytes);
     if (passage.corrupt && passage.fate === 'deliver') {
       this.sendDamaged(passage.deliverNs, { kind: Ev.snapshot, to, sendEvent, from, payload: envelope });
     } else if (passage.fate === 'deliver') {
-      world.scheduler.schedule(passage.deliverNs, Ev.snapshot, to, sendEvent, from, envelope);
+      clusterState.scheduler.schedule(passage.deliverNs, Ev.snapshot, to, sendEvent, from, envelope);
     } else if (passage.fate === 'hold') {
       const held: HeldItem = {
         kind: Ev.snapshot,
@@ -253,13 +261,15 @@ export class Transport {
   }
 
   private reportSnapshot(sender: number, receiver: number, incarnation: number, arrived: boolean): void {
-    const { world } = this;
-    const back = world.network.send(receiver, sender, world.scheduler.nowNs);
+    const { clusterState } = this;
+    const back = clusterState.network.send(receiver, sender, clusterState.scheduler.nowNs);
     // Without an acknowledgement, the sender times out.
     const acknowledged = arrived && back.fate === 'deliver';
     const atNs =
-      acknowledged && back.fate === 'deliver' ? back.deliverNs : world.scheduler.nowNs + snapshotTimeoutNs;
-    world.scheduler.schedule(atNs, Ev.snapshotSent, sender, receiver, incarnation, acknowledged);
+      acknowledged && back.fate === 'deliver'
+        ? back.deliverNs
+        : clusterState.scheduler.nowNs + snapshotTimeoutNs;
+    clusterState.scheduler.schedule(atNs, Ev.snapshotSent, sender, receiver, incarnation, acknowledged);
   }
 
   /**
@@ -275,7 +285,7 @@ export class Transport {
     up: boolean,
   ): Message | null {
     const message = messageOf(payload);
-    if (!this.world.network.isOpen(from, to, message.type)) {
+    if (!this.clusterState.network.isOpen(from, to, message.type)) {
       this.drop(to, sendEvent, from, message.type, 'partition');
       return null;
     }
@@ -283,14 +293,14 @@ export class Transport {
       this.drop(to, sendEvent, from, message.type, 'targetDown');
       return null;
     }
-    this.arrivalEvent = this.world.trace.add(
+    this.arrivalEvent = this.clusterState.trace.add(
       copy ? kindDuplicate : kindDeliver,
       to,
       sendEvent,
       from,
       message.type,
     );
-    this.world.facts.deliveredMessages++;
+    this.clusterState.facts.deliveredMessages++;
     this.delivered.record(from, to, message.type, sendEvent, payload);
     return message;
   }
@@ -299,23 +309,23 @@ export class Transport {
   arrivalEvent = -1;
 
   private drop(to: number, sendEvent: number, from: number, type: number, reason: DropReason): void {
-    this.world.trace.add(kindDrop, to, sendEvent, from, type, reasonCode[reason]);
-    this.world.facts.lostMessages++;
-    this.world.facts.dropped(reason);
+    this.clusterState.trace.add(kindDrop, to, sendEvent, from, type, reasonCode[reason]);
+    this.clusterState.facts.lostMessages++;
+    this.clusterState.facts.dropped(reason);
   }
 
   /** Opens a client's connection. A handshake or a ping takes no time, but waits for the member's process. */
   connect(client: number, to: number, events: ConnectionEvents): Connection {
-    const { world } = this;
-    const member = memberAt(world, to);
+    const { clusterState } = this;
+    const member = memberAt(clusterState, to);
     /** The process that has accepted the connection. */
     let incarnation: number | null = null;
     let isClosed = false;
     const exchange = (retryMs: number): void => {
       if (isClosed) return;
       // TCP doubles its wait after each loss. A process that is starting or paused already listens.
-      if (!isReachable(world, client, to))
-        return world.shared.after(retryMs * nsPerMs, () => exchange(2 * retryMs));
+      if (!isReachable(clusterState, client, to))
+        return clusterState.world.after(retryMs * nsPerMs, () => exchange(2 * retryMs));
       if (
         member.isTerminating ||
         !(member.isUp || member.booting) ||
@@ -323,34 +333,40 @@ export class Transport {
       )
         return events.onClosed();
       if (member.paused || !member.takesConnections)
-        return world.shared.after(20 * nsPerMs, () => exchange(retryMs));
+        return clusterState.world.after(20 * nsPerMs, () => exchange(retryMs));
       if (incarnation === null)
         member.endListeners.push((lostPower) => {
           if (!lostPower)
-            world.shared.after(0, () =>
-              world.network.isOpen(to, client) ? events.onClosed() : exchange(200),
+            clusterState.world.after(0, () =>
+              clusterState.network.isOpen(to, client) ? events.onClosed() : exchange(200),
             );
         });
       incarnation = member.incarnation;
       events.onAlive();
     };
-    world.shared.after(0, () => exchange(1000));
+    clusterState.world.after(0, () => exchange(1000));
     return {
       get isRetransmitting() {
-        return !isReachable(world, client, to);
+        return !isReachable(clusterState, client, to);
       },
-      ping: () => world.shared.after(0, () => exchange(200)),
+      ping: () => clusterState.world.after(0, () => exchange(200)),
       close: () => void (isClosed = true),
     };
   }
 
   sendRequest(cause: number, to: number, envelope: RequestEnvelope): void {
-    const sendEvent = this.world.trace.add(Kind.requestSend, envelope.client, cause, to, envelope.operation);
+    const sendEvent = this.clusterState.trace.add(
+      Kind.requestSend,
+      envelope.client,
+      cause,
+      to,
+      envelope.operation,
+    );
     this.route(Ev.request, envelope.client, to, sendEvent, envelope.operation, envelope);
   }
 
   sendResponse(cause: number, from: number, client: number, envelope: ResponseEnvelope): void {
-    const sendEvent = this.world.trace.add(Kind.responseSend, from, cause, client, envelope.operation);
+    const sendEvent = this.clusterState.trace.add(Kind.responseSend, from, cause, client, envelope.operation);
     this.route(Ev.response, from, client, sendEvent, envelope.operation, envelope);
   }
 
@@ -362,12 +378,12 @@ export class Transport {
     operation: number,
     payload: unknown,
   ): void {
-    const { world } = this;
-    const bytes = world.network.isBandwidthLimited(from, to) ? frameBytes(payload) : 0;
-    const passage = world.network.send(from, to, world.scheduler.nowNs, otherTraffic, bytes);
+    const { clusterState } = this;
+    const bytes = clusterState.network.isBandwidthLimited(from, to) ? frameBytes(payload) : 0;
+    const passage = clusterState.network.send(from, to, clusterState.scheduler.nowNs, otherTraffic, bytes);
     if (passage.fate === 'drop') {
-      world.trace.add(Kind.requestDrop, to, sendEvent, from, operation, reasonCode[passage.reason]);
-      world.facts.dropped(passage.reason);
+      clusterState.trace.add(Kind.requestDrop, to, sendEvent, from, operation, reasonCode[passage.reason]);
+      clusterState.facts.dropped(passage.reason);
     } else if (passage.fate === 'hold') {
       const held: HeldItem = { kind, trafficClass: otherTraffic, to, sendEvent, from, payload };
       this.hold(held);
@@ -375,18 +391,18 @@ export class Transport {
       this.sendDamaged(passage.deliverNs, { kind, to, sendEvent, from, payload });
     } else {
       // Requests travel over TCP, so a duplicate never reaches the application.
-      world.scheduler.schedule(passage.deliverNs, kind, to, sendEvent, from, payload);
+      clusterState.scheduler.schedule(passage.deliverNs, kind, to, sendEvent, from, payload);
     }
   }
 
   /** Delivers a request or response. Returns its trace event, or -1 if a partition dropped it in flight. */
   arriveCall(to: number, sendEvent: number, from: number, operation: number, isRequest: boolean): number {
-    const { world } = this;
-    if (!world.network.isOpen(from, to)) {
-      world.trace.add(Kind.requestDrop, to, sendEvent, from, operation, reasonCode.partition);
+    const { clusterState } = this;
+    if (!clusterState.network.isOpen(from, to)) {
+      clusterState.trace.add(Kind.requestDrop, to, sendEvent, from, operation, reasonCode.partition);
       return -1;
     }
-    return world.trace.add(
+    return clusterState.trace.add(
       isRequest ? Kind.requestDeliver : Kind.responseDeliver,
       to,
       sendEvent,
@@ -397,7 +413,7 @@ export class Transport {
 
   /** Delivers duplicates of the last `count` messages of a type that a link delivered. */
   repeat(from: number, to: number, type: number, count: number): void {
-    const { scheduler } = this.world;
+    const { scheduler } = this.clusterState;
     for (const { sendEvent, payload } of this.delivered.last(from, to, type, count)) {
       scheduler.schedule(scheduler.nowNs, Ev.messageCopy, to, sendEvent, from, payload);
     }
@@ -409,7 +425,7 @@ export class Transport {
    * dropped as corrupt.
    */
   forge(from: number, to: number, type: number, { last, reaches, percent }: Forgery): void {
-    const { scheduler } = this.world;
+    const { scheduler } = this.clusterState;
     for (const { sendEvent, payload } of this.delivered.last(from, to, type, last)) {
       if (percent === 100) {
         scheduler.schedule(scheduler.nowNs, Ev.messageCopy, reaches, sendEvent, from, payload);
@@ -422,7 +438,7 @@ export class Transport {
   }
 
   private hold(item: HeldItem): void {
-    const { network, scheduler } = this.world;
+    const { network, scheduler } = this.clusterState;
     const release = (): void => {
       const passage = network.send(item.from, item.to, scheduler.nowNs, item.trafficClass);
       const at = passage.deliverNs >= 0 ? passage.deliverNs : scheduler.nowNs;
@@ -436,8 +452,8 @@ export class Transport {
     for (const { kind, to, sendEvent, from, payload } of messages) {
       if (kind === Ev.request || kind === Ev.response) {
         const { operation } = payload as RequestEnvelope | ResponseEnvelope;
-        this.world.trace.add(Kind.requestDrop, to, sendEvent, from, operation, reasonCode[reason]);
-        this.world.facts.dropped(reason);
+        this.clusterState.trace.add(Kind.requestDrop, to, sendEvent, from, operation, reasonCode[reason]);
+        this.clusterState.facts.dropped(reason);
       } else if (kind === Ev.snapshot) {
         const { message, incarnation } = payload as SnapshotEnvelope;
         this.drop(to, sendEvent, from, messageOf(message).type, reason);
@@ -480,11 +496,11 @@ export interface DamagedFrame {
  * messages use a new connection at once.
  */
 class Corruption {
-  private readonly world: World;
+  private readonly clusterState: ClusterState;
   private readonly transport: Transport;
 
-  constructor(world: World, transport: Transport) {
-    this.world = world;
+  constructor(clusterState: ClusterState, transport: Transport) {
+    this.clusterState = clusterState;
     this.transport = transport;
   }
 
@@ -492,7 +508,7 @@ class Corruption {
   damage(from: number, to: number, kind: number, payload: unknown): DamagedFrame {
     if (!(payload instanceof Uint8Array)) return { kind, payload, bytes: null, checksum: 0 };
     const bytes = payload.slice();
-    const bit = this.world.network.corruptBit(from, to, bytes.length * 8);
+    const bit = this.clusterState.network.corruptBit(from, to, bytes.length * 8);
     bytes[bit >> 3] = (bytes[bit >> 3] as number) ^ (1 << (bit & 7));
     return { kind, payload, bytes, checksum: crc32c(0, payload) };
   }
@@ -501,7 +517,7 @@ class Corruption {
     const { kind, payload, bytes, checksum } = frame;
     const noticed = bytes === null || crc32c(0, bytes) !== checksum;
     assert(noticed, "a damaged frame must not match its sender's checksum");
-    const { network } = this.world;
+    const { network } = this.clusterState;
     const damaged: InFlightItem = { kind, to, sendEvent, from, payload };
     if (!network.isOpen(from, to)) {
       this.transport.lose([damaged], 'partition');
@@ -539,7 +555,7 @@ class Corruption {
   }
 
   private loseWaiting(matches: (kind: number, target: number, b: number) => boolean): void {
-    const waiting = this.world.scheduler.takeOut((kind, target, _a, b) => matches(kind, target, b));
+    const waiting = this.clusterState.scheduler.takeOut((kind, target, _a, b) => matches(kind, target, b));
     const lost = waiting.map(({ kind, target, a, b, payload }): InFlightItem => {
       return { kind, to: target, sendEvent: a, from: b, payload };
     });

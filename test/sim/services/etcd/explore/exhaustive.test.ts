@@ -5,32 +5,32 @@ import { ExploredNode } from '../../../../../sim/services/etcd/explore/explored_
 import {
   explore,
   type ExploreOptions,
-  type World,
-  Worlds,
+  type GlobalState,
+  StateSpace,
 } from '../../../../../sim/services/etcd/explore/raft_search.ts';
 import { RandomStream } from '../../../../../sim/world/random.ts';
 
 const bounds = { timeouts: 2, proposals: 1, crashes: 1, duplicates: 0 };
 const small: ExploreOptions = { members: 3, depth: 6, bounds, statesMax: 50_000, shouldContinue: () => true };
 const many = { timeouts: 9, proposals: 9, crashes: 9, duplicates: 9 };
-const worlds = new Worlds(3, many, noBugs, true);
+const space = new StateSpace(3, many, noBugs, true);
 
 /** Applies the actions that have these descriptions, in order. */
-function follow(start: World, ...descriptions: readonly string[]): World {
-  return followIn(worlds, start, descriptions);
+function follow(start: GlobalState, ...descriptions: readonly string[]): GlobalState {
+  return followIn(space, start, descriptions);
 }
 
-function followIn(all: Worlds, start: World, descriptions: readonly string[]): World {
-  return descriptions.reduce((world, wanted) => {
-    const action = all.actionsIn(world).find(({ text }) => text === wanted);
+function followIn(all: StateSpace, start: GlobalState, descriptions: readonly string[]): GlobalState {
+  return descriptions.reduce((state, wanted) => {
+    const action = all.actionsIn(state).find(({ text }) => text === wanted);
     if (action === undefined) throw new Error(`the action "${wanted}" is not enabled`);
-    const next = all.after(world, action);
+    const next = all.after(state, action);
     if (typeof next === 'string') throw new Error(next);
     return next;
   }, start);
 }
 
-const start = worlds.first;
+const start = space.first;
 
 /**
  * Returns the actions by which node number `one` wins the election for term 2 with the vote of node number
@@ -95,15 +95,15 @@ describe('the bounded model', () => {
     for (let path = 0; path < 8; path++) {
       const voters = [1, 2, 3] as NodeId[];
       const nodes = voters.map((id) => new ExploredNode(id, voters, noBugs));
-      let world = start;
+      let state = start;
       for (let i = 0; i < 40; i++) {
-        const actions = worlds.actionsIn(world);
+        const actions = space.actionsIn(state);
         const action = actions[random.below(actions.length)] as (typeof actions)[number];
-        const next = worlds.after(world, action);
+        const next = space.after(state, action);
         if (typeof next === 'string') throw new Error(next);
-        world = next;
+        state = next;
         action.act(nodes[action.at] as ExploredNode);
-        expect(world.members[action.at]?.node.wholeText()).toBe(nodes[action.at]?.wholeText());
+        expect(state.members[action.at]?.node.wholeText()).toBe(nodes[action.at]?.wholeText());
       }
     }
   });
@@ -112,7 +112,7 @@ describe('the bounded model', () => {
 describe("a state's digest", () => {
   it('is equal for permuted member ids only with symmetry reduction', () => {
     const elected = (symmetry: boolean) => {
-      const of = new Worlds(3, many, noBugs, symmetry);
+      const of = new StateSpace(3, many, noBugs, symmetry);
       const elections = [election(1, 2), election(3, 1), election(2, 3)];
       return new Set(
         elections.map((descriptions) => String(of.digestOf(followIn(of, of.first, descriptions)))),
@@ -121,7 +121,7 @@ describe("a state's digest", () => {
     expect(elected(true).size).toBe(1);
     expect(elected(false).size).toBe(3);
     const earlier = follow(start, ...election(1, 2).slice(0, 4));
-    expect(elected(true)).not.toContain(String(worlds.digestOf(earlier)));
+    expect(elected(true)).not.toContain(String(space.digestOf(earlier)));
   });
 });
 

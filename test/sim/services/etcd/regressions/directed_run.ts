@@ -22,7 +22,7 @@ import {
   type EtcdOptions,
   type EtcdScenario,
 } from '../../../../../sim/services/etcd/service.ts';
-import { adminEndpoint } from '../../../../../sim/services/etcd/state/world.ts';
+import { adminEndpoint } from '../../../../../sim/services/etcd/state/cluster_state.ts';
 import type { WorkloadClient } from '../../../../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../../../../sim/world/script.ts';
 import { runs } from '../../../../support/runs.ts';

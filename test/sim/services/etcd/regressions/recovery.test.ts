@@ -46,7 +46,7 @@ testRegressions([
     reach(run) {
       run.electFirst();
       run.nemesis.flood(1, 200);
-      return run.recover() > run.cluster.world.timing.progressMs;
+      return run.recover() > run.cluster.clusterState.timing.progressMs;
     },
   },
   {

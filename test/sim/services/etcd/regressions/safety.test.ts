@@ -120,7 +120,7 @@ testRegressions([
       run.until(() => cluster.commitIndex(1) > committed);
       run.sleep(200);
       nemesis.crash(1, 'drop');
-      return !nemesis.restart(1) && cluster.world.invariants.logs.hasStaleTail(1);
+      return !nemesis.restart(1) && cluster.clusterState.invariants.logs.hasStaleTail(1);
     },
   },
   {

@@ -71,7 +71,7 @@ testRegressions([
       for (const snapshot of [...first, ...second, ...first, ...third]) follower.snapshot(...snapshot);
       run.sleep(500);
       // The third replaces the second while the first is being installed.
-      return run.cluster.world.facts.snapshotsInstalled === 2;
+      return run.cluster.clusterState.facts.snapshotsInstalled === 2;
     },
   },
   {

@@ -160,7 +160,7 @@ describe('a known issue', () => {
     const cluster = findCluster(openRun({ scenario: loader.load('calm-days'), seed: '1' }));
     if (cluster !== null) cluster.isKnownPanic = ({ members }) => members.includes(1);
     const broken = [1, 1, 1, 1, 2].map((member) => {
-      cluster?.world.invariants.onPanic(member, 'sample');
+      cluster?.clusterState.invariants.onPanic(member, 'sample');
       cluster?.traceViolations();
       return cluster?.isBroken;
     });

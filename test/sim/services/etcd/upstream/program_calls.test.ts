@@ -56,7 +56,7 @@ function connect(pieceBytes: number, preface = http2Preface) {
   let lastId = 0;
   const history = new CallHistory(0, () => ++lastId);
   const scheduler = { nowNs: 0 };
-  const recorder = new ProgramRecorder({ history, world: { scheduler } });
+  const recorder = new ProgramRecorder({ history, clusterState: { scheduler } });
   const exchanges = new ExchangeLog(
     scheduler,
     { voters: [1] },

@@ -14,7 +14,7 @@ import { type EtcdOperation, type EtcdRequest, type EtcdResponse, historyOf } fr
 
 const [lease, ttl] = ['7', 4];
 
-interface World {
+interface LeaseState {
   /** When the lease's last grant or renewal was called. Null if the lease does not exist. */
   readonly held: number | null;
   readonly hasKey: boolean;
@@ -37,27 +37,34 @@ interface LeaseCall {
   readonly to: number;
 }
 
-const empty: World = { held: null, hasKey: false, revision: 1 };
-const ended = ({ hasKey, revision }: World): World => ({ ...empty, revision: revision + Number(hasKey) });
+const empty: LeaseState = { held: null, hasKey: false, revision: 1 };
+const ended = ({ hasKey, revision }: LeaseState): LeaseState => ({
+  ...empty,
+  revision: revision + Number(hasKey),
+});
 
-function responseOf(world: World, verb: LeaseCall['verb'], from: number): readonly [EtcdResponse, World] {
-  const { held, hasKey, revision } = world;
+function responseOf(
+  state: LeaseState,
+  verb: LeaseCall['verb'],
+  from: number,
+): readonly [EtcdResponse, LeaseState] {
+  const { held, hasKey, revision } = state;
   if (verb === 'grant')
     return [
       { kind: 'leaseGrant', lease, ttl, revision },
-      { ...world, held: from },
+      { ...state, held: from },
     ];
   if (verb === 'get')
-    return [{ kind: 'range', revision, kvs: hasKey ? [{ key: 'k', value: 'v', lease }] : [] }, world];
+    return [{ kind: 'range', revision, kvs: hasKey ? [{ key: 'k', value: 'v', lease }] : [] }, state];
   if (verb === 'renew')
     return held === null
-      ? [{ kind: 'leaseKeepAlive', ttl: 0 }, world]
+      ? [{ kind: 'leaseKeepAlive', ttl: 0 }, state]
       : [
           { kind: 'leaseKeepAlive', ttl },
-          { ...world, held: Math.max(held, from) },
+          { ...state, held: Math.max(held, from) },
         ];
-  if (held === null) return [{ kind: 'error', error: 'leaseNotFound' }, world];
-  if (verb === 'revoke') return [{ kind: 'leaseRevoke', revision: ended(world).revision }, ended(world)];
+  if (held === null) return [{ kind: 'error', error: 'leaseNotFound' }, state];
+  if (verb === 'revoke') return [{ kind: 'leaseRevoke', revision: ended(state).revision }, ended(state)];
   return [
     { kind: 'put', revision: revision + 1 },
     { held, hasKey: true, revision: revision + 1 },
@@ -65,12 +72,12 @@ function responseOf(world: World, verb: LeaseCall['verb'], from: number): readon
 }
 
 /** The possible states at time `now`, with and without expiry. */
-function aged(world: World, now: number): World[] {
-  const age = now - (world.held ?? now);
-  return age < ttl ? [world] : [world, ended(world)];
+function aged(state: LeaseState, now: number): LeaseState[] {
+  const age = now - (state.held ?? now);
+  return age < ttl ? [state] : [state, ended(state)];
 }
 
-function canBe(left: readonly LeaseCall[], before: World, since: number): boolean {
+function canBe(left: readonly LeaseCall[], before: LeaseState, since: number): boolean {
   const due = Math.min(...left.map(({ response, to }) => (response === null ? Infinity : to)));
   return (
     due === Infinity ||
@@ -78,8 +85,8 @@ function canBe(left: readonly LeaseCall[], before: World, since: number): boolea
       upTo(due + 1)
         .slice(Math.max(since, calls.from))
         .some((now) =>
-          aged(before, now).some((world) => {
-            const [response, next] = responseOf(world, calls.verb, calls.from);
+          aged(before, now).some((state) => {
+            const [response, next] = responseOf(state, calls.verb, calls.from);
             return (
               isDeepStrictEqual(response, calls.response ?? response) &&
               canBe(left.toSpliced(at, 1), next, now)
@@ -98,16 +105,16 @@ function smallHistory(draw: Draw): LeaseCall[] {
   const verbs = ['renew', 'renew', 'put', 'put', 'get', 'get', 'revoke'] as const;
   const [count, spread] = [2 + draw(5), 1 + draw(3)];
   const mutated = draw(2) === 0 ? 1 + draw(count - 1) : -1;
-  let [world, now] = [empty, 2];
+  let [state, now] = [empty, 2];
   return upTo(count).map((at) => {
     const verb = at === 0 ? 'grant' : (verbs[draw(verbs.length)] as LeaseCall['verb']);
     now += draw(4);
-    const possible = aged(world, now);
-    const honest = possible[draw(possible.length)] as World;
-    const other = honest.held === null ? { ...world, held: now } : ended(world);
+    const possible = aged(state, now);
+    const honest = possible[draw(possible.length)] as LeaseState;
+    const other = honest.held === null ? { ...state, held: now } : ended(state);
     const [response, next] = responseOf(at === mutated ? other : honest, verb, now);
     const isLost = at > 0 && draw(8) === 0;
-    if (!isLost || draw(2) === 0) world = next;
+    if (!isLost || draw(2) === 0) state = next;
     return { verb, response: isLost ? null : response, from: now - draw(spread), to: now + draw(spread) };
   });
 }

@@ -16,9 +16,9 @@ import {
 import type { Message } from '../../../core/raft/message.ts';
 import { RandomStream } from '../../../sim/world/random.ts';
 import { RaftSafetyChecker } from './safety.ts';
-import { WorldNode } from './world_node.ts';
+import { ClusterNode } from './cluster_node.ts';
 
-export interface WorldOptions {
+export interface RaftClusterOptions {
   readonly async: boolean;
   readonly preVote: boolean;
   readonly checkQuorum: boolean;
@@ -42,17 +42,17 @@ const initialVoters = 3;
 const nodesCount = 5;
 const messagesMax = 200;
 
-type Action = (world: World, node: WorldNode, extra: number) => unknown;
+type Action = (cluster: RaftCluster, node: ClusterNode, extra: number) => unknown;
 
 /** The things that can happen in one step of the test, each with its relative probability. */
 const actions: readonly (readonly [number, Action])[] = [
-  [42, (world, _, extra) => world.deliver(extra, 'once')],
-  [2, (world, _, extra) => world.deliver(extra, 'again')],
-  [3, (world, _, extra) => world.deliver(extra, 'never')],
-  [32, (world, node) => world.work(node)],
+  [42, (cluster, _, extra) => cluster.deliver(extra, 'once')],
+  [2, (cluster, _, extra) => cluster.deliver(extra, 'again')],
+  [3, (cluster, _, extra) => cluster.deliver(extra, 'never')],
+  [32, (cluster, node) => cluster.work(node)],
   [6, (_, node) => node.raw.tick()],
-  [8, (world, node) => world.propose(node)],
-  [3, (world, node, extra) => world.proposeConfChange(node, extra)],
+  [8, (cluster, node) => cluster.propose(node)],
+  [3, (cluster, node, extra) => cluster.proposeConfChange(node, extra)],
   [1, (_, node, extra) => extra % 3 === 0 && node.crash()],
   [3, (_, node) => node.compact()],
   [1, (_, node, extra) => node.raw.transferLeader(((extra % nodesCount) + 1) as NodeId)],
@@ -61,15 +61,15 @@ const actions: readonly (readonly [number, Action])[] = [
 ];
 const weights = actions.reduce((sum, [weight]) => sum + weight, 0);
 
-export class World {
-  readonly nodes: readonly WorldNode[];
+export class RaftCluster {
+  readonly nodes: readonly ClusterNode[];
   readonly checker = new RaftSafetyChecker();
   private readonly messages: Message[] = [];
   private readonly gentle: boolean;
   private proposals = 0;
   private turn = 0;
 
-  constructor(options: WorldOptions, seed: number) {
+  constructor(options: RaftClusterOptions, seed: number) {
     const voters = Array.from({ length: initialVoters }, (_, i) => (i + 1) as NodeId);
     const { async: asyncStorageWrites, gentle, ...rest } = options;
     this.gentle = gentle;
@@ -80,14 +80,14 @@ export class World {
       const config = { ...rest, asyncStorageWrites, random, log: silent };
       // The other nodes start empty and join through a conf change and a snapshot.
       const confState = i < initialVoters ? { ...emptyConfState, voters } : null;
-      return new WorldNode(id, config, confState, parts);
+      return new ClusterNode(id, config, confState, parts);
     });
   }
 
   decide(decision: number): void {
     let kind = decision % weights;
     const rest = Math.floor(decision / weights);
-    const node = this.nodes[rest % nodesCount] as WorldNode;
+    const node = this.nodes[rest % nodesCount] as ClusterNode;
     const extra = Math.floor(rest / nodesCount);
     for (const [weight, action] of actions) {
       kind -= weight;
@@ -129,7 +129,7 @@ export class World {
     }
   }
 
-  private nodeOf(id: NodeId): WorldNode {
+  private nodeOf(id: NodeId): ClusterNode {
     return assertDefined(this.nodes[id - 1], `node ${id}`);
   }
 
@@ -148,16 +148,16 @@ export class World {
     if (how !== 'never') this.nodeOf(message.to).raw.step(message);
   }
 
-  work(node: WorldNode): void {
+  work(node: ClusterNode): void {
     if (node.hasWork()) node.workOnce();
   }
 
-  propose(node: WorldNode): void {
+  propose(node: ClusterNode): void {
     node.raw.propose(toBytes(fromText(`p${this.proposals++}`)));
   }
 
   /** Proposes a random conf change on the leader that leaves at least one voter (three if `gentle`). */
-  proposeConfChange(node: WorldNode, extra: number): void {
+  proposeConfChange(node: ClusterNode, extra: number): void {
     const { raw } = node;
     if (raw.role !== 'leader') return;
     const { config } = raw.status();

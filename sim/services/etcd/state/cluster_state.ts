@@ -12,7 +12,7 @@ import { fromText, toBytes } from '../../../../core/base/bytes.ts';
 import { crc32c } from '../../../../core/base/crc32c.ts';
 import type { BugSwitches } from '../../../../core/bugs.ts';
 import type { EtcdRequest } from '../checkers/history/etcd_history.ts';
-import { ownEvents, type World as SharedWorld, WorldEvent } from '../../../run/world/world.ts';
+import { ownEvents, type World, WorldEvent } from '../../../run/world/world.ts';
 import type { ImportedRecord, Knobs } from '../../../trace/run_info.ts';
 import { hex32 } from '../../../trace/trace.ts';
 import type { DiskImage } from '../../../world/disk/image.ts';
@@ -27,7 +27,7 @@ import type { MemberSettings, RunFacts } from '../workload/scenario.ts';
 import { V2Calls, V2Watches } from '../workload/v2.ts';
 import { type Timing, timingOf } from '../invariants/timing.ts';
 
-export interface WorldOptions {
+export interface ClusterStateOptions {
   readonly members: number;
   readonly clients: number;
   /**
@@ -92,19 +92,19 @@ const wireModeShare = [1, 4] as const;
 
 /**
  * The state that all parts of one etcd cluster share. It also holds direct references to the scheduler, trace
- * and network of the enclosing simulation (`shared`), for speed.
+ * and network of the enclosing simulation (`world`), for speed.
  */
-export class World {
-  readonly shared: SharedWorld;
-  readonly scheduler: SharedWorld['scheduler'];
-  readonly trace: SharedWorld['trace'];
+export class ClusterState {
+  readonly world: World;
+  readonly scheduler: World['scheduler'];
+  readonly trace: World['trace'];
   /** Null except in a replay for an explanation. */
   readonly journal: Journal | null;
-  readonly network: SharedWorld['network'];
-  readonly random: SharedWorld['random'];
+  readonly network: World['network'];
+  readonly random: World['random'];
   /** The number of members and spares. */
   readonly machines: number;
-  readonly options: WorldOptions;
+  readonly options: ClusterStateOptions;
   readonly timing: Timing;
   readonly databaseSize: DatabaseSize | undefined;
   readonly facts = new FactCounter();
@@ -137,14 +137,14 @@ export class World {
   /** Whether an endpoint is a client that reads each watch response as it arrives. The cluster sets it. */
   readsAtOnce: (endpoint: number) => boolean = () => false;
 
-  constructor(shared: SharedWorld, options: WorldOptions) {
+  constructor(world: World, options: ClusterStateOptions) {
     const { members, spares = 0 } = options;
-    this.shared = shared;
-    this.scheduler = shared.scheduler;
-    this.trace = shared.trace;
-    this.journal = shared.recorder && new Journal(shared.trace);
-    this.network = shared.network;
-    this.random = shared.random;
+    this.world = world;
+    this.scheduler = world.scheduler;
+    this.trace = world.trace;
+    this.journal = world.recorder && new Journal(world.trace);
+    this.network = world.network;
+    this.random = world.random;
     this.machines = members + spares;
     this.options = options;
     // Several imported data directories keep their original cluster.
@@ -152,10 +152,10 @@ export class World {
     this.wireMode = this.random.fork('wire').chance(...wireModeShare);
     const first = Array.from({ length: members }, (_, i) => i + 1);
     this.roster = new Roster(first);
-    this.databaseSize = options.database && new DatabaseSize(shared, options.database);
+    this.databaseSize = options.database && new DatabaseSize(world, options.database);
     this.timing = timingOf(
       { ...memberSettingsOf(options.knobs ?? {}), ...options.member },
-      shared.slowestLinks,
+      world.slowestLinks,
       this.databaseSize?.copyMsMax,
     );
     const { roundMs, lagMs } = this.timing;
@@ -168,7 +168,7 @@ export class World {
         : 2 * (this.knob('watchSyncIntervalMs') + this.knob('watchVictimIntervalMs')),
       notificationMs: this.knob('watchProgressIntervalMs'),
     });
-    this.invariants = new Invariants(this.machines, (member) => shared.nameOf(member), this.timing);
+    this.invariants = new Invariants(this.machines, (member) => world.nameOf(member), this.timing);
   }
 
   /** Returns a knob's value in this run. A setting of the same name takes precedence. */
@@ -192,7 +192,7 @@ export class World {
   /** Reports that a member has done something that can start a triggered fault. */
   onTrigger(kind: Trigger, member: number): void {
     if (kind === 'lead') this.forcedMember = 0;
-    this.shared.boundaries.passAfterTurn({ machine: member, kind, target: '', text: '' });
+    this.world.boundaries.passAfterTurn({ machine: member, kind, target: '', text: '' });
   }
 }
 

@@ -39,7 +39,7 @@ interface Machine {
 }
 
 /** A log whose snapshots come from the state machine. */
-class WorldStorage extends MemoryStorage {
+class NodeStorage extends MemoryStorage {
   make: () => Snapshot | RaftError;
 
   constructor(make: () => Snapshot | RaftError) {
@@ -59,18 +59,18 @@ interface DurableState {
   entries: Entry[];
 }
 
-export interface WorldParts {
+export interface NodeParts {
   readonly checker: RaftSafetyChecker;
   send(message: Message): void;
 }
 
-export class WorldNode {
+export class ClusterNode {
   readonly id: NodeId;
   raw: RawNode;
   private storage: MemoryStorage;
   private machine: Machine;
   private readonly config: Omit<Config, 'id' | 'storage' | 'electionTicks' | 'heartbeatTicks'>;
-  private readonly parts: WorldParts;
+  private readonly parts: NodeParts;
   private readonly durable: DurableState;
   /** Writes that have not been synced yet. Each is a function that makes its write durable. */
   private unsynced: (() => void)[] = [];
@@ -79,7 +79,7 @@ export class WorldNode {
   private applyWork: StorageApplyMessage[] = [];
   private localResponses: Message[] = [];
 
-  constructor(id: NodeId, config: WorldNode['config'], confState: ConfState | null, parts: WorldParts) {
+  constructor(id: NodeId, config: ClusterNode['config'], confState: ConfState | null, parts: NodeParts) {
     this.id = id;
     this.config = config;
     this.parts = parts;
@@ -91,7 +91,7 @@ export class WorldNode {
 
   private boot(): [MemoryStorage, Machine, RawNode] {
     const { hardState, snapshot, entries } = this.durable;
-    const storage = new WorldStorage(() => this.makeSnapshot());
+    const storage = new NodeStorage(() => this.makeSnapshot());
     if (snapshot !== null) storage.applySnapshot(snapshot);
     storage.append(entries);
     storage.setHardState(hardState);
