@@ -236,7 +236,7 @@ export const breaksNothing = 'They break nothing.';
 type RequiredParts<Methods> = Required<Pick<AnyFaultType, 'does' | 'whyNotDrawn'>> &
   (unknown extends Methods ? unknown : { readonly parameters: ParameterNames<Methods> });
 
-/** What the record of each generic fault states besides its rules. */
+/** The fields that the record of each generic fault has besides its rules. */
 export interface GenericFaultTraits<Action> {
   /** The fault's family. It is null for a kind that breaks nothing, such as a repair or a note. */
   readonly family: Family | ((action: Action) => Family) | null;
@@ -279,7 +279,7 @@ export type NemesisMethodsOf<Faults extends readonly AnyFaultType[]> = {
   ? All
   : never;
 
-/** `Declared` is the interface that documents these fault types' methods. It must have exactly those methods. */
+/** The interface that documents these fault types' methods. One that it lacks does not compile. */
 export type DeclaredMethods<Declared, Faults extends readonly AnyFaultType[]> = Declared &
   Record<
     Exclude<keyof NemesisMethodsOf<Faults>, keyof Declared>,

@@ -39,7 +39,7 @@ function parametersOf(method: object): readonly string[] | undefined {
   return (method as { readonly parameters?: readonly string[] }).parameters;
 }
 
-/** Whether these are the arguments that an array passes to a callback, as in `members.map(nemesis.zoneOf)`. */
+/** Whether an array passed these arguments to its callback, as in `members.map(nemesis.zoneOf)`. */
 function isArrayCallback([item, index, array]: readonly unknown[]): boolean {
   return typeof index === 'number' && Array.isArray(array) && array[index] === item;
 }

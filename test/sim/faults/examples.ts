@@ -1,6 +1,7 @@
 /**
  * One example for each kind of fault. A kind without one does not compile. named_faults.test.ts plays `inject`
- * on etcd, and every_runtime.test.ts plays `onRuntimes`.
+ * on etcd, every_runtime.test.ts plays `onRuntimes`, and fault_replay.long.test.ts replays `onProgram` or
+ * else `inject`.
  */
 import { expect } from 'vitest';
 import type { Nemesis } from '../../../sim/faults/nemesis.ts';
@@ -17,8 +18,10 @@ export interface Example {
   /** The steps around the fault that it needs in order to show an effect. The control run has them too. */
   readonly before?: Step;
   readonly after?: Step;
-  /** Set if it needs a program. fault_replay.long.test.ts shows its effect on one. */
+  /** The result of `inject`, if the fault has no effect on etcd's members. */
   readonly onEtcd?: 'error' | 'note' | 'recorded';
+  /** Injects the fault on the programs `app` and `server`, if it needs sockets, versions or goroutines. */
+  readonly onProgram?: (nemesis: Nemesis) => unknown;
 }
 
 const crash: Step = (n) => n.crash(2);
@@ -101,12 +104,14 @@ export const examples: Record<FaultAction['kind'], Example> & Record<RuntimeKind
   },
   upgrade: {
     inject: (n) => n.upgrade(2, 'v2'),
+    onProgram: (n) => n.upgrade('server', 'v2'),
     onEtcd: 'error',
     // These systems have one version. test/sim/run/deployment.test.ts covers upgrades.
     onRuntimes: (_, nemesis, name) => expect(() => nemesis.upgrade(name, 'v2')).toThrow(/no version/),
   },
   preempt: {
     inject: (n) => n.preempt(2),
+    onProgram: (n) => n.preempt('app-1', { oneIn: 2, stallMs: 50 }),
     onEtcd: 'error',
     // Only Go has goroutines. test/sim/runtimes/go/scheduling.long.test.ts covers the effect in detail.
     onRuntimes(probe, nemesis, name) {
@@ -179,13 +184,37 @@ export const examples: Record<FaultAction['kind'], Example> & Record<RuntimeKind
       expect(Math.max(...probe.advance().latenciesMs)).toBeGreaterThan(300);
     },
   },
-  tcpReset: { inject: (n) => n.resetConnections([1], [2]), onEtcd: 'note' },
-  tcpClose: { inject: (n) => n.closeConnections([1], [2]), onEtcd: 'note' },
-  tcpStall: { inject: (n) => n.stallConnections([1], [2]), onEtcd: 'note' },
-  tcpBlackhole: { inject: (n) => n.blackholeConnections([1], [2]), onEtcd: 'note' },
-  tcpForget: { inject: (n) => n.forgetConnections([1], [2]), onEtcd: 'note' },
-  tcpSegmentation: { inject: (n) => n.segmentation([2], 'split'), onEtcd: 'recorded' },
-  dns: { inject: (n) => n.dns([2], 'slow'), onEtcd: 'recorded' },
+  tcpReset: {
+    inject: (n) => n.resetConnections([1], [2]),
+    onProgram: (n) => n.resetConnections('app', 'server'),
+    onEtcd: 'note',
+  },
+  tcpClose: {
+    inject: (n) => n.closeConnections([1], [2]),
+    onProgram: (n) => n.closeConnections('app', 'server'),
+    onEtcd: 'note',
+  },
+  tcpStall: {
+    inject: (n) => n.stallConnections([1], [2]),
+    onProgram: (n) => n.stallConnections('app', 'server'),
+    onEtcd: 'note',
+  },
+  tcpBlackhole: {
+    inject: (n) => n.blackholeConnections([1], [2]),
+    onProgram: (n) => n.blackholeConnections('app', 'server', 0),
+    onEtcd: 'note',
+  },
+  tcpForget: {
+    inject: (n) => n.forgetConnections([1], [2]),
+    onProgram: (n) => n.forgetConnections('app', 'server', 0),
+    onEtcd: 'note',
+  },
+  tcpSegmentation: {
+    inject: (n) => n.segmentation([2], 'split'),
+    onProgram: (n) => n.segmentation('app', 'split'),
+    onEtcd: 'recorded',
+  },
+  dns: { inject: (n) => n.dns([2], 'slow'), onProgram: (n) => n.dns('app', 'slow'), onEtcd: 'recorded' },
   clockDrift: {
     inject: (n) => n.clockDrift(1, 200_000),
     onRuntimes(probe, nemesis, name) {
@@ -288,6 +317,7 @@ export const examples: Record<FaultAction['kind'], Example> & Record<RuntimeKind
   },
   extendFaults: {
     inject: (n) => n.extendFaults(60_000, 'slow'),
+    onProgram: (n) => n.extendFaults(1500, 'slow'),
     // These systems have no workload. long_outage.test.ts covers its effect.
     onRuntimes(probe, nemesis) {
       nemesis.extendFaults(1000);
@@ -296,6 +326,7 @@ export const examples: Record<FaultAction['kind'], Example> & Record<RuntimeKind
   },
   shortenFaults: {
     inject: (n) => n.shortenFaults(1000),
+    onProgram: (n) => n.shortenFaults(1000),
     onRuntimes({ run }, nemesis) {
       nemesis.shortenFaults(1000);
       expect(run.world.faultsEndNs - run.nowNs).toBe(1e9);

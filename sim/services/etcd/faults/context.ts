@@ -22,11 +22,11 @@ export interface EtcdFaultContext {
   flood(member: number, count: number, cause: number): void;
 }
 
-/** What the record of each of etcd's faults states besides its rules. Its family is always `service`. */
+/** The fields that the record of each of etcd's faults has besides its rules. Its family is `service`. */
 export interface EtcdFaultTraits {
   /**
-   * The part of the cluster that may be slow or unavailable for a while after the fault: the fault's `member`,
-   * the whole cluster, or nothing if the fault only sends requests, like a client.
+   * The part of the cluster that may be slow or unavailable for a while after the fault: the fault's
+   * `member`, the whole cluster, or nothing if the fault only sends requests, like a client.
    */
   readonly disturbs: 'nothing' | 'member' | 'cluster';
 }

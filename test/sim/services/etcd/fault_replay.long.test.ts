@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import type { Nemesis } from '../../../../sim/faults/nemesis.ts';
 import { openRun, type RunRequest, runScenario } from '../../../../sim/run/run.ts';
 import { versions } from '../../../../sim/run/scenario/deployment.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../../../sim/services/etcd/service.ts';
@@ -7,6 +6,7 @@ import { decodeRunFile, encodeRunFile, type RunFile } from '../../../../sim/trac
 import type { Script } from '../../../../sim/world/script.ts';
 import { expectExactReplay, kindsOf, leftAfterShrinking, passed, scenarioWith } from './fault_scenario.ts';
 import { builtInFaults } from '../../../../sim/services/etcd/faults/index.ts';
+import { examples } from '../../faults/examples.ts';
 import { hasGo, hostProbe } from '../../runtimes/go/support.ts';
 import { scenarioOf } from '../../runtimes/node/project.ts';
 
@@ -100,13 +100,13 @@ function* runbook(nemesis: EtcdNemesis): Script {
   yield* nemesis.forceNewCluster(1);
 }
 
-const examples = [
+const mixtures = [
   { what: 'an operator', script: runbook, members: 3 },
   { what: 'bad users', script: badUsers, members: 3 },
   { what: 'links, clocks, clients and processes', script: everything, members: 3 },
   { what: 'disks and members', script: theRest, members: 5 },
 ];
-const run = ({ script, members }: (typeof examples)[number]): EtcdScenario =>
+const run = ({ script, members }: (typeof mixtures)[number]): EtcdScenario =>
   scenarioWith(script, { durationMs: 2800, machines: { etcd: etcd({ members }) } });
 
 function expectParsedAndDescribed(file: RunFile): void {
@@ -117,30 +117,12 @@ function expectParsedAndDescribed(file: RunFile): void {
   }
 }
 
-it.each(examples)('faults of $what are recorded, replayed exactly and described', (example) => {
+it.each(mixtures)('faults of $what are recorded, replayed exactly and described', (example) => {
   const scenario = run(example);
   const file = passed(scenario);
   expectExactReplay(scenario, decodeRunFile(encodeRunFile(file)));
   expectParsedAndDescribed(file);
 });
-
-/**
- * The faults that are tested on programs, because etcd's members have no sockets, versions or goroutines.
- * Each is injected alone, so that its effect can be told from that of the others.
- */
-const programFaults: Readonly<Record<string, (nemesis: Nemesis) => unknown>> = {
-  tcpReset: (nemesis) => nemesis.resetConnections('app', 'server'),
-  tcpClose: (nemesis) => nemesis.closeConnections('app', 'server'),
-  tcpStall: (nemesis) => nemesis.stallConnections('app', 'server'),
-  tcpBlackhole: (nemesis) => nemesis.blackholeConnections('app', 'server', 0),
-  tcpForget: (nemesis) => nemesis.forgetConnections('app', 'server', 0),
-  tcpSegmentation: (nemesis) => nemesis.segmentation('app', 'split'),
-  dns: (nemesis) => nemesis.dns('app', 'slow'),
-  upgrade: (nemesis) => nemesis.upgrade('server', 'v2'),
-  shortenFaults: (nemesis) => nemesis.shortenFaults(1000),
-  extendFaults: (nemesis) => nemesis.extendFaults(1500, 'slow'),
-  preempt: (nemesis) => nemesis.preempt('app-1', { oneIn: 2, stallMs: 50 }),
-};
 
 const programs = {
   'server.cjs': `require('net').createServer((socket) =>
@@ -154,7 +136,9 @@ const programs = {
     }, 100);`,
 };
 
-describe.each(Object.entries(programFaults))('%s', (kind, inject) => {
+const kinds = Object.entries(examples);
+
+describe.each(kinds.filter(([, { onProgram }]) => onProgram))('%s', (kind, { onProgram }) => {
   const needsGo = kind === 'preempt';
 
   it.runIf(hasGo || !needsGo)('affects a program, and is recorded, replayed exactly and described', () => {
@@ -172,7 +156,7 @@ describe.each(Object.entries(programFaults))('%s', (kind, inject) => {
       recoveryMs: 500,
       *nemesis(nemesis) {
         yield* nemesis.sleep(450);
-        inject(nemesis);
+        onProgram?.(nemesis);
       },
     }));
     const simulate = (request: Partial<RunRequest>) => {
@@ -190,15 +174,28 @@ describe.each(Object.entries(programFaults))('%s', (kind, inject) => {
   });
 });
 
-it('these scripts cover every fault kind', () => {
-  const found = new Set([
-    ...examples.flatMap((example) => kindsOf(runScenario({ scenario: run(example), seed: '1' }))),
-    ...Object.keys(programFaults),
-  ]);
-  expect(builtInFaults.all.map(({ kind }) => kind).filter((kind) => !found.has(kind))).toEqual([]);
-});
+it.each(kinds.filter(([, { onProgram }]) => !onProgram))(
+  '%s is recorded, replayed exactly and described',
+  (kind, { before, inject, after }) => {
+    const scenario = scenarioWith(
+      function* (nemesis) {
+        yield* nemesis.moveLeader(1);
+        yield* nemesis.sleep(200);
+        before?.(nemesis);
+        yield* nemesis.sleep(200);
+        inject(nemesis);
+        after?.(nemesis);
+      },
+      { durationMs: 4000, sometimes: { 'the goal': 'reported' } },
+    );
+    const file = runScenario({ scenario, seed: '1' });
+    expect(kindsOf(file)).toContain(kind);
+    expectExactReplay(scenario, decodeRunFile(encodeRunFile(file)));
+    expectParsedAndDescribed(file);
+  },
+);
 
-it.each(examples)('the shrinker removes all faults of $what if none is needed', ({ script }) => {
+it.each(mixtures)('the shrinker removes all faults of $what if none is needed', ({ script }) => {
   expect(leftAfterShrinking(script)).toEqual([]);
 });
 
