@@ -113,6 +113,7 @@ function createNemesisMethods(cluster: BaseCluster, nemesis: Nemesis): EtcdNemes
     // Validate `site` here. The fault type's own schema cannot list the failpoint sites, because the viewer
     // loads it without the server that defines them.
     failpoint: withParametersOf<EtcdFaultMethods['failpoint']>(
+      // oxlint-disable-next-line typescript/unbound-method -- only the names of its parameters are read
       faultMethods.failpoint,
       (member, site, skip, action) => {
         const sites = (['crash', 'sleep', 'error'] as const).flatMap((each) => methods.failpointSites(each));
