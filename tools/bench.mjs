@@ -59,6 +59,11 @@ const benchmarks = {
     targets: ['program', 'report'],
     entry: 'dist/bench/bugs/main.js',
   },
+  findings: {
+    purpose: 'how many seeds of the recorded search for the injected bugs still find their bug',
+    targets: ['modules'],
+    entry: 'dist/bench/bugs/findings.js',
+  },
   work: {
     purpose: 'noise-free counts of the work of fixed runs, against their record',
     targets: ['program', 'report'],

@@ -5,7 +5,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname } from 'node:path';
 import { build } from '../../tools/build_targets.mjs';
-import { fail, install, root, run } from '../../tools/setup.mjs';
+import { fail, install, root } from '../../tools/setup.mjs';
 import { measuredCommit } from './commit.mjs';
 import { measurements } from './measurements.mjs';
 
@@ -73,6 +73,5 @@ for (const name of names) {
   const path = module?.path ?? recordPathOf(name);
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(path, await formatted(module?.source(record) ?? JSON.stringify(record), path));
-  if (module) run(module.update, [], { shell: true, env: { ...process.env, DETCD_UPDATE: '1' } });
 }
 for (const path of pagesWithRecords()) writeFileSync(path, await withRecords(path));

@@ -15,10 +15,8 @@ import { huntedPath, huntedSource } from './hunted.mjs';
  * @property {import('./bug_report.mjs').ReportView} [view] Shows the JSON of a command that ends in `--json`.
  * @property {true} [showsFailures] Whether exit code 1 is recorded too, because its view lists the failures.
  * @property {true} [usesGo] Whether the record names the version of Go.
- * @property {{ path: string, source: typeof huntedSource, update: string }} [module] For a record that is a
- * source
- *   file, and has no block in the docs. `update` is the shell command that writes the files which derive from it,
- *   given DETCD_UPDATE=1.
+ * @property {{ path: string, source: typeof huntedSource }} [module] For a record that is a source file, and has
+ *   no block in the docs.
  */
 
 /**
@@ -138,11 +136,7 @@ export const measurements = {
   },
   'known-bugs': {
     command: 'npm run bench -- bugs known --warm --jobs 2 --json',
-    module: {
-      path: huntedPath,
-      source: huntedSource,
-      update: 'npm run test:long -- test/scenarios/bugs/found.long.test.ts',
-    },
+    module: { path: huntedPath, source: huntedSource },
   },
   scoreboard: {
     command: 'npm run bench -- bugs upstream --cpu 600 --twins 10 --json',

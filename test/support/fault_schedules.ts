@@ -1,8 +1,10 @@
 /**
  * Stored fault schedules, for tests that need one particular run of a random scenario. A seed alone selects
  * different faults whenever the nemesis or the triggered faults change.
+ *
+ * `npm run renew` skips this file: a stored fault schedule is the input of a test.
  */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readFileSync } from 'node:fs';
 import { runScenario, type RunRequest } from '../../sim/run/run.ts';
 import { withoutRecovery } from '../../sim/faults/schedule.ts';
 
@@ -22,12 +24,9 @@ const schedules = new Map(
 
 /**
  * Adds the stored faults and knobs to a request. Throws if there are none, unless DETCD_UPDATE=1 is set: then
- * it records them. It overwrites an existing schedule only if `renews` is set.
+ * it records them.
  */
-export function withStoredFaults<Request extends AnyRunRequest>(
-  request: Request,
-  renews = false,
-): Request & Schedule {
+export function withStoredFaults<Request extends AnyRunRequest>(request: Request): Request & Schedule {
   const { scenario, seed, members, clients, durationMs, bugs } = request;
   const options = Object.entries({ seed, members, clients, durationMs, bugs }).flatMap(([name, value]) =>
     value === undefined ? [] : [`${name}=${String(value)}`],
@@ -35,13 +34,12 @@ export function withStoredFaults<Request extends AnyRunRequest>(
   const key = [scenario.name, ...options].join(' ');
   const updates = process.env['DETCD_UPDATE'] === '1';
   let schedule = schedules.get(key);
-  if (schedule === undefined || (updates && renews)) {
+  if (schedule === undefined) {
     if (!updates) throw new Error(`No fault schedule is stored for "${key}". Record it with DETCD_UPDATE=1.`);
     const { info } = runScenario(request as AnyRunRequest as RunRequest);
     schedule = { knobs: info.options.knobs ?? {}, faultSchedule: withoutRecovery(info.faultSchedule) };
     schedules.set(key, schedule);
-    const others = linesOfFile().filter((line) => !line.startsWith(`{"key":${JSON.stringify(key)},`));
-    writeFileSync(file, [...others, JSON.stringify({ key, ...schedule }), ''].join('\n'));
+    appendFileSync(file, `${JSON.stringify({ key, ...schedule })}\n`);
   }
   return { ...request, ...schedule };
 }

@@ -20,7 +20,18 @@ function bench(...args: string[]) {
 it('npm run bench -- --help lists every benchmark, without building', { tags: 'slow' }, () => {
   const { status, stdout } = bench('--help');
   const suites = readFileSync(join(root, 'bench/speed/main.ts'), 'utf8').match(/\w+(?=: bench[A-Z])/g) ?? [];
-  const others = ['suites', 'real', 'cluster', 'page', 'fleet', 'bugs', 'work', 'verdict', 'outages'];
+  const others = [
+    'suites',
+    'real',
+    'cluster',
+    'page',
+    'fleet',
+    'bugs',
+    'findings',
+    'work',
+    'verdict',
+    'outages',
+  ];
   expect(status).toBe(0);
   expect(new Set(stdout.match(/(?<=^ {2})\w+(?= +\S)/gm))).toEqual(new Set([...suites, ...others]));
 });
