@@ -1,11 +1,16 @@
 /** Injected bugs that cause stale reads in Raft's read paths, and one bug in the lock recipe. */
 import { etcd } from '../../sim/services/etcd/service.ts';
+import { bytes } from '../../core/client/keys.ts';
+import { joinWaitQueue, type Ownership, waitForTurn } from '../../core/client/recipes/lock.ts';
+import type { RecipeResult } from '../../core/client/recipes/attempt.ts';
+import type { Session } from '../../core/client/recipes/session.ts';
+import type { Task } from '../../core/client/api.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkLockRecipe, lockWorkload } from '../workloads/recipes_lock.ts';
+import { checkLockRecipe, lockName, lockParts, lockWorkload } from '../workloads/recipes_lock.ts';
 import { pinned } from '../workloads/pinned.ts';
 import type { InjectedBug } from './injected_bug.ts';
-import { key, oneRegister } from './steps.ts';
+import { key, oneRegister, servingMs } from './steps.ts';
 import { untilMs } from '../workloads/timetable.ts';
 
 const localReads: InjectedBug = {
@@ -276,6 +281,20 @@ const singletonReadsEarly: InjectedBug = {
   },
 };
 
+/** By this time the first client has joined the lock's queue. */
+const queuedMs = servingMs + 1000;
+
+/** Takes the lock in the two steps of `Mutex.lock`, and waits for the partition between them. */
+function* lockInTwoSteps(session: Session): Task<RecipeResult<Ownership>> {
+  const prefix = bytes(`${lockName}/`);
+  const nowNs = yield* session.client.now();
+  const untilNs = nowNs + 10_000 * nsPerMs;
+  const joined = yield* joinWaitQueue(session, prefix, bytes(''), untilNs);
+  if (joined.status !== 'ok') return joined;
+  if (nowNs < queuedMs * nsPerMs) yield* session.client.sleep(queuedMs - nowNs / nsPerMs);
+  return yield* waitForTurn(session, prefix, joined.value, untilNs);
+}
+
 const lockWithoutRecheck: InjectedBug = {
   id: 'lock-without-recheck',
   code: 'J2',
@@ -301,19 +320,18 @@ const lockWithoutRecheck: InjectedBug = {
         'Clients take turns holding a lock. One is partitioned while it waits, until its lease expires.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 3,
-      durationMs: 9000,
-      links: { delayMinNs: 60 * nsPerMs, delayMeanNs: 0 },
-      workload: lockWorkload(),
+      durationMs: 11_000,
+      workload: (client) =>
+        lockWorkload(client.number === 1 ? { ...lockParts, lock: lockInTwoSteps } : lockParts)(client),
       *nemesis(nemesis) {
-        yield* nemesis.untilLeader();
-        yield* nemesis.sleep(2000);
+        yield* untilMs(nemesis, queuedMs);
         nemesis.partitionClient(1);
         yield* nemesis.sleep(4000);
         nemesis.heal();
       },
       check: checkLockRecipe,
     },
-    seed: '70',
+    seed: '1',
     hunt: ['recipe-lock'],
   },
 };

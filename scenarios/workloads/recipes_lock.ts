@@ -24,7 +24,7 @@ import { counted } from '../../sim/checkers/history/messages.ts';
 import { typedLogs } from './client_logs.ts';
 
 const ttlSeconds = 2;
-const lockName = bytes('lock');
+export const lockName = bytes('lock');
 
 /** The parts of the workload that tests replace with broken versions. */
 export const lockParts = {
