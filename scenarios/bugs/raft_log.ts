@@ -31,7 +31,6 @@ const commitEarlierTerm: InjectedBug = {
       name: 'bug-commit-earlier-term',
       description:
         'Figure 8 of the Raft paper: a leader’s last entries reach one follower, a second leader replicates nothing, then the first leader returns.',
-      // The lesson on Figure 8 names this run's entries and terms, which include the writes during the boot.
       machines: { etcd: etcd({ members: 5, messageBytesMax: 1, knobs: { earlyStart: 1 } }) },
       clients: 5,
       durationMs: 14_000,

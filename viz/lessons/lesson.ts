@@ -129,7 +129,7 @@ export interface Lesson {
   /**
    * The details that the stage draws besides roles and messages. Default: everything that the machines have.
    */
-  readonly shows?: StageFocus;
+  readonly shows?: StageFocus | ((run: RunModel) => StageFocus);
   readonly runs: readonly LessonRun[];
   /** Shows the first two runs together, on one time axis. */
   readonly sideBySide?: boolean;
@@ -220,7 +220,7 @@ export function stageStepOf(lesson: Lesson, step: LessonStep, scene: Scene, isOp
     questionNs: nsOf(run, at) - 1,
     endNs: nsOf(run, isOpen ? at : shown) - 1,
     clients: [...new Set(named)],
-    focus: step.shows ?? lesson.shows,
+    focus: step.shows ?? (typeof lesson.shows === 'function' ? lesson.shows(run) : lesson.shows),
     highlight: highlightOf(
       {
         ...scene,

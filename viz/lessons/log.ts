@@ -362,11 +362,17 @@ const ownTerm = (run: RunModel, at: number): number => arg(run, at, 'role', 'ter
 /** Finds the third election, whose winner still holds an uncommitted entry from an earlier term. */
 const leadsAgain: EventFinder = thereafter(leads, thereafter(leads, leads));
 
-/** The index at which the first two leaders append different entries. */
-const contested = 32;
+/** Finds the election of the second leader. */
+const secondElection: EventFinder = thereafter(injected('partition'), leads);
+const secondTerm = (run: RunModel): number => ownTerm(run, secondElection(run, -1));
+
+/** Returns the index at which the first two leaders append different entries. */
+const contestedIndex = (run: RunModel): number =>
+  arg(run, thereafter(secondElection, onItsLane(event('append')))(run, -1), 'append', 'firstIndex');
 
 /** Returns the term of a member's entry at that index right after an event. */
 function contestedTerm(run: RunModel, lane: LaneId, at: number): number | undefined {
+  const contested = contestedIndex(run);
   return raftLogAt(run, lane, at, Infinity).find(({ index }) => index === contested)?.term;
 }
 
@@ -375,7 +381,7 @@ export const figure8: Lesson = {
   title: 'Figure 8',
   summary:
     'Why a leader counts replicas only for entries of its own term: the counterexample from the Raft paper.',
-  shows: { subjects: ['terms'], markedEntry: contested, hidesClients: true },
+  shows: (run) => ({ subjects: ['terms'], markedEntry: contestedIndex(run), hidesClients: true }),
   runs: [
     {
       name: 'with the bug',
@@ -392,7 +398,7 @@ export const figure8: Lesson = {
       when: injected('partition'),
       camera: { beforeMs: 300, afterMs: 60 },
       text: ({ run, at }) =>
-        t`Five members run on slow links. From now on, appends from n${firstLeaderAt(run, at)}, the leader of term 2, reach only one follower, so new entries are on two of five members. The first of them is entry 32, in the marked column.`,
+        t`Five members run on slow links. From now on, appends from n${firstLeaderAt(run, at)}, the leader of term 2, reach only one follower, so new entries are on two of five members. The first of them is entry ${contestedIndex(run)}, in the marked column.`,
       question: {
         prompt: 'Are those entries committed?',
         choices: [
@@ -403,7 +409,7 @@ export const figure8: Lesson = {
         right: 1,
       },
       reveal: injected('partition'),
-      outcome: 'Entry 32 is on only two members',
+      outcome: ({ run }) => t`Entry ${contestedIndex(run)} is on only two members`,
       answer:
         'No, and no client gets an acknowledgement. Now those two are partitioned from the other three, which will soon time out.',
       assert: {
@@ -421,7 +427,7 @@ export const figure8: Lesson = {
       when: leads,
       camera: { beforeMs: 400, afterMs: 60 },
       text: ({ run, at }) =>
-        t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}, elected by three members that never received those last entries of term 2. It appends its own entry at index 32, where the old leader has an entry of term 2.`,
+        t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}, elected by three members that never received those last entries of term 2. It appends its own entry at index ${contestedIndex(run)}, where the old leader has an entry of term 2.`,
       question: {
         prompt: 'Is that safe?',
         choices: [
@@ -432,7 +438,7 @@ export const figure8: Lesson = {
         right: 0,
       },
       reveal: injected('heal'),
-      outcome: ({ run, at }) => t`${laneNameAt(run, at)} has a different entry 32`,
+      outcome: ({ run, at }) => t`${laneNameAt(run, at)} has a different entry ${contestedIndex(run)}`,
       answer: ({ run, at }) =>
         t`It is safe. But before its entry is replicated, ${laneNameAt(run, at)} is partitioned and the other members are reconnected.`,
       assert: {
@@ -452,7 +458,7 @@ export const figure8: Lesson = {
       when: leads,
       camera: { beforeMs: 300, afterMs: 100 },
       text: ({ run, at }) =>
-        t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}. It has the entries of term 2 and replicates them. Soon entry 32 is on four of five members.`,
+        t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}. It has the entries of term 2 and replicates them. Soon entry ${contestedIndex(run)} is on four of five members.`,
       question: {
         prompt: 'A majority has an entry of term 2. Can the leader of a later term consider it committed?',
         choices: [
@@ -463,7 +469,8 @@ export const figure8: Lesson = {
         right: 1,
       },
       reveal: onItsLane(event('commit')),
-      outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} commits entry 32 too early`,
+      outcome: ({ run, shown }) =>
+        t`${laneNameAt(run, shown)} commits entry ${contestedIndex(run)} too early`,
       answer: ({ run, shown }) =>
         t`This program has an injected bug (commit-earlier-term): it counts replicas for entries of any term. ${laneNameAt(run, shown)} commits up to ${arg(run, shown, 'commit', 'index')}, an entry of term 2, and applies it.`,
       assert: {
@@ -483,26 +490,26 @@ export const figure8: Lesson = {
       when: leads,
       camera: { beforeMs: 300, afterMs: 60 },
       text: ({ run, at }) =>
-        t`The first two are partitioned again, and ${laneNameAt(run, at)} is reconnected. Its last entry has term 5 and those of its two voters have term 2, so it wins the election and leads term ${ownTerm(run, at)}.`,
+        t`The first two are partitioned again, and ${laneNameAt(run, at)} is reconnected. Its last entry has term ${secondTerm(run)} and those of its two voters have term 2, so it wins the election and leads term ${ownTerm(run, at)}.`,
       question: {
         prompt: 'What happens to the committed entry?',
         choices: [
           'It stays, because a majority has it',
-          'It is overwritten by an entry of term 5',
+          ({ run }) => t`It is overwritten by an entry of term ${secondTerm(run)}`,
           'The new leader copies it from a voter',
         ],
         right: 1,
       },
-      reveal: onItsLane(event('commit', (run, at) => arg(run, at, 'commit', 'index') >= contested)),
-      outcome: 'Committed entry 32 is overwritten',
+      reveal: onItsLane(event('commit', (run, at) => arg(run, at, 'commit', 'index') >= contestedIndex(run))),
+      outcome: ({ run }) => t`Committed entry ${contestedIndex(run)} is overwritten`,
       answer: ({ run, at }) =>
-        t`${laneNameAt(run, at)} overwrites it on both of its voters: in the marked column, their 2 has become a 5. It commits and applies its own entry 32, although the leader before it has applied a different one. Raft must never allow that.`,
+        t`${laneNameAt(run, at)} overwrites it on both of its voters: in the marked column, their 2 has become a ${secondTerm(run)}. It commits and applies its own entry ${contestedIndex(run)}, although the leader before it has applied a different one. Raft must never allow that.`,
       assert: {
-        claim:
-          'Two members replaced their entry 32, and the checker found a leader without a committed entry.',
+        claim: ({ run }) =>
+          t`Two members replaced their entry ${contestedIndex(run)}, and the checker found a leader without a committed entry.`,
         holds: ({ run, at, shown }) =>
           run.members.filter(
-            ({ id }) => contestedTerm(run, id, at) === 2 && contestedTerm(run, id, shown) === 5,
+            ({ id }) => contestedTerm(run, id, at) === 2 && contestedTerm(run, id, shown) === secondTerm(run),
           ).length === 2 && run.info.verdict.violations.some(({ id }) => id === 'raft/leader-completeness'),
       },
     },
@@ -524,7 +531,7 @@ export const figure8: Lesson = {
         right: 1,
       },
       reveal: onItsLane(event('commit')),
-      outcome: 'Entry 32 is safely committed',
+      outcome: ({ run }) => t`Entry ${contestedIndex(run)} is safely committed`,
       answer: ({ run, at, shown }) =>
         t`An entry of term ${ownTerm(run, at)} on three members is final, because a member that lacks it can no longer be elected. Committing it also commits every earlier entry, up to index ${arg(run, shown, 'commit', 'index')}. That is why a new leader appends an empty entry first.`,
       assert: {

@@ -269,7 +269,7 @@ export const membershipChange: Lesson = {
       reveal: becomes('leader'),
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} is the new leader`,
       answer: ({ run, at, shown }) =>
-        t`The leader replicates the entry that removes it, and leaves the cluster once that entry is committed. ${between(run, at, shown)} after the request, ${laneNameAt(run, shown)} leads the three remaining members, although it was not in the original cluster.`,
+        t`The leader replicates the entry that removes it, and leaves the cluster once that entry is committed. ${between(run, at, shown)} after the request, ${laneNameAt(run, shown)} leads the three remaining members.`,
       assert: {
         claim: 'The removed member was the leader, and a single election replaced it.',
         holds: ({ run, at, shown }) =>

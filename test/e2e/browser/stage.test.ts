@@ -326,7 +326,7 @@ describePage('the stage', (stage) => {
     await page.getByRole('heading', { name: 'The second leader returns' }).waitFor();
     await page.locator('.ring-news', { hasText: 'The second leader returns' }).waitFor();
     await page.locator('.lesson-show').click();
-    await page.locator('.ring-news', { hasText: 'entry 32 is overwritten' }).waitFor();
+    await page.locator('.ring-news', { hasText: /entry \d+ is overwritten/ }).waitFor();
     await page.close();
   });
 

@@ -11,7 +11,8 @@ const hold = (value: number, machines: number) => (w: RunQuery) =>
   w.holding(value, w.shown).length === machines;
 const isCommitted = (w: RunQuery): boolean =>
   w.state(w.leader(), w.shown).commit === w.top(w.leader(), w.shown).index;
-const with32 = (w: RunQuery, term: number): string[] => w.having({ index: 32, term }, w.shown);
+const withEntry = (w: RunQuery, index: string, term: number): string[] =>
+  w.having({ index: Number(index), term }, w.shown);
 const votersOfLeader = (w: RunQuery): number | undefined => w.view(w.leader(), w.shown).voters;
 const fieldOf = (w: RunQuery, event: number, field: string): number =>
   Number(new RegExp(`"${field}":(\\d+)`).exec(w.text(event))?.[1]);
@@ -138,11 +139,27 @@ export const outcomeChecks: Readonly<Record<string, readonly StatementChecks[]>>
     { 'Puts succeed again': (w) => w.is(w.shown, 'return ok', put) },
   ],
   'figure-8': [
-    { 'Entry 32 is on only two members': (w) => with32(w, 2).length === 2 },
-    { '{} has a different entry 32': (w, it) => with32(w, 5).join() === it },
-    { '{} commits entry 32 too early': (w, it) => w.is(w.shown, `${it} commit index=32`) },
-    { 'Committed entry 32 is overwritten': (w) => [w.before('commit index=32'), with32(w, 5).length === 3] },
-    { 'Entry 32 is safely committed': (w) => [w.arg(w.shown, 'index') > 32, w.run.info.verdict.passed] },
+    { 'Entry {} is on only two members': (w, index) => withEntry(w, index, 2).length === 2 },
+    {
+      '{} has a different entry {}': (w, it, index) => [
+        withEntry(w, index, w.term(it)).join() === it,
+        withEntry(w, index, 2).length === 2,
+      ],
+    },
+    { '{} commits entry {} too early': (w, it, index) => w.is(w.shown, `${it} commit index=${index}`) },
+    {
+      'Committed entry {} is overwritten': (w, index) => [
+        w.before(`commit index=${index}`),
+        withEntry(w, index, w.top(w.leader(), w.at - 1).term).length === 3,
+      ],
+    },
+    {
+      'Entry {} is safely committed': (w, index) => [
+        w.arg(w.shown, 'index') > Number(index),
+        withEntry(w, index, 2).length >= 3,
+        w.run.info.verdict.passed,
+      ],
+    },
   ],
   redis: [
     { 'etcd does not acknowledge x': (w) => logged(w, /^c1 stored .*false/) },

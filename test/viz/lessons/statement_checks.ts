@@ -700,8 +700,8 @@ const figure8: StatementChecks[] = [
     ],
     'From now on, appends from {}, the leader of term 2, reach only one follower, so new entries are on two of five members.':
       (w, it) => [w.leader() === it, w.term(it) === 2, w.having(oldEntry(w), w.shown).length === 2],
-    'The first of them is entry 32, in the marked column.': (w) => [
-      oldEntry(w).index === 32,
+    'The first of them is entry {}, in the marked column.': (w, index) => [
+      oldEntry(w).index === number(index),
       w.having(oldEntry(w)).includes(w.leader()),
     ],
     'No, and no client gets an acknowledgement.': (w) => [
@@ -723,8 +723,10 @@ const figure8: StatementChecks[] = [
       w.having(oldEntry(w)).join(' ') === w.cutOff(),
       w.before(`send MsgVoteResp term=${own} to=${it} reject=0`) === 2,
     ],
-    'It appends its own entry at index 32, where the old leader has an entry of term 2.': (w) =>
-      w.having({ index: oldEntry(w).index, term: w.arg(w.at, 'term') }, w.shown).includes(w.laneName(w.at)),
+    'It appends its own entry at index {}, where the old leader has an entry of term 2.': (w, index) => [
+      oldEntry(w).index === number(index),
+      w.having({ index: number(index), term: w.arg(w.at, 'term') }, w.shown).includes(w.laneName(w.at)),
+    ],
     'It is safe.': (w) => w.members.map((name) => w.state(name).commit < oldEntry(w).index),
     'But before its entry is replicated, {} is partitioned and the other members are reconnected.': (
       w,
@@ -740,7 +742,8 @@ const figure8: StatementChecks[] = [
       w.having(oldEntry(w)).includes(w.laneName(w.at)),
       w.during(`${w.laneName(w.at)} send MsgApp index=${oldEntry(w).index - 1}`),
     ],
-    'Soon entry 32 is on four of five members.': (w) => w.having(oldEntry(w), w.shown).length === 4,
+    'Soon entry {} is on four of five members.': (w, index) =>
+      w.having({ index: number(index), term: 2 }, w.shown).length === 4,
     'A majority has an entry of term 2.': (w) => w.having(oldEntry(w), w.shown).length >= 3,
     'This program has an injected bug (commit-earlier-term): it counts replicas for entries of any term.': (
       w,
@@ -757,25 +760,30 @@ const figure8: StatementChecks[] = [
       w.laneName(w.at) === it,
       w.before(`${it} role leader`) === 2,
     ],
-    'Its last entry has term 5 and those of its two voters have term 2, so it wins the election and leads term {}.':
-      (w, own) => {
+    'Its last entry has term {} and those of its two voters have term 2, so it wins the election and leads term {}.':
+      (w, last, own) => {
         const votes = w.all(`vote term=${own} votedFor=${w.laneName(w.at)}`);
         return [
-          votes.map((each) => w.top(w.laneName(each), each).term).join() === '5,2,2',
+          votes.map((each) => w.top(w.laneName(each), each).term).join() === `${last},2,2`,
           w.is(w.at, `role leader term=${own}`),
         ];
       },
-    '{} overwrites it on both of its voters: in the marked column, their 2 has become a 5.': (w, it) => [
+    '{} overwrites it on both of its voters: in the marked column, their 2 has become a {}.': (
+      w,
+      it,
+      term,
+    ) => [
       w.leader() === it,
       w.having(oldEntry(w)).length === 4,
       w.having(oldEntry(w), w.shown).join(' ') === firstTwo(w),
-      w.having({ index: 32, term: 5 }, w.shown).length === 3,
+      w.having({ index: oldEntry(w).index, term: number(term) }, w.shown).length === 3,
     ],
-    'It commits and applies its own entry 32, although the leader before it has applied a different one.': (
+    'It commits and applies its own entry {}, although the leader before it has applied a different one.': (
       w,
+      index,
     ) => [
-      w.ms(w.next(`${w.leader()} apply index=32`)) === 0,
-      w.before(`${w.laneName(w.last('role leader', undefined, w.at - 9))} apply index=32`),
+      w.ms(w.next(`${w.leader()} apply index=${index}`)) === 0,
+      w.before(`${w.laneName(w.last('role leader', undefined, w.at - 9))} apply index=${index}`),
     ],
     'Raft must never allow that.': general,
   },
@@ -909,15 +917,21 @@ const membership: StatementChecks[] = [
       w,
     ) => [
       w.during(`${w.leader()} send MsgApp entries=1`),
-      w.during(`${w.leader()} log`, /voters=\(2 3 4\)/),
-      w.leader() === 'n1',
+      w.during(
+        `${w.leader()} log`,
+        new RegExp(
+          `voters=\\(${w.members
+            .filter((name) => name !== w.leader())
+            .map((name) => name.slice(1))
+            .join(' ')}\\)`,
+        ),
+      ),
     ],
-    '{} after the request, {} leads the three remaining members, although it was not in the original cluster.':
-      (w, time, it) => [
-        w.time() === time,
-        w.leader(w.shown) === it,
-        w.last(`${it} boot incarnation=1`) > w.last('fault', /addLearner/),
-      ],
+    '{} after the request, {} leads the three remaining members.': (w, time, it) => [
+      w.time() === time,
+      w.leader(w.shown) === it,
+      w.view(it, w.shown).voters === 3,
+    ],
   },
   {
     'A membership change is a log entry.': general,
