@@ -23,7 +23,8 @@ import { LiveSession } from '../../viz/worker/live_session.ts';
 import { requestOf, runWithViews } from '../../viz/worker/requests.ts';
 import { hasEnglish, inChinese } from './languages.ts';
 import { modelOf } from './page_model.ts';
-import { isThorough, sample } from '../support/runs.ts';
+import { isThorough } from '../support/runs.ts';
+import { checkPasses, itHoldsWithSeeds } from '../support/seeded_items.ts';
 
 /** A player's move: choose an entry of a machine's or the cluster's menu, or wait for some seconds. */
 type Move = readonly [name: string, entry: string] | number;
@@ -77,85 +78,50 @@ const attempts: Readonly<Record<string, { solution: readonly Move[]; wrong: read
 
 const byId = (id: string): Challenge => challenges.find((each) => each.id === id) as Challenge;
 
-describe.for(challenges)('the challenge $id', (challenge) => {
-  const { solution = [], wrong = [] } = attempts[challenge.id] ?? {};
-
-  it.for(sample([0, 1.3], 2))(
-    'is solved within its budget after %s s, and so is the link to that solution',
-    { tags: 'slow' },
-    async (wait) => {
-      const info = attempt(challenge, [wait, ...solution]);
-      expect(scoreOf(challenge, info)).toMatchObject({
-        status: 'solved',
-        faults: challenge.budget,
-        violation: { id: challenge.goal },
-      });
-      const spec = await specOfLink(new URL(`http://page/${await solutionAddress(challenge, info)}`));
-      const replayed = finished(spec as RunSpec);
-      expect([replayed.digest, scoreOf(challenge, replayed).status]).toEqual([info.digest, 'solved']);
-    },
-  );
-
-  it('is not solved by waiting, or by the obvious attempts', { tags: 'long' }, () => {
-    expect(scoreOf(challenge, attempt(challenge, [15]))).toEqual({
-      status: 'not violated',
-      faults: 0,
-    });
-    for (const moves of wrong)
-      expect(scoreOf(challenge, attempt(challenge, moves)).status).toBe('not violated');
-  });
-
-  it('is translated', { tags: 'long' }, () => {
-    const { title, task, hints, moral } = challenge;
-    expect(inChinese(() => [title, task, ...hints, moral].map(translated)).filter(hasEnglish)).toEqual([]);
-  });
-});
-
-describe('the goal of a solved challenge', () => {
-  function solved(id: string, moves = attempts[id]?.solution ?? []) {
-    const challenge = byId(id);
-    const { file, views } = runWithViews(requestOf(play(challenge, moves)));
-    const model: RunModel = { ...modelOf(file), views: new ViewHistory(views) };
-    const score = scoreOf(challenge, model.info);
-    if (score.status !== 'solved') throw new Error(`${id} is ${score.status}`);
-    const evidence = challenge.view.explain(model, score.violation);
-    const pictureAt = (atNs: number) =>
-      challenge.view.pictureAt(model, atNs, atNs < evidence.toNs ? undefined : evidence);
-    const wrongAt = (atNs: number): string[] =>
-      pictureAt(atNs).rows.flatMap(({ name, bars }) =>
-        bars.flatMap(({ tone, label }) => (tone === 'wrong' ? `${name}: ${label}` : [])),
-      );
-    expect(wrongAt(challengeStartNs)).toEqual([]);
-    if (isThorough) {
-      const chinese = inChinese(() => [
-        ...Object.values(challenge.view.explain(model, score.violation)),
-        pictureAt(evidence.toNs).title,
-      ]);
-      expect(chinese.map(String).filter(hasEnglish)).toEqual([]);
-    }
-    return {
-      model,
-      violation: score.violation,
-      evidence,
-      end: pictureAt(evidence.toNs),
-      wrong: wrongAt(evidence.toNs),
-    };
+function solved(challenge: Challenge, moves = attempts[challenge.id]?.solution ?? []) {
+  const { file, views } = runWithViews(requestOf(play(challenge, moves)));
+  const model: RunModel = { ...modelOf(file), views: new ViewHistory(views) };
+  const score = scoreOf(challenge, model.info);
+  if (score.status !== 'solved') throw new Error(`${challenge.id} is ${score.status}`);
+  const evidence = challenge.view.explain(model, score.violation);
+  const pictureAt = (atNs: number) =>
+    challenge.view.pictureAt(model, atNs, atNs < evidence.toNs ? undefined : evidence);
+  const wrongAt = (atNs: number): string[] =>
+    pictureAt(atNs).rows.flatMap(({ name, bars }) =>
+      bars.flatMap(({ tone, label }) => (tone === 'wrong' ? `${name}: ${label}` : [])),
+    );
+  expect(wrongAt(challengeStartNs)).toEqual([]);
+  if (isThorough) {
+    const chinese = inChinese(() => [
+      ...Object.values(challenge.view.explain(model, score.violation)),
+      pictureAt(evidence.toNs).title,
+    ]);
+    expect(chinese.map(String).filter(hasEnglish)).toEqual([]);
   }
-  const seconds = (ns = 0): string => `${(ns / 1e9).toFixed(2)} s`;
+  return {
+    model,
+    violation: score.violation,
+    evidence,
+    end: pictureAt(evidence.toNs),
+    wrong: wrongAt(evidence.toNs),
+  };
+}
+const seconds = (ns = 0): string => `${(ns / 1e9).toFixed(2)} s`;
 
-  it('has the written value and the stale one that the checker blames', { tags: 'slow' }, () => {
-    const { model, violation, evidence, end, wrong } = solved('stale-read');
+/** By challenge: the checks of the evidence and the chart that its solution shows. */
+const goalChecks: Readonly<Record<string, (challenge: Challenge) => void>> = {
+  // The written value, and the stale one that the checker blames.
+  'stale-read'(challenge) {
+    const { model, violation, evidence, end, wrong } = solved(challenge);
     const read = model.operations.byId(violation.operations[0] ?? -1);
     expect([evidence.toNs, read?.response['value']]).toEqual([read?.endNs, '1']);
     expect([end.title, wrong]).toEqual(['written: x = 3 · read: x = 1', ['reads: 1']]);
     expect(evidence.text).toContain(`At ${seconds(read?.startNs)}, c2`);
-  });
-
-  it.for([0, 4.5])(
-    'has both holders of the lock while both work, with a fault after %s s',
-    { tags: 'slow' },
-    (wait) => {
-      const { model, violation, evidence, end, wrong } = solved('two-holders', [wait, ['c1', 'cut-off']]);
+  },
+  // Both holders of the lock while both work.
+  'two-holders'(challenge) {
+    for (const wait of [0, 4.5]) {
+      const { model, violation, evidence, end, wrong } = solved(challenge, [wait, ['c1', 'cut-off']]);
       // c1's second log line says that it stops working.
       const stopNs = model.logs.get(4)?.timesNs[1];
       expect(evidence.fromNs).toBe(violation.atNs);
@@ -165,25 +131,23 @@ describe('the goal of a solved challenge', () => {
       expect(evidence.text).toContain(`from ${seconds(evidence.fromNs)} to ${seconds(evidence.toNs)}`);
       expect(wrong).toEqual(['c1: holds the lock', 'c2: holds the lock']);
       expect([...(end.cards?.values() ?? [])].map(({ outcome }) => outcome)).toEqual(['bad', 'good']);
-    },
-  );
-
-  it.for([
-    [attempts['no-leader']?.solution],
-    [
-      [
-        ['n1', 'pause'],
-        ['n3', 'with-4'],
-      ] as Move[],
-    ],
-  ])('has the six seconds without a leader that the checker counted: %j', { tags: 'slow' }, ([moves]) => {
-    const { evidence, wrong } = solved('no-leader', moves);
-    expect((evidence.toNs - evidence.fromNs) / 1e9).toBeCloseTo(6, 1);
-    expect(wrong).toEqual(['leader: none']);
-  });
-
-  it('has the write that no member has any more', { tags: 'slow' }, () => {
-    const { model, evidence, wrong } = solved('lost-write');
+    }
+  },
+  // The six seconds without a leader that the checker counted.
+  'no-leader'(challenge) {
+    const pauseAndSplit: Move[] = [
+      ['n1', 'pause'],
+      ['n3', 'with-4'],
+    ];
+    for (const moves of [attempts['no-leader']?.solution, pauseAndSplit]) {
+      const { evidence, wrong } = solved(challenge, moves);
+      expect((evidence.toNs - evidence.fromNs) / 1e9).toBeCloseTo(6, 1);
+      expect(wrong).toEqual(['leader: none']);
+    }
+  },
+  // The write that no member has any more.
+  'lost-write'(challenge) {
+    const { model, evidence, wrong } = solved(challenge);
     expect([model.operations.byId(evidence.lostWrite ?? -1)?.label, wrong]).toEqual([
       'put x = 1',
       ['writes: 1'],
@@ -193,16 +157,53 @@ describe('the goal of a solved challenge', () => {
       {},
       {},
     ]);
-  });
-
-  it('has the renewal that was refused while an earlier one guaranteed the lease', { tags: 'slow' }, () => {
-    const { evidence, end, wrong } = solved('live-lease');
+  },
+  // The renewal that was refused while an earlier one guaranteed the lease.
+  'live-lease'(challenge) {
+    const { evidence, end, wrong } = solved(challenge);
     expect(evidence.toNs).toBeLessThan(evidence.fromNs + 4e9);
     expect([end.title, wrong]).toEqual([
       `lease guaranteed until ${seconds(evidence.fromNs + 4e9)}`,
       ['renewals: ✗'],
     ]);
     expect([...(end.cards?.values() ?? [])]).toMatchObject([{ outcome: 'bad' }]);
+  },
+};
+
+/** Checks that a solution works, also from its link, and that it needs the challenge's bugs. */
+async function checkSolution(challenge: Challenge, moves: readonly Move[]): Promise<void> {
+  const played = play(challenge, moves);
+  if (challenge.bugs.length > 0)
+    checkPasses(finished({ ...played, options: { ...played.options, bugs: [] } }));
+  const info = finished(played);
+  expect(scoreOf(challenge, info)).toMatchObject({
+    status: 'solved',
+    faults: challenge.budget,
+    violation: { id: challenge.goal },
+  });
+  const spec = await specOfLink(new URL(`http://page/${await solutionAddress(challenge, info)}`));
+  const replayed = finished(spec as RunSpec);
+  expect([replayed.digest, scoreOf(challenge, replayed).status]).toEqual([info.digest, 'solved']);
+}
+
+const directory = new URL('../../viz/challenges/', import.meta.url);
+
+describe('the challenge', () => {
+  for (const own of challenges)
+    itHoldsWithSeeds({ id: own.id, directory, seeds: [own.seed] }, async ([seed = '']) => {
+      const challenge = { ...own, seed };
+      const { solution, wrong } = attempts[own.id] ?? expect.unreachable('it has no attempts');
+      const waited = attempt(challenge, [15]);
+      checkPasses(waited);
+      expect(scoreOf(challenge, waited)).toEqual({ status: 'not violated', faults: 0 });
+      for (const wait of [0, 1.3]) await checkSolution(challenge, [wait, ...solution]);
+      for (const moves of wrong)
+        expect(scoreOf(challenge, attempt(challenge, moves)).status).toBe('not violated');
+      (goalChecks[own.id] ?? expect.unreachable('it has no checks of its goal'))(challenge);
+    });
+
+  it.for(challenges)('$id is translated', { tags: 'long' }, ({ title, task, hints, moral }) => {
+    expect(inChinese(() => [title, task, ...hints, moral].map(translated)).filter(hasEnglish)).toEqual([]);
   });
 });
 

@@ -27,6 +27,8 @@ export interface Challenge {
   /** The lesson that the solution teaches. It is shown once the challenge is solved. */
   readonly moral: string;
   readonly scenario: string;
+  /** The seed of the live run. The last hint must solve the challenge with it. */
+  readonly seed: string;
   readonly members: number;
   readonly clients: number;
   readonly bugs: readonly string[];
@@ -56,6 +58,7 @@ export const challenges: readonly Challenge[] = [
       'A member cannot tell from its own state that it is out of date. That is why a linearizable read first asks a majority.',
     ),
     scenario: 'challenge-stale-read',
+    seed: '1',
     members: 3,
     clients: 2,
     bugs: ['local-reads'],
@@ -78,6 +81,7 @@ export const challenges: readonly Challenge[] = [
       'Four members were running, but no three of them could talk. Raft then stops, because going on could produce two histories.',
     ),
     scenario: 'challenge-no-leader',
+    seed: '1',
     members: 5,
     clients: 1,
     bugs: [],
@@ -102,6 +106,7 @@ export const challenges: readonly Challenge[] = [
       'A lock with a lease cannot stop a holder that does not know it has lost the lock. The protected resource must check a fencing token.',
     ),
     scenario: 'challenge-two-holders',
+    seed: '1',
     members: 3,
     clients: 2,
     bugs: [],
@@ -124,6 +129,7 @@ export const challenges: readonly Challenge[] = [
       'Replication protects against independent failures. Only fsync protects against a power loss that hits every member.',
     ),
     scenario: 'challenge-lost-write',
+    seed: '1',
     members: 3,
     clients: 1,
     bugs: [],
@@ -147,6 +153,7 @@ export const challenges: readonly Challenge[] = [
       'A slow disk can be worse than a dead one. When a timer fires, a leader must confirm that it still leads before it acts.',
     ),
     scenario: 'challenge-live-lease',
+    seed: '1',
     members: 3,
     clients: 2,
     bugs: ['deposed-leader-revokes'],
@@ -157,8 +164,8 @@ export const challenges: readonly Challenge[] = [
 export const challengeStartNs = 3_200_000_000;
 
 /** Returns the URL fragment that starts a challenge as a live run on the stage. */
-export function challengeAddress({ id, scenario, bugs }: Challenge): string {
-  const params = new URLSearchParams({ challenge: id, live: 'on', scenario, seed: '1' });
+export function challengeAddress({ id, scenario, seed, bugs }: Challenge): string {
+  const params = new URLSearchParams({ challenge: id, live: 'on', scenario, seed });
   if (bugs.length > 0) params.set('bugs', bugs.join(','));
   return `#${params.toString()}&at=${challengeStartNs}`;
 }

@@ -1,15 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { bytes } from '../../../core/client/keys.ts';
-import { leaseBugs } from '../../../scenarios/bugs/lease.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { EtcdScenario } from '../../../sim/services/etcd/service.ts';
-import { testBugScripts } from './script_runs.ts';
-import { sample } from '../../support/runs.ts';
 import { earlyEtcd } from '../../sim/services/etcd/early_etcd.ts';
-
-describe('injected bug scripts: lease', () => {
-  testBugScripts(sample(leaseBugs, 3));
-});
 
 /** Restarts a single member about 4 s into a 20 s lease, and returns the remaining TTL in seconds. */
 function secondsLeft(persistLeaseCheckpoints: boolean): number {

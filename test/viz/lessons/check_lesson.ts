@@ -1,4 +1,5 @@
 import { expect } from 'vitest';
+import { injectedBugs } from '../../../scenarios/bugs/registry.ts';
 import {
   endsOf,
   type Lesson,
@@ -14,6 +15,7 @@ import { liveStart } from '../../../viz/live/live_start.ts';
 import { restNs } from '../../../viz/panels/stage.ts';
 import { newsAt } from '../../../viz/panels/stage_news.ts';
 import { LiveSession } from '../../../viz/worker/live_session.ts';
+import { checkPasses } from '../../support/seeded_items.ts';
 import { isThorough } from '../../support/runs.ts';
 import { hasEnglish, inChinese } from '../languages.ts';
 import { simulateRuns } from './simulate_runs.ts';
@@ -84,6 +86,17 @@ function checkStatements(texts: readonly LessonText[], known: StatementChecks, s
       'entries that match no sentence',
     )
     .toEqual([]);
+}
+
+/** Checks that each run violates the check of its bug, and that the other runs pass. */
+export function checkVerdicts(lesson: Lesson): void {
+  const runs = simulateRuns(lesson).map(({ info }, at) => {
+    const { bugs = [] } = lesson.runs[at] as Lesson['runs'][number];
+    return { info, check: injectedBugs.find(({ id }) => bugs.includes(id))?.check };
+  });
+  for (const { info, check } of runs) if (check === undefined) checkPasses(info);
+  for (const { info, check } of runs)
+    if (check !== undefined) expect(info.verdict.violations.map(({ id }) => id)).toContain(check);
 }
 
 /** Simulates a lesson's runs and checks every sentence against them. The long tier checks Chinese too. */

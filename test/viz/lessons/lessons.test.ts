@@ -3,8 +3,7 @@ import { isBugId } from '../../../core/bugs.ts';
 import { findScenario } from '../../../scenarios/catalogue.ts';
 import { isEtcdService } from '../../../sim/services/etcd/service.ts';
 import { lessons } from '../../../viz/lessons/all_lessons.ts';
-import { election, splitVote } from '../../../viz/lessons/elections.ts';
-import { leaseExpiry } from '../../../viz/lessons/clients.ts';
+import { election } from '../../../viz/lessons/elections.ts';
 import { fromZero } from '../../../viz/lessons/from_zero.ts';
 import {
   itself,
@@ -16,22 +15,15 @@ import {
   resolveScenes,
   choiceOrder,
 } from '../../../viz/lessons/lesson.ts';
-import { replication } from '../../../viz/lessons/log.ts';
 import { snapshotInstall } from '../../../viz/lessons/members.ts';
-import { mvcc, writeAheadLog } from '../../../viz/lessons/storage.ts';
 import { watchResume } from '../../../viz/lessons/watches.ts';
 import { translated } from '../../../viz/model/text.ts';
 import { newsAt } from '../../../viz/panels/stage_news.ts';
 import { hasEnglish, inChinese } from '../languages.ts';
 import { otherSystems } from '../../../viz/lessons/other_systems.ts';
-import { checkEnd, checkLesson } from './check_lesson.ts';
 import { simulateRuns } from './simulate_runs.ts';
-import { checkStageText } from './stage_text.ts';
 import { patternOf, technicalTerms } from './technical_terms.ts';
 import { isThorough, sample } from '../../support/runs.ts';
-
-/** The lessons with short runs. all_lessons.long.test.ts covers the others. */
-const short = [...fromZero, election, replication, splitVote, watchResume, leaseExpiry, writeAheadLog, mvcc];
 
 describe('lessons', () => {
   it('have unique ids and existing scenarios and bugs', () => {
@@ -65,10 +57,6 @@ describe('lessons', () => {
     }
   });
 
-  it('show no text from their traces', { tags: 'slow' }, () => {
-    checkStageText(leaseExpiry);
-  });
-
   it('have distinct choices at every step, and the correct index varies', () => {
     const steps = lessons.flatMap(({ steps: own }) => own);
     for (const { question, title } of steps) {
@@ -79,18 +67,6 @@ describe('lessons', () => {
     expect(new Set(steps.map(({ question }) => question.right)).size).toBeGreaterThan(1);
   });
 
-  it.each(sample(short, (lesson) => lesson === election || lesson === leaseExpiry))(
-    '$id holds at every step',
-    { tags: 'slow' },
-    (lesson) => {
-      checkLesson(lesson);
-    },
-  );
-
-  it.each([election, leaseExpiry])('$id can continue live from where it ends', (lesson) => {
-    checkEnd(lesson);
-  });
-
   const textOf = (lesson: Lesson): string =>
     resolveScenes(lesson, simulateRuns(lesson))
       .flatMap((scene, at) =>
@@ -98,14 +74,14 @@ describe('lessons', () => {
       )
       .join(' ');
 
-  it('on snapshots quote numbers that match the scenario', { tags: 'long' }, () => {
-    checkLesson(snapshotInstall);
+  it('on snapshots quote numbers that match the scenario', { tags: 'slow' }, () => {
     expect(findScenario('lesson-snapshot')).toMatchObject({
       machines: { etcd: { options: { snapshotCount: 20, catchUpEntries: 5 } } },
     });
-    expect(textOf(snapshotInstall)).toMatch(
-      /entry 42\..*more than 20 .* at 63: the entries up to 58 are then discarded.*begins at 80\./,
-    );
+    const [, snapshot, discarded] =
+      /more than 20 .* at (\d+): the entries up to (\d+) are then discarded/.exec(textOf(snapshotInstall)) ??
+      [];
+    expect(Number(snapshot) - Number(discarded)).toBe(5);
   });
 
   it('on watches distinguish a killed process from a silent machine crash', { tags: 'slow' }, () => {

@@ -6,7 +6,7 @@ import { runWithViews } from '../../../viz/worker/requests.ts';
 import { modelOf } from '../page_model.ts';
 import type { RunModel } from '../../../viz/model/run_model.ts';
 
-const made = new Map<Lesson['runs'], readonly RunModel[]>();
+const made = new WeakMap<Lesson['runs'], readonly RunModel[]>();
 
 /** Simulates a lesson's runs as the viewer's worker does, and caches them. */
 export function simulateRuns({ runs }: Lesson): readonly RunModel[] {

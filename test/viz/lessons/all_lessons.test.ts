@@ -2,28 +2,30 @@ import { describe, expect, it } from 'vitest';
 import { lessons } from '../../../viz/lessons/all_lessons.ts';
 import { renderText, resolveScenes } from '../../../viz/lessons/lesson.ts';
 import { translated } from '../../../viz/model/text.ts';
+import { sample } from '../../support/runs.ts';
+import { itHoldsWithSeeds } from '../../support/seeded_items.ts';
 import { inChinese } from '../languages.ts';
-import { checkEnd, checkLesson, checkNoHints } from './check_lesson.ts';
+import { checkEnd, checkLesson, checkNoHints, checkVerdicts } from './check_lesson.ts';
 import { simulateRuns } from './simulate_runs.ts';
 import { checkStageText } from './stage_text.ts';
 import { patternOf, standardTerms } from './technical_terms.ts';
 
-describe('every lesson', () => {
-  it.each(lessons)('$id holds at every step', (lesson) => {
-    checkLesson(lesson);
-  });
+const directory = new URL('../../../viz/lessons/', import.meta.url);
 
-  it.each(lessons)('$id does not give away an answer early', (lesson) => {
-    checkNoHints(lesson);
-  });
-
-  it.each(lessons)('$id shows no text from its trace', (lesson) => {
-    checkStageText(lesson);
-  });
-
-  it.each(lessons)('$id can continue live', (lesson) => {
-    checkEnd(lesson);
-  });
+describe('the lesson', () => {
+  for (const own of lessons) {
+    const ownSeeds = own.runs.map(({ seed }) => seed);
+    itHoldsWithSeeds({ id: own.id, directory, seeds: ownSeeds }, (seeds) => {
+      const runs = own.runs.map((run, at) => ({ ...run, seed: seeds[at] as string }));
+      // The tests share the simulations of a lesson's own runs.
+      const lesson = seeds === ownSeeds ? own : { ...own, runs };
+      checkVerdicts(lesson);
+      checkLesson(lesson);
+      checkNoHints(lesson);
+      checkStageText(lesson);
+      checkEnd(lesson);
+    });
+  }
 });
 
 /** Returns the course's text in reading order. A lesson's title may name a term that the lesson then defines. */
@@ -46,8 +48,9 @@ function readCourse(): string {
   return texts.join('\n');
 }
 
-it.for(['en', 'zh'] as const)(
+it.for(sample(['en', 'zh'] as const, (language) => language === 'en'))(
   'the course defines each standard term where it first uses it: %s',
+  { tags: 'slow' },
   (language) => {
     const text = language === 'zh' ? inChinese(readCourse) : readCourse();
     for (const term of standardTerms[language]) {
