@@ -1,6 +1,8 @@
 /**
  * Upstream etcd as the oracle of the data directory tools: they read what it writes, and it continues what they
  * import. DETCD_UPDATE=1 regenerates the fixtures of newer_directories.test.ts.
+ *
+ * `npm run renew` skips this file: it builds upstream etcd, and its fixtures stay valid.
  */
 import { describe, expect, it } from 'vitest';
 import { readImports } from '../../cli/data_directory/import_directory.ts';

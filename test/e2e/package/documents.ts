@@ -114,6 +114,8 @@ async function begin(line: string, folder: string, until: RegExp): Promise<void>
 /** The lines that a command prints only if it is slow, or has to build something first. */
 const progressLine = /^(?:RUNS|building|explain replay|shrink (?:attempt|N fault)) /;
 
+export const isProgress = (line: string): boolean => progressLine.test(masked(line));
+
 /** Runs a command, and checks its exit code and output. One that keeps running is added to `jobs`. */
 export async function runCommand(command: Command, folder: string, jobs: Job[]): Promise<void> {
   const { line } = command;
@@ -133,8 +135,8 @@ export async function runCommand(command: Command, folder: string, jobs: Job[]):
   if (command.isVerbatim === true) {
     const linesOf = (lines: readonly string[]): string =>
       lines
+        .filter((each) => each.trim() !== '' && !isProgress(each))
         .map(masked)
-        .filter((each) => each !== '' && !progressLine.test(each))
         .join('\n');
     expect(linesOf(output.split('\n')), `${line}\n${output}`).toContain(linesOf(command.expectedOutput));
   }
@@ -153,6 +155,7 @@ export async function followBlocks(
   folder: string,
   jobs: Job[],
   lineOf: (command: Command) => string | null,
+  run = runCommand,
 ): Promise<string[]> {
   const files: string[] = [];
   const isVerbatim = path === 'README.md' || isTutorial(path);
@@ -166,7 +169,7 @@ export async function followBlocks(
         const line = lineOf(command);
         const [, target] = /^cd (\S+)$/.exec(command.line) ?? [];
         if (target !== undefined) cwd = join(cwd, target);
-        else if (line !== null) await runCommand({ ...command, line, isVerbatim }, cwd, jobs);
+        else if (line !== null) await run({ ...command, line, isVerbatim }, cwd, jobs);
       }
   }
   return files;

@@ -5,11 +5,14 @@
  * TypeScript must compile under `strict` and `nodenext`, and a file that the document mentions only once is
  * also run. Outside the tutorials, a command without expected output gets fewer seeds and less time. npm
  * scripts that another suite runs are skipped. An inline `npx detcd ...` runs after the document's blocks.
+ *
+ * With DETCD_UPDATE=1, a document is followed only as far as its last quoted output, and the quotes are rewritten.
  */
-import { cpSync, existsSync, mkdirSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect } from 'vitest';
 import { hasEtcd } from '../../support/etcd_process.ts';
+import { root } from '../../tidy/sources.ts';
 import { copyClone } from '../../tools/fresh_clone.ts';
 import {
   blocksOf,
@@ -19,6 +22,7 @@ import {
   followBlocks,
   inClone,
   installsEngine,
+  isProgress,
   isTutorial,
   isWhole,
   mentionsOf,
@@ -28,6 +32,7 @@ import {
 } from './documents.ts';
 import { instances } from './instances.ts';
 import { equipped, fleetTarball, home, type Job, sh, tarball, write } from './installed.ts';
+import { renewQuote } from './renew_quote.ts';
 
 function shortened({ line, code, expectedOutput }: Command): string {
   if (expectedOutput.length > 0) return line;
@@ -60,8 +65,8 @@ async function runShortened(command: Command, folder: string, jobs: Job[]): Prom
   if (line !== null) await runCommand({ ...command, line }, folder, jobs);
 }
 
-function folderFor(path: string): string {
-  if (!inClone.includes(path)) {
+function folderFor(path: string, needsClone: boolean): string {
+  if (!needsClone) {
     const name = basename(path, '.md');
     const folder = join(isTutorial(path) ? join(home(), name) : equipped(), name);
     mkdirSync(folder, { recursive: true });
@@ -81,8 +86,55 @@ function folderFor(path: string): string {
   return clone;
 }
 
+/** Rewrites a document's quotes. It leaves a quote as it is, and fails, if the command's verdict has changed. */
+async function renewDocument(path: string): Promise<void> {
+  let quotesLeft = blocksOf(path)
+    .flatMap(({ language, text }) => (language === 'console' ? commandsOf(language, text) : []))
+    .filter(({ expectedOutput }) => expectedOutput.length > 0).length;
+  if (quotesLeft === 0) return;
+  // The text before `rest` is renewed.
+  const original = read(path);
+  let [done, rest] = ['', original];
+  const problems: string[] = [];
+
+  async function renew(command: Command, folder: string, jobs: Job[]): Promise<void> {
+    const { line, expectedOutput, isVerbatim = false } = command;
+    if (expectedOutput.length === 0) return runCommand(command, folder, jobs);
+    quotesLeft--;
+    const { code, output } = await sh(line, folder);
+    let quote = expectedOutput.join('\n');
+    const start = rest.indexOf(`\n${quote}\n`, rest.indexOf(`\n$ ${line.slice(0, 16)}`)) + 1;
+    expect(start, `the position of the quote of ${line}`).toBeGreaterThan(0);
+    const [before, after] = [rest.slice(0, start), rest.slice(start + quote.length)];
+    try {
+      if (!(command.code === null ? [0, 1] : [command.code]).includes(code ?? -1))
+        throw new Error(`It exits with ${code} instead of ${command.code}:\n${output}`);
+      const lines = output.split('\n').filter((each) => !isProgress(each));
+      const renewed = renewQuote(expectedOutput, lines, isVerbatim).join('\n');
+      if (renewed.includes(home())) throw new Error(`The quote would have a temporary path:\n${renewed}`);
+      quote = renewed;
+    } catch (error) {
+      problems.push(`$ ${line}\n${(error as Error).message}`);
+    }
+    [done, rest] = [done + before + quote, after];
+  }
+
+  const jobs: Job[] = [];
+  const lineToRun = (command: Command): string | null =>
+    quotesLeft === 0 ? null : isTutorial(path) ? command.line : lineOf(command);
+  try {
+    // The quoted commands print the same in a project as in a clone, which would have to be built first.
+    await followBlocks(path, folderFor(path, false), jobs, lineToRun, renew);
+  } finally {
+    if (done + rest !== original) writeFileSync(join(root, path), done + rest);
+    await Promise.all(jobs.map((job) => job.stop()));
+  }
+  if (problems.length > 0) throw new AggregateError(problems.map((problem) => new Error(problem)));
+}
+
 export async function runDocument(path: string): Promise<void> {
-  const folder = folderFor(path);
+  if (process.env['DETCD_UPDATE'] === '1') return renewDocument(path);
+  const folder = folderFor(path, inClone.includes(path));
   const [files, jobs]: [string[], Job[]] = [[], []];
   try {
     files.push(...(await followBlocks(path, folder, jobs, isTutorial(path) ? ({ line }) => line : lineOf)));

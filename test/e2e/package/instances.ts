@@ -90,6 +90,8 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm run test:full': 'test/tidy/suites.test.ts runs it',
   'npm run test:full -- --no-cache': 'test/tidy/suites.test.ts runs it',
   'npm run test:full -- --plan --since origin/main': 'test/tidy/suites.test.ts runs it',
+  'npm run renew': 'rewrites the sources, and test/tools/renew.test.ts has its tests',
+  'npm run renew -- seeds': 'rewrites the sources, and test/tools/renew.test.ts has its tests',
   'npm run soak': 'is a search, and test/soak has its tests',
   'npm run soak -- --time 30m': 'is a search, and test/soak has its tests',
   'npm run pictures': 'rewrites the committed pictures, and the browser tier runs the same file',

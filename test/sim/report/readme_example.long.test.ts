@@ -1,7 +1,7 @@
 /**
  * Checks that README.md, the tutorial and the start page show what `npm run example` prints today, including
  * its numbers. The failing run is stored in testdata, so that the merge gate can replay it without a search.
- * DETCD_UPDATE=1 stores it again and updates the start page. The documents are updated by hand.
+ * DETCD_UPDATE=1 stores it again and updates the start page. `npm run renew` also updates the documents.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

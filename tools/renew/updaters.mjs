@@ -1,0 +1,77 @@
+// Finds the files that rewrite something when DETCD_UPDATE is set. It reads the sources, so there is no list to keep.
+import { posix } from 'node:path';
+
+/**
+ * @typedef {object} Updater
+ * @property {string} path A test or a script that reads the variable, itself or through a function that it imports.
+ * @property {string} [skipReason] The reason in its comment "`npm run renew` skips this file: REASON."
+ */
+
+/** Matches a read of the variable, but not `DETCD_UPDATE=1` in a message or a field that sets it. */
+const read = /\bDETCD_UPDAT[E]\b(?![=:])/;
+const comments = /\/\*[^]*?\*\/|^\s*\/\/.*/gm;
+const declaration = /^(?:export )?(?:async )?(?:function\*?|const|let|class) (\w+)/;
+
+/** @param {string} text */
+const skipReasonOf = (text) =>
+  /`npm run renew` skips this file: (.*?)\.(?: |$)/.exec(
+    text.replaceAll(/\s*\n\s*(?:\*|\/\/)?\s*/g, ' '),
+  )?.[1];
+
+/**
+ * Returns a module's top-level names that depend on the variable, or null if no part of the module does.
+ * @param {string} code
+ * @param {string[]} imported The imported names that depend on it.
+ */
+function dependentNames(code, imported) {
+  if (imported.length === 0 && !read.test(code)) return null;
+  const names = new Set(imported);
+  const statements = code.split(/^(?=[a-z])/m);
+  for (let size = -1; size < names.size;) {
+    size = names.size;
+    for (const statement of statements) {
+      const name = declaration.exec(statement)?.[1];
+      const depends = read.test(statement) || statement.split(/\W+/).some((word) => names.has(word));
+      if (name !== undefined && depends) names.add(name);
+    }
+  }
+  return names;
+}
+
+/**
+ * Returns the updaters among the sources.
+ * @param {ReadonlyMap<string, string>} sources The text of each module, by its path from the root.
+ * @returns {Updater[]}
+ */
+export function findUpdaters(sources) {
+  /** @type {Map<string, Set<string> | null>} */
+  const known = new Map();
+  const imported = new Set();
+
+  /** @type {(path: string) => Set<string> | null} */
+  function namesOf(path) {
+    if (known.has(path)) return known.get(path) ?? null;
+    known.set(path, null);
+    const text = sources.get(path) ?? '';
+    const names = [...text.matchAll(/^(?:import|export) \{([^}]*)\} from '(\.[^']*)'/gm)].flatMap(
+      ([, list = '', from = '']) => {
+        const target = posix.join(posix.dirname(path), from);
+        const theirs = namesOf(target);
+        if (theirs === null || skipReasonOf(sources.get(target) ?? '') !== undefined) return [];
+        imported.add(target);
+        const pairs = list.split(',').map((each) => each.trim().split(' as '));
+        return pairs.flatMap(([name = '', local = name]) => (theirs.has(name) ? local : []));
+      },
+    );
+    known.set(path, dependentNames(text.replaceAll(comments, ''), names));
+    return known.get(path) ?? null;
+  }
+
+  return [...sources]
+    .filter(([path]) => namesOf(path) !== null)
+    .filter(([path]) => !imported.has(path))
+    .map(([path, text]) => {
+      const skipReason = skipReasonOf(text);
+      return { path, ...(skipReason !== undefined && { skipReason }) };
+    });
+}
