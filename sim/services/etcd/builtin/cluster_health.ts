@@ -1,6 +1,7 @@
 /**
  * Decides whether a fault can block progress at one liveness poll. That is a weaker condition than calm
- * (cluster/calm.ts): a quorum must elect a leader, and a follower must catch up, while other faults are active.
+ * (cluster/calm.ts): a quorum must elect a leader, and a follower must catch up, while other faults are
+ * active.
  */
 import { nsPerMs } from '../../../../core/limits.ts';
 import { MessageType } from '../../../../core/raft/message.ts';

@@ -1,6 +1,6 @@
 /**
- * Explains why a cluster makes no progress. It uses the simulator's true state, not what members believe about
- * each other:
+ * Explains why a cluster makes no progress. It uses the simulator's true state, not what members believe
+ * about each other:
  *
  *     n1 leads term 3, entry 9 needs 2 of 3 and is in the log of n1: n2 is down: it lost power; ...
  */

@@ -104,8 +104,8 @@ export abstract class BaseCluster<Machine extends EtcdMachine = EtcdMachine> {
   }
 
   /**
-   * Sends a member a linearizable read that belongs to no client. Returns the call's number in `clusterState.admin`,
-   * or 0 if the member does not accept requests now.
+   * Sends a member a linearizable read that belongs to no client. Returns the call's number in
+   * `clusterState.admin`, or 0 if the member does not accept requests now.
    */
   abstract sendRead(via: number, key: string): number;
 
