@@ -2,7 +2,7 @@
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import type { LoadedRequest } from '../../sim/load/loader.ts';
-import { changesBetween } from '../../sim/load/recorded_run.ts';
+import { changesBetween, describeOtherBuild } from '../../sim/load/recorded_run.ts';
 import { openRun, type Run } from '../../sim/run/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { describeNames } from '../../sim/trace/fingerprint.ts';
@@ -122,7 +122,7 @@ export class Replay {
     const { info } = this.recorded;
     this.run.dispose();
     const fingerprint = this.request.scenario.origin.code.ofRun(this.run.world);
-    return fingerprint === undefined ? [] : changesBetween(info, { ...info, fingerprint });
+    return changesBetween(info, { ...info, fingerprint });
   }
 
   private checkRepeated(event: number): void {
@@ -151,9 +151,10 @@ export class Replay {
       `the replay diverged from the saved run at event ${divergence.recorded}, so only earlier moments have an answer:`,
       `  recorded  ${hasEnded ? 'ends here' : describeEvent(recorded, divergence.recorded)}`,
       `  replayed  ${isMissing ? 'nothing' : describeEvent(file, divergence.replayed)}`,
-      changed.length === 0
-        ? 'No code has changed. `detcd replay` shows whether the run is deterministic.'
-        : `Changed since then: ${describeNames(changed)}. Undo the change, or run the test again.`,
+      describeOtherBuild(recorded.info) ??
+        (changed.length === 0
+          ? 'No code has changed. `detcd replay` shows whether the run is deterministic.'
+          : `Changed since then: ${describeNames(changed)}. Undo the change, or run the test again.`),
     ];
     throw new UsageError(lines.join('\n'));
   }

@@ -1,8 +1,7 @@
 /** `detcd replay`: repeats a run and compares it with its trace. Its other modes are in cli/replay. */
 import { Option } from 'commander';
-import { version } from '../../core/version.ts';
-import { changesBetween } from '../../sim/load/recorded_run.ts';
-import { describeNames } from '../../sim/trace/fingerprint.ts';
+import { changesBetween, describeOtherBuild } from '../../sim/load/recorded_run.ts';
+import { describeNames, ownBuildName } from '../../sim/trace/fingerprint.ts';
 import { asRecorded } from '../../sim/run/verdict/verdict.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
@@ -21,7 +20,7 @@ import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { differenceLines } from '../../sim/report/events_text.ts';
 import { detailed, redacted } from '../../sim/report/explained_run.ts';
 import { redactedInfo } from '../../sim/report/redaction.ts';
-import { formatRow, styleFor } from '../../sim/report/format.ts';
+import { formatRow, styleFor, wrappedRow } from '../../sim/report/format.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatFooter } from '../../sim/report/summary_text.ts';
 import { formatRunReport } from '../shared/run_report.ts';
@@ -175,7 +174,7 @@ function printComparison(
   { verbose }: VerboseFlags,
 ): void {
   const style = styleFor(process.stdout);
-  const { digest, build } = recorded.info;
+  const { digest } = recorded.info;
   const changes = changed.length === 0 ? [] : [formatRow('changed', describeNames(changed))];
   const { failure } = recordedFailure(recorded.info);
   const recurs = selectFailure(replayed.info.verdict.violations, failure) !== undefined;
@@ -186,10 +185,13 @@ function printComparison(
     ];
     return print(formatRunReport(replayed.info, { verbose, footer }, style));
   }
+  const otherBuild = describeOtherBuild(recorded.info);
+  const edited = changed.filter((name) => name !== ownBuildName);
   const rows = [
-    ...changes,
+    ...(otherBuild === undefined ? [] : wrappedRow('build', otherBuild)),
+    ...(edited.length === 0 ? [] : [formatRow('changed', describeNames(edited))]),
     // The faults keep their times while a changed program's actions move, so its absence proves no fix.
-    ...(failure === undefined || recurs || changed.length === 0
+    ...(failure === undefined || recurs || edited.length === 0
       ? []
       : [
           formatRow(
@@ -197,7 +199,7 @@ function printComparison(
             `${failure.id} did not recur. To test a fix, run more seeds, or a test that you exported before it.`,
           ),
         ]),
-    ...(recorded.info.stalledLines === undefined || changed.length === 0
+    ...(recorded.info.stalledLines === undefined || edited.length === 0
       ? []
       : [
           formatRow(
@@ -205,7 +207,6 @@ function printComparison(
             'this run stalls goroutines by line number, so an edit must not move any line of Go',
           ),
         ]),
-    ...(build === version ? [] : [formatRow('build', `recorded by ${build}, replayed by ${version}`)]),
     ...differenceLines(recorded, replayed, { skipsLogs: changed.length > 0 }).map((line) => `  ${line}`),
   ];
   print(formatVerdict('failed', `the replay diverged from ${path}`, style));

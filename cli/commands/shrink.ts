@@ -21,6 +21,7 @@ import {
   traceOptions,
 } from '../shared/flags.ts';
 import { writeRunFiles, type WrittenFiles } from '../../sim/files/run_files.ts';
+import { describeOtherBuild } from '../../sim/load/recorded_run.ts';
 import { resolveRun, withGoArgs } from '../shared/run_selection.ts';
 import { formatKnobs, grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
@@ -85,7 +86,7 @@ export function defineShrink(command: CliCommand): void {
 }
 
 function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
-  const { request: selected, paths: named } = resolveRun(withGoArgs(run, flags), flags);
+  const { request: selected, paths: named, recorded } = resolveRun(withGoArgs(run, flags), flags);
   const { jobs, property, test, attempts = attemptsDefault } = flags;
   const keepsFailure = property === undefined || property === selected.failure?.id;
   const ofProperty = keepsFailure ? selected : { ...selected, failure: { id: property } };
@@ -98,6 +99,8 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
   let directory: string | null = null;
   const save = (file: RunFile): WrittenFiles | null =>
     directory === null ? saveRun(file, flags, nameOf(file), named.scenario) : writeRunFiles(directory, file);
+  const otherBuild = recorded && describeOtherBuild(recorded);
+  let hasStarted = false;
   try {
     progress.show('repeating the failure');
     const shrunk = shrink(request, {
@@ -111,6 +114,9 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
       isExplained: true,
       onStart(file) {
         progress.clear();
+        hasStarted = true;
+        if (otherBuild !== undefined && file.info.digest !== recorded?.digest)
+          printError(`warning: the replay diverged, so this shrinks a different run. ${otherBuild}\n`);
         const trace = saveAtOnce(
           request,
           file,
@@ -141,6 +147,8 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
     progress.clear();
     if (!(error instanceof ShrinkError)) throw error;
     printError(`detcd shrink: ${redactorOf(request.scenario)(error.message)}.\n`);
+    if (!hasStarted && otherBuild !== undefined && recorded?.verdict.violations.length !== 0)
+      printError(`${otherBuild}\n`);
     return exitCodes.failed;
   } finally {
     for (const thread of threads) void thread.stop();

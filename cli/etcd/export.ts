@@ -5,7 +5,7 @@
 import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { printError } from '../../core/host/printing.ts';
-import { version } from '../../core/version.ts';
+import { describeOtherBuild } from '../../sim/load/recorded_run.ts';
 import { type Run, openRun } from '../../sim/run/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { firstDifference } from '../../sim/trace/trace.ts';
@@ -110,10 +110,8 @@ function advance(run: Run, at: number | 'end', { info }: RunFile): void {
 function matchesRecording({ trace }: Run, recorded: RunFile, path: string): boolean {
   const same = firstDifference(recorded.trace, trace);
   if (same === trace.length) return true;
-  const builds =
-    recorded.info.build === version
-      ? ''
-      : ` It was recorded by build ${recorded.info.build}; this is ${version}.`;
+  const otherBuild = describeOtherBuild(recorded.info);
+  const builds = otherBuild === undefined ? '' : ` ${otherBuild}`;
   printError(
     `detcd ${name}: ${path}: the replay diverges from the recorded run at event ${same}; nothing was written.${builds}\n`,
   );

@@ -1,4 +1,5 @@
 /** `detcd replay --at`: replays a run up to a virtual time, and continues it with different faults. */
+import { describeOtherBuild } from '../../sim/load/recorded_run.ts';
 import { failpointSitesOf } from '../../sim/services/etcd/upstream/service.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';
 import { type ScheduledFault, withoutRecovery } from '../../sim/faults/schedule.ts';
@@ -92,7 +93,7 @@ export function runFork(
   const original = withProgress('fork', 'repeating the original', () => runScenario(request));
   if (recorded !== undefined && recorded.digest !== original.info.digest)
     printError(
-      'warning: the recorded run no longer replays exactly, so this forks a different run. `detcd replay` shows why.\n',
+      `warning: the recorded run no longer replays exactly, so this forks a different run. ${describeOtherBuild(recorded) ?? '`detcd replay` shows why.'}\n`,
     );
   // The recorded schedule holds the faults of the original run, whether the nemesis chose them or the request
   // listed them.

@@ -6,6 +6,7 @@
  *     2. with a breakpoint     how often that line runs before the step
  *     3. the debugger's        waits for the debugger at the last of those hits
  */
+import { describeOtherBuild } from '../../sim/load/recorded_run.ts';
 import { printError } from '../../core/host/printing.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatShortTime } from '../../sim/faults/schedule.ts';
@@ -49,7 +50,9 @@ function findStep(request: RunRequest, recorded: RunFile, at: RunMoment): Progra
   const run = openRun({ ...request, capture: 'sources' });
   const replayed = redacted(request, run.close());
   if (matchReplay(recorded, replayed) === 'diverged')
-    throw new UsageError('--at: the run no longer replays. `detcd replay` without flags shows why.');
+    throw new UsageError(
+      `--at: the run no longer replays. ${describeOtherBuild(recorded.info) ?? '`detcd replay` without flags shows why.'}`,
+    );
   const { timesNs, lanes } = replayed.trace;
   const steps = [...(run.world.recorder?.sources ?? [])]
     .map(([event, source]) => ({ event, source, atNs: timesNs[event] ?? 0, machine: lanes[event] ?? 0 }))

@@ -11,6 +11,7 @@ import { gzipSync } from 'node:zlib';
 import { buildIfMissing } from './build_on_demand.ts';
 import { packageRoot } from '../../core/host/package_root.ts';
 import { decodeRunFile, encodeRunFile, looksLikeLines, type RunFile } from '../trace/codec.ts';
+import { withFigures } from '../trace/summary/run_figures.ts';
 import { JsonLinesReader } from '../trace/json_lines.ts';
 import { writeError } from './errors.ts';
 import { UsageError } from '../base/usage_error.ts';
@@ -191,7 +192,7 @@ export function readRunFile(path: string): RunFile {
   return readOpened(trace, (bytes) => {
     const file = looksLikeLines(bytes) ? readLines(bytes) : decodeRunFile(bytes);
     builtInFaults.checkRecorded(file.info);
-    return file;
+    return withFigures(file, builtInFaults);
   });
 }
 

@@ -32,6 +32,9 @@ const lastEntries = new WeakMap<HostInput, { readonly place: string; readonly en
 
 const shortHash = (text: string): string => contentHash(text).slice(0, hashDigits);
 
+/** Returns the value of this build of detcd in a fingerprint. */
+export const ownBuildHash = (): string => ownCodeHash().slice(0, hashDigits);
+
 /** Whether the absolute `path` is in `folder`. */
 export function isWithin(path: string, folder: string): boolean {
   return path.startsWith(folder) && (folder.endsWith(sep) || (path[folder.length] ?? sep) === sep);
@@ -70,7 +73,7 @@ export class TestedCode {
   get fingerprint(): Fingerprint {
     const { sources = [], scenario, entries } = this.parts ?? {};
     return (this.known ??= this.withInputs(sources, {
-      [ownBuildName]: entries?.[ownBuildName] ?? ownCodeHash().slice(0, hashDigits),
+      [ownBuildName]: entries?.[ownBuildName] ?? ownBuildHash(),
       ...(scenario && this.optionsOf(scenario)),
       ...entries,
     }));
@@ -83,10 +86,10 @@ export class TestedCode {
     );
   }
 
-  /** Returns the fingerprint of a finished run, or undefined if it tested only detcd. */
-  ofRun(world: object): Fingerprint | undefined {
+  /** Returns the fingerprint of a finished run. */
+  ofRun(world: object): Fingerprint {
     const inputs = inputsOf(world);
-    if (this.parts === undefined && inputs.size === 0) return undefined;
+    if (this.parts === undefined && inputs.size === 0) return this.fingerprint;
     const fingerprint = this.withInputs(inputs, this.fingerprint);
     reportReads(this, fingerprint);
     return fingerprint;

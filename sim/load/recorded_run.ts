@@ -3,10 +3,12 @@
  * it is ever followed: the user names the scenario's file, and a checkout of etcd. That holds for a path
  * inside the project too, because a trace may arrive in a directory with other files.
  */
+import { version } from '../../core/version.ts';
 import { UsageError } from '../base/usage_error.ts';
 import type { RunRequest } from '../run/run.ts';
-import { FingerprintUnion } from '../trace/fingerprint.ts';
+import { FingerprintUnion, ownBuildName } from '../trace/fingerprint.ts';
 import { checkoutOf, type RunInfo } from '../trace/run_info.ts';
+import { ownBuildHash } from './fingerprint.ts';
 import { type LoadedScenario, namesFile, type ScenarioLoader } from './loader.ts';
 import { namesTestFile } from './test_file.ts';
 import { withoutRecovery } from '../faults/schedule.ts';
@@ -65,6 +67,10 @@ export function recordedScenario(
     if (file === undefined) return loader.load(name);
     throw new UsageError(`--scenario: ${path} was recorded with the built-in scenario ${name}.`);
   }
+  if (file === undefined && source === undefined && isOfOtherBuild(info))
+    throw new UsageError(
+      `${path} was recorded by another build of detcd, and this one has no built-in scenario ${name}. Replay it with the build that recorded it, or name the scenario's file with --scenario FILE.`,
+    );
   const recorded = `${path} was recorded with the custom scenario ${name} in ${source?.file}`;
   if (file === undefined)
     throw new UsageError(
@@ -81,4 +87,17 @@ export function recordedScenario(
 /** Returns the names of the files, options and builds that differ between a recorded run and its replay. */
 export function changesBetween(recorded: RunInfo, replayed: RunInfo): string[] {
   return new FingerprintUnion([recorded.fingerprint, replayed.fingerprint]).conflicts;
+}
+
+/** Whether another build of detcd is known to have recorded a run. Two builds can have the same version. */
+export function isOfOtherBuild({ build, fingerprint }: RunInfo): boolean {
+  const hash = fingerprint?.[ownBuildName];
+  return build !== version || (hash !== undefined && hash !== ownBuildHash());
+}
+
+/** Returns the reason for a divergence if another build of detcd has recorded the run, or else undefined. */
+export function describeOtherBuild(recorded: RunInfo): string | undefined {
+  if (!isOfOtherBuild(recorded)) return undefined;
+  const versions = recorded.build === version ? '' : ` (${recorded.build}, and this is ${version})`;
+  return `This run was recorded by another build of detcd${versions}. Only that build replays it exactly, but \`detcd show\` and \`detcd view\` still open it.`;
 }

@@ -7,6 +7,8 @@ import type { LoadedRequest } from '../load/loader.ts';
 import type { CandidateResult, ParallelRunner, Search } from '../search/shrink/candidates.ts';
 import type { RunCase } from '../search/replays.ts';
 import { decodeRunFile } from '../trace/codec.ts';
+import { withFigures } from '../trace/summary/run_figures.ts';
+import { FaultRegistry } from '../faults/registry.ts';
 import type { CandidateTask, PoolThread } from './worker_pool.ts';
 
 interface Slot {
@@ -73,7 +75,10 @@ export class ShrinkThreads implements ParallelRunner {
     this.deadlineMs ??= this.startedMs + slownessMax * (nowMs - this.startedMs);
     const reply = slot.thread.takeReply(this.deadlineMs - nowMs);
     if (reply === undefined || reply === null) return undefined;
-    return { outcome: reply.outcome, file: reply.bytes && decodeRunFile(reply.bytes) };
+    return {
+      outcome: reply.outcome,
+      file: reply.bytes && withFigures(decodeRunFile(reply.bytes), new FaultRegistry()),
+    };
   }
 
   private isFree(slot: Slot): boolean {

@@ -12,6 +12,8 @@ import {
   type Timing,
 } from '../search/swarm.ts';
 import { decodeRunFile, type RunFile } from '../trace/codec.ts';
+import { withFigures } from '../trace/summary/run_figures.ts';
+import { FaultRegistry } from '../faults/registry.ts';
 import type { RunOptions } from '../trace/run_info.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { verbatim } from '../base/message.ts';
@@ -69,7 +71,8 @@ export class ConfirmingRunner implements Runner {
     if (second.kind === 'lost' || second.result.outcome === 'internal') return second;
     if (second.result.digest === first.result.digest && failureKey(second.result) === key) {
       this.confirmed.add(key);
-      if (second.bytes !== undefined) this.onConfirmed?.(first.result, decodeRunFile(second.bytes));
+      if (second.bytes !== undefined)
+        this.onConfirmed?.(first.result, withFigures(decodeRunFile(second.bytes), new FaultRegistry()));
       return first;
     }
     await this.stop();

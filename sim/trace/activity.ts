@@ -45,8 +45,8 @@ export interface TestFileActivity {
   readonly file: string;
   /** The services that its processes have connected to. */
   readonly services: readonly string[];
-  /** The longest time in which no test started or ended. */
-  readonly longestSilenceNs: number;
+  /** The longest time in which no test started or ended. Absent if it is unknown. */
+  readonly longestSilenceNs?: number;
   readonly tests: readonly TestOutcomes[];
 }
 

@@ -5,7 +5,7 @@
  *
  * Every u32 is little-endian. The sections are, in order:
  *
- * - the run info, as UTF-8 JSON
+ * - the run info without its figures (stored_info.ts), as UTF-8 JSON
  * - event kinds and lanes
  * - times, each as the nanoseconds since the previous event
  * - causes, each as the distance back to the causing event, or 0 for none
@@ -23,12 +23,22 @@ import { fromBytes, fromText, toBytes, toText } from '../../core/base/bytes.ts';
 import { crc32c } from '../../core/base/crc32c.ts';
 import { arityOfKind, kindSchemas, traceVersion } from './kinds.ts';
 import { parseUntrustedJson } from './untrusted_input.ts';
-import { type RecordedEvents, type RecordedRun, type RunInfo, TraceFormatError } from './run_info.ts';
+import {
+  newerTraceError,
+  type RecordedEvents,
+  type RecordedRun,
+  type RunInfo,
+  TraceFormatError,
+} from './run_info.ts';
 import { Digest, digestOfParts, Trace } from './trace.ts';
 import { msg } from '../base/message.ts';
+import type { TraceEvents } from './summary/availability.ts';
+import { migrateVersion3 } from './migrate_version3.ts';
 import { parseRunInfo } from './run_info_schema.ts';
+import { withoutFigures } from './stored_info.ts';
 
 const magic = 'detcdtrc';
+const oldestTraceVersion = 3;
 
 export interface RunFile {
   readonly info: RunInfo;
@@ -55,7 +65,7 @@ export function encodeRunFile(file: RecordedRun): Uint8Array {
   const out = new VarintWriter();
   out.bytes(toBytes(fromText(magic)));
   out.bytes(u32(traceVersion));
-  section(out, toBytes(fromText(JSON.stringify(info))));
+  section(out, toBytes(fromText(JSON.stringify(withoutFigures(info)))));
   section(out, trace.kinds.subarray(0, trace.length));
   section(out, encodeLanes(trace));
   section(out, encodeTimes(trace));
@@ -135,11 +145,14 @@ function encodeStrings(trace: RecordedEvents): Uint8Array {
   return out.finish();
 }
 
-/** Decodes a trace file and verifies its checksums and digest. Throws TraceFormatError. */
+/**
+ * Decodes a trace file and verifies its checksums and digest. Its summary lacks the figures, which
+ * `withFigures` adds. Throws TraceFormatError.
+ */
 export function decodeRunFile(bytes: Uint8Array): RunFile {
-  const sections = readSections(bytes, true);
-  const info = readInfo(sections[0] as Uint8Array);
+  const { version, sections } = readSections(bytes, true);
   const trace = traceOf(readColumns(sections));
+  const info = readInfo(sections[0] as Uint8Array, version, trace);
   checkDigest(info, trace.digestText);
   return { info, trace };
 }
@@ -152,9 +165,9 @@ export function decodeColumns(
   bytes: Uint8Array,
   verify = true,
 ): { readonly info: RunInfo; readonly columns: TraceColumns } {
-  const sections = readSections(bytes, verify);
-  const info = readInfo(sections[0] as Uint8Array);
+  const { version, sections } = readSections(bytes, verify);
   const columns = readColumns(sections);
+  const info = readInfo(sections[0] as Uint8Array, version, eventsIn(columns));
   if (verify) checkDigest(info, digestOf(columns));
   return { info, columns };
 }
@@ -182,7 +195,7 @@ const sectionNames = [
   'texts',
 ];
 
-function readSections(bytes: Uint8Array, verify: boolean): Uint8Array[] {
+function readSections(bytes: Uint8Array, verify: boolean): { version: number; sections: Uint8Array[] } {
   const found = fromBytes(bytes.subarray(0, magic.length));
   if (found !== magic) {
     const shown = found.length === 0 ? 'an empty file' : JSON.stringify(toText(found));
@@ -194,7 +207,8 @@ function readSections(bytes: Uint8Array, verify: boolean): Uint8Array[] {
     );
   }
   const version = readU32(bytes, magic.length, 'version');
-  if (version !== traceVersion) {
+  if (version > traceVersion) throw newerTraceError(version, traceVersion);
+  if (version < oldestTraceVersion) {
     throw new TraceFormatError(
       msg('trace/wrong-version', 'expected trace format version {traceVersion}, found {version}', {
         traceVersion,
@@ -227,7 +241,7 @@ function readSections(bytes: Uint8Array, verify: boolean): Uint8Array[] {
         bytes: bytes.length,
       }),
     );
-  return sections;
+  return { version, sections };
 }
 
 function readU32(bytes: Uint8Array, at: number, name: string): number {
@@ -244,14 +258,25 @@ function readU32(bytes: Uint8Array, at: number, name: string): number {
   return (a | (b << 8) | (c << 16) | (d << 24)) >>> 0;
 }
 
-function readInfo(bytes: Uint8Array): RunInfo {
+function readInfo(bytes: Uint8Array, version: number, events: TraceEvents): RunInfo {
   let value: unknown;
   try {
     value = parseUntrustedJson(toText(fromBytes(bytes)));
   } catch {
     throw new TraceFormatError(msg('trace/invalid-json', 'expected the run info to be JSON'));
   }
-  return parseRunInfo(value);
+  return version === 3 ? migrateVersion3(value)(events) : parseRunInfo(value);
+}
+
+function eventsIn(columns: TraceColumns): TraceEvents {
+  const { kinds, lanes, timesNs, argumentStarts, argumentsFlat, textEnds, textBytes } = columns;
+  const arg = (event: number, position: number): number =>
+    argumentsFlat[(argumentStarts[event] as number) + position] as number;
+  const text = (event: number, position: number): string => {
+    const id = arg(event, position);
+    return toText(fromBytes(textBytes.subarray(textEnds[id - 1] ?? 0, textEnds[id] ?? 0)));
+  };
+  return { length: kinds.length, kinds, lanes, timesNs, arg, text };
 }
 
 /** The number of sections before the argument columns: run info, kinds, lanes, times and causes. */

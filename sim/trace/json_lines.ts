@@ -15,9 +15,16 @@ import {
   textPositions,
 } from './kinds.ts';
 import { parseUntrustedJson } from './untrusted_input.ts';
-import { type RecordedEvents, type RecordedRun, type RunInfo, TraceFormatError } from './run_info.ts';
+import {
+  newerTraceError,
+  type RecordedEvents,
+  type RecordedRun,
+  type RunInfo,
+  TraceFormatError,
+} from './run_info.ts';
 import { Trace } from './trace.ts';
 import { msg } from '../base/message.ts';
+import { migrateVersion3 } from './migrate_version3.ts';
 import { parseRunInfo } from './run_info_schema.ts';
 
 /** Enum arguments, with the name of each value. */
@@ -27,12 +34,13 @@ const namedArguments: Readonly<Record<string, readonly string[]>> = {
 };
 
 const linesFormat = 'detcd trace lines';
-const linesVersion = 1;
+const linesVersion = 2;
 
 /** The first line of a JSON lines trace. */
 interface LinesHeader {
   readonly format: typeof linesFormat;
   readonly version: number;
+  /** Its summary has the figures, for external tools. detcd's reader drops them, and computes them again. */
   readonly info: RunInfo;
   /**
    * The trace's string table. It is omitted if a reader can rebuild it by collecting the events' strings in
@@ -147,7 +155,8 @@ const kindNumbers: ReadonlyMap<unknown, number> = new Map(Object.entries(Kind));
 /** Parses the JSON lines format: call `take` for each line, then `finish`. Both throw TraceFormatError. */
 export class JsonLinesReader {
   private readonly trace = new Trace();
-  private info: RunInfo | null = null;
+  /** Returns the run info, given the events. Null until the header has been read. */
+  private infoOf: ((events: Trace) => RunInfo) | null = null;
   private readonly lanes = new Map<unknown, number>();
   private line = 0;
 
@@ -156,17 +165,18 @@ export class JsonLinesReader {
     this.line++;
     if (text.trim() === '') return;
     const value = this.parsed(text);
-    if (this.info === null) this.takeHeader(value);
+    if (this.infoOf === null) this.takeHeader(value);
     else this.takeEvent(value);
   }
 
   /** Returns the run. Verifies the digest, which detects missing and edited lines. */
   finish(): RunFile {
-    const { info, trace } = this;
-    if (info === null)
+    const { infoOf, trace } = this;
+    if (infoOf === null)
       throw new TraceFormatError(
         msg('trace/empty', 'expected a header in the first line, found an empty file'),
       );
+    const info = infoOf(trace);
     const digest = info.redactedDigest ?? info.digest;
     if (trace.digestText !== digest)
       throw new TraceFormatError(
@@ -181,7 +191,7 @@ export class JsonLinesReader {
   private formatError(expected: string, found: unknown): TraceFormatError {
     const shown = JSON.stringify(found) ?? 'none';
     const cut = shown.length > 60 ? `${shown.slice(0, 60)}...` : shown;
-    const what = this.info === null ? 'not a detcd trace: ' : '';
+    const what = this.infoOf === null ? 'not a detcd trace: ' : '';
     return new TraceFormatError(
       msg('trace/invalid-line', '{prefix}line {line}: expected {expected}, found {found}', {
         prefix: what,
@@ -207,9 +217,12 @@ export class JsonLinesReader {
     const head = value as unknown as Partial<LinesHeader>;
     if (head.format !== linesFormat)
       throw this.formatError(`a header with "format": "${linesFormat}"`, head.format);
-    if (head.version !== linesVersion) throw this.formatError(`"version": ${linesVersion}`, head.version);
-    this.info = parseRunInfo(head.info);
-    for (const [lane, { name }] of this.info.lanes.entries()) this.lanes.set(name, lane);
+    const { version } = head;
+    if (isWhole(version, linesVersion + 1, Infinity)) throw newerTraceError(version, linesVersion);
+    if (!isWhole(version, 1, linesVersion)) throw this.formatError(`"version": ${linesVersion}`, version);
+    // Version 1 has the run info of the binary format's version 3.
+    this.infoOf = version === 1 ? migrateVersion3(head.info) : () => parseRunInfo(head.info);
+    for (const [lane, { name }] of this.infoOf(this.trace).lanes.entries()) this.lanes.set(name, lane);
     if (head.texts === undefined) return;
     if (!Array.isArray(head.texts)) throw this.formatError('a list "texts"', head.texts);
     for (const text of head.texts) this.trace.string(String(text));

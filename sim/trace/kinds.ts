@@ -5,7 +5,7 @@
 import type { CrashMode } from '../world/disk/faults.ts';
 import type { DropReason } from '../world/network.ts';
 
-export const traceVersion = 3;
+export const traceVersion = 4;
 
 interface KindSchema {
   readonly name: string;

@@ -12,7 +12,7 @@ import type { CapturedDetail } from './detail.ts';
 import type { Explanation } from './explanation.ts';
 import type { Fingerprint } from './fingerprint.ts';
 import type { CheckResult, SourceLine, Violation } from './violation.ts';
-import { MessageError, type StructuredMessage } from '../base/message.ts';
+import { MessageError, msg, type StructuredMessage } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
 import type { Obstacle } from './obstacle.ts';
 import type { KnownFailure, KnownFailureCount } from './known_failure.ts';
@@ -100,7 +100,10 @@ export interface RunInfo {
   /** The time from which `options.durationMs` counts (default 0). */
   readonly bootMs?: number;
   readonly verdict: Verdict;
+  /** A trace file stores the totals. Its reader computes the other figures: see `withFigures`. */
   readonly summary: RunSummary;
+  /** Absent if the run was not simulated, as for a recorded history. All its operations are then measured. */
+  readonly measurement?: MeasurementInputs;
   /** The faults, operations and reads that the run exercised. Absent until the run has been checked. */
   readonly activity?: Activity;
   /**
@@ -137,7 +140,10 @@ export interface RunInfo {
    * authentication. The operation numbers in `ClientLoad` skip them.
    */
   readonly unscriptedOperations?: readonly number[];
-  /** The code that the run tested. Absent if that was only detcd itself, or if the run has not ended. */
+  /**
+   * The code that the run tested, which includes detcd's build. Absent if the run has not ended, or if the
+   * viewer has simulated it.
+   */
   readonly fingerprint?: Fingerprint;
   /**
    * The source lines at which `preempt` faults stalled a goroutine, as `file:line`. Absent if there are none.
@@ -158,6 +164,20 @@ export interface RunInfo {
   readonly redactedDigest?: string;
   /** The digest of all events and strings, as 16 hex digits. */
   readonly digest: string;
+}
+
+/** The facts that a run's figures depend on, and that its events do not show. */
+export interface MeasurementInputs {
+  /** The virtual time at which the setup ended. The workload's operations count from then on. */
+  readonly fromNs: number;
+  /** The virtual time until which they count. Absent if that is the end of the run. */
+  readonly toNs?: number;
+  /** The virtual time at which the recovery phase started. */
+  readonly faultsEndNs: number;
+  /** The longest latency of the workload without faults. Absent if it is unknown. */
+  readonly usualNs?: number;
+  /** Set if `RunSummary.metrics` has the workload's `Measurement`, and not the scenario's own metrics. */
+  readonly hasDefaultMetrics?: true;
 }
 
 export interface RunOptions {
@@ -432,4 +452,15 @@ export interface RecordedEvents {
 /** An invalid trace file. The message states what was expected and found. Callers add the file name. */
 export class TraceFormatError extends MessageError {
   override readonly name = 'TraceFormatError';
+}
+
+/** Returns the error for a trace in a format that only a later release can read. */
+export function newerTraceError(version: number, known: number): TraceFormatError {
+  return new TraceFormatError(
+    msg(
+      'trace/newer-version',
+      'a newer release of detcd wrote this trace, in format version {version}. This release reads up to version {known}: upgrade detcd',
+      { version, known },
+    ),
+  );
 }

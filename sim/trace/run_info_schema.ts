@@ -4,6 +4,7 @@ import { clientsMax, durationMsMax, machinesMax } from '../../core/limits.ts';
 import { arrayOf, findProblem, wholeNumber } from '../base/input.ts';
 import { msg } from '../base/message.ts';
 import { type RunInfo, TraceFormatError } from './run_info.ts';
+import { withoutFigures } from './stored_info.ts';
 import { knownFailureCountsSchema, knownFailuresSchema } from './known_failure.ts';
 
 const text = z.string();
@@ -41,8 +42,7 @@ export const errorsSchema = arrayOf(
   z.object({ service: text, text, stack: arrayOf(text), key: text, count }),
 );
 
-const outageEnd = z.enum(['served', 'stopped', 'never']);
-const outageSummary = z.object({ durationNs: count, end: outageEnd });
+const outageSummary = z.object({ durationNs: count, end: z.enum(['served', 'stopped', 'never']) });
 
 /** The fields of a `RunSummary` that a swarm's results have too. */
 export const healthShape = {
@@ -111,7 +111,7 @@ export const activitySchema = z.object({
       z.object({
         file: text,
         services: arrayOf(text),
-        longestSilenceNs: count,
+        longestSilenceNs: count.optional(),
         tests: arrayOf(
           z.object({
             name: text,
@@ -248,7 +248,7 @@ const detail = z.object({
 });
 
 /**
- * The schema of `RunInfo`. Unknown fields are allowed, because another version of detcd may have written
+ * The schema of a stored `RunInfo`. Unknown fields are allowed, because another version of detcd may have written
  * them.
  */
 const runInfo = z.object({
@@ -303,7 +303,7 @@ const runInfo = z.object({
     schedulerEvents: count,
     traceEvents: count,
     operations: z.object({ ok: count, fail: count, unknown: count }),
-    ...healthShape,
+    metrics: healthShape.metrics,
     faults: z.optional(
       arrayOf(
         z.object({
@@ -314,14 +314,9 @@ const runInfo = z.object({
           label: message,
           targets: arrayOf(count),
           isOnLeader: flag,
-          outage: outageSummary.optional(),
-          elected: name.optional(),
         }),
       ),
     ),
-    outages: z.optional(arrayOf(z.object({ startNs: count, endNs: count, event: count, end: outageEnd }))),
-    leaderChanges: count.optional(),
-    calls: z.optional(z.object({ attempts: count, served: count })),
     messages: z.object({ sent: count, delivered: count, dropped: count }),
     elections: count,
     crashes: count,
@@ -349,6 +344,15 @@ const runInfo = z.object({
       ),
     ),
   }),
+  measurement: z.optional(
+    z.object({
+      fromNs: count,
+      toNs: count.optional(),
+      faultsEndNs: count,
+      usualNs: count.optional(),
+      hasDefaultMetrics: z.literal(true).optional(),
+    }),
+  ),
   activity: activitySchema.optional(),
   sometimes: arrayOf(z.object({ goal: text, reached: flag, isOptional: flag.optional() })),
   linearizations: arrayOf(z.object({ key: text, operations: arrayOf(integer) })),
@@ -392,8 +396,14 @@ const runInfo = z.object({
  * load all fault definitions. Call `checkRecorded` to validate the rest before displaying faults.
  */
 export function parseRunInfo(value: unknown): RunInfo {
-  const problem = findProblem(runInfo, value);
-  if (problem === null) return value as RunInfo;
+  checkRunInfo(runInfo, value);
+  return withoutFigures(value as RunInfo);
+}
+
+/** Throws TraceFormatError unless a run info matches `schema`. */
+export function checkRunInfo(schema: z.ZodType, value: unknown): void {
+  const problem = findProblem(schema, value);
+  if (problem === null) return;
   const { field: place, expected, found } = problem;
   throw new TraceFormatError(
     msg('trace/invalid-field', 'expected "{place}" in the run info to be {expected}, found {found}', {

@@ -166,7 +166,7 @@ describe('detcd export', () => {
     expect(code).toBe(1);
     expect(out).toBe('');
     expect(err).toMatch(
-      /the replay diverges from the recorded run at event \d+; nothing was written\. It was recorded by build 0\.0\.1/,
+      /the replay diverges from the recorded run at event \d+; nothing was written\. .* another build of detcd \(0\.0\.1/,
     );
     expect(() => statSync(at('none'))).toThrow('ENOENT');
   });

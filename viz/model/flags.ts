@@ -2,8 +2,8 @@
  * Builds the labelled flags of the timeline's fault lane. This runs on the main thread, so that the web
  * worker that loads traces does not have to bundle every fault type's descriptions.
  */
-import { type FaultGroup, groupFaults } from '../../sim/trace/summary/fault_groups.ts';
 import { familyOf, isRepair } from '../../sim/faults/classify.ts';
+import { type FaultGroup, untrustedFaultGroupsOf } from '../../sim/trace/summary/fault_groups.ts';
 import { type FaultAction, isSetting } from '../../sim/faults/schedule.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import type { RunFault, RunInfo, Verdict } from '../../sim/trace/run_info.ts';
@@ -155,10 +155,5 @@ function actionOf(text: string): FaultAction {
 
 /** Returns the run's faults in time order, each with its repairs. */
 export function faultGroupsIn(trace: TraceView, info: RunInfo): FaultGroup[] {
-  const traced = [...eventsOf(trace, 'fault')].map((event) => ({
-    event,
-    atNs: trace.timesNs[event] as number,
-    action: actionOf(trace.text(event, 0)),
-  }));
-  return groupFaults(traced, info, builtInFaults);
+  return untrustedFaultGroupsOf(trace, eventsOf(trace, 'fault'), info, builtInFaults);
 }

@@ -1,5 +1,4 @@
 /** The viewer's model of a run: the trace and everything derived from it. */
-import { type ServiceEvents, workloadEventsOf } from '../../sim/trace/summary/availability.ts';
 import type { TraceColumns } from '../../sim/trace/codec.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { isMachine, type Lane } from '../../sim/base/lane.ts';
@@ -71,13 +70,11 @@ export function hasElections({ members, lives }: RunModel): boolean {
   return members.length > 0 || [...lives.values()].some(hasRoles);
 }
 
-/** A simulated run has measured itself. A file from another source has only its events. */
-function figuresOf(trace: ColumnTrace, info: RunInfo, faultsEndNs: number): RunFigures {
+/** A run that the viewer is simulating has measured itself. A file has only its events. */
+function figuresOf(trace: ColumnTrace, info: RunInfo): RunFigures {
   const { faults, outages } = info.summary;
   if (faults !== undefined && outages !== undefined) return { ...info.summary, faults, outages };
-  const selectWorkload = (events: ServiceEvents) => workloadEventsOf(events, { fromNs: 0, toNs: Infinity });
-  const phases = { faultsEndNs, selectWorkload };
-  const figures = measureRun({ trace, info }, faultGroupsIn(trace, info), builtInFaults, phases);
+  const figures = measureRun({ trace, info }, faultGroupsIn(trace, info), builtInFaults);
   return isRecordedHistory(info.lanes) ? { ...figures, outages: [] } : figures;
 }
 
@@ -85,7 +82,7 @@ export function modelOfColumns(columns: RunColumns): RunModel {
   const { info, flagged, messages, byKind, ...derived } = columns;
   builtInFaults.checkRecorded(info);
   const trace = new ColumnTrace(columns.trace, byKind);
-  const figures = figuresOf(trace, info, derived.metrics.faultsEndNs);
+  const figures = figuresOf(trace, info);
   return {
     ...derived,
     figures,
@@ -94,7 +91,7 @@ export function modelOfColumns(columns: RunColumns): RunModel {
       ownTypes: info.messageTypes ?? [],
       sqlServers: new Set(info.lanes.flatMap(({ id, service }) => (service === 'postgres' ? id : []))),
     },
-    info,
+    info: { ...info, summary: { ...info.summary, ...figures } },
     trace,
     flags: withViolations(
       withFaultEnds(flagsOf(trace, info, flagged), figures.faults, derived.metrics.faultsEndNs),

@@ -99,7 +99,7 @@ export function checkRun(run: RunParts): RunInfo {
     run,
     withFailedKinds(run.knownFailures.applyTo(verdict), activity, modelReport.uncheckedIds),
     linearizations,
-    metrics,
+    scenario.metrics === undefined ? 'default' : metrics,
   );
   return {
     ...info,

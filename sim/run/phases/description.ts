@@ -1,5 +1,6 @@
 /** Describes a run as the header of its trace. */
 import { version } from '../../../core/version.ts';
+import { readServiceEvents } from '../../trace/summary/availability.ts';
 import { faultGroupsOf } from '../../trace/summary/fault_groups.ts';
 import { measureRun } from '../../trace/summary/run_figures.ts';
 import type { RunInfo, RunSummary, Verdict } from '../../trace/run_info.ts';
@@ -11,12 +12,12 @@ export function describeSoFar(run: RunParts): RunInfo {
   return describeRun(run, run.verdictSoFar(), []);
 }
 
-/** Describes the run with its verdict and its figures. */
+/** Describes the run with its verdict and its figures. `metrics` are the scenario's own, or the default. */
 export function describeRun(
   run: RunParts,
   verdict: Verdict,
   linearizations: RunInfo['linearizations'],
-  metrics: RunSummary['metrics'] = {},
+  metrics: RunSummary['metrics'] | 'default' = {},
 ): RunInfo {
   const {
     world,
@@ -30,6 +31,11 @@ export function describeRun(
     ...run.workloadPhases.operations,
   ];
   const testStalls = world.testStalls.summarize();
+  const events = readServiceEvents(world.trace, world.lanes, world.faultsEndNs);
+  const { usualNs } = run.objectives.workloadEvents(events);
+  const { fromNs } = world.measured;
+  // The tests of a suite are not a workload whose service could be measured.
+  const toNs = run.program?.isSuite === true ? fromNs : world.measured.toNs;
   const info: RunInfo = {
     build: version,
     scenario: scenario.name,
@@ -50,7 +56,14 @@ export function describeRun(
     verdict,
     summary: {
       ...run.summarize(),
-      ...(Object.keys(metrics).length > 0 && { metrics }),
+      ...(metrics !== 'default' && Object.keys(metrics).length > 0 && { metrics }),
+    },
+    measurement: {
+      fromNs,
+      ...(toNs < Infinity && { toNs }),
+      faultsEndNs: world.faultsEndNs,
+      ...(usualNs !== undefined && { usualNs }),
+      ...(metrics === 'default' && { hasDefaultMetrics: true }),
     },
     sometimes: [...world.goals].map(([goal, { isOptional }]) => ({
       goal,
@@ -68,10 +81,6 @@ export function describeRun(
     digest: world.trace.digestText,
   };
   const [file, { faults }] = [{ trace: world.trace, info }, injector];
-  const figures = measureRun(file, faultGroupsOf(file, faults), faults, {
-    faultsEndNs: world.faultsEndNs,
-    selectWorkload: (events) =>
-      run.objectives.workloadEvents(run.program?.isSuite === true ? { ...events, attempts: [] } : events),
-  });
+  const figures = measureRun(file, faultGroupsOf(file, faults), faults, events);
   return { ...info, summary: { ...info.summary, ...figures } };
 }

@@ -12,6 +12,7 @@ import { literal } from '../../base/literal.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { hintFor, nearName } from '../../base/near_name.ts';
 import {
+  finiteOf,
   longestLatencyNs,
   type MeasuredOperations,
   type Measurement,
@@ -80,14 +81,14 @@ export class Objectives {
     });
   }
 
-  /** Returns `RunSummary.metrics`, or the error if the scenario's `metrics` throws or returns other data. */
+  /** Returns the result of the scenario's `metrics`, if any, or the error if it throws or returns other data. */
   metricsOf(
     { metrics }: CompleteScenario,
     state: RunState,
   ): { metrics?: Record<string, number>; error?: Error } {
+    if (metrics === undefined) return {};
     this.isObjective = false;
     try {
-      if (metrics === undefined) return { metrics: finiteOf(this.select({}).figures) };
       return { metrics: finiteOf(checkInput(metricsSchema, metrics(state), 'the result of `metrics`')) };
     } catch (error) {
       return { error: error as Error };
@@ -155,10 +156,6 @@ function rejectMisspeltFigure(name: string, known: readonly string[]): void {
   throw new UsageError(
     `measure() has no figure "${name}". ${hintFor(name, known, `Use ${known.join(', ')}.`)}`,
   );
-}
-
-function finiteOf(figures: Readonly<Record<string, number>>): Record<string, number> {
-  return Object.fromEntries(Object.entries(figures).filter(([, value]) => Number.isFinite(value)));
 }
 
 /** Whether a failure cites log lines, or comes from `unique` or `none`. */

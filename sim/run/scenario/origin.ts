@@ -21,7 +21,7 @@ export interface ScenarioOrigin {
   /** Returns an instance whose modules no run has used. Absent if the scenario cannot be evaluated again. */
   readonly reload?: () => CompleteScenario;
   /** Returns `RunInfo.fingerprint` for the finished run that had this world. */
-  readonly fingerprintOfRun?: (world: object) => Fingerprint | undefined;
+  readonly fingerprintOfRun?: (world: object) => Fingerprint;
   /** @internal */
   readonly baselines?: BaselineCache;
 }

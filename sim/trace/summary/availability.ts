@@ -218,7 +218,7 @@ export function seriesOf(attempts: readonly Attempt[]): OperationSeries {
 /** A shorter gap is no outage. Otherwise every error would be one. */
 const outageNsMin = 250e6;
 /** An operation that did not fail has stalled if it waited this many times longer than is usual. */
-const stallFactor = 3;
+export const stallFactor = 3;
 
 /** The part of the time between two served operations in which clients failed or waited. */
 interface Gap extends Interruption {
@@ -374,4 +374,9 @@ export function measureOperations(
     leaderChanges: leaderChanges?.filter(({ atNs }) => isInRange(atNs)).length ?? NaN,
   };
   return { figures, longestOutage, openOutage, slowest: percentile(100) };
+}
+
+/** Returns the figures that have data. */
+export function finiteOf(figures: Readonly<Record<string, number>>): Record<string, number> {
+  return Object.fromEntries(Object.entries(figures).filter(([, value]) => Number.isFinite(value)));
 }

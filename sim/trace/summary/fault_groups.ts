@@ -10,6 +10,7 @@ import { referencesIn } from '../../faults/fields.ts';
 import type { FaultRegistry } from '../../faults/registry.ts';
 import { type FaultAction, isAnnotation, isSetting, type ScheduledFault } from '../../faults/schedule.ts';
 import { describeTrigger } from '../../faults/trigger.ts';
+import type { TraceEvents } from './availability.ts';
 import type { ExplainedFault } from '../explanation.ts';
 import type { RunInfo } from '../run_info.ts';
 import type { RunFile } from '../codec.ts';
@@ -47,7 +48,7 @@ interface Injection extends TracedFault {
 }
 
 /** A `fault` event with its parsed text. */
-export interface TracedFault {
+interface TracedFault {
   readonly event: number;
   readonly atNs: number;
   readonly action: FaultAction;
@@ -63,12 +64,22 @@ export function faultGroupsOf({ trace, info }: RunFile, registry: FaultRegistry)
   return groupFaults(traced, info, registry);
 }
 
-/** Groups the `fault` events of a run, which must be in trace order. */
-export function groupFaults(
-  traced: readonly TracedFault[],
+/** Like `faultGroupsOf`, for the `fault` events of a file. It skips those that are malformed. */
+export function untrustedFaultGroupsOf(
+  trace: TraceEvents,
+  events: Iterable<number>,
   info: RunInfo,
   registry: FaultRegistry,
 ): FaultGroup[] {
+  const traced = [...events].flatMap((event) => {
+    const action = registry.actionIn(trace.text(event, argument('fault', 'text')));
+    return action === null ? [] : { event, atNs: trace.timesNs[event] as number, action };
+  });
+  return groupFaults(traced, info, registry);
+}
+
+/** Groups the `fault` events of a run, which must be in trace order. */
+function groupFaults(traced: readonly TracedFault[], info: RunInfo, registry: FaultRegistry): FaultGroup[] {
   const injections = injectionsOf(traced, info, registry);
   // A long run has thousands of faults, so each one is compared only with the kinds that can end it.
   const endsByKind = groupBy(

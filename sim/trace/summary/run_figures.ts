@@ -1,6 +1,6 @@
 /**
  * Computes the figures of a run's summary: its faults, its outages, its leader changes and the operations
- * that were served. The terminal, JSON and the viewer all show these. docs/reference/scenarios.md defines
+ * that were served. The runner and every reader of a trace compute them here. docs/reference/scenarios.md defines
  * them.
  */
 import { groupBy } from '../../base/group_by.ts';
@@ -8,44 +8,69 @@ import { isMachine } from '../../base/lane.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { familyOf } from '../../faults/classify.ts';
 import type { FaultRegistry } from '../../faults/registry.ts';
-import type { ScheduledFault } from '../../faults/schedule.ts';
+import { faultsEndNsOf, type ScheduledFault } from '../../faults/schedule.ts';
 import {
   type Attempt,
   findIncidents,
+  finiteOf,
   type Interruption,
   longestOf,
+  measureOperations,
   readServiceEvents,
   type TraceEvents,
-  type ServiceEvents,
+  workloadEventsOf,
 } from './availability.ts';
-import type { FaultGroup } from './fault_groups.ts';
+import type { RunFile } from '../codec.ts';
+import { type FaultGroup, untrustedFaultGroupsOf } from './fault_groups.ts';
 import { argument, Kind, roleNames } from '../kinds.ts';
 import type { Outage, OutageSummary, RunFault, RunInfo, RunSummary } from '../run_info.ts';
+import { eventsOfKind } from '../trace.ts';
 
 /** The fields of a summary that `measureRun` computes. */
 export type RunFigures = Required<Pick<RunSummary, 'faults' | 'outages'>> &
-  Pick<RunSummary, 'service' | 'calls' | 'leaderChanges'>;
+  Pick<RunSummary, 'service' | 'calls' | 'leaderChanges' | 'metrics'>;
 
-/** The inputs of `measureRun` that only the runner has. */
-export interface RunPhases {
-  /** When the recovery phase starts. */
-  readonly faultsEndNs: number;
-  /** Selects the operations that are measured: see `workloadEventsOf`. */
-  readonly selectWorkload: (events: ServiceEvents) => ServiceEvents;
+/** A run whose summary may lack the figures. */
+interface MeasurableRun {
+  readonly trace: TraceEvents;
+  readonly info: RunInfo;
 }
 
-/** Measures a run. `groups` are its fault groups. */
+/** Completes the summary of a run that was read from a file. `registry` describes its faults. */
+export function withFigures(file: RunFile, registry: FaultRegistry): RunFile {
+  const { info, trace } = file;
+  const figures = measureRun(
+    file,
+    untrustedFaultGroupsOf(trace, eventsOfKind(trace, 'fault'), info, registry),
+    registry,
+  );
+  return { trace, info: { ...info, summary: { ...info.summary, ...figures } } };
+}
+
+/** Returns when the fault phase of a run ended. */
+export function faultsEndOf({ measurement, bootMs = 0, options, faultSchedule }: RunInfo): number {
+  return measurement?.faultsEndNs ?? faultsEndNsOf(bootMs + options.durationMs, faultSchedule);
+}
+
+/** Measures a run. `groups` are its fault groups. A caller that has read its `events` already may pass them. */
 export function measureRun(
-  { trace, info }: { readonly trace: TraceEvents; readonly info: RunInfo },
+  { trace, info }: MeasurableRun,
   groups: readonly FaultGroup[],
   registry: FaultRegistry,
-  { faultsEndNs, selectWorkload }: RunPhases,
+  events = readServiceEvents(trace, info.lanes, faultsEndOf(info)),
 ): RunFigures {
-  const events = readServiceEvents(trace, info.lanes, faultsEndNs);
+  const { fromNs = 0, toNs = Infinity, usualNs, hasDefaultMetrics } = info.measurement ?? {};
+  const faultsEndNs = faultsEndOf(info);
   const operations = events.attempts.filter(({ isOfWorkload }) => isOfWorkload);
-  const workload = selectWorkload(events);
+  const workload = { ...workloadEventsOf(events, { fromNs, toNs }), usualNs };
   const { outages: gaps, leaderChanges } = findIncidents(workload);
-  const faults = listFaults(trace, info, groups, registry);
+  const hasUnknownKind = info.faultSchedule.some((entry) => registry.find(entry) === undefined);
+  const faults =
+    (hasUnknownKind ? info.summary.faults : undefined) ?? listFaults(trace, info, groups, registry);
+  const metrics = {
+    ...(hasDefaultMetrics && finiteOf(measureOperations(workload, workload.attempts, {}, false).figures)),
+    ...info.summary.metrics,
+  };
   const endOf = ({ isFinal, endNs }: Interruption): Outage['end'] => {
     if (!isFinal) return 'served';
     const healedNs = faults.reduce((last, fault) => Math.max(last, fault.endNs), faultsEndNs);
@@ -100,6 +125,7 @@ export function measureRun(
     ...(service.attempts + gaps.length > 0 && { service }),
     ...(calls.attempts > 0 && { calls }),
     ...(leaderChanges && { leaderChanges: leaderChanges.length }),
+    ...(Object.keys(metrics).length > 0 && { metrics }),
   };
 }
 

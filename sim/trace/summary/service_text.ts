@@ -1,4 +1,5 @@
 /** Describes how well a system served its workload, in one run or in many. */
+import { assert } from '../../../core/base/assert.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import { grouped } from '../../base/format_values.ts';
 import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
@@ -7,7 +8,8 @@ import type { LongestOutage, OutageSummary, RunInfo, ServiceSummary } from '../r
 
 /** Counts a run's faults. Repairs, notes and elections are not faults. */
 export function countFaults({ summary }: RunInfo): number {
-  return summary.faults?.length ?? 0;
+  assert(summary.faults !== undefined, 'a decoded run needs `withFigures` before it is shown');
+  return summary.faults.length;
 }
 
 /** Formats a duration as a reader would round it: `1.2 s` or `460 ms`. */

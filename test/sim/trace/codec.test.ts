@@ -110,7 +110,9 @@ describe('trace file', () => {
     expect(() => decodeRunFile(new Uint8Array(0))).toThrow('found an empty file');
     const newer = bytes.slice();
     newer[8] = 99;
-    expect(() => decodeRunFile(newer)).toThrow('expected trace format version 3, found 99');
+    expect(() => decodeRunFile(newer)).toThrow(
+      'a newer release of detcd wrote this trace, in format version 99',
+    );
   });
 
   it('rejects a header with a missing field, and names the field', () => {

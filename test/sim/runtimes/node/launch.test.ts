@@ -203,7 +203,7 @@ it('reads package.json and env files again for each run, and fingerprints them',
   expect(runScenario({ scenario, seed: '1' }).info.digest).not.toBe(digest);
   const run = openRun({ scenario, seed: '1' });
   run.dispose();
-  const names = Object.keys(codeOfFile(join(folder, 'say.js'), {}).ofRun(run.world) ?? {});
+  const names = Object.keys(codeOfFile(join(folder, 'say.js'), {}).ofRun(run.world));
   expect(names).toEqual(expect.arrayContaining(['.env', 'package.json']));
 });
 
