@@ -46,3 +46,4 @@ export type {
   FleetFailure,
   FleetReport,
 } from '../sim/trace/summary/fleet_report.ts';
+export { findVersionProblem, storedFormats } from '../sim/base/stored_formats.ts';

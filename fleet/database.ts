@@ -11,17 +11,16 @@
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type PgBoss from 'pg-boss';
-import { DataLock, failureReason, UsageError } from '../cli/internal.ts';
+import { DataLock, failureReason, findVersionProblem, storedFormats, UsageError } from '../cli/internal.ts';
 
 /** Runs a statement. The prefix `fleet.` is replaced with the fleet's schema. */
 export type Sql = <Row = never>(text: string, ...values: unknown[]) => Promise<Row[]>;
 
-/** The version of the table and job formats. */
-const format = 6;
 const postgresMin = 13;
 export const queueName = 'jobs';
 
-const tables = `
+/** The statements that create a fleet's tables. */
+export const tables = `
   create table fleet.builds (id serial primary key, sha256 text not null, package text not null, name text not null, tarball bytea not null);
   create table fleet.campaigns (
     id serial primary key, build int not null references fleet.builds, scenarios jsonb not null, flags jsonb not null, seeds bigint, mutants jsonb,
@@ -44,7 +43,7 @@ const tables = `
     last_build int not null, first_bad int, closed_by int, shrunk jsonb not null default '[]', trace bytea);
   create unique index on fleet.failures (package, md5(signature)) where closed_by is null;
   create table fleet.sightings (failure int references fleet.failures, range int references fleet.ranges, seeds bigint not null, primary key (failure, range));
-  create table fleet.format as select ${format} as format;`;
+  create table fleet.format as select ${storedFormats.fleet.version} as format;`;
 
 /** A possibly transient database error. Workers retry after it. */
 export class DatabaseError extends UsageError {}
@@ -226,10 +225,8 @@ export class Database {
       await new Boss({ ...within(sql), schema: `detcd_${name}_queue` }).createQueue(queueName);
     }
     const [found] = await sql<{ format: number }>('select format from fleet.format');
-    if (found?.format !== format)
-      throw new UsageError(
-        `${place}: the fleet "${name}" has format ${found?.format}, this detcd knows ${format}: use the detcd that made it, or another --fleet.`,
-      );
+    const problem = findVersionProblem(storedFormats.fleet, found?.format);
+    if (problem !== null) throw new UsageError(`${place}: --fleet ${name}: ${problem.message}.`);
   }
 
   readonly sql: Sql = (text, ...values) => this.connected((sql) => sql(text, ...values));

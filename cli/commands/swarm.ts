@@ -50,12 +50,8 @@ import { parseShard, readResults, resultsFileName, ResultsWriter } from '../../s
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
 import { recordPass } from '../../sim/files/passed_runs.ts';
 import { describeNames } from '../../sim/trace/fingerprint.ts';
-import {
-  fingerprintsIn,
-  type ResultsFile,
-  resultsVersion,
-  type SessionLine,
-} from '../../sim/search/swarm_results.ts';
+import { fingerprintsIn, type ResultsFile, type SessionLine } from '../../sim/search/swarm_results.ts';
+import { storedFormats } from '../../sim/base/stored_formats.ts';
 import type { RunSettings } from '../../sim/pool/worker_pool.ts';
 import { createExclusively, writeRunFiles } from '../../sim/files/run_files.ts';
 import {
@@ -496,7 +492,7 @@ function sessionLine(options: SwarmOptions): SessionLine {
   return {
     kind: 'detcd swarm',
     scenarios: [...scenarios.keys()],
-    version: resultsVersion,
+    version: storedFormats.results.version,
     build: version,
     fingerprints: Object.fromEntries(fingerprints),
     defaults: Object.fromEntries(

@@ -46,6 +46,7 @@ import type { Violation } from '../trace/violation.ts';
 import { countText } from '../checkers/history/messages.ts';
 import { toKvOperation } from '../services/etcd/checkers/register_conversion.ts';
 import { violationMessageOf } from '../trace/subject.ts';
+import { refuseRecipeHistory } from './recipe_history.ts';
 
 /**
  * The valid values of `model`:
@@ -75,6 +76,7 @@ export function parseRecorded(recorded: string, onProgress?: OnProgress): Parsed
   const text = recorded.replace(/^\uFEFF/, '');
   const [first = ''] = /\S[^\n]*/.exec(text) ?? [];
   if (isJsonLines(first)) return { form: 'detcd JSON lines', history: parseJsonLines(text) };
+  refuseRecipeHistory(first);
   if (isJepsenLog(first)) return { form: "Jepsen's log", jepsen: readJepsenLog(text, onProgress) };
   const maps = mapsIn(text);
   if (maps === 'EDN') return { form: "Jepsen's EDN", jepsen: readJepsenMaps(text, false, onProgress) };

@@ -6,6 +6,7 @@ import * as z from 'zod';
 import { fromText } from '../../core/base/bytes.ts';
 import { arrayOf, findProblem, wholeNumber } from '../base/input.ts';
 import { MessageError, msg } from '../base/message.ts';
+import { findVersionProblem, storedFormats } from '../base/stored_formats.ts';
 import { type Fingerprint, FingerprintUnion } from '../trace/fingerprint.ts';
 import { parseUntrustedJson } from '../trace/untrusted_input.ts';
 import {
@@ -25,8 +26,6 @@ import {
 } from '../trace/known_failure.ts';
 import { precedence } from '../trace/summary/outcome.ts';
 import type { ScenarioSizes } from '../run/scenario/layout.ts';
-
-export const resultsVersion = 2;
 
 /** A session's header. It has the settings that must match for results to belong to the same campaign. */
 export interface SessionLine {
@@ -265,15 +264,9 @@ function parseLine(path: string, line: number, json: string): ResultsLine {
     );
   }
   // The version comes first, because another version may have other fields. Only a header line has one.
-  const version = versionSchema.safeParse(value).data?.version ?? resultsVersion;
-  if (version !== resultsVersion)
-    throw new ResultsError(
-      msg('results/version', '{path}: expected results of version {expected}, found version {version}', {
-        path,
-        expected: resultsVersion,
-        version,
-      }),
-    );
+  const header = versionSchema.safeParse(value).data;
+  const reason = header === undefined ? null : findVersionProblem(storedFormats.results, header.version);
+  if (reason !== null) throw new ResultsError(msg('results/version', '{path}: {reason}', { path, reason }));
   const problem = findProblem(line === 1 ? sessionSchema : lineSchema, value);
   if (problem === null) return value as ResultsLine;
   const { field, expected, found } = problem;

@@ -5,12 +5,16 @@
  *     "11"                             a seed whose run threw, or had no faults
  *     { seed, machines, faults }       the fault schedule of a run that has not been shrunk yet
  *     { violation, seed, steps }       the shrunk faults, anchored to events
+ *
+ * A file states its version as a number under the key `$version`. A test's value is a list, so no test can be
+ * mistaken for it. Version 1 is written without the key, so that every release reads it.
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { seedPattern } from '../base/seed.ts';
 import { basename, dirname, join } from 'node:path';
 import * as z from 'zod';
 import { checkInput, UsageError } from '../base/input.ts';
+import { findVersionProblem, storedFormats } from '../base/stored_formats.ts';
 import { stepSchema } from '../faults/steps.ts';
 import { writeError } from '../files/errors.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
@@ -54,8 +58,9 @@ export function readFailures(path: string): Map<string, readonly FailureEntry[]>
     const line = position === undefined ? '' : `:${text.slice(0, Number(position)).split('\n').length}`;
     throw new UsageError(`${path}${line}: expected JSON: ${String(error)}`);
   }
-  checkInput(z.record(z.string(), z.array(z.unknown())), value, path);
-  const tests = Object.entries(value as Record<string, unknown[]>);
+  const byTest = withoutVersion(value, path);
+  checkInput(z.record(z.string(), z.array(z.unknown())), byTest, path);
+  const tests = Object.entries(byTest as Record<string, unknown[]>);
   // The form is chosen first, because the error of a union would not name the field.
   for (const [test, entries] of tests)
     checkInput(
@@ -64,6 +69,16 @@ export function readFailures(path: string): Map<string, readonly FailureEntry[]>
       path,
     );
   return new Map(tests as [string, FailureEntry[]][]);
+}
+
+/** Throws UsageError if the file states a version that this release cannot read. */
+function withoutVersion(file: unknown, path: string): unknown {
+  if (typeof file !== 'object' || file === null || !('$version' in file)) return file;
+  const { $version, ...tests } = file;
+  if (Array.isArray($version)) return file;
+  const problem = findVersionProblem(storedFormats.failures, $version);
+  if (problem !== null) throw new UsageError(`${path}: ${problem.message}.`);
+  return tests;
 }
 
 function schemaFor(entry: unknown): z.ZodType {

@@ -39,7 +39,7 @@ import { TestProgress } from './test_progress.ts';
 import { jobsOfEnvironment, seedOfEnvironment, seedsOfTest, type TestSeeds } from './test_seeds.ts';
 import { TestWorkers } from '../pool/test_workers.ts';
 import { version } from '../../core/version.ts';
-import { resultsVersion } from '../search/swarm_results.ts';
+import { storedFormats } from '../base/stored_formats.ts';
 import type { RunSettings } from '../pool/worker_pool.ts';
 import { linkFrom, type TestOutcome } from '../report/results_page.ts';
 import { tallySubject } from '../report/results_tally.ts';
@@ -390,7 +390,7 @@ class RunningTest {
         this.progress.print(`starting over, because the tested code has changed: ${describeNames(names)}`),
       session: {
         kind: 'detcd swarm',
-        version: resultsVersion,
+        version: storedFormats.results.version,
         build: version,
         ...this.settings,
         goalRuns: this.hasGoals ? Math.min(options.seeds ?? goalSeedsMin, goalSeedsMin) : 0,

@@ -1,5 +1,5 @@
 /**
- * Encodes and decodes the binary trace file. Its version is `traceVersion` in kinds.ts.
+ * Encodes and decodes the binary trace file. Its version is in sim/base/stored_formats.ts.
  *
  *     "detcdtrc" | u32 version | sections, each: u32 length, bytes, u32 crc32c(bytes)
  *
@@ -21,24 +21,18 @@
 import { assert } from '../../core/base/assert.ts';
 import { fromBytes, fromText, toBytes, toText } from '../../core/base/bytes.ts';
 import { crc32c } from '../../core/base/crc32c.ts';
-import { arityOfKind, kindSchemas, traceVersion } from './kinds.ts';
+import { arityOfKind, kindSchemas } from './kinds.ts';
 import { parseUntrustedJson } from './untrusted_input.ts';
-import {
-  newerTraceError,
-  type RecordedEvents,
-  type RecordedRun,
-  type RunInfo,
-  TraceFormatError,
-} from './run_info.ts';
+import { type RecordedEvents, type RecordedRun, type RunInfo, TraceFormatError } from './run_info.ts';
 import { Digest, digestOfParts, Trace } from './trace.ts';
 import { msg } from '../base/message.ts';
+import { findVersionProblem, storedFormats } from '../base/stored_formats.ts';
 import type { TraceEvents } from './summary/availability.ts';
 import { migrateVersion3 } from './migrate_version3.ts';
 import { parseRunInfo } from './run_info_schema.ts';
 import { withoutFigures } from './stored_info.ts';
 
 const magic = 'detcdtrc';
-const oldestTraceVersion = 3;
 
 export interface RunFile {
   readonly info: RunInfo;
@@ -64,7 +58,7 @@ export function encodeRunFile(file: RecordedRun): Uint8Array {
   const { info, trace } = file;
   const out = new VarintWriter();
   out.bytes(toBytes(fromText(magic)));
-  out.bytes(u32(traceVersion));
+  out.bytes(u32(storedFormats.trace.version));
   section(out, toBytes(fromText(JSON.stringify(withoutFigures(info)))));
   section(out, trace.kinds.subarray(0, trace.length));
   section(out, encodeLanes(trace));
@@ -207,15 +201,8 @@ function readSections(bytes: Uint8Array, verify: boolean): { version: number; se
     );
   }
   const version = readU32(bytes, magic.length, 'version');
-  if (version > traceVersion) throw newerTraceError(version, traceVersion);
-  if (version < oldestTraceVersion) {
-    throw new TraceFormatError(
-      msg('trace/wrong-version', 'expected trace format version {traceVersion}, found {version}', {
-        traceVersion,
-        version,
-      }),
-    );
-  }
+  const problem = findVersionProblem(storedFormats.trace, version);
+  if (problem !== null) throw new TraceFormatError(problem);
   let at = magic.length + 4;
   const sections = sectionNames.map((name) => {
     const length = readU32(bytes, at, name);

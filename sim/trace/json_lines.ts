@@ -15,15 +15,16 @@ import {
   textPositions,
 } from './kinds.ts';
 import { parseUntrustedJson } from './untrusted_input.ts';
-import {
-  newerTraceError,
-  type RecordedEvents,
-  type RecordedRun,
-  type RunInfo,
-  TraceFormatError,
-} from './run_info.ts';
+import { type RecordedEvents, type RecordedRun, type RunInfo, TraceFormatError } from './run_info.ts';
 import { Trace } from './trace.ts';
 import { msg } from '../base/message.ts';
+import { findVersionProblem, storedFormats } from '../base/stored_formats.ts';
+import {
+  earlyKindNumbers,
+  isEarlyInfo,
+  migrateEarlyEvents,
+  migrateEarlyInfo,
+} from './migrate_early_lines.ts';
 import { migrateVersion3 } from './migrate_version3.ts';
 import { parseRunInfo } from './run_info_schema.ts';
 
@@ -34,7 +35,6 @@ const namedArguments: Readonly<Record<string, readonly string[]>> = {
 };
 
 const linesFormat = 'detcd trace lines';
-const linesVersion = 2;
 
 /** The first line of a JSON lines trace. */
 interface LinesHeader {
@@ -55,7 +55,12 @@ const linesPerPiece = 2000;
 export function* jsonLines(run: RecordedRun): Generator<string, void> {
   const { info, trace } = run;
   const texts = isInOrder(trace) ? {} : { texts: allTexts(trace) };
-  const head: LinesHeader = { format: linesFormat, version: linesVersion, info, ...texts };
+  const head: LinesHeader = {
+    format: linesFormat,
+    version: storedFormats.traceLines.version,
+    info,
+    ...texts,
+  };
   yield `${JSON.stringify(head)}\n`;
   const lanes = info.lanes.map(({ name }) => JSON.stringify(name));
   let piece = '';
@@ -159,6 +164,8 @@ export class JsonLinesReader {
   private infoOf: ((events: Trace) => RunInfo) | null = null;
   private readonly lanes = new Map<unknown, number>();
   private line = 0;
+  /** Whether the file is one of the earliest of version 1. */
+  private isEarly = false;
 
   /** Parses the next line, given without its line ending. Empty lines are ignored. */
   take(text: string): void {
@@ -185,7 +192,7 @@ export class JsonLinesReader {
           found: trace.digestText,
         }),
       );
-    return { info, trace };
+    return this.isEarly ? migrateEarlyEvents({ info, trace }) : { info, trace };
   }
 
   private formatError(expected: string, found: unknown): TraceFormatError {
@@ -218,10 +225,12 @@ export class JsonLinesReader {
     if (head.format !== linesFormat)
       throw this.formatError(`a header with "format": "${linesFormat}"`, head.format);
     const { version } = head;
-    if (isWhole(version, linesVersion + 1, Infinity)) throw newerTraceError(version, linesVersion);
-    if (!isWhole(version, 1, linesVersion)) throw this.formatError(`"version": ${linesVersion}`, version);
+    const problem = findVersionProblem(storedFormats.traceLines, version);
+    if (problem !== null) throw new TraceFormatError(problem);
     // Version 1 has the run info of the binary format's version 3.
-    this.infoOf = version === 1 ? migrateVersion3(head.info) : () => parseRunInfo(head.info);
+    this.isEarly = version === 1 && isEarlyInfo(head.info);
+    const info = this.isEarly ? migrateEarlyInfo(head.info) : head.info;
+    this.infoOf = version === 1 ? migrateVersion3(info) : () => parseRunInfo(info);
     for (const [lane, { name }] of this.infoOf(this.trace).lanes.entries()) this.lanes.set(name, lane);
     if (head.texts === undefined) return;
     if (!Array.isArray(head.texts)) throw this.formatError('a list "texts"', head.texts);
@@ -230,7 +239,8 @@ export class JsonLinesReader {
 
   private takeEvent(value: Readonly<Record<string, unknown>>): void {
     const { trace } = this;
-    const kind = kindNumbers.get(value['kind']);
+    const kind =
+      kindNumbers.get(value['kind']) ?? (this.isEarly ? earlyKindNumbers.get(value['kind']) : undefined);
     if (kind === undefined) throw this.formatError('"kind" to be a known event kind', value['kind']);
     const lane = this.lanes.get(value['lane']) ?? value['lane'];
     if (!isWhole(lane, 0, lanesMax))

@@ -1,11 +1,9 @@
 /**
  * The event kinds of a trace. A kind's number and its argument names are part of the file format. Append new
- * kinds and arguments at the end, and never reorder them. Increase `traceVersion` when a meaning changes.
+ * kinds and arguments at the end, and never reorder them. Any change needs a new version of the trace.
  */
 import type { CrashMode } from '../world/disk/faults.ts';
 import type { DropReason } from '../world/network.ts';
-
-export const traceVersion = 4;
 
 interface KindSchema {
   readonly name: string;

@@ -12,7 +12,7 @@ import type { CapturedDetail } from './detail.ts';
 import type { Explanation } from './explanation.ts';
 import type { Fingerprint } from './fingerprint.ts';
 import type { CheckResult, SourceLine, Violation } from './violation.ts';
-import { MessageError, msg, type StructuredMessage } from '../base/message.ts';
+import { MessageError, type StructuredMessage } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
 import type { Obstacle } from './obstacle.ts';
 import type { KnownFailure, KnownFailureCount } from './known_failure.ts';
@@ -452,15 +452,4 @@ export interface RecordedEvents {
 /** An invalid trace file. The message states what was expected and found. Callers add the file name. */
 export class TraceFormatError extends MessageError {
   override readonly name = 'TraceFormatError';
-}
-
-/** Returns the error for a trace in a format that only a later release can read. */
-export function newerTraceError(version: number, known: number): TraceFormatError {
-  return new TraceFormatError(
-    msg(
-      'trace/newer-version',
-      'a newer release of detcd wrote this trace, in format version {version}. This release reads up to version {known}: upgrade detcd',
-      { version, known },
-    ),
-  );
 }

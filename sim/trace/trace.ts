@@ -6,7 +6,7 @@
 import { assert } from '../../core/base/assert.ts';
 import type { LooselyBranded } from '../../core/base/ids.ts';
 import type { LaneId } from '../base/lane.ts';
-import { arityOfKind, Kind } from './kinds.ts';
+import { arityOfKind, Kind, kindSchemas, textArguments } from './kinds.ts';
 
 /**
  * A position among a trace's events. A whole number is the index of that event. Something that has no event
@@ -287,4 +287,20 @@ export function firstDifference(a: Trace, b: Trace): TracePosition {
     else end = middle;
   }
   return same;
+}
+
+/** Copies a trace with other strings. Two of them may have become equal, so their ids can change. */
+export function withStrings(trace: Trace, strings: readonly string[]): Trace {
+  const copy = new Trace();
+  const ids = strings.map((text) => copy.string(text));
+  for (let event = 0; event < trace.length; event++) {
+    const kind = trace.kinds[event] as number;
+    copy.nowNs = trace.timesNs[event] as number;
+    copy.begin(kind, trace.lanes[event] as number, trace.causes[event] as number);
+    for (const [position, name] of (kindSchemas[kind]?.args ?? []).entries()) {
+      const value = trace.arg(event, position);
+      copy.argument(textArguments.has(name) ? (ids[value] ?? value) : value);
+    }
+  }
+  return copy;
 }

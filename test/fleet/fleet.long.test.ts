@@ -296,7 +296,7 @@ describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
       [url.replace('@', '2@'), 'a', true, 'Check the user and the password'],
       [url.replace('fleet:', 'fleet:1/'), 'a', true, 'percent-encoded'],
       [url.replace('fleet', 'guest'), 'a', true, 'needs CREATE'],
-      [url, 'newer', true, 'has format 99'],
+      [url, 'newer', true, 'wrote this fleet, in format version 99'],
       [url, 'taken', true, 'is not a fleet'],
       [url, 'absent', false, 'has no fleet "absent"'],
     ] as const) {

@@ -4,6 +4,8 @@
  */
 import * as z from 'zod';
 import { arrayOf } from '../../sim/base/input.ts';
+import { MessageError } from '../../sim/base/message.ts';
+import { findVersionProblem, storedFormats } from '../../sim/base/stored_formats.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { parseUntrustedJson } from '../../sim/trace/untrusted_input.ts';
 import type { ClientLoad, RunInfo } from '../../sim/trace/run_info.ts';
@@ -14,8 +16,6 @@ import { t } from './text.ts';
 import type { RunSpec } from './worker_protocol.ts';
 import type { FailureSelector } from '../../sim/trace/failure.ts';
 
-/** The version of the link format. */
-const linkVersion = '1';
 /** The number of hex digits of the digest to put in a link. That is enough to detect a different run. */
 const digestDigits = 8;
 
@@ -47,7 +47,8 @@ export async function runParams(
   info?: Pick<RunInfo, 'build' | 'digest'>,
 ): Promise<URLSearchParams> {
   const { members, clients, durationMs, bugs, load, knobs, failure } = options;
-  const params = new URLSearchParams({ v: linkVersion, ...(info && { build: info.build }), scenario, seed });
+  const v = String(storedFormats.link.version);
+  const params = new URLSearchParams({ v, ...(info && { build: info.build }), scenario, seed });
   const sizes = { members, clients, durationMs };
   for (const [name, value] of Object.entries(sizes)) if (value !== undefined) params.set(name, String(value));
   if (bugs !== undefined && bugs.length > 0) params.set('bugs', bugs.join(','));
@@ -64,11 +65,18 @@ export async function runParams(
   return params;
 }
 
-/** Returns the run that a link specifies, or null if it names no scenario. Throws PackedListError. */
+/**
+ * Returns the run that a link specifies, or null if it names no scenario. Throws PackedListError, or
+ * MessageError for a version that this release cannot read.
+ */
 export async function specOfLink(address: URL): Promise<RunSpec | null> {
   const params = linkParams(address);
   const scenario = params.get('scenario');
   if (scenario === null) return null;
+  // A link that a person has typed states no version.
+  const version = params.get('v') ?? String(storedFormats.link.oldest);
+  const problem = findVersionProblem(storedFormats.link, /^\d+$/.test(version) ? Number(version) : version);
+  if (problem !== null) throw new MessageError(problem);
   const spec = { scenario, seed: params.get('seed') ?? '1', options: liveOptions(params) };
   const packed = params.get('iv');
   if (packed === null) return spec;

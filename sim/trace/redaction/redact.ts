@@ -17,11 +17,11 @@
  */
 import type { ScheduledFault } from '../../faults/schedule.ts';
 import type { RunFile } from '../codec.ts';
-import { Kind, kindSchemas, textArguments } from '../kinds.ts';
+import { Kind } from '../kinds.ts';
 import { KnownSecrets, secretLengthMin } from './known_secrets.ts';
 import type { RunInfo } from '../run_info.ts';
 import { replaceLiterals } from './sql_literals.ts';
-import { Trace } from '../trace.ts';
+import { withStrings } from '../trace.ts';
 import { parseExactJson } from '../literals.ts';
 import { isMessage } from '../../base/message.ts';
 
@@ -384,20 +384,4 @@ export function redactRun(file: RunFile, settings: readonly object[] = []): RunF
 /** Redacts a text that stands alone. */
 export function redactText(text: string): string {
   return new Redactor().redact(text);
-}
-
-/** Copies a trace with other strings. Two of them may have become equal, so their ids can change. */
-function withStrings(trace: Trace, strings: readonly string[]): Trace {
-  const copy = new Trace();
-  const ids = strings.map((text) => copy.string(text));
-  for (let event = 0; event < trace.length; event++) {
-    const kind = trace.kinds[event] as number;
-    copy.nowNs = trace.timesNs[event] as number;
-    copy.begin(kind, trace.lanes[event] as number, trace.causes[event] as number);
-    for (const [position, name] of (kindSchemas[kind]?.args ?? []).entries()) {
-      const value = trace.arg(event, position);
-      copy.argument(textArguments.has(name) ? (ids[value] ?? value) : value);
-    }
-  }
-  return copy;
 }

@@ -13,7 +13,8 @@ import { TestResults } from '../../../sim/testing/test_results.ts';
 import { jobsOfEnvironment, seedsOfTest } from '../../../sim/testing/test_seeds.ts';
 import type { SwarmResult } from '../../../sim/search/swarm.ts';
 import { TestedCode } from '../../../sim/load/fingerprint.ts';
-import { fingerprintsIn, resultsVersion } from '../../../sim/search/swarm_results.ts';
+import { fingerprintsIn } from '../../../sim/search/swarm_results.ts';
+import { storedFormats } from '../../../sim/base/stored_formats.ts';
 import { failing, result } from '../search/swarm/results.ts';
 
 afterEach(() => {
@@ -294,7 +295,7 @@ describe('the results of a test', () => {
       onChanged: () => undefined,
       session: {
         kind: 'detcd swarm',
-        version: resultsVersion,
+        version: storedFormats.results.version,
         build: '1',
         bugs: [],
         goalRuns: 0,

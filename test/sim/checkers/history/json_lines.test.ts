@@ -82,7 +82,7 @@ describe('histories as JSON lines', () => {
     ],
     [
       '{"type":"history","format":"detcd","version":9}',
-      'line 2: expected version 1 of the format, found version 9',
+      'line 2: a newer release of detcd wrote this history, in format version 9',
     ],
     [
       '{"type":"history","format":"detcd","version":1}',

@@ -19,15 +19,14 @@ import type {
 } from './etcd_history.ts';
 import { type Fields, HistoryFormatError, parseLine } from '../../../../checkers/history/file_reading.ts';
 import type { OperationOutcome } from '../../../../checkers/history/operation.ts';
-
-/** The format version that docs/how-to/check-a-history.md describes. */
-const historyVersion = 1;
+import { findVersionProblem, storedFormats } from '../../../../base/stored_formats.ts';
 
 /** Serializes a history as JSON lines: a header line, then the operations in order. */
 export function writeJsonLines(history: EtcdHistory): string {
   const { fastPpm = 0, slowPpm = 0, electionMs } = history.clocks ?? {};
   const clocks = { ...(fastPpm > 0 && { fastPpm }), ...(slowPpm > 0 && { slowPpm }), electionMs };
-  const lines: object[] = [{ type: 'history', format: 'detcd', version: historyVersion, ...clocks }];
+  const { version } = storedFormats.history;
+  const lines: object[] = [{ type: 'history', format: 'detcd', version, ...clocks }];
   for (const {
     id,
     process,
@@ -140,12 +139,18 @@ export function parseJsonLines(
 
 /** Validates the header line and returns its clock drift bound, if any. */
 function readHead(line: number, fields: Fields): ClockBound | null {
-  fields.refuseOthers(['type', 'format', 'version', 'fastPpm', 'slowPpm', 'electionMs']);
   fields.oneOf('format', ['detcd']);
   const version = fields.integer('version');
-  if (version !== historyVersion) {
-    throw new HistoryFormatError(line, `version ${historyVersion} of the format`, `version ${version}`);
+  const problem = findVersionProblem(storedFormats.history, version);
+  if (problem !== null) {
+    const error = new HistoryFormatError(
+      line,
+      `version ${storedFormats.history.version}`,
+      `version ${version}`,
+    );
+    throw Object.assign(error, { message: `line ${line}: ${problem.message}` });
   }
+  fields.refuseOthers(['type', 'format', 'version', 'fastPpm', 'slowPpm', 'electionMs']);
   const [fastPpm, slowPpm] = (['fastPpm', 'slowPpm'] as const).map((name) => {
     const ppm = fields.has(name) ? fields.integer(name) : 0;
     return ppm >= 0 ? ppm : fields.fail(name, 'at least 0');

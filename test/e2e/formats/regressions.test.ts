@@ -1,0 +1,105 @@
+/** Stored failures and exported tests that earlier commits wrote still catch their bugs, and pass once fixed. */
+import { spawnSync } from 'node:child_process';
+import { describe, expect, it } from 'vitest';
+import { replayFailure, type StoredFailure } from '../../../sim/search/neighbourhood.ts';
+import { replayUnshrunk, type UnshrunkFailure } from '../../../sim/search/stored/unshrunk_failure.ts';
+import type { RunInfo } from '../../../sim/trace/run_info.ts';
+import { readFailures } from '../../../sim/testing/failures_file.ts';
+import { project, scenarioOf } from '../../sim/runtimes/node/project.ts';
+import {
+  fixtureNames,
+  fixturePath,
+  fixturesNamed,
+  fixtureText,
+  projectFiles,
+} from '../../support/formats/fixtures.ts';
+import { testMsMax } from '../../support/timeouts.ts';
+
+/** Runs a test file. Returns the output and, for each test, `ok` or the property that it reports. */
+function runTests(source: string, files: Readonly<Record<string, string>> = {}) {
+  // Shrinking would only cost time.
+  const test = source.replaceAll(/\bseeds(?:: \d+)?,/g, '$& shrinkAttempts: 0,');
+  const { stdout: out } = spawnSync(process.execPath, ['--test', '--test-reporter=tap', 'stored.test.mjs'], {
+    cwd: project({ ...projectFiles(), ...files, 'stored.test.mjs': test }),
+    // `simTest` would take the child for a worker of Vitest.
+    env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('VITEST'))),
+    encoding: 'utf8',
+    timeout: testMsMax,
+  });
+  const reports = out.split(/^(?=(?:not )?ok \d+ - )/m).slice(1);
+  const outcomeOf = (report: string): string =>
+    report.startsWith('ok') ? 'ok' : (/scenario\/check|raft\/commit-quorum/.exec(report)?.[0] ?? report);
+  return { out, outcomes: reports.map(outcomeOf) };
+}
+
+/** The counter still truncates its file, so the stored steps fit. It keeps the count in another file. */
+const fixedCounter = {
+  'counter.cjs': `const fs = require('node:fs');
+    let count = Number(fs.existsSync('/data/safe') && fs.readFileSync('/data/safe', 'utf8'));
+    setInterval(() => {
+      fs.writeFileSync('/data/next', String(++count));
+      fs.renameSync('/data/next', '/data/safe');
+      fs.writeFileSync('/data/count', String(count));
+    }, 200);`,
+};
+
+describe.each(fixturesNamed(fixtureNames.failures))('the stored failures %s', (fixture) => {
+  const stored = { 'testdata/stored.seeds.json': fixtureText(fixture) };
+  const source = fixtureText('project/stored.test.mjs');
+
+  it('have all their entries', () => {
+    expect(Object.fromEntries(readFailures(fixturePath(fixture)))).toEqual(JSON.parse(fixtureText(fixture)));
+  });
+
+  it('catch their bugs', { tags: 'slow' }, () => {
+    expect(runTests(source, stored).outcomes).toEqual(Array(4).fill('scenario/check'));
+  });
+
+  it("catch the bug with their own faults, whatever their seed's nemesis does now", { tags: 'slow' }, () => {
+    const scenario = scenarioOf(projectFiles(), (node) => ({
+      machines: { app: node('counter.cjs', { files: { '/data/count': '0' } }) },
+      nemesis: { faults: ['kill'] },
+      durationMs: 3000,
+      recoveryMs: 500,
+      check: ({ logs }) => logs('lost').length === 0,
+    }));
+    const entries = readFailures(fixturePath(fixture));
+    const steps = entries.get('steps')?.[0] as StoredFailure;
+    const unshrunk = entries.get('fault schedule')?.[0] as UnshrunkFailure;
+    const isFailure = ({ verdict }: RunInfo): boolean => verdict.violations[0]?.id === 'scenario/check';
+    expect(replayFailure({ scenario, seed: steps.seed }, steps, { isFailure }).failing).toBeDefined();
+    expect(replayUnshrunk({ scenario, seed: unshrunk.seed }, unshrunk, isFailure).failing).toBeDefined();
+  });
+
+  it('are exercised and pass after the fix', { tags: 'slow' }, () => {
+    const { out, outcomes } = runTests(source, { ...stored, ...fixedCounter });
+    expect(outcomes).toEqual(Array(4).fill('ok'));
+    expect(out).toMatch(/stored failure of seed \d+ \(scenario\/check\): exercised in/);
+  });
+});
+
+it.each(fixturesNamed(fixtureNames.exportedTest))(
+  'the exported test %s catches its bug',
+  { tags: 'slow' },
+  (fixture) => {
+    const source = fixtureText(fixture);
+    const isOfEtcd = fixture.includes('/etcd.');
+    expect(runTests(source).outcomes).toEqual([isOfEtcd ? 'raft/commit-quorum' : 'scenario/check']);
+    const fixed = source.replace(/bugs: .*/, '').replace(/seeds: \d+/, 'seeds: 1');
+    expect(runTests(fixed, fixedCounter).outcomes).toEqual(['ok']);
+  },
+);
+
+it(
+  'an exported test of a newer release is refused by the name of its unknown option',
+  { tags: 'slow' },
+  () => {
+    const source = fixtureText('ab28c6a9/counter.exported.test.js.txt').replace(
+      'from:',
+      'futureOption: 1, from:',
+    );
+    const { out, outcomes } = runTests(source);
+    expect(outcomes).not.toContain('ok');
+    expect(out).toContain('futureOption');
+  },
+);
