@@ -189,8 +189,11 @@ function measurementOf(info: RunInfo, old: Version3, trace: TraceEvents): Measur
   // The setup's operations and the final reads are among the unscripted ones.
   const unscripted = new Set(info.unscriptedOperations);
   const scripted = operations.filter(({ event }) => !unscripted.has(trace.arg(event, 0)));
-  // `bootMs` is rounded up.
-  const fromNs = Math.max(0, Math.min((info.bootMs ?? 0) * nsPerMs, scripted[0]?.startNs ?? Infinity));
+  const firstNs = scripted[0]?.startNs;
+  const setupEndNs = operations.findLast(({ endNs }) => endNs <= (firstNs ?? 0))?.endNs ?? 0;
+  // `bootMs` is rounded up, and absent if the run did not wait for its machines to become ready.
+  const readyNs = info.bootMs === undefined ? setupEndNs : info.bootMs * nsPerMs;
+  const fromNs = Math.max(0, Math.min(readyNs, firstNs ?? Infinity));
   const hasStoredMetrics = (toNs: number): boolean =>
     isStoredMeasurement(info, workloadEventsOf(events, { fromNs, toNs }));
   let toNs: number;

@@ -181,7 +181,10 @@ function grown<Column extends { set(from: Column): void }>(from: Column, into: C
 }
 
 /** Returns the indexes of all events of one kind, in ascending order. */
-export function eventsOfKind(trace: Trace, kind: keyof typeof Kind): TracePosition[] {
+export function eventsOfKind(
+  trace: { readonly length: number; readonly kinds: ArrayLike<number> },
+  kind: keyof typeof Kind,
+): TracePosition[] {
   const found: TracePosition[] = [];
   const wanted = Kind[kind];
   for (let i = 0; i < trace.length; i++) if (trace.kinds[i] === wanted) found.push(i);

@@ -70,7 +70,10 @@ export function hasElections({ members, lives }: RunModel): boolean {
   return members.length > 0 || [...lives.values()].some(hasRoles);
 }
 
-/** A run that the viewer is simulating has measured itself. A file has only its events. */
+/**
+ * A run that the viewer is simulating has measured itself. A file has only its events. The viewer shows no
+ * `metrics`, which would cost as much as all other figures.
+ */
 function figuresOf(trace: ColumnTrace, info: RunInfo): RunFigures {
   const { faults, outages } = info.summary;
   if (faults !== undefined && outages !== undefined) return { ...info.summary, faults, outages };

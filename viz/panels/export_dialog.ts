@@ -1,4 +1,6 @@
 /** The export dialog: images, the trace in several formats, and a self-contained HTML file. */
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
+import { withFigures } from '../../sim/trace/summary/run_figures.ts';
 import { chromeTrace } from '../../sim/trace/chrome_trace.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { jsonLines } from '../../sim/trace/json_lines.ts';
@@ -154,7 +156,7 @@ async function traceBlob(model: RunModel): Promise<Blob> {
 }
 
 async function jsonLinesBlob(model: RunModel): Promise<Blob> {
-  return gzipped(await gather(jsonLines(model)));
+  return gzipped(await gather(jsonLines(withFigures(model, builtInFaults))));
 }
 
 async function chromeBlob(model: RunModel): Promise<Blob> {

@@ -2,7 +2,7 @@
 import { version } from '../../../core/version.ts';
 import { readServiceEvents } from '../../trace/summary/availability.ts';
 import { faultGroupsOf } from '../../trace/summary/fault_groups.ts';
-import { measureRun } from '../../trace/summary/run_figures.ts';
+import { completeSummary } from '../../trace/summary/run_figures.ts';
 import type { RunInfo, RunSummary, Verdict } from '../../trace/run_info.ts';
 import { warningsOf } from '../machines/obstacles.ts';
 import type { RunParts } from './parts.ts';
@@ -81,6 +81,5 @@ export function describeRun(
     digest: world.trace.digestText,
   };
   const [file, { faults }] = [{ trace: world.trace, info }, injector];
-  const figures = measureRun(file, faultGroupsOf(file, faults), faults, events);
-  return { ...info, summary: { ...info.summary, ...figures } };
+  return { ...info, summary: completeSummary(file, faultGroupsOf(file, faults), faults, events) };
 }

@@ -17,10 +17,10 @@ import {
   longestOf,
   measureOperations,
   readServiceEvents,
+  type ServiceEvents,
   type TraceEvents,
   workloadEventsOf,
 } from './availability.ts';
-import type { RunFile } from '../codec.ts';
 import { type FaultGroup, untrustedFaultGroupsOf } from './fault_groups.ts';
 import { argument, Kind, roleNames } from '../kinds.ts';
 import type { Outage, OutageSummary, RunFault, RunInfo, RunSummary } from '../run_info.ts';
@@ -28,7 +28,7 @@ import { eventsOfKind } from '../trace.ts';
 
 /** The fields of a summary that `measureRun` computes. */
 export type RunFigures = Required<Pick<RunSummary, 'faults' | 'outages'>> &
-  Pick<RunSummary, 'service' | 'calls' | 'leaderChanges' | 'metrics'>;
+  Pick<RunSummary, 'service' | 'calls' | 'leaderChanges'>;
 
 /** A run whose summary may lack the figures. */
 interface MeasurableRun {
@@ -37,18 +37,38 @@ interface MeasurableRun {
 }
 
 /** Completes the summary of a run that was read from a file. `registry` describes its faults. */
-export function withFigures(file: RunFile, registry: FaultRegistry): RunFile {
-  const { info, trace } = file;
-  const figures = measureRun(
-    file,
-    untrustedFaultGroupsOf(trace, eventsOfKind(trace, 'fault'), info, registry),
-    registry,
-  );
-  return { trace, info: { ...info, summary: { ...info.summary, ...figures } } };
+export function withFigures<Run extends MeasurableRun>(run: Run, registry: FaultRegistry): Run {
+  const { info, trace } = run;
+  const groups = untrustedFaultGroupsOf(trace, eventsOfKind(trace, 'fault'), info, registry);
+  return { ...run, info: { ...info, summary: completeSummary(run, groups, registry) } };
+}
+
+/** Returns a run's summary with the figures of `measureRun`, and with its default metrics. */
+export function completeSummary(
+  run: MeasurableRun,
+  groups: readonly FaultGroup[],
+  registry: FaultRegistry,
+  events = serviceEventsOf(run),
+): RunSummary {
+  const { info } = run;
+  const summary = { ...info.summary, ...measureRun(run, groups, registry, events) };
+  if (info.measurement?.hasDefaultMetrics !== true) return summary;
+  const workload = workloadOf(events, info);
+  const metrics = finiteOf(measureOperations(workload, workload.attempts, {}, false).figures);
+  return Object.keys(metrics).length === 0 ? summary : { ...summary, metrics };
+}
+
+function serviceEventsOf({ trace, info }: MeasurableRun): ServiceEvents {
+  return readServiceEvents(trace, info.lanes, faultsEndOf(info));
+}
+
+function workloadOf(events: ServiceEvents, { measurement }: RunInfo): ServiceEvents {
+  const { fromNs = 0, toNs = Infinity, usualNs } = measurement ?? {};
+  return { ...workloadEventsOf(events, { fromNs, toNs }), usualNs };
 }
 
 /** Returns when the fault phase of a run ended. */
-export function faultsEndOf({ measurement, bootMs = 0, options, faultSchedule }: RunInfo): number {
+function faultsEndOf({ measurement, bootMs = 0, options, faultSchedule }: RunInfo): number {
   return measurement?.faultsEndNs ?? faultsEndNsOf(bootMs + options.durationMs, faultSchedule);
 }
 
@@ -57,20 +77,15 @@ export function measureRun(
   { trace, info }: MeasurableRun,
   groups: readonly FaultGroup[],
   registry: FaultRegistry,
-  events = readServiceEvents(trace, info.lanes, faultsEndOf(info)),
+  events = serviceEventsOf({ trace, info }),
 ): RunFigures {
-  const { fromNs = 0, toNs = Infinity, usualNs, hasDefaultMetrics } = info.measurement ?? {};
   const faultsEndNs = faultsEndOf(info);
   const operations = events.attempts.filter(({ isOfWorkload }) => isOfWorkload);
-  const workload = { ...workloadEventsOf(events, { fromNs, toNs }), usualNs };
+  const workload = workloadOf(events, info);
   const { outages: gaps, leaderChanges } = findIncidents(workload);
   const hasUnknownKind = info.faultSchedule.some((entry) => registry.find(entry) === undefined);
   const faults =
     (hasUnknownKind ? info.summary.faults : undefined) ?? listFaults(trace, info, groups, registry);
-  const metrics = {
-    ...(hasDefaultMetrics && finiteOf(measureOperations(workload, workload.attempts, {}, false).figures)),
-    ...info.summary.metrics,
-  };
   const endOf = ({ isFinal, endNs }: Interruption): Outage['end'] => {
     if (!isFinal) return 'served';
     const healedNs = faults.reduce((last, fault) => Math.max(last, fault.endNs), faultsEndNs);
@@ -125,7 +140,6 @@ export function measureRun(
     ...(service.attempts + gaps.length > 0 && { service }),
     ...(calls.attempts > 0 && { calls }),
     ...(leaderChanges && { leaderChanges: leaderChanges.length }),
-    ...(Object.keys(metrics).length > 0 && { metrics }),
   };
 }
 

@@ -49,7 +49,9 @@ describe('a trace of c9e1ce23 in which all members crash', () => {
   it('has the same summary in the viewer, and after an export in either form', () => {
     const file = read(name);
     const { info, columns } = decodeColumns(bytesOf(name));
-    expect(modelOfColumns(columnsOf(info, columns)).info).toEqual(file.info);
+    const model = modelOfColumns(columnsOf(info, columns));
+    expect(model.info.summary).toEqual({ ...file.info.summary, metrics: undefined });
+    expect(withFigures(model, builtInFaults).info).toEqual(file.info);
     expect(withFigures(decodeRunFile(encodeRunFile(file)), builtInFaults).info).toEqual(file.info);
     const lines = [...jsonLines(file)].join('').split('\n');
     expect(JSON.parse(lines[0] ?? '')).toMatchObject({ version: 2, info: { summary: file.info.summary } });
@@ -57,6 +59,20 @@ describe('a trace of c9e1ce23 in which all members crash', () => {
     for (const line of lines) reader.take(line);
     expect(withFigures(reader.finish(), builtInFaults).info).toEqual(file.info);
   });
+});
+
+it('measures the workload of a Node program that c9e1ce23 ran without its setup', () => {
+  const { measurement, summary, faultSchedule } = read('c9e1ce23/web.detcd').info;
+  expect(measurement).toMatchObject({ fromNs: 25_000_767, hasDefaultMetrics: true });
+  // That build counted 131 of 153, with the setup's one request.
+  expect(summary.service).toMatchObject({
+    attempts: 152,
+    served: 130,
+    longestOutage: { durationNs: 2_439_922_422 },
+  });
+  const injected = faultSchedule.filter(({ kind }) => kind === 'pause' || kind === 'kill');
+  expect(injected).toHaveLength(12);
+  expect(summary.faults).toMatchObject(injected.map(({ kind, atNs }) => ({ family: kind, atNs })));
 });
 
 describe.each(['passed', 'program', 'shrunk'])('the trace "%s"', (run) => {
