@@ -127,6 +127,8 @@ describe('a link to a run', () => {
     expect(linkMismatch(addressOf(params), found)).toBe(
       "This is not the run that the link was made from: its digest begins with feedfeed, this one's is 0123456789abcdef. It was made with build 0.0.1; this viewer is build 10.20.30.",
     );
+    params.set('build', found.build);
+    expect(linkMismatch(addressOf(params), found)).toContain('another build of detcd 10.20.30, unless');
     params.set('digest', '01234567');
     expect(linkMismatch(addressOf(params), found)).toBe(null);
   });

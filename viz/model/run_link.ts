@@ -95,7 +95,7 @@ export function linkMismatch(address: URL, found: Pick<RunInfo, 'build' | 'diges
   const build = params.get('build') ?? t`unknown`;
   const builds =
     build === found.build
-      ? t`Both claim to be build ${build}, so one of them differs from the published build.`
+      ? t`It was made by another build of detcd ${build}, unless it has been edited.`
       : t`It was made with build ${build}; this viewer is build ${found.build}.`;
   return t`This is not the run that the link was made from: its digest begins with ${expected}, this one's is ${found.digest}. ${builds}`;
 }
