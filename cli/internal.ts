@@ -47,3 +47,4 @@ export type {
   FleetReport,
 } from '../sim/trace/summary/fleet_report.ts';
 export { findVersionProblem, storedFormats } from '../sim/base/stored_formats.ts';
+export { migrateResult } from '../sim/search/migrate_results.ts';

@@ -21,6 +21,7 @@ import {
   sumNotes,
   type TestVerdict,
   verdictOf,
+  migrateResult,
 } from '../cli/internal.ts';
 import type { Build } from './builds.ts';
 import { closeFixed, lockFailures } from './closing.ts';
@@ -397,7 +398,10 @@ async function recordVerdict(
     'select verdict, latest from fleet.ranges where id = $1',
     id,
   );
-  const all = [...(row?.verdict ? [JSON.parse(row.verdict) as Omit<TestVerdict, 'outcome'>] : []), batch];
+  const all = [
+    ...(row?.verdict ? [migrateResult(JSON.parse(row.verdict)) as Omit<TestVerdict, 'outcome'>] : []),
+    batch,
+  ];
   const reasons = batch.reasons.filter(
     (reason) => reason.id !== undefined && all[0]?.reasons.some((earlier) => earlier.id === reason.id),
   );

@@ -24,6 +24,7 @@ import {
   outcomeOf,
   sumNotes,
   type FleetResults,
+  migrateResult,
   namesFile,
   type SwarmResult,
   tallySubject,
@@ -79,7 +80,7 @@ async function pageData(db: Database, report: FleetReport): Promise<string> {
     'read only',
   );
   const subjects = ranges.map((range) => {
-    const runs = JSON.parse(range.latest) as SwarmResult[];
+    const runs = (JSON.parse(range.latest) as unknown[]).map(migrateResult) as SwarmResult[];
     const address = namesFile(range.scenario) ? range.scenario : undefined;
     const tally = tallySubject(runs, { address, commandOf: ({ seed }) => commandFor(range, seed) });
     return { name: range.scenario, status: verdictOf(runs, 'sample').outcome, tally };
@@ -103,7 +104,7 @@ export function reportOf(db: Database): Promise<FleetReport> {
           lateral (select sum(done)::bigint as done, sum(failed)::bigint as failed from fleet.ranges where campaign = c.id) s
         order by seeds is null and not stopped desc, c.id desc limit ${limits.campaigns}`);
     const campaigns = campaignRows.map(({ verdicts, ...row }): CampaignRow => {
-      const ranges = verdicts.map((json) => JSON.parse(json) as Omit<TestVerdict, 'outcome'>);
+      const ranges = verdicts.map((json) => migrateResult(JSON.parse(json)) as Omit<TestVerdict, 'outcome'>);
       return { ...row, ...sumNotes(ranges), reasons: ranges.flatMap(({ reasons }) => reasons) };
     });
     const failures = await failuresOf(sql);

@@ -13,7 +13,9 @@ export interface StoredFormat {
   readonly oldest: number;
   /** The version that this release writes. */
   readonly version: number;
-  /** The name of the function or class that reads it. This module is below all of them, so it imports none. */
+  /**
+   * The name of the function or class that reads it. This module is below all of them, so it imports none.
+   */
   readonly reader: string;
 }
 
@@ -25,7 +27,9 @@ export const storedFormats = {
     version: 1,
     reader: 'readFailures',
   },
-  /** Source code against the public API. It states no version: `simTest` refuses an unknown option by name. */
+  /**
+   * Source code against the public API. It states no version: `simTest` refuses an unknown option by name.
+   */
   exportedTest: {
     noun: msg('format/exported-test', 'exported test'),
     oldest: 1,
@@ -58,8 +62,8 @@ export const storedFormats = {
 } as const satisfies Record<string, StoredFormat>;
 
 /**
- * Returns why this release cannot read data that states the version `found`, or null if it can. A reader calls
- * it before it validates anything else, because another version may have other fields.
+ * Returns why this release cannot read data that states the version `found`, or null if it can. A reader
+ * calls it before it validates anything else, because another version may have other fields.
  */
 export function findVersionProblem(
   { noun, oldest, version }: StoredFormat,

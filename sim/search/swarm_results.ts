@@ -17,6 +17,7 @@ import {
   healthShape,
   messageSchema,
 } from '../trace/run_info_schema.ts';
+import { migrateResult } from './migrate_results.ts';
 import type { Shard, SwarmResult } from './swarm.ts';
 import {
   failurePatternSchema,
@@ -254,7 +255,7 @@ export function parseResults(path: string, text: string): ResultsFile {
 function parseLine(path: string, line: number, json: string): ResultsLine {
   let value: unknown;
   try {
-    value = parseUntrustedJson(json);
+    value = migrateResult(parseUntrustedJson(json));
   } catch {
     throw new ResultsError(
       msg('results/not-json', '{path}: line {line}: expected a line of `detcd swarm`, found no JSON', {

@@ -25,6 +25,7 @@ import {
 } from './summary/availability.ts';
 import { ownBuildName } from './fingerprint.ts';
 import { Kind } from './kinds.ts';
+import { type EarlyActivity, earlyActivitySchema, migrateActivity } from './migrate_activity.ts';
 import type { MeasurementInputs, Outage, RunInfo } from './run_info.ts';
 import { checkRunInfo, messageSchema, parseRunInfo } from './run_info_schema.ts';
 import { hintDetail, type Violation } from './violation.ts';
@@ -45,14 +46,7 @@ const version3 = z.looseObject({
     service: z.object({ attempts: count }).optional(),
     outages: arrayOf(z.object({ startNs: count, endNs: count })).optional(),
   }),
-  activity: z
-    .looseObject({
-      impacts: arrayOf(arrayOf(z.unknown())).optional(),
-      tests: arrayOf(
-        z.looseObject({ tests: arrayOf(z.looseObject({ failed: count, unknown: count.optional() })) }),
-      ).optional(),
-    })
-    .optional(),
+  activity: earlyActivitySchema.optional(),
   explanation: z
     .looseObject({
       diagnosis: z.object({ findings: arrayOf(z.object({ label: messageSchema })) }).optional(),
@@ -77,12 +71,7 @@ interface Version3 {
     readonly service?: { readonly attempts: number };
     readonly outages?: readonly Pick<Outage, 'startNs' | 'endNs'>[];
   };
-  readonly activity?: {
-    readonly impacts?: readonly (readonly unknown[])[];
-    readonly tests?: readonly {
-      readonly tests: readonly { readonly failed: number; readonly unknown?: number }[];
-    }[];
-  };
+  readonly activity?: EarlyActivity;
   readonly explanation?: {
     readonly diagnosis?: { readonly findings: readonly { readonly label: StructuredMessage }[] };
     readonly window?: { readonly label: StructuredMessage };
@@ -119,7 +108,6 @@ export function migrateVersion3(value: unknown): (trace: TraceEvents) => RunInfo
 function withRenamedFields(old: Version3): unknown {
   const { verdict, activity, explanation } = old;
   const { expected, ...damage } = verdict.damage ?? {};
-  const { impacts, tests, ...otherActivity } = activity ?? {};
   const { control, diagnosis: _diagnosis, window: _window, ...otherExplanation } = explanation ?? {};
   const withoutFaults = control && resultWithoutFaults(control);
   return {
@@ -127,19 +115,7 @@ function withRenamedFields(old: Version3): unknown {
     // This setting only lifted the limits on disk faults.
     faultSchedule: old.faultSchedule.filter(({ kind }) => kind !== 'atlas'),
     verdict: { ...verdict, ...(expected && { damage: { ...damage, effects: expected } }) },
-    ...(activity && {
-      activity: {
-        ...otherActivity,
-        ...(impacts && { tries: impacts.map((impact) => impact.slice(0, 3)) }),
-        ...(tests && {
-          tests: tests.map((file) => ({
-            ...file,
-            // `unknown` counted the failures that a fault explains.
-            tests: file.tests.map(({ unknown = 0, ...test }) => ({ ...test, failed: test.failed + unknown })),
-          })),
-        }),
-      },
-    }),
+    ...(activity && { activity: migrateActivity(activity) }),
     ...(explanation && { explanation: { ...otherExplanation, ...(withoutFaults && { withoutFaults }) } }),
   };
 }

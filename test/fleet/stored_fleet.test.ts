@@ -1,6 +1,6 @@
 /** A fleet that an earlier commit wrote opens with all its rows, and its waiting job can be taken. */
 import { join } from 'node:path';
-import pg from 'pg';
+import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Database } from '../../fleet/database.ts';
 import { take } from '../../fleet/queue.ts';
@@ -11,7 +11,7 @@ import { expectedOf, fixtureNames, fixturesNamed, fixtureText } from '../support
 import { hasPostgres, startPostgres } from './postgres.ts';
 
 async function query(address: string, text: string): Promise<object[]> {
-  const client = new pg.Client(address);
+  const client = new Client(address);
   await client.connect();
   try {
     return (await client.query<object>(text)).rows;

@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { baseSeedOf } from '../../../sim/base/seed.ts';
 import { findVersionProblem } from '../../../sim/base/stored_formats.ts';
 import { checkParsedHistory, parseRecorded } from '../../../sim/files/history_file.ts';
 import { readResults } from '../../../sim/files/results_files.ts';
@@ -37,8 +38,8 @@ describe('a trace', { tags: 'slow' }, () => {
   const listed = traces.filter((each) => !each.startsWith(early) && traces.includes(linesOfTrace(each)));
 
   it.each(listed)('%s has what its writer listed', (fixture) => {
-    const [header, ...events] = linesOf(fixtureText(linesOfTrace(fixture)));
-    const { scenario, seed, options, faultSchedule, lanes, verdict, summary, digest, ...rest } = header?.[
+    const [header = {}, ...events] = linesOf(fixtureText(linesOfTrace(fixture)));
+    const { scenario, seed, options, faultSchedule, lanes, verdict, summary, digest, ...rest } = header[
       'info'
     ] as RunInfo;
     const { info } = readRunFile(fixturePath(fixture));
@@ -162,7 +163,11 @@ it.each(fixturesNamed(fixtureNames.results))(
     const [session, ...runs] = linesOf(fixtureText(fixture));
     const { sessions, results } = readResults(fixturePath(fixture));
     expect(sessions).toMatchObject([{ ...session, version: expect.any(Number) }]);
-    expect(results.map((each) => ({ kind: 'run', ...each }))).toMatchObject(runs);
+    // The tests below compare the fields that are migrated.
+    const kept = runs.map(({ kind: _kind, activity: _activity, service: _service, ...run }) => run);
+    expect(
+      results.map((each) => ({ ...each, seed: 'crashPoint' in each ? baseSeedOf(each.seed) : each.seed })),
+    ).toMatchObject(kept);
     const summaryOf = (json: string) => {
       const {
         runs: count,
@@ -172,7 +177,9 @@ it.each(fixturesNamed(fixtureNames.results))(
       } = JSON.parse(json) as {
         failures: { id: string; runs: { seed: string }[] }[];
       } & Record<string, unknown>;
-      const seeds = failures.flatMap(({ id, runs: failed }) => failed.map(({ seed }) => `${id} ${seed}`));
+      const seeds = failures.flatMap(({ id, runs: failed }) =>
+        failed.map(({ seed }) => `${id} ${baseSeedOf(seed)}`),
+      );
       return { count, failedRuns, virtualNs, seeds: new Set(seeds) };
     };
     const { out } = detcdIn(
@@ -184,6 +191,32 @@ it.each(fixturesNamed(fixtureNames.results))(
     expect(summaryOf(out)).toEqual(summaryOf(fixtureText(expectedOf(fixture))));
   },
 );
+
+describe('early results', () => {
+  const show = (fixture: string): string =>
+    detcdIn(project({ 'results.jsonl': fixtureText(fixture) }), 'show', 'results.jsonl').out;
+
+  it('have their outages and the faults on each machine', { tags: 'slow' }, () => {
+    const fixture = 'c9e1ce23/outages.results.jsonl';
+    expect(readResults(fixturePath(fixture)).results.map(({ service }) => service)).toMatchObject([
+      { attempts: 141, served: 99, longestOutage: { durationNs: 1_190_292_339, end: 'served' } },
+      { attempts: 129, served: 36, longestOutage: { durationNs: 2_035_396_828, end: 'served' } },
+    ]);
+    expect(show(fixture)).toMatch(/outage +longest: 2 s \(seed 8\)/);
+    const [first] = readResults(fixturePath('c9e1ce23/results.jsonl')).results;
+    expect(first?.activity).toMatchObject({
+      faults: { kill: 1 },
+      machines: ['app'],
+      tries: [['kill', 'app', 1]],
+    });
+  });
+
+  it('of crash points are separate runs, which do not disagree', { tags: 'slow' }, () => {
+    const fixture = 'c9e1ce23/points.results.jsonl';
+    expect(new Set(readResults(fixturePath(fixture)).results.map(({ seed }) => seed)).size).toBe(39);
+    expect(show(fixture)).not.toContain('not deterministic');
+  });
+});
 
 describe('data from a newer release is refused by name', () => {
   const newer = (noun: string): string => `a newer release of detcd wrote this ${noun}, in format version 99`;

@@ -26,7 +26,7 @@ export const fixtureNames = {
   trace: /\.detcd$/,
   traceLines: /^\w+\.jsonl\.gz$/,
   history: /\.history\.jsonl\.gz$/,
-  results: /^results\.jsonl$/,
+  results: /(?:^|\.)results\.jsonl$/,
   link: /^links\.json$/,
   dataDirectory: /^data\.tar\.gz$/,
   fleet: /^fleet\.sql\.gz$/,
