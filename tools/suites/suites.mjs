@@ -98,6 +98,8 @@ export const suites = {
       ...below('test', 'tidy/ cli/docs viz/docs_search bench/records sim/faults/records'),
       ...below('test', 'external/differential/differential.test sim/faults/recipes'),
       'test/sim/services/etcd/upstream/known_issues',
+      // It reads the types of the whole product.
+      'test/e2e/formats/schemas',
     ],
     inputs: [''],
     pages: { '': everything },
