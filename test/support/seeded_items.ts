@@ -48,9 +48,12 @@ export function* candidatesOf(seeds: readonly string[]): Generator<readonly stri
   }
 }
 
-/** Replaces the values of the first `seed` fields after the item's `id`. Throws if they are not its seeds. */
-function writeSeeds({ id, directory, seeds }: SeededItem, renewed: readonly string[]): void {
-  const field = `  id: '${id}',\n`;
+/**
+ * Returns an item's source file, and its text with other values in the first `seed` fields after the item's `id`.
+ * Throws if those fields are not the item's seeds.
+ */
+function sourceWithSeeds({ id, directory, seeds }: SeededItem, renewed: readonly string[]): [URL, string] {
+  const field = `  id: '${id}',`;
   const files = readdirSync(directory)
     .filter((name) => name.endsWith('.ts'))
     .map((name) => new URL(name, directory))
@@ -67,10 +70,8 @@ function writeSeeds({ id, directory, seeds }: SeededItem, renewed: readonly stri
     .slice(start)
     .replaceAll(/(?<=\bseed: ')\w+(?=')/g, (seed) => renewed[old.push(seed) - 1] ?? seed);
   if (old.slice(0, seeds.length).join() !== seeds.join())
-    throw new Error(
-      `The seeds of ${id} are not literals in ${file.pathname}. Set them to ${renewed.join()}.`,
-    );
-  writeFileSync(file, text.slice(0, start) + rest);
+    throw new Error(`Write the seeds of ${id} as string literals after its id, in ${file.pathname}.`);
+  return [file, text.slice(0, start) + rest];
 }
 
 /**
@@ -84,7 +85,7 @@ export async function renewSeeds(item: SeededItem, attempt: Attempt): Promise<Er
   if (failure instanceof VerdictError) throw failure;
   for (const seeds of candidatesOf(item.seeds)) {
     if ((await attempt(seeds)) !== null) continue;
-    writeSeeds(item, seeds);
+    writeFileSync(...sourceWithSeeds(item, seeds));
     return failure;
   }
   throw new Error(`No seed up to ${seedMax} holds. With seed ${item.seeds.join(', ')}: ${failure.message}`);
@@ -106,6 +107,8 @@ export function itHoldsWithSeeds(
   const updates = process.env['DETCD_UPDATE'] === '1';
   // `npm run renew` selects these tests by the end of their name.
   it(`${item.id} holds with its seed`, { tags: 'slow', ...(updates && { timeout: 0 }) }, async ({ task }) => {
+    // The gate also fails if a search could not write the item's seeds.
+    sourceWithSeeds(item, item.seeds);
     if (!updates) return check(item.seeds);
     const repaired = await renewSeeds(item, async (seeds) => {
       try {

@@ -103,6 +103,11 @@ describe('a quote', () => {
     expect(() => renewQuote(['... crash of a member'], output, false)).toThrow('nothing like');
   });
 
+  it('keeps the label of a line', () => {
+    const lines = ['before 2 faults, 3 members', 'after 1 fault, 3 members. Try more attempts'];
+    expect(renewQuote(['after 2 faults, 3 members'], lines, false)).toEqual([lines[1]]);
+  });
+
   it('replaces a number in the same way in each line', () => {
     const lines = ['order 3 occurred twice', 'charge 2', 'charge 3'];
     expect(renewQuote(['order 1 ...', 'charge 1'], lines, false)).toEqual(['order 3 ...', 'charge 3']);

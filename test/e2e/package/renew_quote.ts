@@ -75,7 +75,8 @@ function renewExcerpt(quoted: string, lines: readonly string[], renamed: Map<str
       old.forEach((each, at) => renamed.set(each, numbers[at] as string));
       return pieces.map((piece, at) => piece + (numbers[at] ?? '')).join('');
     }
-    const [line = ''] = closest;
+    // A line's first word is its label, such as `before` or `after`, so a line with another one is not its successor.
+    const line = closest.find((each) => wordsOf(each)[0] === wordsOf(quoted)[0]) ?? '';
     if (part === quoted && similarity(quoted, line) >= similarityMin) return line;
     throw new Error(`The output has nothing like "${quoted.trim()}".`);
   });
