@@ -28,9 +28,9 @@ const logs = join(root, 'runs/renew');
 const print = (line = '') => process.stdout.write(`${line}\n`);
 
 /**
- * Runs a shell-free command in the root, and stores its output as runs/renew/NAME.log.
+ * Runs Node in the root, and stores its output as runs/renew/NAME.log.
  * @param {string} name
- * @param {string[]} args The arguments of Node.
+ * @param {string[]} args
  * @param {Record<string, string>} [env]
  */
 function runLogged(name, args, env = {}) {
@@ -40,9 +40,13 @@ function runLogged(name, args, env = {}) {
     encoding: 'utf8',
     maxBuffer: Infinity,
   });
-  const output = stderr + stdout;
+  const output = stdout + stderr;
   writeFileSync(join(logs, `${name}.log`), output);
-  const end = output.trimEnd().split('\n').slice(-8).join('\n    ');
+  const end = output
+    .match(/^.*\S/gm)
+    ?.slice(-8)
+    .map((line) => line.slice(0, 200))
+    .join('\n    ');
   return { output, problems: status === 0 ? [] : [`see runs/renew/${name}.log, which ends:\n    ${end}`] };
 }
 
