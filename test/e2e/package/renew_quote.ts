@@ -83,6 +83,13 @@ function renewExcerpt(quoted: string, lines: readonly string[], renamed: Map<str
   return renewed.join('...');
 }
 
+/** Throws if a text lacks a verdict of the quote. A verdict may move, because a swarm sorts its causes by count. */
+function checkVerdicts(quote: readonly string[], text: string): void {
+  const lost = quote.map((line) => lostVerdict(line, text)).find((verdict) => verdict !== null);
+  if (lost !== undefined)
+    throw new Error(`The quote would lose the verdict \`${lost}\`. The output is:\n${text}`);
+}
+
 /**
  * Returns the renewed quote: consecutive lines of the output if it is verbatim, and otherwise the same excerpts.
  * Throws if the output has nothing like it, or if a verdict would change.
@@ -92,15 +99,13 @@ export function renewQuote(
   lines: readonly string[],
   isVerbatim: boolean,
 ): string[] {
+  checkVerdicts(quote, lines.join('\n'));
   const renamed = new Map<string, string>();
   const renewed = isVerbatim
     ? renewPassage(quote, lines)
     : quote.map((each) => renewExcerpt(each, lines, renamed));
   const [before, after] = [quote.join('\n'), renewed.join('\n')];
-  // The causes of a swarm are sorted by their counts, so a verdict may move.
-  const lost = quote.map((line) => lostVerdict(line, after)).find((verdict) => verdict !== null);
-  if (lost !== undefined)
-    throw new Error(`The quote would lose the verdict \`${lost}\`. It would be:\n${after}`);
+  checkVerdicts(quote, after);
   // Keep the document's layout, such as a cut or a wrapped line, while it is still true.
   const isCurrent = isVerbatim && collapsed(lines.join('\n')).includes(collapsed(before));
   return isCurrent ? [...quote] : renewed;

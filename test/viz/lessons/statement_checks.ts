@@ -771,12 +771,12 @@ const figure8: StatementChecks[] = [
     '{} overwrites it on both of its voters: in the marked column, their 2 has become a {}.': (
       w,
       it,
-      term,
+      later,
     ) => [
       w.leader() === it,
       w.having(oldEntry(w)).length === 4,
       w.having(oldEntry(w), w.shown).join(' ') === firstTwo(w),
-      w.having({ index: oldEntry(w).index, term: number(term) }, w.shown).length === 3,
+      w.having({ index: oldEntry(w).index, term: number(later) }, w.shown).length === 3,
     ],
     'It commits and applies its own entry {}, although the leader before it has applied a different one.': (
       w,
