@@ -27,7 +27,7 @@ import { type RecordedEvents, type RecordedRun, type RunInfo, TraceFormatError }
 import { Digest, digestOfParts, Trace } from './trace.ts';
 import { msg } from '../base/message.ts';
 import { findVersionProblem, storedFormats } from '../base/stored_formats.ts';
-import type { TraceEvents } from './summary/availability.ts';
+import type { TraceEvents } from './availability.ts';
 import { migrateVersion3 } from './migrate_version3.ts';
 import { parseRunInfo } from './run_info_schema.ts';
 import { withoutFigures } from './stored_info.ts';

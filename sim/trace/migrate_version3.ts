@@ -2,8 +2,8 @@
  * Migrates the run info of a version 3 trace. Its events have today's form.
  *
  * Version 3 stored its figures, but not their `MeasurementInputs`. The stored figures bound those inputs, so
- * they are read once here and then dropped. Early files of that version also have fields that later ones lack,
- * such as an explanation's `control`.
+ * they are read once here and then dropped. Early files of that version also have fields that later ones
+ * lack, such as an explanation's `control`.
  */
 import * as z from 'zod';
 import { nsPerMs } from '../../core/limits.ts';
@@ -22,7 +22,7 @@ import {
   stallFactor,
   type TraceEvents,
   workloadEventsOf,
-} from './summary/availability.ts';
+} from './availability.ts';
 import { ownBuildName } from './fingerprint.ts';
 import { Kind } from './kinds.ts';
 import { type EarlyActivity, earlyActivitySchema, migrateActivity } from './migrate_activity.ts';
@@ -170,8 +170,7 @@ function measurementOf(info: RunInfo, old: Version3, trace: TraceEvents): Measur
   // `bootMs` is rounded up, and absent if the run did not wait for its machines to become ready.
   const readyNs = info.bootMs === undefined ? setupEndNs : info.bootMs * nsPerMs;
   const fromNs = Math.max(0, Math.min(readyNs, firstNs ?? Infinity));
-  const hasStoredMetrics = (toNs: number): boolean =>
-    isStoredMeasurement(info, workloadEventsOf(events, { fromNs, toNs }));
+  const workloadUntil = (toNs: number): ServiceEvents => workloadEventsOf(events, { fromNs, toNs });
   let toNs: number;
   if (service === undefined || isSuiteRun(info.activity)) toNs = fromNs;
   else if (outages !== undefined) {
@@ -183,23 +182,22 @@ function measurementOf(info: RunInfo, old: Version3, trace: TraceEvents): Measur
     const earliestNs = Math.max(returnsNs[service.attempts - 1] ?? fromNs, outages.at(-1)?.endNs ?? 0);
     toNs = Math.max(earliestNs, Math.min(faultsEndNs, (returnsNs[service.attempts] ?? Infinity) - 1));
   } else {
-    // Early files count the operations of the whole run. Their measurement ended with the workload, or at a
-    // fault of the recovery phase. etcd stopped its clients with the faults, unless the scenario needed them.
+    // Early files count the operations of the whole run. Their measurement ended with the faults, unless the
+    // workload went on, which the stored latencies show. A fault of the recovery phase ended it too.
     const workloadEndNs = Math.min(
       scripted.reduce((last, { endNs }) => Math.max(last, endNs), faultsEndNs),
       info.faultSchedule.find(({ inRecovery }) => inRecovery)?.atNs ?? Infinity,
     );
-    const hasEtcd = info.lanes.some((lane) => lane.service === 'etcd');
-    const hasContinued = !hasEtcd || (!hasStoredMetrics(faultsEndNs) && hasStoredMetrics(workloadEndNs));
-    toNs = hasContinued ? workloadEndNs : faultsEndNs;
+    const hasLatencies = info.summary.metrics?.['maxMs'] !== undefined;
+    toNs = hasLatencies && hasLatenciesOf(workloadUntil(workloadEndNs), info) ? workloadEndNs : faultsEndNs;
   }
-  const usualNs = usualLatencyNs(info, workloadEventsOf(events, { fromNs, toNs }), outages);
+  const usualNs = usualLatencyNs(info, workloadUntil(toNs), outages);
   return {
     fromNs,
     toNs,
     faultsEndNs,
     ...(usualNs !== undefined && { usualNs }),
-    ...(hasStoredMetrics(toNs) && { hasDefaultMetrics: true }),
+    ...(hasMetricsOf(workloadUntil(toNs), info) && { hasDefaultMetrics: true }),
   };
 }
 
@@ -235,25 +233,22 @@ function usualLatencyNs(
 }
 
 /**
- * Whether the stored metrics are the measurement of this workload. A scenario's own metrics may have the same
- * names, so the latencies must agree too. For a built-in scenario, which has no fingerprint, the names suffice.
+ * Whether the stored metrics are the measurement of this workload. A user's own metrics may have the same
+ * names, so the latencies must agree too. A built-in scenario has no fingerprint.
  */
-function isStoredMeasurement(
-  { summary, faultSchedule, fingerprint }: RunInfo,
-  workload: ServiceEvents,
-): boolean {
-  const { metrics = {} } = summary;
-  const { attempts } = workload;
-  const names = Object.keys(metrics).filter((name) => !retiredMetrics.includes(name));
+function hasMetricsOf(workload: ServiceEvents, info: RunInfo): boolean {
+  const names = Object.keys(info.summary.metrics ?? {}).filter((name) => !retiredMetrics.includes(name));
+  const computed = finiteOf(measureOperations(workload, workload.attempts, {}, false).figures);
+  if (names.join() !== Object.keys(computed).join()) return false;
+  return info.fingerprint === undefined || hasLatenciesOf(workload, info);
+}
+
+function hasLatenciesOf(workload: ServiceEvents, { summary, faultSchedule }: RunInfo): boolean {
   // Early files leave out the startup, which lasted until the first served operation or the first fault.
-  const [servedNs = 0] = seriesOf(attempts).servedNs;
+  const [servedNs = 0] = seriesOf(workload.attempts).servedNs;
   const startsNs = [servedNs, faultSchedule.find((entry) => !isAnnotation(entry))?.atNs ?? 0];
   return [{}, ...startsNs.map((ns) => ({ fromMs: ns / nsPerMs }))].some((filter) => {
-    const computed = finiteOf(measureOperations(workload, attempts, filter, false).figures);
-    return (
-      names.join() === Object.keys(computed).join() &&
-      (fingerprint === undefined ||
-        ['p50Ms', 'p99Ms', 'maxMs'].every((name) => metrics[name] === computed[name]))
-    );
+    const computed = finiteOf(measureOperations(workload, workload.attempts, filter, false).figures);
+    return ['p50Ms', 'p99Ms', 'maxMs'].every((name) => summary.metrics?.[name] === computed[name]);
   });
 }

@@ -248,8 +248,8 @@ const detail = z.object({
 });
 
 /**
- * The schema of a stored `RunInfo`. Unknown fields are allowed, because another version of detcd may have written
- * them.
+ * The schema of a stored `RunInfo`. Unknown fields are allowed, because another version of detcd may have
+ * written them.
  */
 const runInfo = z.object({
   build: name,

@@ -2,7 +2,7 @@
  * The part of a run's description that a trace file stores. It has no figure that follows from the events, so
  * a change in how figures are defined applies to every trace. `withFigures` in run_figures.ts computes them.
  */
-import type { Measurement } from './summary/availability.ts';
+import type { Measurement } from './availability.ts';
 import type { RunInfo } from './run_info.ts';
 
 const defaultMetrics: Readonly<Record<keyof Measurement, true>> = {

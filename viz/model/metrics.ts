@@ -1,6 +1,6 @@
-/** Selects the series that drawing/charts.ts plots. sim/trace/summary/availability.ts measures them. */
+/** Selects the series that drawing/charts.ts plots. sim/trace/availability.ts measures them. */
 import { faultsEndNsOf } from '../../sim/faults/schedule.ts';
-import { type OperationSeries, readServiceEvents, seriesOf } from '../../sim/trace/summary/availability.ts';
+import { type OperationSeries, readServiceEvents, seriesOf } from '../../sim/trace/availability.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { type MessageTable, Outcome } from './messages.ts';
 import type { TraceView } from './trace.ts';

@@ -9,7 +9,7 @@
  *     get x             4 |---| 6                earliest 4, latest 6: drawn at 5
  */
 import type { LaneId } from '../../sim/base/lane.ts';
-import { isServedReturn } from '../../sim/trace/summary/availability.ts';
+import { isServedReturn } from '../../sim/trace/availability.ts';
 import { operationLabel } from '../../sim/trace/operation_label.ts';
 import { argument, operationKindNames, statusNames } from '../../sim/trace/kinds.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';

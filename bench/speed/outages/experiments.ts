@@ -1,10 +1,6 @@
 /** The experiments of `npm run bench -- outages`, as data, so that native and simulated etcd get the same. */
 import { nsPerMs } from '../../../core/limits.ts';
-import {
-  type Attempt,
-  measureOperations,
-  type OperationFilter,
-} from '../../../sim/trace/summary/availability.ts';
+import { type Attempt, measureOperations, type OperationFilter } from '../../../sim/trace/availability.ts';
 import { RandomStream } from '../../../sim/world/random.ts';
 
 /** The options of `steadyWrites`, which are its defaults. */

@@ -5,7 +5,7 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { nsPerMs } from '../../../core/limits.ts';
-import type { Attempt, OperationFilter } from '../../../sim/trace/summary/availability.ts';
+import type { Attempt, OperationFilter } from '../../../sim/trace/availability.ts';
 import { freePort } from '../../../test/support/free_port.ts';
 import { type Cluster, type ClusterMember, withCluster } from '../../../test/core/serve/cluster.ts';
 import {

@@ -4,7 +4,7 @@ import { nsPerMs } from '../../../core/limits.ts';
 import type * as Scenarios from '../../../scenarios/api.ts';
 import type * as Library from '../../../sim/api/library.ts';
 import type { Workload } from '../../../sim/services/etcd/workload/scenario.ts';
-import type { Attempt, OperationFilter } from '../../../sim/trace/summary/availability.ts';
+import type { Attempt, OperationFilter } from '../../../sim/trace/availability.ts';
 import {
   type Experiment,
   measureTrial,

@@ -1,6 +1,6 @@
 /** Describes a run as the header of its trace. */
 import { version } from '../../../core/version.ts';
-import { readServiceEvents } from '../../trace/summary/availability.ts';
+import { readServiceEvents } from '../../trace/availability.ts';
 import { faultGroupsOf } from '../../trace/summary/fault_groups.ts';
 import { completeSummary } from '../../trace/summary/run_figures.ts';
 import type { RunInfo, RunSummary, Verdict } from '../../trace/run_info.ts';

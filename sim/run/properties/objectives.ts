@@ -21,7 +21,7 @@ import {
   readServiceEvents,
   type ServiceEvents,
   workloadEventsOf,
-} from '../../trace/summary/availability.ts';
+} from '../../trace/availability.ts';
 import type { PropertyReport } from '../../trace/violation.ts';
 import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
 import type { World } from '../world/world.ts';
@@ -81,7 +81,7 @@ export class Objectives {
     });
   }
 
-  /** Returns the result of the scenario's `metrics`, if any, or the error if it throws or returns other data. */
+  /** Returns the scenario's own metrics, or the error if its `metrics` throws or returns other data. */
   metricsOf(
     { metrics }: CompleteScenario,
     state: RunState,

@@ -4,7 +4,7 @@
 import type { Model } from '../../checkers/linearizability/model.ts';
 import type { NemesisOptions } from '../../faults/strategies/default_nemesis.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
-import type { Measurement, OperationFilter } from '../../trace/summary/availability.ts';
+import type { Measurement, OperationFilter } from '../../trace/availability.ts';
 import type { RunSummary } from '../../trace/run_info.ts';
 import type { PropertyReport } from '../../trace/violation.ts';
 import type { LinkParameters } from '../../world/network.ts';

@@ -2,7 +2,7 @@
 import type { Lane } from '../../base/lane.ts';
 import { hintFor } from '../../base/near_name.ts';
 import { UsageError } from '../../base/usage_error.ts';
-import { isServedReturn } from '../summary/availability.ts';
+import { isServedReturn } from '../availability.ts';
 import { argument, Kind, logLevelNames, statusNames } from '../kinds.ts';
 import { operationLabel } from '../operation_label.ts';
 import type { RecordedEvents, RunInfo } from '../run_info.ts';

@@ -1,7 +1,7 @@
 /**
  * Computes the figures of a run's summary: its faults, its outages, its leader changes and the operations
- * that were served. The runner and every reader of a trace compute them here. docs/reference/scenarios.md defines
- * them.
+ * that were served. The runner and every reader of a trace compute them here.
+ * docs/reference/scenarios.md defines them.
  */
 import { groupBy } from '../../base/group_by.ts';
 import { isMachine } from '../../base/lane.ts';
@@ -20,7 +20,7 @@ import {
   type ServiceEvents,
   type TraceEvents,
   workloadEventsOf,
-} from './availability.ts';
+} from '../availability.ts';
 import { type FaultGroup, untrustedFaultGroupsOf } from './fault_groups.ts';
 import { argument, Kind, roleNames } from '../kinds.ts';
 import type { Outage, OutageSummary, RunFault, RunInfo, RunSummary } from '../run_info.ts';
@@ -72,7 +72,7 @@ function faultsEndOf({ measurement, bootMs = 0, options, faultSchedule }: RunInf
   return measurement?.faultsEndNs ?? faultsEndNsOf(bootMs + options.durationMs, faultSchedule);
 }
 
-/** Measures a run. `groups` are its fault groups. A caller that has read its `events` already may pass them. */
+/** Measures a run. `groups` are its fault groups. Pass `events` if they have been read already. */
 export function measureRun(
   { trace, info }: MeasurableRun,
   groups: readonly FaultGroup[],

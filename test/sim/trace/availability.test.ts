@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { callback, etcd, httpStub, run, scenario } from '../../../sim/api/library.ts';
 import type { Client } from '../../../sim/run/workload/clients.ts';
-import { isServedReturn } from '../../../sim/trace/summary/availability.ts';
+import { isServedReturn } from '../../../sim/trace/availability.ts';
 import { eventsOfKind } from '../../../sim/trace/trace.ts';
 import type { Script } from '../../../sim/world/script.ts';
 import { api } from '../../e2e/idioms/support.ts';

@@ -75,6 +75,11 @@ it('measures the workload of a Node program that c9e1ce23 ran without its setup'
   expect(summary.faults).toMatchObject(injected.map(({ kind, atNs }) => ({ family: kind, atNs })));
 });
 
+it('does not take the final reads of a shrunk run of c9e1ce23 for its workload', () => {
+  const { service, metrics } = read('c9e1ce23/shrunk.detcd').info.summary;
+  expect([service, metrics]).toEqual([undefined, { leaderChanges: 0 }]);
+});
+
 describe.each(['passed', 'program', 'shrunk'])('the trace "%s"', (run) => {
   it('of ab28c6a9 gets the figures that it has stored', () => {
     const name = `ab28c6a9/${run}.detcd`;

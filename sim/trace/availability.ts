@@ -11,11 +11,11 @@
  * A gap between served operations is an outage from `outageNsMin` on. Only an objective sees shorter ones,
  * because it must not hold on account of a threshold. No figure depends on when the faults were injected.
  */
-import { nsPerMs } from '../../../core/limits.ts';
-import { groupBy } from '../../base/group_by.ts';
-import type { Lane, LaneId } from '../../base/lane.ts';
-import { argument, Kind, roleNames, statusNames } from '../kinds.ts';
-import type { Trace } from '../trace.ts';
+import { nsPerMs } from '../../core/limits.ts';
+import { groupBy } from '../base/group_by.ts';
+import type { Lane, LaneId } from '../base/lane.ts';
+import { argument, Kind, roleNames, statusNames } from './kinds.ts';
+import type { Trace } from './trace.ts';
 
 /** The part of a trace that measurements read. */
 export type TraceEvents = Readonly<Pick<Trace, 'length' | 'arg' | 'text'>> &
