@@ -78,17 +78,18 @@ describe.each(fixturesNamed(fixtureNames.failures))('the stored failures %s', (f
   });
 });
 
-it.each(fixturesNamed(fixtureNames.exportedTest))(
-  'the exported test %s catches its bug',
-  { tags: 'slow' },
-  (fixture) => {
-    const source = fixtureText(fixture);
-    const isOfEtcd = fixture.includes('/etcd.');
-    expect(runTests(source).outcomes).toEqual([isOfEtcd ? 'raft/commit-quorum' : 'scenario/check']);
-    const fixed = source.replace(/bugs: .*/, '').replace(/seeds: \d+/, 'seeds: 1');
-    expect(runTests(fixed, fixedCounter).outcomes).toEqual(['ok']);
-  },
+/** Commits may have exported the same text, which need not run twice. */
+const exportedTests = new Map(
+  fixturesNamed(fixtureNames.exportedTest).map((each) => [fixtureText(each), each]),
 );
+
+it.each([...exportedTests.values()])('the exported test %s catches its bug', { tags: 'slow' }, (fixture) => {
+  const source = fixtureText(fixture);
+  const isOfEtcd = fixture.includes('/etcd.');
+  expect(runTests(source).outcomes).toEqual([isOfEtcd ? 'raft/commit-quorum' : 'scenario/check']);
+  const fixed = source.replace(/bugs: .*/, '').replace(/seeds: \d+/, 'seeds: 1');
+  expect(runTests(fixed, fixedCounter).outcomes).toEqual(['ok']);
+});
 
 it(
   'an exported test of a newer release is refused by the name of its unknown option',
