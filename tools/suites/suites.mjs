@@ -227,7 +227,7 @@ export const suites = {
     cpuMinutes: 7,
     tests: [
       ...below('test', 'viz/ cli/view cli/convert cli/report'),
-      ...below('test/sim', 'report/statements search/shrink/schedule_validation'),
+      ...below('test/sim', 'report/statements search/shrink/schedule_validation trace/stored_runs'),
     ],
     inputs: [...usual, 'viewer', 'lab', 'pictures'],
   },
