@@ -76,17 +76,20 @@ function sourceWithSeeds({ id, directory, seeds }: SeededItem, renewed: readonly
 
 /**
  * Writes the first seeds with which an item holds to its source, unless it holds already. Returns the failure
- * that this has repaired, or null. Throws, and writes nothing,
- * if there are none or if the item's own seeds fail with a `VerdictError`.
+ * that this has repaired, followed by the `VerdictError` of each seed that the search has skipped. Throws, and
+ * writes nothing, if no seeds hold or if the item's own seeds fail with a `VerdictError`.
  */
-export async function renewSeeds(item: SeededItem, attempt: Attempt): Promise<Error | null> {
+export async function renewSeeds(item: SeededItem, attempt: Attempt): Promise<Error[]> {
   const failure = await attempt(item.seeds);
-  if (failure === null) return null;
+  if (failure === null) return [];
   if (failure instanceof VerdictError) throw failure;
+  const verdictErrors: VerdictError[] = [];
   for (const seeds of candidatesOf(item.seeds)) {
-    if ((await attempt(seeds)) !== null) continue;
+    const error = await attempt(seeds);
+    if (error instanceof VerdictError) verdictErrors.push(error);
+    if (error !== null) continue;
     writeFileSync(...sourceWithSeeds(item, seeds));
-    return failure;
+    return [failure, ...verdictErrors];
   }
   throw new Error(`No seed up to ${seedMax} holds. With seed ${item.seeds.join(', ')}: ${failure.message}`);
 }
@@ -110,7 +113,7 @@ export function itHoldsWithSeeds(
     // The gate also fails if a search could not write the item's seeds.
     sourceWithSeeds(item, item.seeds);
     if (!updates) return check(item.seeds);
-    const repaired = await renewSeeds(item, async (seeds) => {
+    const [repaired, ...skipped] = await renewSeeds(item, async (seeds) => {
       try {
         await check(seeds);
       } catch (error) {
@@ -120,7 +123,8 @@ export function itHoldsWithSeeds(
       return takeSoftFailure(task);
     });
     // `npm run renew` prints this, so that a check that has become weaker does not go unnoticed.
-    if (repaired !== null)
-      Object.assign(task.meta, { renewed: `${item.id} no longer held: ${repaired.message}` });
+    if (repaired === undefined) return;
+    const notices = skipped.map(({ message }) => `${item.id}: ${message}`);
+    Object.assign(task.meta, { renewed: [`${item.id} no longer held: ${repaired.message}`, ...notices] });
   });
 }

@@ -1,5 +1,6 @@
-import { existsSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { execFileSync } from 'node:child_process';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { root, sources } from './sources.ts';
 
@@ -24,4 +25,27 @@ it('every other directory of tests has the path of the code that it tests', () =
       (directory) => !kinds.includes(directory.split('/')[0] ?? '') && !existsSync(join(root, directory)),
     ),
   ).toEqual([]);
+});
+
+it('every `file:` dependency leads to the package of its name', () => {
+  type Manifest = { name?: string } & Partial<
+    Record<'dependencies' | 'devDependencies', Record<string, string>>
+  >;
+  const read = (path: string): Manifest =>
+    existsSync(join(root, path)) ? (JSON.parse(readFileSync(join(root, path), 'utf8')) as Manifest) : {};
+  const manifests = execFileSync('git', ['ls-files', '*package.json'], { cwd: root, encoding: 'utf8' });
+  const links = manifests
+    .trim()
+    .split('\n')
+    .flatMap((path) => {
+      const { dependencies, devDependencies } = read(path);
+      return Object.entries({ ...dependencies, ...devDependencies })
+        .filter(([, range]) => range.startsWith('file:'))
+        .map(([name, range]) => {
+          const target = join(dirname(path), range.slice('file:'.length), 'package.json');
+          return { path, name, found: read(target).name };
+        });
+    });
+  expect(links.map(({ path }) => path)).toContain('bench/bugs/programs/package.json');
+  expect(links.filter(({ name, found }) => found !== name)).toEqual([]);
 });

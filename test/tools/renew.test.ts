@@ -46,6 +46,19 @@ describe('a seed', () => {
     expect(await renew((seed) => expect(['12', '30']).toContain(seed))).toEqual([null, sourceWith('12')]);
   });
 
+  it('is renewed with a report of each skipped seed that fails without an injected bug', async () => {
+    const directory = pathToFileURL(`${directoryWith({ 'items.ts': sourceWith('7') })}/`);
+    const errors: Record<string, Error> = {
+      7: new Error('own'),
+      1: new Error('unlucky'),
+      2: new VerdictError('bug'),
+    };
+    const reported = await renewSeeds({ id: 'item', directory, seeds: ['7'] }, ([seed = '']) =>
+      Promise.resolve(errors[seed] ?? null),
+    );
+    expect(reported).toEqual([errors[7], errors[2]]);
+  });
+
   it('stays shared between the runs that share it', () => {
     const [first, second, third] = candidatesOf(['5', '5', '9']);
     expect([first, second, third].map(String)).toEqual(['1,1,9', '5,5,1', '1,1,1']);

@@ -78,7 +78,9 @@ function runTests(name, args, env = {}) {
   /** @type {import('vitest/reporters').JsonTestResults} */
   const report = JSON.parse(readFileSync(path, 'utf8'));
   const tests = report.testResults.flatMap(({ assertionResults }) => assertionResults);
-  for (const { meta } of tests) if ('renewed' in meta) print(`  ${summaryOf(String(meta.renewed))}`);
+  for (const { meta } of tests)
+    if ('renewed' in meta)
+      for (const notice of [meta.renewed].flat()) print(`  ${summaryOf(String(notice))}`);
   const failures = tests.flatMap(({ fullName, failureMessages }) =>
     (failureMessages ?? []).map((message) => `${fullName}\n    ${summaryOf(message)}`),
   );
