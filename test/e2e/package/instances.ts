@@ -95,7 +95,7 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm run soak': 'is a search, and test/soak has its tests',
   'npm run soak -- --time 30m': 'is a search, and test/soak has its tests',
   'npm run pictures': 'rewrites the committed pictures, and the browser tier runs the same file',
-  'npm run reference': 'reference.test.ts runs it with --check',
+  'npm run reference -- --release': 'rewrites the list of released names',
   'npm run example': 'test/sim/report/readme_example.long.test.ts runs it',
   'npm run site': 'site.test.ts runs it',
   'npm run engines -- postgres --pack .': '`npm run release` packs both engines',

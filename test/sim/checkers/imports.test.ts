@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { importsOf, sources } from '../../tidy/sources.ts';
 
 /**
- * The modules that every checker may import: other generic checkers, small helpers, limits, messages and
- * violations.
+ * The modules that every checker may import: other generic checkers, small helpers, limits, messages,
+ * violations and the versions of stored formats.
  */
 const generic =
-  /^(?:sim\/checkers\/|core\/base\/|core\/limits\.ts$|sim\/base\/message\.ts$|sim\/trace\/(?:untrusted_input|subject|violation)\.ts$)/;
+  /^(?:sim\/checkers\/|core\/base\/|core\/limits\.ts$|sim\/base\/(?:message|stored_formats)\.ts$|sim\/trace\/(?:untrusted_input|subject|violation)\.ts$)/;
 
 /**
  * The additional modules that etcd's checkers may import. They define the requests and responses of etcd's

@@ -82,7 +82,7 @@ describe('a results file', () => {
       `${JSON.stringify(session)}\n{"kind":"run"}\n`,
       /line 2: expected scenario to be a string, found undefined/,
     ],
-    [`${JSON.stringify({ ...session, version: 9 })}\n`, /results of version 2, found version 9/],
+    [`${JSON.stringify({ ...session, version: 9 })}\n`, /a newer release .* swarm results.* version 9/],
   ])('is rejected with a message if it is %j', (text, message) => {
     const path = join(folder, 'bad.jsonl');
     writeFileSync(path, text);
