@@ -3,6 +3,7 @@
  * a test has tested something (sim/run/verdict/tested_something.ts).
  */
 import type { StructuredMessage } from '../base/message.ts';
+import type { SourceLine } from './violation.ts';
 
 /**
  * The faults, operations and reads that a run exercised. It is plain JSON. A built-in scenario records only
@@ -33,6 +34,18 @@ export interface Activity {
   readonly nearMatches?: readonly NearMatch[];
   /** Set if the workload is `tests()`. */
   readonly tests?: readonly TestFileActivity[];
+  /** The items that the run started, and of which none with the same key ended. Absent if there are none. */
+  readonly open?: readonly OpenItem[];
+  /** The keys of the items that ended. Absent if there are none. */
+  readonly ended?: readonly string[];
+}
+
+/** Something that was started and did not end, such as a wait that never matched. */
+export interface OpenItem extends StructuredMessage {
+  /** The name of whatever opened it, which is the same in every run. */
+  readonly key: string;
+  /** The line that opened it, if that is known. */
+  readonly location?: SourceLine;
 }
 
 /** Whether a run executed a project's tests once, without faults. Their results are then its subject. */

@@ -90,6 +90,8 @@ export const activitySchema = z.object({
   exercised: exercisedSchema.optional(),
   properties: z.optional(arrayOf(text)),
   unexercisedModel: name.optional(),
+  open: z.optional(arrayOf(message.extend({ key: text, location: sourceLine.optional() }))),
+  ended: z.optional(arrayOf(text)),
   reads: arrayOf(
     z.object({
       property: text,

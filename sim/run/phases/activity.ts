@@ -35,6 +35,7 @@ export function activityOf(run: RunParts, modelReport: CheckReport): Activity {
     ...(unexercised && { unexercisedModel: unexercised.id }),
     ...(nearMatches.length > 0 && { nearMatches }),
     ...run.program?.activity?.(),
+    ...world.openItems.summarize(),
   };
 }
 

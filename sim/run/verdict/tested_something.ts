@@ -6,6 +6,7 @@
  *     HTTP requests never reached the database, or their writes never succeeded
  *     a property read nothing but empty data, or the model had no successful operation to check
  *     no fault reached anything
+ *     something that was started never ended, such as a script's wait (../world/open_items.ts)
  *     known failures kept every property from ever holding
  *
  * It is also so if any one run had a stale build, made a call that is not simulated, or was cut short.
@@ -16,7 +17,7 @@ import { groupBy } from '../../base/group_by.ts';
 import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
 import type { Activity, PropertyRead } from '../../trace/activity.ts';
 import type { RunInfo, Verdict } from '../../trace/run_info.ts';
-import type { CheckResult, Property } from '../../trace/violation.ts';
+import type { CheckResult, Property, SourceLine } from '../../trace/violation.ts';
 import { findUnusedData, usesData } from '../activity/exercised.ts';
 import { exemptionOf } from '../activity/operation_kinds.ts';
 import type { RunFacts } from '../../trace/summary/notes.ts';
@@ -45,6 +46,12 @@ export const operationsSucceed: Property = {
 const currentBuild: Property = {
   id: 'run/current-build',
   guarantee: 'The programs are built from their current source.',
+};
+
+/** The property that an open item leaves undecided. */
+const startedWorkEnds: Property = {
+  id: 'scenario/started-work-ends',
+  guarantee: 'Whatever the test starts, such as a wait, ends in at least one run.',
 };
 
 /** The reason for this property repeats a note of the kind `lostSubject`. */
@@ -79,6 +86,7 @@ export function inconclusiveReasons(runs: readonly RunFacts[], scope: Scope): In
   return [
     ...findStaleBuild(runs),
     ...lostSubject(runs),
+    ...findNeverEnded(activities),
     ...failed,
     ...(mayLackData ? [] : findUnusedData(activities)),
     ...(scope === 'test' || activities.every(hasReadNothing) ? findEmptyReads(activities) : []),
@@ -86,6 +94,22 @@ export function inconclusiveReasons(runs: readonly RunFacts[], scope: Scope): In
       ? [...findUncheckedModel(activities), ...findMissingFaults(activities), ...findNeverHeld(runs)]
       : []),
   ];
+}
+
+/** Returns a reason for each item that some run left open, unless one with its key ended in any run. */
+function findNeverEnded(runs: readonly Activity[]): InconclusiveReason[] {
+  const endedKeys = new Set(runs.flatMap(({ ended = [] }) => ended));
+  const items = runs.flatMap(({ open = [] }) => open).filter(({ key }) => !endedKeys.has(key));
+  return [...groupBy(items, ({ key }) => key).values()].map(([item]) => ({
+    id: startedWorkEnds.id,
+    ...withLine(messageOf(item), item.location),
+  }));
+}
+
+function withLine(reason: StructuredMessage, location: SourceLine | undefined): StructuredMessage {
+  if (location === undefined) return reason;
+  const { file, line } = location;
+  return msg('verdict/at-line', '{reason} ({file}:{line})', { reason, file, line });
 }
 
 /** Returns a reason if a run has warned that a program was not built from its current source. */
@@ -103,14 +127,7 @@ export function withoutUnsimulated(verdict: Verdict): Verdict {
   const call = verdict.violations.find(({ subject }) => subject?.kind === 'unsupportedCall');
   if (call === undefined) return verdict;
   const violations = verdict.violations.filter(({ atNs }) => atNs < call.atNs);
-  const [reason, { location }] = [messageOf(call), call];
-  const detail = location
-    ? msg('verdict/unsimulated', '{reason} ({file}:{line})', {
-        reason,
-        file: location.file,
-        line: location.line,
-      })
-    : reason;
+  const detail = withLine(messageOf(call), call.location);
   const checks = verdict.checks.map((check): CheckResult => {
     if (check.status !== 'violated' || violations.some(({ id }) => id === check.id)) return check;
     if (check.id === call.id) return { ...check, status: 'unknown', detail };
@@ -148,7 +165,7 @@ export function markVacuousChecks(
  * belongs to none of those properties, its own message serves as the guarantee.
  */
 function createUndecidedCheck(reason: InconclusiveReason): CheckResult {
-  const properties = [operationsSucceed, usesData, currentBuild, hasSubject];
+  const properties = [operationsSucceed, usesData, currentBuild, hasSubject, startedWorkEnds];
   const guarantee = properties.find(({ id }) => id === reason.id)?.guarantee ?? reason.message;
   return { guarantee, id: reason.id, status: 'unknown', detail: messageOf(reason) };
 }

@@ -41,6 +41,7 @@ import { StallLog } from '../../world/preemption.ts';
 import { Timeouts } from '../../world/timeouts.ts';
 import type { GroupConsensus } from './consensus.ts';
 import { Logs } from './logs.ts';
+import { OpenItems } from './open_items.ts';
 import type { CallDescriber } from '../../protocols/grpc.ts';
 import type { Recorder } from './recorder.ts';
 import { toExactJson } from '../../trace/literals.ts';
@@ -171,6 +172,8 @@ export class World implements Topology {
   readonly routes: Endpoint[] = [];
   /** @internal */
   readonly logs = new Logs();
+  /** @internal */
+  readonly openItems = new OpenItems();
   /**
    * The number of `client.log` calls.
    * @internal

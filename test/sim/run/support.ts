@@ -7,7 +7,7 @@ export function undecidedIn({ checks, violations }: Pick<Verdict, 'checks' | 'vi
   const undecided = violations.length > 0 ? [] : checks.filter(({ status }) => status === 'unknown');
   return undecided.map(({ id, detail }) => {
     const { messageId, fields } = detail as StructuredMessage;
-    if (messageId !== 'verdict/unsimulated') return { id, ...(detail as StructuredMessage) };
+    if (messageId !== 'verdict/at-line') return { id, ...(detail as StructuredMessage) };
     const { reason, ...location } = fields;
     return { id, ...(reason as StructuredMessage), location };
   });
