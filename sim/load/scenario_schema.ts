@@ -94,7 +94,7 @@ const links = z.strictObject({
 
 const zoneName = z.string().regex(/^[a-z][\w.-]*$/i, 'a name such as us-east-1a');
 const roundTrip = millisecondsBetween(0, 60_000);
-const writePolicy = z.enum(['warn', 'fail', 'accept']);
+const writePolicy = z.enum(['warn', 'fail', 'accept', 'acceptLost']);
 
 /**
  * Every field is optional. It also accepts a complete scenario, so that users can vary one of the catalogue.

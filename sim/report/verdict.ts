@@ -29,7 +29,7 @@ const itemsShown = 3;
 const variantsShown = 2;
 const namesShown = 8;
 const incompleteWritesHint =
-  "  To fail on these and see their steps, set `incompleteWrites: 'fail'`. If one is intended, set `{ 'ROUTE': 'accept' }`.";
+  "  To fail on these and see their steps, set `incompleteWrites: 'fail'`. A failure has the line that accepts it.";
 
 /** The first word of a report. A command whose purpose is to get a failing run has a word of its own. */
 export type VerdictWord = Outcome | 'shrunk' | 'reproduced';

@@ -111,6 +111,8 @@ export class DataAccess {
   readonly requests: ServedRequest[] = [];
   readonly connections: SqlConnection[] = [];
   readonly oracles: CommitOracle[] = [];
+  /** The reason why an oracle could not answer at all, if one could not. */
+  oracleFailure: StructuredMessage | undefined;
   /** By process: returns the request on whose behalf it makes a system call, if its runtime knows. */
   readonly requestFinders = new WeakMap<ProcessHost, () => ServedRequest | undefined>();
   /** Each returns the options of a database that its errors since a time point to, for a baseline. */

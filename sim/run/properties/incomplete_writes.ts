@@ -7,7 +7,8 @@
  *
  * A write that was never sent is found by comparison with the route's undisturbed requests. The unit is the
  * transaction, so a route that has only one is never half done. Both findings can be intended, as for an
- * audit log or a saga. By default the first fails a run, and the second is a warning.
+ * audit log or a saga. By default the first fails a run, and the second is a warning. To accept a route's
+ * half-done requests does not accept its lost writes.
  */
 import { groupBy } from '../../base/group_by.ts';
 import { literal } from '../../base/literal.ts';
@@ -48,6 +49,9 @@ interface Finding {
   readonly evidence: readonly Statement[];
 }
 
+/** A pattern of routes, with its policy. */
+type PolicyEntry = readonly [string, WritePolicy];
+
 const untraced = msg(
   'writes/no-requests',
   'requests were not compared with their writes. `incompleteWrites` follows pg and SQLite in Node, but not postgres.js or a bundled driver, and in Go only the goroutines of a handler. It also needs HTTP/1. Write a `check` of the data instead',
@@ -66,20 +70,21 @@ export function checkIncompleteWrites(
 ): void {
   const byRequest = groupBy(transactions, ({ statements }) => statements[0].request ?? null);
   const requests = dataAccessOf(world).requests.map((each) => summarize(each, byRequest.get(each) ?? []));
-  const entries = Object.entries(typeof policies === 'string' ? { '*': policies } : policies);
+  const entries = entriesOf(policies);
   const canFail = entries.some(([, policy]) => policy === 'fail');
   const writes = transactions.flatMap((each) => each.writes);
   const isBlind =
     writes.length > 0 && (requests.length === 0 || writes.every(({ request }) => request === undefined));
   if (canFail) declareProperties(world, isBlind);
-  else if (isBlind && hasRoutes && policies !== 'accept') world.warn(untraced, { kind: 'unchecked' });
+  else if (isBlind && hasRoutes && !acceptsEverything(entries)) world.warn(untraced, { kind: 'unchecked' });
+  noteUnverifiedCommits(world, requests, entries);
   for (const [route, own] of groupBy(requests, routeNamer(requests))) {
     const complete = own.filter(isComplete).map(({ commits }) => commits);
     const variants = [...groupBy(complete, (commits) => commits.map(shapeOf).join(';')).values()].map(
       ([commits]) => commits,
     );
     const findings = own.flatMap((request) => findProblem(request, variants) ?? []);
-    for (const [policy, alike] of groupBy(findings, (each) => policyFor(each, entries)))
+    for (const [policy, alike] of groupBy(findings, (each) => decidingEntry(each, entries)[1]))
       for (const [first] of groupBy(alike, ({ property }) => property).values())
         report(world, route, first, policy, entries);
   }
@@ -92,6 +97,22 @@ function declareProperties(world: World, isBlind: boolean): void {
   for (const property of [acknowledged, atomic])
     if (isBlind || hasNoSql) world.leaveUndecided(property, untraced);
     else world.declare(property);
+}
+
+/** If a database could not say which commits it has kept, a lost write would go unnoticed. */
+function noteUnverifiedCommits(
+  world: World,
+  requests: readonly Request[],
+  entries: readonly PolicyEntry[],
+): void {
+  const { oracleFailure } = dataAccessOf(world);
+  if (oracleFailure === undefined) return;
+  const mustKeepWrites = (request: Request): boolean =>
+    hasSucceeded(request) &&
+    request.transactions.some(({ writes }) => writes.length > 0) &&
+    decidingEntry({ request, property: acknowledged }, entries)[1] === 'fail';
+  if (requests.some(mustKeepWrites)) world.leaveUndecided(acknowledged, oracleFailure);
+  else world.warn(oracleFailure, { kind: 'unchecked' });
 }
 
 function summarize(request: ServedRequest, transactions: readonly Transaction[]): Request {
@@ -253,14 +274,46 @@ function routeNamer(requests: readonly Request[]): (request: Request) => string 
   return (request) => `${request.method} ${mask(segmentsOf(request))}`;
 }
 
-/** The longest pattern that matches decides. `:id` and `{id}` mean the same as `*`. */
-function policyFor({ request, property }: Finding, entries: readonly [string, WritePolicy][]): WritePolicy {
-  const { method, path } = request;
+/** A policy without a route is about both findings. */
+function entriesOf(policies: NonNullable<Scenario['incompleteWrites']>): PolicyEntry[] {
+  if (typeof policies !== 'string') return Object.entries(policies);
+  return [['*', policies === 'accept' ? 'acceptLost' : policies]];
+}
+
+const acceptsEverything = (entries: readonly PolicyEntry[]): boolean =>
+  entries.some(([pattern]) => pattern === '*') && entries.every(([, policy]) => policy === 'acceptLost');
+
+/** In a pattern, `:id` and `{id}` stand for text within one segment of the path, and `*` for any text. */
+const parameter = /(?<=\/):\w+|\{\w+\}/g;
+
+function matchesRoute(pattern: string, { method, path }: Request): boolean {
+  const spansSegments = pattern.slice(pattern.indexOf(' ') + 1).includes('*');
+  if (!spansSegments && pattern.split('/').length !== path.split('/').length) return false;
+  return matchesWildcards(pattern.replaceAll(parameter, '*'), `${method} ${path}`);
+}
+
+/** Returns the longest entry that matches, or else the default. `accept` says nothing about a lost write. */
+function decidingEntry(
+  { request, property }: Pick<Finding, 'request' | 'property'>,
+  entries: readonly PolicyEntry[],
+): PolicyEntry {
+  const lengthOf = (pattern: string): number => pattern.replaceAll(parameter, '*').length;
   const [best] = entries
-    .map(([route, policy]) => ({ pattern: route.replaceAll(/(?<=\/):\w+|\{\w+\}/g, '*'), policy }))
-    .filter(({ pattern }) => matchesWildcards(pattern, `${method} ${path}`))
-    .sort((a, b) => b.pattern.length - a.pattern.length);
-  return best?.policy ?? (property === acknowledged ? 'fail' : 'warn');
+    .filter(
+      ([pattern, policy]) => (property === atomic || policy !== 'accept') && matchesRoute(pattern, request),
+    )
+    .sort(([a], [b]) => lengthOf(b) - lengthOf(a) || b.length - a.length);
+  return best ?? ['*', property === acknowledged ? 'fail' : 'warn'];
+}
+
+/** Returns the scenario's line with the least change that excuses this finding on its route. */
+function adviseLine(route: string, finding: Finding, entries: readonly PolicyEntry[]): string {
+  const policy: WritePolicy = finding.property === atomic ? 'accept' : 'acceptLost';
+  const withPolicy = (pattern: string) => ({ ...Object.fromEntries(entries), [pattern]: policy });
+  const advised = withPolicy(route.replaceAll('*', ':id'));
+  // One of the user's patterns may be longer than the route's, and then has to change.
+  const [deciding] = decidingEntry(finding, Object.entries(advised));
+  return `incompleteWrites: ${literal(withPolicy(deciding))}`;
 }
 
 function report(
@@ -268,18 +321,18 @@ function report(
   route: string,
   finding: Finding,
   policy: WritePolicy,
-  entries: readonly [string, WritePolicy][],
+  entries: readonly PolicyEntry[],
 ): void {
   const { property, request, problem } = finding;
   const evidence = [...finding.evidence, request].map(({ event }) => event).filter((event) => event >= 0);
   const fields = { route, problem };
   const message = msg('writes/problem', '{route} {problem}', fields);
   const topic = `${property.id} ${route}`;
+  if (policy !== 'fail')
+    return world.warn(message, { kind: policy === 'warn' ? 'incompleteWrite' : 'excused', topic, evidence });
   const intended = msg('writes/intended', 'If that is intended, set {line}', {
-    line: `incompleteWrites: ${literal({ ...Object.fromEntries(entries), [route]: 'accept' })}`,
+    line: adviseLine(route, finding, entries),
   });
   const details = [...world.describeWorkload(request.origin), hintDetail(intended)];
-  if (policy === 'fail') world.report(property, message, { cause: { route }, details, evidence });
-  else if (policy === 'accept') world.warn(message, { kind: 'excused', topic, evidence });
-  else world.warn(message, { kind: 'incompleteWrite', topic, evidence });
+  world.report(property, message, { cause: { route }, details, evidence });
 }

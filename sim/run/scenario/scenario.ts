@@ -17,8 +17,11 @@ import type { WorkloadProgram } from '../workload/workload_program.ts';
 import type { ProcessExit, Shutdown } from '../world/world.ts';
 import type { KnownFailure } from '../../trace/known_failure.ts';
 
-/** The treatment of a request with incomplete writes: it is listed, fails the run, or counts as excused. */
-export type WritePolicy = 'warn' | 'fail' | 'accept';
+/**
+ * The treatment of a request with incomplete writes: it is listed, fails the run, or counts as excused. For a
+ * route, `accept` excuses only a request that is left half done, and `acceptLost` also a lost write.
+ */
+export type WritePolicy = 'warn' | 'fail' | 'accept' | 'acceptLost';
 
 /** Services by host name. */
 export type Machines = Readonly<Record<string, AnyService>>;
@@ -195,7 +198,8 @@ export interface Scenario<
    * The treatment of an HTTP request that succeeds although one of its SQL writes fails or is lost, or that a
    * fault leaves half done (default: `fail` for the first, and `warn` for the second). It applies to Node
    * servers that use pg or SQLite, and to Go servers that use Postgres. In a map of routes, the longest
-   * pattern that matches decides: `{ '*': 'fail', 'POST /events/*': 'accept' }`.
+   * pattern that matches decides: `{ '*': 'fail', 'POST /events/*': 'acceptLost' }`. `'accept'` without a
+   * map excuses both everywhere.
    */
   readonly incompleteWrites?: WritePolicy | Readonly<Record<string, WritePolicy>>;
 

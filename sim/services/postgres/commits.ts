@@ -10,7 +10,7 @@
  *                   present          present            lost             failed
  */
 import { msg } from '../../base/message.ts';
-import type { CommitAttempt, SqlConnection } from '../../run/machines/data_access.ts';
+import { type CommitAttempt, dataAccessOf, type SqlConnection } from '../../run/machines/data_access.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import type { PosixProcess } from '../../runtimes/posix/posix.ts';
 import type { SpawnedProcess } from '../../run/machines/process_machine.ts';
@@ -149,10 +149,11 @@ export class Commits {
       return query(commitTimesQuery).map((row) => Number(row['us']));
     } catch (error) {
       if (!(error instanceof StatementError || error instanceof StartError)) throw error;
-      const note = msg('postgres/no-commit-times', 'Postgres could not list its commits: {error}', {
-        error: error.message,
-      });
-      this.world.warn(note, { kind: 'unchecked' });
+      dataAccessOf(this.world).oracleFailure ??= msg(
+        'postgres/no-commit-times',
+        'Postgres could not list its commits: {error}',
+        { error: error.message },
+      );
       return undefined;
     }
   }

@@ -39,7 +39,7 @@ const server = `const db = new (require('node:sqlite').DatabaseSync)('app.db');
 const inject = `const { IncomingMessage, ServerResponse } = require('node:http');
   module.exports = (handler, fields) => handler(Object.assign(new IncomingMessage(), fields), new ServerResponse(fields));`;
 
-function verdictFor(paths: readonly string[], more: Scenario = {}, source = server) {
+function runsFor(paths: readonly string[], more: Scenario = {}, source = server) {
   const given = {
     machines: {
       api: node(
@@ -60,8 +60,22 @@ function verdictFor(paths: readonly string[], more: Scenario = {}, source = serv
     ...more,
   } as Scenario;
   const scenario = completeScenario(given, 'notes.ts');
-  const runs = ['1', '2'].map((seed) => runResultOf(runScenario({ scenario, seed }).info));
-  return verdictOf(runs, 'test');
+  return ['1', '2'].map((seed) => runScenario({ scenario, seed }).info);
+}
+
+function verdictFor(...args: Parameters<typeof runsFor>) {
+  return verdictOf(
+    runsFor(...args).map((info) => runResultOf(info)),
+    'test',
+  );
+}
+
+/** Returns the first violation's id, and the policies that it advises. */
+function adviceFor(...args: Parameters<typeof runsFor>) {
+  const [violation] = runsFor(...args).flatMap(({ verdict }) => verdict.violations);
+  const line = String(violation?.details.at(-1)?.fields['line']);
+  const entries = [...line.matchAll(/'([^']+)': '(\w+)'/g)].map(([, route, policy]) => [route, policy]);
+  return { id: violation?.id, incompleteWrites: Object.fromEntries(entries) };
 }
 
 describe('a request that a kill leaves half done', { tags: 'slow' }, () => {
@@ -85,6 +99,31 @@ describe('a request that a kill leaves half done', { tags: 'slow' }, () => {
     expect(accepting('POST /notes/:name')).toMatchObject({ outcome: 'passed', notes: [{ kind: 'excused' }] });
     expect(() => accepting('/notes')).toThrow(/incompleteWrites.*a route such as/);
   });
+
+  it.each([
+    'fail',
+    { 'POST /notes/ann': 'fail', 'POST /notes/bob': 'fail' },
+    { 'POST /notes/*': 'fail' },
+  ] as const)('is excused by the advised line, starting from %j', (given) => {
+    const { id, incompleteWrites } = adviceFor(paths, { nemesis, incompleteWrites: given });
+    expect(id).toBe('request/atomic-writes');
+    expect(runsFor(paths, { nemesis, incompleteWrites })[0]?.verdict.passed).toBe(true);
+  });
+
+  it("has an advised line that leaves the route's lost writes failing", () => {
+    const { incompleteWrites } = adviceFor(paths, { nemesis, incompleteWrites: 'fail' });
+    expect(incompleteWrites).toEqual({ '*': 'fail', 'POST /notes/:id': 'accept' });
+    const losing = server.replace("insert('audit', name);", 'routes.swallowed();');
+    expect(adviceFor(paths, { incompleteWrites }, losing).id).toBe('request/acknowledged-writes');
+  });
+});
+
+it('advises a line for a lost write that excuses no route below it', { tags: 'slow' }, () => {
+  const { incompleteWrites } = adviceFor(['/swallowed/1']);
+  expect(incompleteWrites).toEqual({ 'POST /swallowed/:id': 'acceptLost' });
+  expect(verdictFor(['/notes/1', '/swallowed/1'], { incompleteWrites }).outcome).toBe('passed');
+  expect(verdictFor(['/notes/1', '/swallowed/1/pay'], { incompleteWrites }).outcome).toBe('failed');
+  expect(verdictFor(['/notes/1', '/swallowed/1/pay'], { incompleteWrites: 'accept' }).outcome).toBe('passed');
 });
 
 it('does not pass `incompleteWrites: fail` if it can see no statement', () => {

@@ -83,6 +83,21 @@ describe.runIf(canUseEngine('postgres'))('incomplete writes', () => {
     expect(found(info)).toEqual(expected);
   });
 
+  it('are undecided if Postgres cannot list its commits after a restart', () => {
+    const outcomeWith = (more: Scenario) => {
+      const info = run(
+        ['/single'],
+        { ...powerLoss, ...more },
+        { settings: { track_commit_timestamp: false } },
+      );
+      return verdictOf([runResultOf(info)], 'test').outcome;
+    };
+    expect([outcomeWith({ incompleteWrites: {} }), outcomeWith({ incompleteWrites: 'warn' })]).toEqual([
+      'inconclusive',
+      'passed',
+    ]);
+  });
+
   it('include a response before the commit', () => {
     expect(found(run(['/early'], killAt('responded')))).toEqual([`${acknowledged} POST /early`]);
   });
