@@ -14,7 +14,8 @@
  *
  * A lasting goal is met only once it has held for a while without a break. That time may end after the
  * deadline, but the goal is missed if it breaks from the deadline on. A run that has violated a safety
- * property gives up such goals without a report, because it cannot pass and the wait is expensive.
+ * property gives up such goals without a report, because it cannot pass and the wait is expensive. So does
+ * a run in which a known failure keeps a process down.
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { msg } from '../../base/message.ts';
@@ -72,6 +73,8 @@ interface WatchedGoal {
 
 /** The recovery goals of one run. */
 export class RecoveryGoals {
+  /** Whether the run has stopped waiting for normal service. The goals of services still count. */
+  hasGivenUp = false;
   private readonly world: World;
   private readonly limits: { readonly durationMs: number; readonly recoverWithinMs?: number };
   private readonly isDraft: boolean;
@@ -135,7 +138,9 @@ export class RecoveryGoals {
       const [{ nowNs }, brokenNs] = [world.scheduler, goal.brokenNs()];
       const lastedNs = Math.max(sinceNs, brokenNs + 1) + lastsMs * nsPerMs;
       const deadlineMs = limits.recoverWithinMs ?? goal.defaultMs ?? this.defaultMs;
-      if (brokenNs >= world.healedNs + deadlineMs * nsPerMs) {
+      if (this.hasGivenUp) {
+        held.status = 'missed';
+      } else if (brokenNs >= world.healedNs + deadlineMs * nsPerMs) {
         held.status = 'missed';
         goal.onMissed();
       } else if (world.violations.some((each) => each.kind !== 'liveness' && world.isNew(each))) {
