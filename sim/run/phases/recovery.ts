@@ -9,6 +9,7 @@ import { sampleTraffic } from '../normal/traffic.ts';
 import type { RunParts } from './parts.ts';
 import { awaitNetwork } from '../recovery/deadline.ts';
 import type { RecoveryStep } from '../recovery/steps.ts';
+import { watchForKnownOutage } from '../verdict/known_outage.ts';
 import { EventuallyGoals } from '../verdict/properties_hold.ts';
 import { ReturnToNormal } from '../verdict/returns_to_normal.ts';
 import { ScriptClients } from '../workload/clients.ts';
@@ -43,6 +44,7 @@ export function awaitRecovery(run: RunParts): ReturnToNormal | undefined {
   const { eventually, windDownMs = 0 } = run.request.scenario;
   // After a failed boot nothing can recover, and a process that keeps restarting costs real time.
   const hasBooted = run.awaited === null && !run.hasBootFailed;
+  if (hasBooted) giveUpAtKnownOutage(run);
   const normal = hasBooted ? watchRecovery(run) : undefined;
   reachServiceGoals(run, 'healed');
   const liveness = new EventuallyGoals(world, recovery, hasBooted ? eventually : {}, run.state);
@@ -63,12 +65,25 @@ export function awaitRecovery(run: RunParts): ReturnToNormal | undefined {
 export function readFinalState(run: RunParts, normal: ReturnToNormal | undefined): void {
   const { recovery } = run;
   if (normal !== undefined) {
-    run.workloadPhases.finalReads(Math.max(recovery.defaultMs, recovery.deadlineMs));
+    const deadlineMs = Math.max(recovery.defaultMs, recovery.deadlineMs);
+    run.workloadPhases.finalReads(recovery.hasGivenUp ? defaultRecoveryMs : deadlineMs);
     normal.conclude();
   }
   run.program?.report?.();
   reachServiceGoals(run, 'final');
   for (const { instance } of run.services) instance.finalReads?.();
+}
+
+function giveUpAtKnownOutage(run: RunParts): void {
+  const { world, knownFailures, recovery } = run;
+  if (knownFailures.isEmpty || !world.hasHadFault) return;
+  // If a process fails without faults too, the system must recover in spite of that, or no run would check it.
+  const exits = run.baseline?.exits;
+  if (exits === undefined || [...exits.values()].includes('fails')) return;
+  watchForKnownOutage(world, programMachinesOf(run), (known) => {
+    knownFailures.outage = known;
+    recovery.hasGivenUp = true;
+  });
 }
 
 function reachServiceGoals({ request, services, recovery }: RunParts, step: RecoveryStep): void {
@@ -103,6 +118,13 @@ function healedByRunner({ services, machines: all }: RunParts): VirtualMachine[]
   return all.filter(({ number }) => !others.includes(number));
 }
 
+/** Returns the machines whose processes must return to normal. */
+function programMachinesOf(run: RunParts): ProcessMachine[] {
+  return healedByRunner(run)
+    .filter((each) => each instanceof ProcessMachine)
+    .filter(({ isClient }) => !isClient);
+}
+
 function waitFor(world: World, condition: () => boolean, timeoutNs: number): void {
   if (!condition()) world.run(world.scheduler.nowNs + timeoutNs, condition);
 }
@@ -117,9 +139,7 @@ function watchRecovery(run: RunParts): ReturnToNormal {
     goals: run.recovery,
     baseline: world.hasHadFault ? run.baseline : undefined,
     recoveryMs: Math.min(scenario.recoveryMs ?? neededMs, draftRecoveryMs),
-    machines: healedByRunner(run)
-      .filter((each) => each instanceof ProcessMachine)
-      .filter(({ isClient }) => !isClient),
+    machines: programMachinesOf(run),
     readyCheck,
     bootMs,
     clients: workload !== undefined && clients instanceof ScriptClients ? clients : undefined,

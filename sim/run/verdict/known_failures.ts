@@ -5,8 +5,10 @@
  * A violation is tolerated if
  *
  *     it matches an entry,
- *     its id is among the `consequences` of an entry that matched no later, or
- *     it only says that a phase failed because of a violation that matched.
+ *     its id is among the `consequences` of an entry that matched no later,
+ *     it only says that a phase failed because of a violation that matched, or
+ *     it only says that the system did not recover, while such a violation keeps a process down
+ *       (known_outage.ts).
  *
  * Any other violation is new, even if a known failure has caused it. To report a symptom costs the user one
  * more word in an entry, whereas to hide a second bug defeats the test.
@@ -31,9 +33,11 @@ import {
   sourceLinesOf,
   type SourceLine,
   type Violation,
+  violationKey,
 } from '../../trace/violation.ts';
 import { fullySimulated, noFailure as noCrashProperty } from '../machines/process.ts';
 import { readSourceLines } from '../world/location.ts';
+import { isProcessDown } from './known_outage.ts';
 
 /** Whether the violation agrees with every field that the pattern has. The id `*` matches any property. */
 export function matchesFailure(pattern: FailurePattern, violation: Violation): boolean {
@@ -107,10 +111,14 @@ const isNeverTolerated = ({ id }: Violation): boolean => id === fullySimulated.i
 interface Match {
   readonly entry: KnownFailure;
   readonly known: Violation;
+  /** Whether it keeps a process down after the faults. */
+  readonly isOutage: boolean;
 }
 
 /** The known failures that apply to one run. */
 export class KnownFailures {
+  /** The known violation that keeps a process down after the faults, once there is one. */
+  outage: Violation | undefined;
   private readonly userEntries: readonly KnownFailure[];
   private readonly entries: readonly KnownFailure[];
 
@@ -118,6 +126,10 @@ export class KnownFailures {
   constructor(listed: readonly KnownFailure[], supplied: readonly KnownFailure[]) {
     this.userEntries = entriesBesides(listed);
     this.entries = entriesBesides([...listed, ...supplied]);
+  }
+
+  get isEmpty(): boolean {
+    return this.entries.length === 0;
   }
 
   /** Returns the entries that match. None matches if a program could not be simulated. */
@@ -131,9 +143,15 @@ export class KnownFailures {
    * violation is left, and no check is still violated or undecided (`unknown`).
    */
   applyTo(verdict: Verdict): Verdict {
-    if (this.entries.length === 0) return verdict;
+    if (this.isEmpty) return verdict;
+    // The verdict has copies of the world's violations.
+    const outageKey = this.outage && violationKey(this.outage);
     const matches = verdict.violations.flatMap((violation) =>
-      this.matching(violation).map((entry) => ({ entry, known: violation })),
+      this.matching(violation).map((entry) => ({
+        entry,
+        known: violation,
+        isOutage: violationKey(violation) === outageKey,
+      })),
     );
     const newViolations = verdict.violations.filter(
       (each) => findToleratingEntry(each, matches) === undefined,
@@ -182,9 +200,10 @@ function findToleratingEntry(violation: Violation, matches: readonly Match[]): K
 
 /**
  * Whether a violation follows from a known one: the entry lists it among its `consequences`, or it only
- * reports a phase that the known one broke, as in "the setup failed" after a known crash.
+ * reports a phase or a recovery that the known one broke, as in "the setup failed" after a known crash.
  */
-function isConsequence(violation: Violation, { entry, known }: Match): boolean {
+function isConsequence(violation: Violation, { entry, known, isOutage }: Match): boolean {
+  if (isOutage && (violation.kind === 'liveness' || isProcessDown(violation))) return true;
   const precedesKnown = violation.atNs < known.atNs;
   if (isNeverTolerated(violation) || precedesKnown) return false;
   if (entry.consequences?.includes(violation.id) === true) return true;
@@ -193,13 +212,19 @@ function isConsequence(violation: Violation, { entry, known }: Match): boolean {
   return violation.subject?.kind === 'failedPhase' && citesKnown;
 }
 
-/** Gives a check the status `known failure` if it has violations, and all of them are tolerated. */
+/**
+ * Gives a check the status `known failure` if it has violations, and all of them are tolerated. So it does if
+ * the run has stopped waiting for it, because of a known outage.
+ */
 function withKnownStatus(
   check: CheckResult,
   all: readonly Violation[],
   matches: readonly Match[],
 ): CheckResult {
   const entries = all.filter(({ id }) => id === check.id).map((each) => findToleratingEntry(each, matches));
+  const outage = matches.find(({ isOutage }) => isOutage);
+  if (outage !== undefined && check.kind === 'liveness' && check.status === 'passed')
+    entries.push(outage.entry);
   if (entries.length === 0) return check;
   const hasNewViolation = entries.includes(undefined);
   if (hasNewViolation) return check;
@@ -208,19 +233,50 @@ function withKnownStatus(
   return { ...check, status: 'known failure', detail };
 }
 
+/**
+ * Whether a violation suits the `consequences` of another. A crash needs an entry of its own, because its id
+ * would excuse every later crash.
+ */
+function mayFollowFrom(violation: Violation, cause: Violation): boolean {
+  const { id, atNs } = violation;
+  return cause.atNs <= atNs && id !== cause.id && id !== noCrashProperty.id && !isNeverTolerated(violation);
+}
+
 /** If a known failure of another property came first, adds a hint that it may be the violation's cause. */
 function withConsequenceHint(violation: Violation, matches: readonly Match[]): Violation {
-  const earlier = matches.find(({ known }) => known.atNs <= violation.atNs && known.id !== violation.id);
-  // A crash should get an entry of its own. If listed in `consequences`, its id would excuse every later
-  // crash.
-  const isCrash = violation.id === noCrashProperty.id;
-  if (earlier === undefined || isNeverTolerated(violation) || isCrash) return violation;
+  const earlier = matches.find(({ known }) => mayFollowFrom(violation, known));
+  if (earlier === undefined) return violation;
   const hint = msg(
     'known/earlier',
     'This run had a known failure at {atNs}: {reason}. If that is the cause, add "{id}" to its `consequences`.',
     { atNs: earlier.known.atNs, reason: earlier.entry.reason, id: violation.id },
   );
   return { ...violation, details: [hintDetail(hint), ...violation.details] };
+}
+
+/** An entry without its reason. */
+export type SuggestedEntry = Omit<KnownFailure, 'reason'>;
+
+/**
+ * Returns the entries that together tolerate all of a run's violations, starting with that of the first. A
+ * later violation becomes one of an entry's `consequences` if it can, and so still fails every run that lacks
+ * that entry's failure.
+ */
+export function entriesFor(violations: readonly Violation[]): SuggestedEntry[] {
+  const entries: SuggestedEntry[] = [];
+  let remaining = violations;
+  for (const known of violations) {
+    const pattern = remaining.includes(known) ? patternOf(known) : undefined;
+    if (pattern === undefined) continue;
+    const match = { entry: { ...pattern, reason: '' }, known, isOutage: isProcessDown(known) };
+    const others = remaining.filter((each) => !matchesFailure(pattern, each) && !isConsequence(each, match));
+    const consequences = [
+      ...new Set(others.filter((each) => mayFollowFrom(each, known)).map(({ id }) => id)),
+    ];
+    entries.push({ ...pattern, ...(consequences.length > 0 && { consequences }) });
+    remaining = others.filter((each) => !mayFollowFrom(each, known));
+  }
+  return entries;
 }
 
 /**

@@ -108,7 +108,10 @@ export class EventuallyGoals {
         ...(this.isWorkloadOver ? [heldBeforeHint] : []),
         ...(withinMs === undefined ? goals.describeDeadline() : []),
       ];
-      const goal = { ...declareEventually(world, name, () => holds(state), hints), withinMs };
+      const goal = {
+        ...declareEventually(world, name, () => goals.hasGivenUp || holds(state), hints),
+        withinMs,
+      };
       return { goal, first: goals.watch(goal) };
     });
     this.shortestMs = Math.min(...this.properties.map(({ goal }) => goal.withinMs ?? goals.deadlineMs));
