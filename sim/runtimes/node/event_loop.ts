@@ -278,6 +278,11 @@ export class EventLoop implements ActiveHandle {
     this.runPhase(() => this.phases.processTimers(this.nowMs));
   }
 
+  /** Runs the pending ticks and Promises. An error in one is the process's, and does not reach the caller. */
+  runPendingTicks(): void {
+    this.runPhase(() => undefined);
+  }
+
   /** As in Node, a phase that an uncaught error interrupts continues if the process handles the error. */
   private runPhase(phase: () => void): void {
     const { process } = this;

@@ -7,7 +7,7 @@ import channels from 'node:diagnostics_channel';
 import v8 from 'node:v8';
 import { getOrInsert } from '../../../core/base/maps.ts';
 import { builtinOf, defineBuiltin, overrideBuiltin } from './builtins.ts';
-import { instantiateBuiltin, requireInternal } from './internals.ts';
+import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
 import { addToggle } from './isolation.ts';
 import { type Callback, currentOrNone, type NodeProcess, replace, replaceMembers } from './process.ts';
 
@@ -161,8 +161,32 @@ function createDomainModule(process: NodeProcess): object {
   return instantiateBuiltin('domain', { process: process.api, modules: (id) => own[id] }) as object;
 }
 
+/**
+ * Keeps async hooks from swallowing errors. While any hook is enabled, Node routes the callbacks of native
+ * code through a trampoline, which only makes the hooks faster. On Node 24 and 26, an error that passes
+ * through it is lost if JavaScript has called that native code, as in every simulated read. A replay that
+ * captures source lines has a hook, so it would also differ from its run.
+ */
+function removeCallbackTrampoline(): void {
+  const { setCallbackTrampoline } = internalBinding('async_wrap') as Record<
+    'setCallbackTrampoline',
+    Callback
+  >;
+  replace(
+    Object.getPrototypeOf(asyncHooks.createHook({})) as object,
+    'enable',
+    (enable) =>
+      function (this: object) {
+        const hook = enable.call(this);
+        setCallbackTrampoline(undefined);
+        return hook;
+      },
+  );
+}
+
 /** Gives each process its own hooks and subscribers. */
 export function installInstrumentation(): void {
+  removeCallbackTrampoline();
   installAsyncHooks();
   installChannels();
   defineBuiltin('domain', createDomainModule);

@@ -3,11 +3,10 @@
  * native code that no other callback encloses. A simulated read is always enclosed in one, so without this,
  * `await once(stream, 'response')` would continue only after the body in the same read has come and gone.
  */
-import thread from 'node:process';
+import { loopOf } from '../event_loop.ts';
 import { internalBinding } from '../internals.ts';
-import { type Callback, replace } from '../process.ts';
+import { type Callback, current, replace } from '../process.ts';
 
-const runTicks = Reflect.get(thread, '_tickCallback') as () => void;
 let isInRead = false;
 
 /** Passes bytes to a stream's reader. None of the program's code may be on the stack. */
@@ -29,7 +28,8 @@ function withTicks(callback: Callback): Callback {
     isInRead = false;
     try {
       callback.apply(this, args);
-      if (mayRunTicks) runTicks();
+      // A tick's error must not reach the native caller: it would find the tick's async id, and abort Node.
+      if (mayRunTicks) current().own(loopOf).runPendingTicks();
     } finally {
       isInRead = mayRunTicks;
     }
