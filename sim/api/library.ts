@@ -36,6 +36,7 @@ import { changesBetween, isOfBuiltIn, recordedRequest } from '../load/recorded_r
 import { overridesSchema, type RunOverrides } from '../load/run_overrides.ts';
 import { type SimTest, simTestOf } from '../testing/sim_test.ts';
 import { callerOf } from '../load/user_code.ts';
+import { divergenceOf } from '../explain/divergence.ts';
 import { explained, explainedShrunk } from '../report/explained_run.ts';
 import { formatMarkdown, formatText } from '../report/failure_document.ts';
 import type { Explanation } from '../trace/explanation.ts';
@@ -142,7 +143,7 @@ export interface Run {
   readonly digest: string;
   /**
    * Explains the first violation, which takes up to 5 replays. Credentials are redacted. Returns null if the
-   * run has no violation or does not replay exactly.
+   * run has no violation or millions of events. Throws UsageError if it does not replay exactly.
    */
   explain(): RunExplanation | null;
   /**
@@ -311,6 +312,8 @@ function resultOf<More extends object>(
   const explain = (): RunExplanation | null => {
     const { info } = complete();
     const { explanation: data } = info;
+    const divergence = divergenceOf(info);
+    if (divergence !== undefined) throw new UsageError(divergence.message);
     return data === undefined
       ? null
       : { data, text: formatText(data, info), markdown: formatMarkdown(data, info) };

@@ -36,6 +36,7 @@ import {
 } from './action.ts';
 import { align, counterparts, describeDifference, firstDifference } from './compare.ts';
 import { distinctSummaries } from './distinguish.ts';
+import { withDivergence } from './divergence.ts';
 import { type FaultGroup, faultGroupsOf } from '../trace/summary/fault_groups.ts';
 import { ReplayBudget, type ReplayBudgetOptions } from './replay_budget.ts';
 import { RunActions } from './run_actions.ts';
@@ -68,9 +69,9 @@ const detailedEventsMax = 5000;
 
 /**
  * Returns the run with `explanation` and `detail` for its first violation. `request` is the one that the run,
- * or the run that it was shrunk from, was started with. Returns the run as it is if it has no violation, if
- * it has millions of events, or if its replay differs from it. Credentials are not redacted
- * yet: see `redactRun`.
+ * or the run that it was shrunk from, was started with. Returns the run as it is if it has no violation or
+ * millions of events. If its replay differs from it, the violation says so instead: see divergence.ts.
+ * Credentials are not redacted yet: see `redactRun`.
  */
 export function explainRun(request: RunRequest, file: RunFile, options: ExplainOptions = {}): RunFile {
   const { info } = file;
@@ -79,10 +80,10 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   // Each further replay might have to sit through a livelock again.
   const limits = violation.id === noLivelock.id ? { ...options, replays: 0 } : options;
   const budget = new ReplayBudget(options.earlier ?? new Replays(request, file), file, limits);
-  const capture = budget.recordFailing();
-  if (capture?.info.digest !== info.digest) return file;
+  const recording = budget.recordFailing();
+  if ('divergence' in recording) return withDivergence(file, recording.divergence);
   const faultTypes = faultsOf(request.scenario);
-  const analysis = analyze(capture, violation, faultGroupsOf(file, faultTypes));
+  const analysis = analyze(recording.capture, violation, faultGroupsOf(file, faultTypes));
   // Each replay derives the faults of the final recovery phase again, so they are not part of its input.
   const schedule = withoutRecovery(info.faultSchedule);
   const failure = { ...analysis, passing: findPassing(analysis, schedule, budget) };
@@ -113,9 +114,9 @@ export function withDetail(
   readSource: ExplainOptions['readSource'],
 ): RunFile {
   if (eventsOf(file.info) > explainedEventsMax) return file;
-  const capture = new ReplayBudget(new Replays(request, file), file, {}).recordFailing();
-  if (capture?.info.digest !== file.info.digest) return file;
-  const run = new RunActions(capture);
+  const recording = new ReplayBudget(new Replays(request, file), file, {}).recordFailing();
+  if ('divergence' in recording) return withDivergence(file, recording.divergence);
+  const run = new RunActions(recording.capture);
   const detail = detailOf(run, 0, codeReaderOf(run.all, readSource));
   return { ...file, info: { ...file.info, detail } };
 }

@@ -2,6 +2,7 @@
  * Makes the replays of one explanation, within its budget. A replay counts even if the shrinker has already
  * made it, so the explanation does not depend on which recordings the shrinker's own thread has kept.
  */
+import type { StructuredMessage } from '../base/message.ts';
 import { UsageError } from '../base/usage_error.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { Recorder } from '../run/world/recorder.ts';
@@ -10,6 +11,7 @@ import { caseOf, type Outcome, type Replay, type ReplayOptions, type Replays } f
 import type { RunFile } from '../trace/codec.ts';
 import { DeterminismError } from '../world/guard.ts';
 import type { Capture } from './action.ts';
+import { describeDivergence } from './divergence.ts';
 
 export interface ReplayBudgetOptions {
   /** The most replays besides the first (default: as budget.ts allows). explain.ts caps them too. */
@@ -37,9 +39,12 @@ export class ReplayBudget {
     this.onReplay = options.onReplay;
   }
 
-  /** Records the failing run. This replay is not optional. */
-  recordFailing(): Capture | undefined {
-    return captureOf(this.attempt(() => this.replayer.record(this.failing)));
+  /** Records the failing run, or returns why its replay is not the same run. This replay is not optional. */
+  recordFailing(): { readonly capture: Capture } | { readonly divergence: StructuredMessage } {
+    const replay = this.attempt(() => this.replayer.record(this.failing));
+    const capture = captureOf(replay);
+    if (capture?.info.digest === this.failing.info.digest) return { capture };
+    return { divergence: describeDivergence(this.failing, replay, this.replayer.tested.conflicts) };
   }
 
   /** Records the run with other faults. Returns undefined unless it passes. */
@@ -69,22 +74,22 @@ export class ReplayBudget {
     const needsRecording = options.capture !== undefined && known?.verdict?.passed === true;
     const needsRun = known === undefined || needsRecording;
     const replay = needsRun ? this.attempt(() => this.replayer.run(edited, options)) : { outcome: known };
-    this.workLeft -= replay?.outcome.work ?? 0;
+    this.workLeft -= replay.outcome.work;
     // Replays that are much longer than planned use up the whole budget early.
     this.left = this.workLeft > 0 ? this.left - 1 : 0;
     return replay;
   }
 
-  /** Runs a replay. Returns undefined if the scenario rejects the edited schedule or is not deterministic. */
-  private attempt(run: () => Replay): Replay | undefined {
+  /** Runs a replay. It has no verdict if the scenario rejects the schedule or is not deterministic. */
+  private attempt(run: () => Replay): Replay {
     this.onReplay?.(++this.count);
     try {
       const replay = run();
       if ('error' in replay) throw replay.error;
       return replay;
     } catch (error) {
-      if (error instanceof UsageError || error instanceof DeterminismError) return undefined;
-      throw error;
+      if (!(error instanceof UsageError || error instanceof DeterminismError)) throw error;
+      return { outcome: { verdict: null, faultSchedule: [], work: 0 }, error };
     }
   }
 }

@@ -2,7 +2,7 @@
 import { warningLines } from './warnings.ts';
 import { type ScheduledFault } from '../faults/schedule.ts';
 import type { RunFile } from '../trace/codec.ts';
-import { firstDifference } from '../trace/trace.ts';
+import { firstDifferentEvent } from '../trace/first_different_event.ts';
 import { describeEvent, describeTimeAndLane } from '../trace/json_lines.ts';
 import { argument, Kind } from '../trace/kinds.ts';
 import type { RunInfo } from '../trace/run_info.ts';
@@ -16,10 +16,7 @@ import { divergenceBesidesLogs } from '../trace/replay_match.ts';
 export function differenceLines(recorded: RunFile, replayed: RunFile, { skipsLogs = false } = {}): string[] {
   const eventAt = (file: RunFile, row: number): string =>
     row < file.trace.length ? describeEvent(file, row) : 'ends here';
-  // Prefix digests cover only string ids, so the strings themselves may differ at an earlier event.
-  const divergence = firstDifference(recorded.trace, replayed.trace);
-  let at = 0;
-  while (at < divergence && eventAt(recorded, at) === eventAt(replayed, at)) at++;
+  const at = firstDifferentEvent(recorded, replayed);
   const besidesLogs = skipsLogs ? divergenceBesidesLogs(recorded.trace, replayed.trace) : undefined;
   const first = besidesLogs ?? { recorded: at, replayed: at };
   return [
