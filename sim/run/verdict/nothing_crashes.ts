@@ -4,6 +4,7 @@
  *
  *     an error escapes from a callback or a goroutine       a crash, unless it has just had EIO
  *     a programming error ends the process                  a crash
+ *     a runtime error ends a Go handler                     a crash: see runtimes/go/recovered_panics.ts
  *     the process prints a programming error as it exits    a crash
  *     any other error exit before the first fault           violates rule 1
  *     any other exit                                        a fact, and rule 3 checks what follows

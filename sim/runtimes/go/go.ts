@@ -22,7 +22,7 @@ import { forwardPorts } from '../forwarded_ports.ts';
 import { buildGo, isReleased } from './build.ts';
 import type { Substitution } from './linux_files.ts';
 import { preemptionStrategies } from './preemption.ts';
-import { describeCrash, GoRuntime, mountModule, releaseGoProcesses } from './runtime.ts';
+import { describeCrash, GoRuntime, mountModule, releaseGoProcesses, reportHandlerCrash } from './runtime.ts';
 
 /** One machine of a `go()` service. */
 export interface GoMachine {
@@ -188,6 +188,9 @@ function createInstance(
       const failure = crash === null ? undefined : describeCrash(host, crash);
       if (failure !== undefined) supervision.countError(host, failure);
       if (!mayFail) checkExit(host, { code, uncaught: failure });
+    },
+    onHandlerCrash(host, crash) {
+      if (!mayFail) reportHandlerCrash(host, crash);
     },
     onStart(host) {
       mountModule(host, build);

@@ -16,6 +16,7 @@ import { Instance } from './instances.ts';
 import { Descriptors, type Kernel, type SystemCalls } from './kernel.ts';
 import { Mappings } from './mappings.ts';
 import { type GoCrash, levelOf, parseCrash, StandardStream } from './output.ts';
+import { hasCrashedHandler, isForwarded, ownerOf, type PanicCall } from './recovered_panics.ts';
 import { GoScheduler } from './scheduler.ts';
 import { socketCalls } from './sockets.ts';
 import { type Site, Symbols } from './symbols.ts';
@@ -45,6 +46,8 @@ export interface GoStart {
   readonly observer: ProcessObserver | undefined;
   /** See `GoRuntimeOptions.onError`. */
   onError(error: GoCrash, isPanic: boolean): void;
+  /** See `GoRuntimeOptions.onHandlerCrash`. */
+  onHandlerCrash(crash: GoCrash): void;
   /** Called just before the process exits by itself. */
   onExit(exit: GoExit): void;
 }
@@ -98,6 +101,10 @@ export class GoProcess implements Process, Kernel {
   private fatalError: string | null = null;
   /** The last panic that the program has recovered from, until it logs `text`. */
   private recovered: { readonly text: string; readonly crash: GoCrash } | null = null;
+  /** The stack of the runtime error that overlay/recover.go is reporting. Empty for any other panic. */
+  private readonly panicCalls: PanicCall[] = [];
+  /** The texts of the runtime errors that have crashed a handler. */
+  private readonly handlerErrors = new Set<string>();
   /** The lines of the write in progress, for the observer. */
   private readonly writtenLines: string[] = [];
   private readonly dispositions = new Map<number, number>();
@@ -304,6 +311,12 @@ export class GoProcess implements Process, Kernel {
     this.recovered = { text, crash };
     // A deferred call of `os.Exit` ends the process before Go can print the panic.
     if (isExiting) this.start.onError(crash, true);
+    const calls = this.panicCalls.splice(0);
+    if (!hasCrashedHandler(calls) || (isForwarded(calls) && this.handlerErrors.has(text))) return;
+    this.handlerErrors.add(text);
+    const isUnsupported =
+      this.start.observer === undefined && this.unsupportedCalls.explain(crashCode, crash);
+    if (!isUnsupported) this.start.onHandlerCrash(crash);
   }
 
   private exit(code: number, crash: GoCrash | null = null): void {
@@ -365,6 +378,12 @@ export class GoProcess implements Process, Kernel {
       },
       handled_panic: (at: number, length: number, stackAt: number, stackLength: number, isExiting: number) =>
         this.onHandledPanic(memory.text(at, length), memory.text(stackAt, stackLength), isExiting !== 0),
+      panic_call: (at: number, length: number, pathAt: number, pathLength: number, isRecovering: number) =>
+        void this.panicCalls.push({
+          name: memory.text(at, length),
+          owner: ownerOf(start.build, memory.text(pathAt, pathLength)),
+          isRecovering: isRecovering !== 0,
+        }),
       sdk_output: (at: number, length: number) => handleSdkOutput(host, start.build, memory.text(at, length)),
       proc_exit: (code: number) =>
         this.exit(code & 255, this.crashReport && parseCrash(start.build, this.crashReport)),

@@ -3,7 +3,13 @@ import { basename } from 'node:path';
 import { addInputs, inputsOf } from '../../host/inputs.ts';
 import { Mounts } from '../../host/mounts.ts';
 import { msg, verbatim } from '../../base/message.ts';
-import { fullySimulated, type Process, type ProcessHost, type Runtime } from '../../run/machines/process.ts';
+import {
+  fullySimulated,
+  noFailure,
+  type Process,
+  type ProcessHost,
+  type Runtime,
+} from '../../run/machines/process.ts';
 import type { ConnectionAttempt } from '../supervision.ts';
 import type { World } from '../../run/world/world.ts';
 import type { ProgramFailure } from '../../run/verdict/nothing_crashes.ts';
@@ -37,6 +43,8 @@ export interface GoRuntimeOptions {
   onStart?(host: ProcessHost): void;
   /** Called when a process prints a panic from which it has recovered, or a line at the level `error`. */
   onError?(host: ProcessHost, error: GoCrash, isPanic: boolean): void;
+  /** Called when a runtime error ends a request's handler, and the process recovers from it. */
+  onHandlerCrash?(host: ProcessHost, crash: GoCrash): void;
   /** Called just before a process exits by itself, unless for an unsupported call. `crash` is its panic. */
   onExit?(host: ProcessHost, code: number, crash: GoCrash | null): void;
   /** Called for each connection that a process starts, and for each name that it cannot find. */
@@ -95,6 +103,7 @@ export class GoRuntime implements Runtime {
       observer: options.observer,
       survivedCalls: this.survivedCalls,
       onError: (error, isPanic) => options.onError?.(host, error, isPanic),
+      onHandlerCrash: (crash) => options.onHandlerCrash?.(host, crash),
       onExit({ code, crash, isUnsupported }) {
         if (!isUnsupported) options.onExit?.(host, code, crash);
       },
@@ -108,7 +117,7 @@ export class GoRuntime implements Runtime {
 
 /** These crashes come from a bug in the code, and are no deliberate way to give up. */
 const bugText =
-  /^(?:fatal error|panic: (?:runtime error|assignment to entry|interface conversion|(?:send on|close of) (?:closed|nil) channel|sync:))/;
+  /^(?:fatal error|panic: (?:runtime error|assignment to entry|interface conversion|(?:send on|close of) (?:closed|nil) channel|sync:|hash of unhashable|makechan:|value method .* using nil))/;
 
 /** Describes a panic or a fatal error, with Go's stack. */
 export function describeCrash(host: ProcessHost, crash: GoCrash): ProgramFailure {
@@ -122,4 +131,18 @@ export function describeCrash(host: ProcessHost, crash: GoCrash): ProgramFailure
     message: msg('go/crash', '{machine} crashed with {text}', { machine: host.name, text }),
     context: { ...host.causeOfFailure(crash), details: stack.map(verbatim) },
   };
+}
+
+/** Reports a runtime error in a handler. The process goes on, as it would on Linux. */
+export function reportHandlerCrash(host: ProcessHost, crash: GoCrash): void {
+  const { text, context } = describeCrash(host, crash);
+  const recovered = msg(
+    'go/handler-recovered',
+    'The process recovered from the panic, but the handler did not finish its request.',
+  );
+  host.world.report(
+    noFailure,
+    msg('go/handler-crash', 'a handler of {machine} crashed with {text}', { machine: host.name, text }),
+    { ...context, details: [recovered, ...(context.details ?? [])] },
+  );
 }

@@ -15,7 +15,7 @@ import type { SourceLine } from '../../trace/violation.ts';
 import { goroutinesOn } from './goroutines.ts';
 import type { GoCrash } from './output.ts';
 import type { ProcessObserver } from './process.ts';
-import { describeCrash } from './runtime.ts';
+import { describeCrash, reportHandlerCrash } from './runtime.ts';
 import { withoutVersion } from './symbols.ts';
 import type { TestOutput } from './test_output.ts';
 
@@ -52,6 +52,8 @@ export class TestProcess implements ProcessObserver {
   /** The test to which output belongs. */
   private current = this.outside;
   private panicking: OpenTest | undefined;
+  /** The crashes of handlers, each with the tests that ran at the time and have not ended. */
+  private readonly handlerCrashes = new Map<GoCrash, Set<OpenTest>>();
   /** The last line of `testing`, once all tests have run. */
   private lastFrame: 'PASS' | 'FAIL' | undefined;
 
@@ -77,6 +79,18 @@ export class TestProcess implements ProcessObserver {
     if (callers.some((name) => /^testing\.\(\*common\)\.Skipf?$/.test(name)))
       this.current.skipReason ??= locatedLine.exec(text)?.[3];
     if (frame !== undefined) this.onFrame(frame, endsInPanic(callers));
+  }
+
+  /**
+   * Notes a runtime error in a handler. A test may provoke one, as that of a recovery middleware does. So it
+   * is a crash only if it is in the program's code, and the tests that are running all fail.
+   */
+  onHandlerCrash(crash: GoCrash): void {
+    const running = [...this.open.values()].filter(({ isPaused }) => !isPaused);
+    const isProvoked = crash.location !== undefined && isInTestFile(crash.location);
+    // Before the first fault, the failed test is a violation.
+    if (this.host.world.hasHadFault && !isProvoked && running.length > 0)
+      this.handlerCrashes.set(crash, new Set(running));
   }
 
   /** Reports an exit that the tests' verdicts do not explain. */
@@ -126,6 +140,13 @@ export class TestProcess implements ProcessObserver {
 
   private end(test: OpenTest, result: 'passed' | 'skipped' | TestFailure): void {
     this.open.delete(test.name);
+    for (const [crash, tests] of this.handlerCrashes) {
+      if (!tests.delete(test)) continue;
+      const hasFailed = typeof result === 'object';
+      if (hasFailed && tests.size > 0) continue;
+      this.handlerCrashes.delete(crash);
+      if (hasFailed) reportHandlerCrash(this.host.root, crash);
+    }
     if (typeof result === 'object')
       for (const parent of this.open.values()) if (isSubtestOf(parent, test)) parent.inherited ??= result;
     this.listener.onTestEnd(test.name, result, test.skipReason);

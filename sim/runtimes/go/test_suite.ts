@@ -133,6 +133,7 @@ function createRunner(
         // overlay/runtime.go reads the last two.
         env: { ...env, PWD: folder, DETCD_MODULE: Path, DETCD_MODULE_DIR: modulePath },
         observer,
+        onHandlerCrash: (_host, crash) => observer.onHandlerCrash(crash),
         onExit: (_host, code, crash) => observer.onExit((exitCode = code), crash),
       }).start(host);
     },

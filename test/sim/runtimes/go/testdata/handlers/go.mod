@@ -1,0 +1,7 @@
+module example.com/handlers
+
+go 1.26
+
+require example.com/library v1.0.0
+
+replace example.com/library => ./library
