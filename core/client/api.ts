@@ -110,7 +110,7 @@ export interface EtcdClient {
    * Replaces the members over which the client spreads its requests in turn (default: all). One member pins
    * the client to it. Open watches move only when their stream breaks.
    */
-  setEndpoints(endpoints: readonly NodeId[]): Task;
+  setEndpoints(endpoints: readonly number[]): Task;
 
   /** Waits for `ms` milliseconds. */
   sleep(ms: number): Task;
@@ -364,7 +364,7 @@ const otherMethods: Pick<
     return narrowOutcome('authenticate', yield* perform<Outcome>({ kind: 'signIn', name, password }));
   },
   signOut: () => perform({ kind: 'signOut' }),
-  setEndpoints: (endpoints) => perform({ kind: 'setEndpoints', endpoints }),
+  setEndpoints: (endpoints) => perform({ kind: 'setEndpoints', endpoints: endpoints as readonly NodeId[] }),
   sleep: (ms) => perform({ kind: 'sleep', ns: nanoseconds(ms) }),
   now: () => perform<number>({ kind: 'now' }),
 };

@@ -42,6 +42,7 @@ import {
   type ReferenceTarget,
   splitByMachine,
 } from './fields.ts';
+import { NearMisses } from './near_misses.ts';
 import { withParameters, withParametersOf } from './parameters.ts';
 import { type FaultMethods, genericFaults, type ScheduledFault } from './schedule.ts';
 import { aCrashMode, canRestart, findUnknownProcess, graceMsMax } from './process.ts';
@@ -212,6 +213,11 @@ export class Nemesis implements VerbHost {
   readonly random: RandomStream;
   /** @internal */
   origin: FaultOrigin;
+  /**
+   * Sees each fault first, and returns whether to apply it.
+   * @internal
+   */
+  intercept: ((action: AnyAction) => boolean) | null = null;
   private readonly host: NemesisHost;
   private readonly group: GroupView;
 
@@ -247,7 +253,8 @@ export class Nemesis implements VerbHost {
       many: (given) => (target === 'endpoint' ? this.endpoints(given) : this.machines(given)),
     });
     return splitByMachine(fields, action, (name) => this.machines(name))
-      .map((each) => this.host.apply(mapReferences(fields, each, mapperFor) ?? each, this.origin))
+      .map((each) => mapReferences(fields, each, mapperFor) ?? each)
+      .map((each) => this.intercept?.(each) === false || this.host.apply(each, this.origin))
       .every(Boolean);
   }
 
@@ -585,7 +592,8 @@ export class Nemesis implements VerbHost {
 
   /**
    * Waits until a process passes an I/O boundary that matches, and returns it. Returns null if `timeoutMs`
-   * passes first (default: never). Throws UsageError for an unknown kind or machine.
+   * passes first (default: never). Without a timeout, the test is inconclusive unless the wait matches in some
+   * run. Throws UsageError for an unknown kind or machine.
    *
    * The script resumes inside the process's turn, so a `kill` or `crash` before its next wait lands exactly
    * at the boundary. A pause or a SIGTERM takes effect when that turn ends.
@@ -607,14 +615,21 @@ export class Nemesis implements VerbHost {
     if (unknown !== undefined)
       throw new UsageError(`untilBoundary: there is no kind "${unknown}": use ${known.join(', ')}.`);
     const machines = machine === undefined ? undefined : this.machines([machine].flat());
+    const hasKind = (each: Boundary): boolean => kinds?.includes(each.kind) ?? true;
+    const hasMachine = (each: Boundary): boolean =>
+      machines?.includes(each.machine) ?? this.host.lanes[each.machine]?.kind !== 'client';
+    const matches = (each: Boundary): boolean =>
+      hasKind(each) &&
+      hasMachine(each) &&
+      contains(each.target, target) &&
+      contains(each.text, text) &&
+      (where?.(each) ?? true);
+    if (this.origin !== 'named') return untilBoundary(matches, timeoutMs);
+    const misses = new NearMisses();
     return untilBoundary(
-      (each) =>
-        (kinds?.includes(each.kind) ?? true) &&
-        (machines?.includes(each.machine) ?? this.host.lanes[each.machine]?.kind !== 'client') &&
-        contains(each.target, target) &&
-        contains(each.text, text) &&
-        (where?.(each) ?? true),
+      (each) => matches(each) || misses.add(each),
       timeoutMs,
+      () => misses.nearest({ hasKind, hasMachine, target, text }),
     );
   }
 

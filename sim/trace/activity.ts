@@ -147,4 +147,6 @@ export interface KindOutcomes {
   readonly successes: number;
   /** The reason why none succeeded, such as an error response that one of them got. Absent otherwise. */
   readonly failure?: StructuredMessage;
+  /** Set if none succeeded in a run with faults, and no baseline shows how they fare without. */
+  readonly hadFaults?: true;
 }

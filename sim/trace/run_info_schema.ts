@@ -106,6 +106,7 @@ export const activitySchema = z.object({
       kind: text,
       successes: count,
       failure: message.optional(),
+      hadFaults: z.literal(true).optional(),
     }),
   ),
   tests: z.optional(

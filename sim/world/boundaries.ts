@@ -13,7 +13,7 @@
  * a run.
  */
 
-/** The kinds of boundary that every runtime reports. */
+/** The kinds of boundary that are not specific to one service. */
 export const boundaryKinds = [
   'boot',
   'connect',
@@ -94,6 +94,11 @@ export interface PassedBoundary extends Boundary {
 export class Boundaries {
   /** The boundary whose listeners are running, or null. */
   current: PassedBoundary | null = null;
+  /**
+   * Whether a service with a fast path, such as the built-in etcd, also reports each write and message. That
+   * is costly, so it is set only for a scenario with a user's fault script, and then in its replays too.
+   */
+  isDetailed = false;
   private readonly clock: { readonly nowNs: number };
   /** Replaced instead of changed, so that a new listener does not receive the current boundary. */
   private listeners: readonly ((boundary: PassedBoundary) => void)[] = [];

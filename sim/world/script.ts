@@ -3,7 +3,7 @@
  * with the result, so they do not depend on microtasks.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import type { PassedBoundary } from './boundaries.ts';
+import type { Boundary, PassedBoundary } from './boundaries.ts';
 import { watched } from './open_call.ts';
 
 /** The value that a script yields to the scheduler. Use `sleep` and `until` instead of creating one. */
@@ -36,6 +36,8 @@ export interface BoundaryWait extends HostWait {
   readonly matches: (boundary: PassedBoundary) => boolean;
   /** May be Infinity. */
   readonly timeoutNs: number;
+  /** Lists the boundaries that came closest to matching, closest first. Only a user's wait has it. */
+  readonly nearest?: () => readonly Boundary[];
 }
 
 export function isBoundaryWait(wait: ScriptWait): wait is BoundaryWait {
@@ -64,6 +66,9 @@ export class ScriptError extends Error {
   override readonly name = 'ScriptError';
 }
 
+/** Thrown when a script has `yield` for `yield*`, and no call of detcd shows the line. */
+export class PlainYieldError extends ScriptError {}
+
 /** A script that is resumed this many times without virtual time passing is reported as a livelock. */
 const resumesWithoutDelayMax = 100_000;
 
@@ -88,9 +93,10 @@ export function* until(condition: () => boolean, timeoutMs: number): Script<bool
 export function* untilBoundary(
   matches: BoundaryWait['matches'],
   timeoutMs: number,
+  nearest?: BoundaryWait['nearest'],
 ): Script<PassedBoundary | null> {
   const timeoutNs = timeoutNsOf(timeoutMs, 'untilBoundary');
-  return (yield { kind: 'boundary', matches, timeoutNs }) as PassedBoundary | null;
+  return (yield { kind: 'boundary', matches, timeoutNs, nearest }) as PassedBoundary | null;
 }
 
 /**
@@ -166,7 +172,7 @@ const unstartedMax = 10;
 
 /**
  * If a generator is still not started after its script has waited this many times, the script is reported as
- * missing a `yield*`. Most workloads never end, so the check cannot be left to the end of the script.
+ * missing a `yield*`. Most workloads never end, and this reports the mistake long before the run does.
  */
 const unstartedWaitsMax = 100;
 
@@ -208,6 +214,7 @@ export interface CallRules {
 export function watchCalls<Holder extends object>(
   holder: Holder,
   rules: CallRules = {},
+  observer?: ScriptObserver,
   prefix = '',
 ): Holder {
   return new Proxy(holder, {
@@ -216,43 +223,108 @@ export function watchCalls<Holder extends object>(
       const call = prefix + String(key);
       if (typeof member !== 'function' || key === 'constructor')
         return rules.nested?.includes(call) === true
-          ? watchCalls(member as object, rules, `${call}.`)
+          ? watchCalls(member as object, rules, observer, `${call}.`)
           : member;
       return script((...args: unknown[]): unknown => {
         const problem = rules.checkArguments?.(call, args) ?? null;
         if (problem !== null) throw new ScriptError(`${call}(...): ${problem}`);
-        return member.apply(target, args);
+        if (observer === undefined) return member.apply(target, args);
+        return observer.call(call, () => member.apply(target, args));
       }, String(key));
     },
   });
 }
 
+/** A call that a user's script has made. */
+export interface ScriptCall {
+  /** The name of the function or method. */
+  readonly name: string;
+  /** Its stack trace leads to the user's line. Reading `stack` is expensive. */
+  readonly site: Error;
+}
+
+/** Stands between a user's script and its subject. */
+export interface ScriptObserver {
+  /** Called for each method of the subject. `invoke` makes the call. */
+  call(name: string, invoke: () => unknown): unknown;
+  /** Called when the script starts another one with `yield*`. Returns the script to run for it. */
+  start(call: ScriptCall, created: Script<unknown>): Script<unknown>;
+}
+
+/** The scripts that one user's script has created and not yet started. */
+class UnstartedScripts {
+  /** The number of times that the user's script has waited. */
+  waits = 0;
+  /** The value is `waits` at the time of the call. The call's `site` is the error to throw for it. */
+  readonly calls = new Map<ScriptCall, number>();
+  /** The names of the calls that the script has kept across a wait, and then started. */
+  readonly deferredNames = new Set<string>();
+  /** Turns an error into the one that the user sees. */
+  readonly explain: (error: Error) => unknown;
+
+  constructor(explain: (error: Error) => unknown) {
+    this.explain = explain;
+  }
+
+  /** The error for the latest call, if there is one. */
+  get lastError(): Error | undefined {
+    return [...this.calls.keys()].at(-1)?.site;
+  }
+
+  track(name: string, created: Script<unknown>, observer?: ScriptObserver): Script<unknown> {
+    if (this.calls.size >= unstartedMax) throw this.lastError;
+    const call = { name, site: new ScriptError(`${name}(...) does nothing without yield* before it`) };
+    this.calls.set(call, this.waits);
+    return this.start(call, created, observer);
+  }
+
+  private *start(call: ScriptCall, created: Script<unknown>, observer?: ScriptObserver): Script<unknown> {
+    if (this.calls.get(call) !== this.waits) this.deferredNames.add(call.name);
+    this.calls.delete(call);
+    return yield* observer?.start(call, created) ?? created;
+  }
+}
+
+const observers = new WeakMap<object, ScriptObserver>();
+/** By subject: those of the latest script that was given it. */
+const unstartedScripts = new WeakMap<object, UnstartedScripts>();
+
+/** Lets `observer` see the calls of a user's script that is going to be given this client or nemesis. */
+export function observeScript(subject: object, observer: ScriptObserver): void {
+  observers.set(subject, observer);
+}
+
+/**
+ * Looks for a missing `yield*` in a script that the end of the run has cut off. Returns a function that throws
+ * if one of the scripts that are unstarted now still is. A script that keeps such calls for later, as in
+ * `const put = client.put(); yield* client.sleep(1); yield* put;`, may be cut off between the two.
+ */
+export function watchUnstarted(subject: object): () => void {
+  const unstarted = unstartedScripts.get(subject);
+  const calls = [...(unstarted?.calls.keys() ?? [])];
+  return () => {
+    for (const call of calls)
+      if (unstarted?.calls.has(call) === true && !unstarted.deferredNames.has(call.name))
+        throw unstarted.explain(call.site);
+  };
+}
+
 /**
  * Runs a user's script, and throws ScriptError if the script forgets a `yield*`. Such a call would do
  * nothing, so the run could pass without testing anything. `subject` is the script's argument: a client or a
- * nemesis.
+ * nemesis. `explain` is applied to the error that `watchUnstarted` throws.
  */
 export function* runUserScript<Subject extends object>(
   subject: Subject,
   start: (subject: Subject) => Script | undefined,
   rules?: CallRules,
+  explain: (error: Error) => unknown = (error) => error,
 ): Script {
-  // Has one entry for each generator that was created but has not started. The value is the number of times
-  // that the script had waited by then. The key is the error to throw for that generator, created in advance
-  // so that its stack trace points to the call.
-  const unstarted = new Map<ScriptError, number>();
-  let waits = 0;
-  const last = (): ScriptError | undefined => [...unstarted.keys()].at(-1);
-  function* started(created: Script<unknown>, usageError: ScriptError): Script<unknown> {
-    unstarted.delete(usageError);
-    return yield* created;
-  }
-  const track = (name: string, created: Script<unknown>): Script<unknown> => {
-    if (unstarted.size >= unstartedMax) throw last();
-    const usageError = new ScriptError(`${name}(...) does nothing without yield* before it`);
-    unstarted.set(usageError, waits);
-    return started(created, usageError);
-  };
+  const observer = observers.get(subject);
+  const unstarted = new UnstartedScripts(explain);
+  unstartedScripts.set(subject, unstarted);
+  const track = (name: string, created: Script<unknown>): Script<unknown> =>
+    unstarted.track(name, created, observer);
   const withTracking = <Result>(act: () => Result): Result => {
     const before = trackScript;
     trackScript = track;
@@ -262,13 +334,18 @@ export function* runUserScript<Subject extends object>(
       trackScript = before;
     }
   };
-  const own = withTracking(() => start(watchCalls(subject, rules)));
+  const own = withTracking(() => start(watchCalls(subject, rules, observer)));
   if (own !== undefined && !isScript(own))
     throw new ScriptError('a workload or a nemesis must be a function* that waits with yield*');
-  for (let step = withTracking(() => own?.next()); step?.done === false; waits++) {
-    if (isScript(step.value))
-      throw last() ?? new ScriptError('a script must be awaited with yield*, not yield');
-    for (const [usageError, since] of unstarted) if (waits - since >= unstartedWaitsMax) throw usageError;
+  for (let step = withTracking(() => own?.next()); step?.done === false;) {
+    if (!isWait(step.value))
+      throw (
+        unstarted.lastError ??
+        new PlainYieldError('write yield* before a call that waits, and no yield before any other')
+      );
+    for (const [{ site }, since] of unstarted.calls)
+      if (unstarted.waits - since >= unstartedWaitsMax) throw site;
+    unstarted.waits++;
     let result: unknown;
     try {
       result = yield step.value;
@@ -278,7 +355,11 @@ export function* runUserScript<Subject extends object>(
     }
     step = withTracking(() => own?.next(result));
   }
-  if (unstarted.size > 0) throw last();
+  if (unstarted.calls.size > 0) throw unstarted.lastError;
+}
+
+function isWait(value: unknown): boolean {
+  return typeof (value as Partial<ScriptWait> | null | undefined)?.kind === 'string';
 }
 
 export function isScript(value: unknown): value is Script<unknown> {

@@ -11,7 +11,7 @@ import { checkInput, UsageError } from '../../base/input.ts';
 import { hintFor } from '../../base/near_name.ts';
 import type { DiskFaultSettings } from '../../world/disk/faults.ts';
 import type { LinkParameters } from '../../world/network.ts';
-import type { Script } from '../../world/script.ts';
+import { type Script, script } from '../../world/script.ts';
 import type { TcpSocket } from '../../world/tcp_socket.ts';
 import {
   atAnything,
@@ -91,7 +91,8 @@ interface Disruption extends Omit<DisruptionRules, 'targets'> {
  */
 export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis) => Script {
   checkInput(nemesisOptionsSchema, options, 'nemesis');
-  return (nemesis) => playStrategies(nemesis.asDrawn(), options);
+  const play = script(playStrategies, 'defaultNemesis(...)');
+  return (nemesis) => play(nemesis.asDrawn(), options);
 }
 
 /** The script of the default nemesis. `isWholeRun` is false if a user's script calls this one. */

@@ -13,6 +13,7 @@ import type { Clock, DiskErrorCode, Token } from '../../../core/ports.ts';
 import type { ProcessTarget } from '../../faults/fault.ts';
 import { crashModeNames, diskErrorNames, Kind } from '../../trace/kinds.ts';
 import type { MachineView } from '../../trace/machine_view.ts';
+import type { BoundaryKind } from '../../world/boundaries.ts';
 import {
   type CrashOutcome,
   formatCrashOutcome,
@@ -342,6 +343,8 @@ export interface DiskObserver {
   onSyncLost(sync: number): void;
   /** Called for every rename, whether or not the path is watched. */
   onRename(to: string): void;
+  /** Called for every change and every started sync, whether or not the path is watched. */
+  onBoundary(kind: BoundaryKind, path: string): void;
 }
 
 /** Cached information about a path. */
@@ -393,6 +396,7 @@ class DiskBridge implements DiskHost {
   onWrite(path: string, offsetBytes: number, lengthBytes: number, data?: Uint8Array): void {
     const { text, isWatched } = this.known(path);
     if (isWatched) this.watch?.onWrite();
+    this.watch?.onBoundary('write', path);
     const event = this.world.trace.add(
       kindWrite,
       this.machine,
@@ -408,6 +412,7 @@ class DiskBridge implements DiskHost {
   onSyncStart(id: number, path: string, bytes: number): void {
     const { text, isWatched } = this.known(path);
     if (isWatched) this.watch?.onSyncStarted(id);
+    this.watch?.onBoundary('sync', path);
     this.starts[id] = this.world.trace.add(kindSyncStart, this.machine, this.causeNow(), text, bytes);
   }
 
@@ -429,16 +434,19 @@ class DiskBridge implements DiskHost {
     const { trace } = this.world;
     trace.add(Kind.rename, this.machine, this.causeNow(), trace.string(from), trace.string(to));
     this.watch?.onRename(to);
+    this.watch?.onBoundary('rename', to);
   }
 
   onTruncate(path: string, sizeBytes: number): void {
     const { trace } = this.world;
     trace.add(Kind.truncate, this.machine, this.causeNow(), trace.string(path), sizeBytes);
+    this.watch?.onBoundary('truncate', path);
   }
 
   onRemove(path: string): void {
     const { trace } = this.world;
     trace.add(Kind.remove, this.machine, this.causeNow(), trace.string(path));
+    this.watch?.onBoundary('remove', path);
   }
 
   onFault(text: string, path: string, offsetBytes: number, lengthBytes: number, syncId: number): void {

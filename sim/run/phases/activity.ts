@@ -59,9 +59,13 @@ export function countKinds(run: RunParts): KindOutcomes[] {
   const baseline = world.hasHadFault && operations.length > 0 ? run.baseline : undefined;
   const classify = baseline?.classify ?? createKindClassifier(operations, world);
   const own = countOperations(world, operations, classify, run.request.scenario.operationKind);
-  return (baseline?.operations ?? own).map((normal) =>
+  if (baseline === undefined)
+    return own.map((each) =>
+      each.successes === 0 && world.hasHadFault ? { ...each, hadFaults: true } : each,
+    );
+  return baseline.operations.map((normal) =>
     // Rule 3 cannot check a kind that the baseline never served, so no other run makes up for that.
-    normal.successes > 0 || baseline?.outcomes.get(normal.kind) === null
+    normal.successes > 0 || baseline.outcomes.get(normal.kind) === null
       ? normal
       : (own.find(({ kind, successes }) => kind === normal.kind && successes > 0) ?? normal),
   );

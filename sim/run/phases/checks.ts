@@ -5,6 +5,7 @@ import type { SiteSurvey } from '../../faults/strategies/single_faults.ts';
 import type { Activity } from '../../trace/activity.ts';
 import type { RunInfo } from '../../trace/run_info.ts';
 import type { Property } from '../../trace/violation.ts';
+import { watchUnstarted } from '../../world/script.ts';
 import { findExercised } from '../activity/exercised.ts';
 import { countOperations, createKindClassifier, kindOf } from '../activity/operation_kinds.ts';
 import { activityOf, countKinds, triesOf, workloadOperationsOf } from './activity.ts';
@@ -59,7 +60,6 @@ export function checkRun(run: RunParts): RunInfo {
   const modelReport = checkModel(scenario, () => run.clients.history());
   const finalReport = checkFinalState(world, scenario, state, objectives);
   const { metrics, error: metricsError } = objectives.metricsOf(scenario, state);
-  warnOfUnfinishedScript(run);
   run.evaluateGoals();
   const exercised = checkDataAccess(run);
   const isBaseline = isBaselineRun(run.request, world) && injectsFaults(scenario);
@@ -89,6 +89,8 @@ export function checkRun(run: RunParts): RunInfo {
     violations: rootCauseFirst(world, found),
     ...(damage && { damage }),
   };
+  // A smaller run, or one that a violation has ended early, may cut a script off anywhere.
+  if (found.length === 0 && isWhole) closeScripts(run);
   const activity = {
     ...activityOf(run, modelReport),
     ...(exercised && { exercised }),
@@ -160,19 +162,13 @@ function isIdle(run: RunParts): boolean {
   return !run.clients.hasRequested() && run.options.load === undefined;
 }
 
-function warnOfUnfinishedScript(run: RunParts): void {
-  const { world } = run;
-  if (run.request.scenario.rejectsVacuousPass !== true || !run.isScriptRunning) return;
-  // A failure, or an unfinished step of a service, already says why the script has not ended.
-  if (!run.verdictSoFar().passed || [...world.warnings.values()].some(({ kind }) => kind === 'lostSubject'))
-    return;
-  world.warn(
-    msg(
-      'nemesis/unfinished-script',
-      'the fault phase ended before the nemesis script did. To run the rest, increase `durationMs`',
-    ),
-    { kind: 'leftOut' },
-  );
+/**
+ * Accounts for the scripts that the end of the run has cut off, and throws UsageError for a missing `yield*`.
+ * It comes after the user's properties, which may share variables with the scripts.
+ */
+function closeScripts({ scriptProgress, scriptedClients }: RunParts): void {
+  scriptProgress?.close();
+  for (const client of scriptedClients) watchUnstarted(client)();
 }
 
 /** Checks the requests' writes, and returns what the run exercised. Built-in scenarios have neither. */

@@ -18,6 +18,7 @@ import {
 import { checkStrategies } from '../../faults/strategy.ts';
 import { resetAtWriteStrategy } from '../../faults/strategies/write_faults.ts';
 import type { Script } from '../../world/script.ts';
+import { ScriptProgress } from '../activity/script_progress.ts';
 import { dataAccessOf } from '../machines/data_access.ts';
 import type { RunParts } from './parts.ts';
 import { watchInvariant } from '../verdict/properties_hold.ts';
@@ -35,6 +36,7 @@ export function startFirstBootFaults(run: RunParts): void {
   const { scenario, faultSchedule, singleFault } = run.request;
   const { nemesis = {} } = scenario;
   injector.isSuspended = run.isSettingUp || run.hasBootFailed;
+  world.boundaries.isDetailed = typeof nemesis === 'function' && scenario.rejectsVacuousPass === true;
   if (faultSchedule !== undefined) return;
   if (run.hasSingleFault) {
     injector.strategies.selection = { strategies: ['rollout'] };
@@ -91,7 +93,7 @@ function startNemesis(run: RunParts): void {
   if (!run.hasSingleFault) {
     const script =
       typeof nemesis === 'function'
-        ? trackScript(run, nemesis(injector.createNemesis(primary.name, 'nemesis', 'named')))
+        ? startScript(run, nemesis)
         : playStrategies(injector.createNemesis(primary.name, 'nemesis'), nemesis, true);
     world.startNemesis(script, delayNs);
   }
@@ -107,19 +109,24 @@ function startNemesis(run: RunParts): void {
   injector.strategies.add([resetAtWriteStrategy(atWrites, targetsOf(atWrites, nemesis).generic)]);
 }
 
-function* trackScript(run: RunParts, script: Script): Script {
-  run.isScriptRunning = true;
-  yield* script;
-  run.isScriptRunning = false;
+function startScript(run: RunParts, start: (nemesis: Nemesis) => Script): Script {
+  const { world, injector, primary, input } = run;
+  const nemesis = injector.createNemesis(primary.name, 'nemesis', 'named');
+  input?.giveTo(nemesis);
+  if (run.request.scenario.rejectsVacuousPass !== true) return start(nemesis);
+  run.scriptProgress = new ScriptProgress(world, injector.faults, nemesis, start);
+  return run.scriptProgress.script;
 }
 
-function startWorkload({ request, world, clients, input, program }: RunParts): void {
+function startWorkload(run: RunParts): void {
+  const { request, world, clients, input, program } = run;
   const { workload } = request.scenario;
   if (workload === undefined) return;
   clients.start((client, number) => {
     input?.giveTo(client as object);
     const kept = request.load?.find((each) => each.client === number)?.operations;
     if (typeof workload === 'object') return programScript(program as WorkloadRuntime, 'workload', kept);
+    run.scriptedClients.push(client as object);
     const script = workload(client);
     return paced(kept ? limitOperations(script, kept, () => world.scheduler.nowNs) : script, world);
   }, 'workload');

@@ -18,6 +18,7 @@ import { VirtualMachine } from '../machines/machine.ts';
 import { ProcessMachine } from '../machines/process_machine.ts';
 import { ReadyCheck } from '../normal/ready_check.ts';
 import type { TrafficSample } from '../normal/traffic.ts';
+import type { ScriptProgress } from '../activity/script_progress.ts';
 import { Objectives } from '../properties/objectives.ts';
 import { Reads } from '../properties/reads.ts';
 import { RecoveryGoals } from '../recovery/goals.ts';
@@ -72,8 +73,10 @@ export class RunParts {
   /** The duration of the boot and setup phases, if `durationMs` counts from their end. */
   bootMs = 0;
   bootOutlastedFaults = false;
-  /** Whether the scenario's fault script has started, and has not ended. */
-  isScriptRunning = false;
+  /** Set if the run plays a user's fault script. */
+  scriptProgress: ScriptProgress | undefined;
+  /** The clients that have started a workload script. */
+  readonly scriptedClients: object[] = [];
   /** See `RunState.woundDown`. */
   woundDown = false;
   /** The traffic until the workload ended. */

@@ -43,7 +43,7 @@ export type NemesisOf<Of extends Machines> = {
   ? Nemesis & All
   : Nemesis;
 
-/** The field through which clients and properties read the scenario's `input`. */
+/** The field through which clients, the nemesis and properties read the scenario's `input`. */
 export interface WithInput<Input> {
   /** A copy of the value that this run drew from `input`. Undefined if the scenario has none. */
   readonly input: Input;
@@ -63,7 +63,7 @@ export interface Scenario<
   Primary extends string = string,
   Input = unknown,
   PrimaryClient = ClientOf<Of[keyof Of & Primary]> & (unknown extends Input ? unknown : WithInput<Input>),
-  FullNemesis = NemesisOf<Of>,
+  FullNemesis = NemesisOf<Of> & (unknown extends Input ? unknown : WithInput<Input>),
 > {
   /** Lower-case words joined by '-'. It names the run's directory (default: the file's name). */
   readonly name?: string;
@@ -116,7 +116,7 @@ export interface Scenario<
 
   /**
    * A fast-check arbitrary of plain data (default: none). Each seed draws one value, which all clients read
-   * as `client.input` and properties as `input`. A failing run's value is shrunk together with its faults.
+   * as `client.input`, a fault script as `nemesis.input` and properties as `input`. A failing run's value is shrunk together with its faults.
    */
   readonly input?: InputArbitrary<Input>;
   /**

@@ -15,7 +15,7 @@
  */
 import { groupBy } from '../../base/group_by.ts';
 import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
-import type { Activity, PropertyRead } from '../../trace/activity.ts';
+import type { Activity, KindOutcomes, PropertyRead } from '../../trace/activity.ts';
 import type { RunInfo, Verdict } from '../../trace/run_info.ts';
 import type { CheckResult, Property, SourceLine } from '../../trace/violation.ts';
 import { findUnusedData, usesData } from '../activity/exercised.ts';
@@ -279,19 +279,30 @@ function describeEmptyReads(reads: readonly PropertyRead[]): StructuredMessage {
   );
 }
 
-/** Returns a reason for each kind of operation that never succeeded, not even without faults. */
+/** Returns a reason for each kind of operation that succeeded in no run. */
 export function findFailedKinds(runs: readonly Pick<Activity, 'operations'>[]): InconclusiveReason[] {
   const all = runs.flatMap(({ operations }) => operations);
   return [...groupBy(all, ({ kind }) => kind)]
     .filter(([, counts]) => counts.every(({ successes }) => successes === 0))
-    .map(([kind, [{ failure = null }]]) => ({
+    .map(([, counts]) => ({
       id: operationsSucceed.id,
-      ...msg(
+      ...describeFailedKind(counts.find(({ hadFaults }) => hadFaults !== true) ?? counts[0]),
+    }));
+}
+
+function describeFailedKind({ kind, failure, hadFaults }: KindOutcomes): StructuredMessage {
+  const fields = { kind, failure: failure ?? null, line: exemptionOf(kind) };
+  return hadFaults === true
+    ? msg(
+        'earned/kind-failed-under-faults',
+        '`{kind}` never succeeded, but every run that tried it had faults. In one run, {failure}. Give it time without faults, or add seeds. If it need not succeed, add {line}',
+        fields,
+      )
+    : msg(
         'earned/kind-failed',
         '`{kind}` never succeeded. Without faults, {failure}. If it need not succeed, add {line}',
-        { kind, failure, line: exemptionOf(kind) },
-      ),
-    }));
+        fields,
+      );
 }
 
 /** The reason why a model is not exercised. */

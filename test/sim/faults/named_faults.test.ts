@@ -94,13 +94,6 @@ it('suspend freezes the clock of a member that is paused already', () => {
   expect(kindsOf(file)).toEqual(['pause', 'clockFreeze']);
 });
 
-it("a user's script that outlasts the fault phase gets a note", () => {
-  const scenario = { ...scenarioWith((nemesis) => nemesis.sleep(60_000)), rejectsVacuousPass: true };
-  expect(runScenario({ scenario, seed: '1' }).info.warnings).toMatchObject([
-    { messageId: 'nemesis/unfinished-script' },
-  ]);
-});
-
 describe('an impossible fault', () => {
   it.each<[string, Step]>([
     ['n2 is using its disk', (n) => n.wipeDisk(2)],

@@ -136,20 +136,6 @@ describe('an objective', () => {
     },
   );
 
-  it.each([
-    [1000, []],
-    [3000, ['nemesis/unfinished-script']],
-  ])('with a script of %i ms has the notes %j', (ms, ids) => {
-    const { warnings } = run({
-      ...store(0),
-      *nemesis(nemesis) {
-        yield* nemesis.sleep(ms);
-      },
-      check: ({ measure }) => measure().maxMs < 100,
-    });
-    expect(warnings.map(({ messageId }) => messageId)).toEqual(ids);
-  });
-
   it('is not hidden by an error in `metrics`', () => {
     const broken = { ...store(0), metrics: () => JSON.parse('{') as Record<string, number> };
     expect(statusOf(run({ ...broken, check: () => false }))).toBe('violated');

@@ -48,7 +48,7 @@ export interface ClusterStateOptions {
 }
 
 /**
- * The kinds of boundary that a member reports besides `vote` and `lead`. Its turns cannot be interrupted, so
+ * The kinds of boundary that a member reports besides the generic ones. Its turns cannot be interrupted, so
  * faults land after them.
  */
 export const memberBoundaryKinds = [

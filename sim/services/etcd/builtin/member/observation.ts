@@ -107,6 +107,7 @@ export interface WatchedProcess {
   readonly logBytes: number;
   readonly journal: JournalWriter | null;
   appliedRevision: number;
+  passEffect(kind: 'term'): void;
 }
 
 /** An earlier Raft state of the member, used to detect changes. */
@@ -604,6 +605,7 @@ export class Observation implements MemberObserver {
     // While a Ready waits for the disk, the state changes without another Ready.
     this.traceRaftState(member);
     const { role, term, leader, vote, commitIndex } = member;
+    if (term > seen.term) process.passEffect('term');
     if (vote !== seen.vote && vote !== 0) {
       clusterState.onTrigger(term === seen.term ? 'lateVote' : 'vote', process.number);
       if (vote !== process.number && !process.isLeaderTransfer && process.clock.isTrue) {

@@ -50,8 +50,9 @@ import { rootName } from '../../../../../core/store/auth/records.ts';
 import type { AuthInfo } from '../../../../../core/store/auth/tokens.ts';
 import { type V2ReadResult, readV2, type V2Request } from '../../../../../core/store/v2/request.ts';
 import { type DiskObserver, VirtualMachine } from '../../../../run/machines/machine.ts';
-import { Kind, logLevelNames } from '../../../../trace/kinds.ts';
+import { argument, Kind, logLevelNames } from '../../../../trace/kinds.ts';
 import type { MachineView } from '../../../../trace/machine_view.ts';
+import type { Boundary, BoundaryKind } from '../../../../world/boundaries.ts';
 import type { CrashOutcome, SyncCompletion } from '../../../../world/disk/disk.ts';
 import type { Exchange, Route } from '../../checkers/api/exchanges.ts';
 import { WatchStream } from '../../checkers/api/watch_streams.ts';
@@ -74,6 +75,8 @@ import type { PeerResponseEnvelope, StreamEnvelope, StreamFrame } from './stream
 import { type RequestEnvelope, simulatorToken, type Transport } from './transport.ts';
 import { adminEndpoint, Ev, type ClusterState, type ClusterStateOptions } from '../../state/cluster_state.ts';
 import { timingOf } from '../../invariants/timing.ts';
+
+const syncedPath = argument('syncDone', 'file');
 
 interface OpenRequest {
   readonly envelope: RequestEnvelope;
@@ -187,7 +190,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     super(
       clusterState.world,
       config.id,
-      logWatch(clusterState, config.id, syncsDone, (path) => this.observeRename(path)),
+      logWatch(clusterState, config.id, syncsDone, {
+        onRename: (path) => this.observeRename(path),
+        onBoundary: (kind, path) => this.passEffect(kind, path),
+      }),
     );
     this.syncsDone = syncsDone;
     this.clusterState = clusterState;
@@ -304,6 +310,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.member = new Member(this.startConfig(), ports, this.observation, { tokens });
     const { journal } = this.clusterState;
     this.journal = journal && new JournalWriter(journal, this.number, this.member, this.clock);
+    this.passEffect('boot');
     this.handle(Input.start, this.cause, 0, null);
   }
 
@@ -431,6 +438,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   message(message: Message, cause: number): void {
+    if (!this.passInput('receive', message.from, messageTypeName(message.type))) return;
     this.observeMessage(message);
     this.handle(Input.message, cause, 0, message);
   }
@@ -522,6 +530,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   snapshot(message: Message, database: Uint8Array, cause: number): void {
+    if (!this.passInput('receive', message.from, messageTypeName(message.type))) return;
     const arrived: ArrivedSnapshot = { message, database };
     this.checkValidation(message);
     this.peerActivity.onReceived(message.from);
@@ -609,6 +618,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   protected override onSynced(completion: SyncCompletion, cause: number): void {
+    if (!this.passInput('synced', this.world.trace.text(cause, syncedPath))) return;
     this.handle(Input.disk, cause, completion.token, completion.error);
   }
 
@@ -624,6 +634,14 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   private serve(envelope: RequestEnvelope, cause: number): void {
+    const {
+      client,
+      respond,
+      request: { kind },
+    } = envelope;
+    // The gateway and the operator call in the middle of their own turns, which a fault must not interrupt.
+    if (respond !== undefined || client === adminEndpoint) this.passEffect('receive', '', kind);
+    else if (!this.passInput('receive', client, kind)) return;
     const id = requestId(this.nextRequest++);
     const { scheduler, invariants } = this.clusterState;
     this.openRequests.set(id, {
@@ -743,6 +761,32 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     if (restarts) this.scheduleBoot();
   }
 
+  // --- Reporting I/O boundaries. A `target` is a path or a peer's number
+
+  /** Reports something that the member has done. A fault lands once it has handled its current input. */
+  passEffect(kind: BoundaryKind, target: string | number = '', text = ''): void {
+    const boundary = this.boundaryAt(kind, target, text);
+    if (boundary !== null) this.world.boundaries.passAfterTurn(boundary);
+  }
+
+  /** Reports an input before the member gets it. Returns false if a fault has ended the process there. */
+  private passInput(kind: BoundaryKind, target: string | number, text = ''): boolean {
+    const boundary = this.boundaryAt(kind, target, text);
+    if (boundary === null) return true;
+    const { member } = this;
+    this.world.boundaries.pass(boundary);
+    return this.member === member;
+  }
+
+  /** Returns null if nothing listens, or if the member is down and an operator's tool uses its disk. */
+  private boundaryAt(kind: BoundaryKind, target: string | number, text: string): Boundary | null {
+    const { boundaries, lanes } = this.world;
+    if (!boundaries.isDetailed || !boundaries.isWatched || this.member === null) return null;
+    // A client can add a member that has no machine.
+    const name = typeof target === 'number' ? (lanes[target]?.name ?? '') : target;
+    return { machine: this.number, kind, target: name, text };
+  }
+
   // --- The network, random and log interfaces that the member calls
 
   connectionAgeNs(member: NodeId): number {
@@ -795,11 +839,13 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.journal?.onSend(message);
     if (message.type === MessageType.prop) this.unproposed = null;
     this.transport.sendMessage(this.number, this.cause, message);
+    this.passEffect('send', message.to, messageTypeName(message.type));
   }
 
   sendSnapshot(_to: NodeId, message: Message, database: Uint8Array): void {
     if (message.type === MessageType.snap) this.observation.onSnapshotSent(message.snapshot.metadata);
     this.transport.sendSnapshot(this.number, this.cause, this.incarnation, message, database);
+    this.passEffect('send', message.to, messageTypeName(message.type));
     this.clusterState.onTrigger('snapshotSent', this.number);
   }
 
@@ -924,6 +970,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     }
     const at = this.responseContext(open.arrivedNs);
     if (at !== null) this.clusterState.invariants.responses.onResponse(at, envelope.request, response);
+    const isLocal = envelope.respond !== undefined || envelope.client === adminEndpoint;
+    this.passEffect('send', isLocal ? '' : envelope.client, response.kind);
     if (envelope.respond !== undefined) return envelope.respond(response);
     if (envelope.client === adminEndpoint) {
       if (envelope.call === 0) return;
@@ -949,6 +997,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   line(level: LogLevel, text: string): void {
     const { trace } = this.clusterState;
     trace.add(Kind.log, this.number, this.cause, logLevelNames.indexOf(level), trace.string(text));
+    this.passEffect('log', '', text);
   }
 }
 
@@ -1080,16 +1129,17 @@ function logWatch(
   clusterState: ClusterState,
   member: number,
   done: SyncsDone,
-  onRename: DiskObserver['onRename'],
+  ofAnyFile: Pick<DiskObserver, 'onRename' | 'onBoundary'>,
 ): DiskObserver {
   const { invariants } = clusterState;
   return {
+    ...ofAnyFile,
     watches: isLog,
-    onRename,
     onWrite: () => invariants.logs.onWrite(member),
     onSyncStarted(sync) {
       invariants.logs.onSyncStarted(member, sync);
-      clusterState.onTrigger('sync', member);
+      // With details, `onBoundary` reports this sync with its path.
+      if (!clusterState.world.boundaries.isDetailed) clusterState.onTrigger('sync', member);
     },
     onSyncDone(path, sync, failed) {
       invariants.logs.onSyncDone(member, sync, path, failed);

@@ -1,0 +1,273 @@
+/** What a fault script leaves undone makes its test inconclusive, and nothing else does. */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import {
+  callback,
+  type Client,
+  defaultNemesis,
+  type Nemesis,
+  run,
+  type Script,
+  script,
+} from '../../../sim/api/library.ts';
+import { runResultOf, verdictOf } from '../../../sim/run/verdict/verdict.ts';
+import { runScenario } from '../../../sim/run/run.ts';
+import { completeScenario } from '../../../sim/load/complete_scenario.ts';
+
+type FaultScript = (nemesis: Nemesis) => Script;
+
+const scenarioWith = (nemesis: FaultScript, more: object = {}) => ({
+  name: 'scripted',
+  machines: {
+    app: callback(
+      (machine) => {
+        const tick = (): void => {
+          machine.disk.append('journal', 'x');
+          machine.after(100, tick);
+        };
+        tick();
+        return { onRequest: (_, respond) => respond('ok') };
+      },
+      { count: 2 },
+    ),
+  },
+  durationMs: 1000,
+  recoveryMs: 100,
+  nemesis,
+  ...more,
+});
+
+const undecided = (nemesis: FaultScript, more?: object) =>
+  run(scenarioWith(nemesis, more))
+    .checks.filter(({ status }) => status === 'unknown' || status === 'violated')
+    .map(({ id, detail }) => `${id}: ${detail?.message}`);
+
+const leftOpen = (text: RegExp) => [
+  expect.stringMatching(
+    new RegExp(`^scenario/started-work-ends: .*${text.source}.*script_progress\\.test\\.ts:\\d+\\)$`),
+  ),
+];
+
+describe('a wait without a timeout', () => {
+  it('that never matches is reported with its line and the nearest events', () => {
+    expect(
+      undecided(function* (n) {
+        yield* n.untilBoundary({ machine: 2, kind: 'write', target: 'jornal' });
+        n.crash(2);
+      }),
+    ).toEqual(leftOpen(/were \{ machine: "app-2", kind: "write", target: "journal" \}/));
+  });
+
+  it.each<[string, (n: Nemesis) => Script<unknown>]>([
+    ['untilLog', (n) => n.untilLog('ready')],
+    ['until', (n) => n.until(() => false, Infinity)],
+    ['untilLeader', (n) => n.untilLeader(Infinity)],
+    ['untilDown', (n) => n.untilDown(1, Infinity)],
+  ])('is reported for %s, even after a fault', (name, wait) => {
+    expect(
+      undecided(function* (n) {
+        yield* n.bounce(2, 10);
+        yield* wait(n);
+      }),
+    ).toEqual(leftOpen(new RegExp(`\`${name}\` never matched`)));
+  });
+
+  it('is told apart by the line that calls its helper', () => {
+    function* atWrite(n: Nemesis, target: string): Script {
+      yield* n.untilBoundary({ kind: 'write', target });
+    }
+    expect(
+      undecided(function* (n) {
+        yield* atWrite(n, 'journal');
+        yield* atWrite(n, 'snapshot');
+      }),
+    ).toEqual(leftOpen(/never matched/));
+  });
+
+  it.each<[string, FaultScript]>([
+    [
+      'a wait',
+      function* (n) {
+        yield* n.untilBoundary({ target: n.random.pick(['journal', 'snapshot']) });
+      },
+    ],
+    [
+      'a late fault',
+      function* (n) {
+        yield* n.sleep(n.random.pick([10, 5000]));
+        n.crash(1);
+      },
+    ],
+  ])('need only end in one run of a test: %s', (_, nemesis) => {
+    const scenario = completeScenario(scenarioWith(nemesis), import.meta.filename);
+    const runs = [1, 2, 3, 4, 5, 6].map((seed) =>
+      runResultOf(runScenario({ scenario, seed: `${seed}` }).info),
+    );
+    const open = runs.filter(({ activity }) => activity?.open !== undefined);
+    expect(verdictOf(open, 'sample').outcome).toBe('inconclusive');
+    expect(verdictOf(runs, 'sample').outcome).toBe('passed');
+  });
+});
+
+describe('a script that the fault phase cuts off', () => {
+  it.each<[string, FaultScript]>(
+    Object.entries({
+      *'a fault after a long sleep'(n) {
+        n.isolate(1);
+        yield* n.sleep(5000);
+        n.heal();
+        n.crash(2);
+      },
+      *'a step after a wait for the leader'(n) {
+        yield* n.sleep(5000);
+        yield* n.bounce(yield* n.untilLeader(), 10);
+      },
+      *'a fault after a wait whose timeout is too late'(n) {
+        const line = yield* n.untilLog('ready', 5000);
+        if (line !== null) n.kill(line.machine);
+      },
+      *'a fault after a loop'(n) {
+        for (let i = 0; i < 10; i++) {
+          yield* n.sleep(200);
+          yield* n.bounce(1, 100);
+        }
+        n.crash(2);
+      },
+      *'a loop that never gets through its first round'(n) {
+        for (;;) {
+          n.isolate(1);
+          yield* n.sleep(5000);
+          n.crash(2);
+        }
+      },
+      *'a fault after the default nemesis'(n) {
+        yield* defaultNemesis({ faults: ['kill'] })(n);
+        n.crash(2);
+      },
+      'a fault in a wrapped helper': (nemesis) =>
+        script(function* (n: Nemesis) {
+          yield* n.sleep(5000);
+          n.crash(2);
+        })(nemesis),
+    } satisfies Record<string, FaultScript>),
+  )('is inconclusive with %s', (_, nemesis) => {
+    expect(undecided(nemesis)).toEqual(leftOpen(/never reached \S+:\d+: the faults ended/));
+  });
+
+  it('is inconclusive in the middle of a rollout', () => {
+    expect(undecided((n) => n.rollingRestart('crash', 5000))).toEqual(leftOpen(/during `rollingRestart`/));
+  });
+
+  it.each<[string, FaultScript]>(
+    Object.entries({
+      *'only repairs left'(n) {
+        n.isolate(1);
+        n.kill(2);
+        yield* n.sleep(5000);
+        n.heal();
+        n.restart(2);
+        n.note('done');
+        yield* n.untilLeader();
+      },
+      'a machine that is still down': (n) => n.bounce(1, 5000),
+      *"a loop's last wait open"(n) {
+        for (;;) {
+          yield* n.untilBoundary({ machine: 1, kind: 'write' });
+          yield* n.bounce(1, 10);
+          yield* n.sleep(50);
+        }
+      },
+      *'rounds of a loop left'(n) {
+        for (let i = 0; i < 20; i++) {
+          yield* n.sleep(200);
+          if (i === 10) n.pause(2);
+          n.kill(1);
+          n.restart(1);
+        }
+      },
+      *'a loop that waits for its fault to take effect'(n) {
+        for (;;) {
+          yield* n.sleep(300);
+          while (n.isUp(1)) n.kill(1);
+          n.restart(1);
+        }
+      },
+      *'the default nemesis'(n) {
+        yield* defaultNemesis({ faults: ['kill'] })(n);
+      },
+      *'a step that it keeps for later'(n) {
+        for (;;) {
+          const bounce = n.bounce(1, 10);
+          yield* n.sleep(300);
+          yield* bounce;
+        }
+      },
+    } satisfies Record<string, FaultScript>),
+  )('passes with %s', (_, nemesis) => {
+    expect(undecided(nemesis)).toEqual([]);
+  });
+
+  it('injects nothing in its dry run, which the checks do not see', () => {
+    let isPastSleep = false;
+    const { violations, faultSchedule } = run(
+      scenarioWith(
+        function* (n) {
+          n.isolate(1);
+          yield* n.sleep(5000);
+          isPastSleep = true;
+          n.crash(2);
+        },
+        { check: () => !isPastSleep },
+      ),
+    );
+    expect(violations).toEqual([]);
+    expect(faultSchedule.map(({ kind }) => kind)).not.toContain('crash');
+  });
+});
+
+describe('a missing yield* in a script that never ends', () => {
+  const atLine = (name: string) =>
+    new RegExp(`script_progress\\.test\\.ts:\\d+:\\d+: ${name}.* does nothing`);
+
+  it.each<[string, (n: Nemesis) => unknown]>([
+    ['bounce', (n) => n.bounce(1, 10)],
+    ['defaultNemesis', (n) => defaultNemesis()(n)],
+  ])('is a usage error in a nemesis: %s', (name, forget) => {
+    expect(() =>
+      undecided(function* (n) {
+        for (;;) {
+          yield* n.sleep(400);
+          forget(n);
+        }
+      }),
+    ).toThrow(atLine(name));
+  });
+
+  it('is a usage error in a workload, unless that keeps its calls for later', () => {
+    const withWorkload = (isForgotten: boolean) =>
+      undecided((n) => n.bounce(2, 10), {
+        clients: 1,
+        *workload(client: Client) {
+          if (isForgotten) client.sleep(1);
+          for (;;) {
+            const request = client.request(1, 'get');
+            yield* client.sleep(400);
+            yield* request;
+          }
+        },
+      });
+    expect(withWorkload(false)).toEqual([]);
+    expect(() => withWorkload(true)).toThrow(atLine('sleep'));
+  });
+});
+
+it('a fault script reads the input', () => {
+  const victims = [1, 2].map((victim) => {
+    const nemesis = (n: Nemesis) => n.bounce(Reflect.get(n, 'input') as number, 10);
+    return run(scenarioWith(nemesis, { input: fc.constant(victim) })).faultSchedule[0];
+  });
+  expect(victims).toMatchObject([
+    { kind: 'crash', member: 1 },
+    { kind: 'crash', member: 2 },
+  ]);
+});
