@@ -592,8 +592,8 @@ export class Nemesis implements VerbHost {
 
   /**
    * Waits until a process passes an I/O boundary that matches, and returns it. Returns null if `timeoutMs`
-   * passes first (default: never). Without a timeout, the test is inconclusive unless the wait matches in some
-   * run. Throws UsageError for an unknown kind or machine.
+   * passes first (default: never). Without a timeout, the test is inconclusive unless the wait matches in
+   * some run. Throws UsageError for an unknown kind or machine.
    *
    * The script resumes inside the process's turn, so a `kill` or `crash` before its next wait lands exactly
    * at the boundary. A pause or a SIGTERM takes effect when that turn ends.

@@ -12,8 +12,9 @@ import { useProjectPaths } from '../host/project_paths.ts';
 import { type CallKind, watched } from '../world/open_call.ts';
 import { nemesisRules } from '../faults/parameters.ts';
 import { type CallRules, PlainYieldError, type Script, runUserScript } from '../world/script.ts';
+import { checkHelperCalls, findPlainYield } from './helper_calls.ts';
 import { scenarioSchema, withDefaults } from './scenario_schema.ts';
-import { findField, findLine, withUserLine } from './user_code.ts';
+import { findField, withUserLine } from './user_code.ts';
 import { watchForLoops } from '../watchdog/watchdog.ts';
 import { isBuiltIn } from '../run/scenario/origin.ts';
 
@@ -67,22 +68,19 @@ export function completeScenario(given: unknown, file: string): CompleteScenario
   };
 }
 
-/** Matches a line of code with `yield` instead of `yield*`. */
-const plainYield = /^(?!\s*\/?\*\s)(?:(?!\/\/).)*\byield\b(?!\s*\*)/;
-
 function guardScript<Subject>(
   file: string,
   start: (subject: Subject) => Script,
   rulesOf: (subject: object) => CallRules | undefined,
 ): (subject: Subject) => Script {
+  checkHelperCalls(file, start);
   return function* (subject) {
     try {
       const explain = (error: Error): unknown => withUserLine(file, error);
       yield* runUserScript(subject as Subject & object, start, rulesOf(subject as object), explain);
     } catch (error) {
       // The script was suspended when the error was created, so its stack lacks the line.
-      if (error instanceof PlainYieldError)
-        throw new UsageError(`${findLine(file, plainYield)}: ${error.message}`);
+      if (error instanceof PlainYieldError) throw new UsageError(`${findPlainYield(file)}: ${error.message}`);
       throw withUserLine(file, error);
     }
   };

@@ -295,9 +295,10 @@ export function observeScript(subject: object, observer: ScriptObserver): void {
 }
 
 /**
- * Looks for a missing `yield*` in a script that the end of the run has cut off. Returns a function that throws
- * if one of the scripts that are unstarted now still is. A script that keeps such calls for later, as in
- * `const put = client.put(); yield* client.sleep(1); yield* put;`, may be cut off between the two.
+ * Looks for a missing `yield*` in a script that the end of the run has cut off. Returns a function that
+ * throws if one of the scripts that are unstarted now still is. It exempts calls that the script has kept for
+ * later before, because the end may come between the two steps:
+ * `const put = client.put(); yield* client.sleep(1); yield* put;`
  */
 export function watchUnstarted(subject: object): () => void {
   const unstarted = unstartedScripts.get(subject);

@@ -4,13 +4,14 @@
  * - Each wait without a timeout, by its line, until it matches.
  * - The rest of the script, if the fault phase ends before one of its faults.
  *
- * A script that is cut off need not have anything left to do. Only its code can tell, so after the run's checks
- * it is resumed once in a dry run, in which each wait returns at once and no fault is applied:
+ * A script that is cut off need not have anything left to do. Only its code can tell, so after the run's
+ * checks it is resumed once in a dry run, in which each wait returns at once and no fault is applied.
+ * Here `|` is `durationMs`:
  *
  *     isolate(1);  sleep(9000) | heal()                 nothing is left, because the recovery phase heals
  *     isolate(1);  sleep(9000) | crash(2)               the crash is left
  *     for (;;) { sleep(500) | crash(2) ... }            nothing is left, if the loop has got here before
- *     for (3 times) { sleep(500) | ... }  crash(2)      the crash is left                   (| is `durationMs`)
+ *     for (3 times) { sleep(500) | ... }  crash(2)      the crash is left
  *
  * A fault is left if its line has never run, and it comes before the first line that has, or after the last
  * one. In between, it is in a branch of a loop that the run happened not to take.

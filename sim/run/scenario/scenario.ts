@@ -116,7 +116,8 @@ export interface Scenario<
 
   /**
    * A fast-check arbitrary of plain data (default: none). Each seed draws one value, which all clients read
-   * as `client.input`, a fault script as `nemesis.input` and properties as `input`. A failing run's value is shrunk together with its faults.
+   * as `client.input`, a fault script as `nemesis.input` and properties as `input`. A failing run's
+   * value is shrunk together with its faults.
    */
   readonly input?: InputArbitrary<Input>;
   /**

@@ -44,6 +44,9 @@ it.each([
     '*workload() {}, *nemesis(nemesis) { nemesis.sleep(100); nemesis.crash(1); }',
     'sleep(...) does nothing without yield*',
   ],
+  ['*nemesis(nemesis) { yield nemesis.crash(1); }', 'no yield before any other'],
+  ['*setup(client) { function* fill() {} yield fill(); }', 'write yield* before a call that waits'],
+  ['*setup(client) { function* fill() {} fill(); }', 'fill(...) does nothing without yield*'],
   ["async workload(client) { await client.put('a', '1'); }", "or nodeWorkload('./clients.ts')"],
   ["*workload({ etcd }) { yield* etcd.put('ключ', '1'); }", 'found text: write bytes("ключ")'],
   ["*workload({ etcd }) { yield* etcd.txn({ compare: [{ key: '键' }] }); }", 'found text: write bytes("键")'],
@@ -81,13 +84,13 @@ it('a scenario without a default export is rejected', () => {
 });
 
 it.each(sample(['', 'machines: { a: callback(() => ({})) },'], 2))(
-  'calling a helper script without yield* is inconclusive: %s',
+  'calling a helper method without yield* is inconclusive: %s',
   { tags: 'slow' },
   (system) => {
     const busy = system === '' ? "client.put('a', '1')" : 'client.request(1, {})';
     const text = (star: string): string =>
-      `function* work(client) { yield* ${busy}; }
-    export default { ${usual}, ${system} *workload(client) { ${star} work(client); yield* client.sleep(5); } }`;
+      `const helpers = { *work(client) { yield* ${busy}; } };
+    export default { ${usual}, ${system} *workload(client) { ${star} helpers.work(client); yield* client.sleep(5); } }`;
     expect(ran(text(''))).toMatchObject({ code: 3, out: expect.stringContaining('is a yield* missing') });
     expect(ran(text('yield*')).out).not.toContain('is a yield* missing');
   },

@@ -151,7 +151,7 @@ describe('a script that the fault phase cuts off', () => {
         })(nemesis),
     } satisfies Record<string, FaultScript>),
   )('is inconclusive with %s', (_, nemesis) => {
-    expect(undecided(nemesis)).toEqual(leftOpen(/never reached \S+:\d+: the faults ended/));
+    expect(undecided(nemesis)).toEqual(leftOpen(/never (reached \S+:\d+|finished): the faults ended/));
   });
 
   it('is inconclusive in the middle of a rollout', () => {
