@@ -1,5 +1,5 @@
 /** What a fault script leaves undone makes its test inconclusive, and nothing else does. */
-import fc from 'fast-check';
+import { constant } from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   callback,
@@ -264,7 +264,7 @@ describe('a missing yield* in a script that never ends', () => {
 it('a fault script reads the input', () => {
   const victims = [1, 2].map((victim) => {
     const nemesis = (n: Nemesis) => n.bounce(Reflect.get(n, 'input') as number, 10);
-    return run(scenarioWith(nemesis, { input: fc.constant(victim) })).faultSchedule[0];
+    return run(scenarioWith(nemesis, { input: constant(victim) })).faultSchedule[0];
   });
   expect(victims).toMatchObject([
     { kind: 'crash', member: 1 },

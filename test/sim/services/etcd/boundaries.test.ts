@@ -50,8 +50,8 @@ it.each([
   ['write', true],
   ['synced', false],
 ])("a crash at the WAL's %s drops data: %s", (kind, dropsData) => {
-  const scenario = completeScenario(crashAt({ kind, target: 'wal' }), import.meta.filename);
-  const { trace } = runScenario({ scenario, seed: '1' });
+  const complete = completeScenario(crashAt({ kind, target: 'wal' }), import.meta.filename);
+  const { trace } = runScenario({ scenario: complete, seed: '1' });
   const dropped = trace.arg(trace.kinds.indexOf(Kind.crash), argument('crash', 'droppedSectors'));
   expect(dropped > 0).toBe(dropsData);
 });
