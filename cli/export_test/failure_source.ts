@@ -6,13 +6,14 @@ import { namesTestFile, parseTestPath, selectTest, testsIn } from '../../sim/loa
 import { redactorOf } from '../../sim/report/redaction.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
-import type { StoredFailure } from '../../sim/search/neighbourhood.ts';
+import type { StoredFailure } from '../../sim/search/stored/neighbourhood.ts';
 import { findViolation } from '../../sim/search/shrink/candidates.ts';
 import { type Violation, violationKey } from '../../sim/trace/violation.ts';
 import { Replays } from '../../sim/search/replays.ts';
 import { shrink, type ShrinkOptions } from '../../sim/search/shrink/shrink.ts';
 import { anchoredFailure, stepsOfShrunk } from '../../sim/search/stored/anchor_failure.ts';
 import { failuresPathOf, hasSteps, readFailures, seedOf } from '../../sim/testing/failures_file.ts';
+import { checkEntry } from '../../sim/testing/stored_failures.ts';
 import { requestOfUnshrunk } from '../../sim/search/stored/unshrunk_failure.ts';
 import { runFlagNames, type RunFlags, type TraceFlags } from '../shared/flags.ts';
 import { loader, resolveRun } from '../shared/run_selection.ts';
@@ -86,6 +87,7 @@ function findStored(
     scenario: loader.load(address),
     seed: seedOf(entry),
   };
+  checkEntry(base, entry, `${path}: "${fullName}"`);
   if (hasSteps(entry)) return { address, base, stored: entry };
   const request =
     typeof entry === 'string'

@@ -19,7 +19,9 @@ import { namesTestFile, parseTestPath, selectTest, testsIn } from '../../sim/loa
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
-import { findObstacle, replayFailure } from '../../sim/search/neighbourhood.ts';
+import { replayFailure } from '../../sim/search/stored/neighbourhood.ts';
+import { findObstacle } from '../../sim/search/step_obstacles.ts';
+import { exportedCommentStart, exportedTestName } from '../../sim/testing/exported_test.ts';
 import { scriptedEtcd } from '../../sim/services/etcd/scripted_source.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { failureSignature, type Violation } from '../../sim/trace/violation.ts';
@@ -194,10 +196,10 @@ function sourceOf(
     ([key, value]) => literal(value) !== literal(test?.options[key]),
   );
   const parts: TestParts = {
-    name: `${test?.name ?? scenario.name}, with the faults of seed ${stored.seed}`,
-    comment: [`These faults violated ${stored.violation}${stored.message === undefined ? '.' : ':'}`].concat(
-      stored.message?.match(/\S.{0,90}(?=\s|$)|\S+/g) ?? [],
-    ),
+    name: exportedTestName(test?.name ?? scenario.name, stored.seed),
+    comment: [
+      `${exportedCommentStart} ${stored.violation}${stored.message === undefined ? '.' : ':'}`,
+    ].concat(stored.message?.match(/\S.{0,90}(?=\s|$)|\S+/g) ?? []),
     fields: fieldsOf({
       ...Object.fromEntries(added),
       seeds: seedCount,

@@ -7,7 +7,7 @@
  *     { "sleepMs": 3000 }
  *     { "inject": { "kind": "resume", "member": "worker-2" } }
  *
- * sim/search/stored/anchors.ts derives steps from a run, and sim/search/neighbourhood.ts runs them.
+ * sim/search/stored/anchors.ts derives steps from a run, and sim/search/stored/neighbourhood.ts runs them.
  */
 import * as z from 'zod';
 import { wholeNumber } from '../base/input.ts';

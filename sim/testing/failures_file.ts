@@ -14,11 +14,12 @@ import { seedPattern } from '../base/seed.ts';
 import { basename, dirname, join } from 'node:path';
 import * as z from 'zod';
 import { checkInput, UsageError } from '../base/input.ts';
+import { findRepeatedKeys } from '../base/parse_json.ts';
 import { findVersionProblem, storedFormats } from '../base/stored_formats.ts';
 import { stepSchema } from '../faults/steps.ts';
 import { writeError } from '../files/errors.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
-import type { StoredFailure } from '../search/neighbourhood.ts';
+import type { StoredFailure } from '../search/stored/neighbourhood.ts';
 import type { UnshrunkFailure } from '../search/stored/unshrunk_failure.ts';
 
 export type FailureEntry = string | UnshrunkFailure | StoredFailure;
@@ -46,8 +47,14 @@ export function failuresPathOf(testPath: string): string {
   return join(dirname(testPath), 'testdata', `${base}.seeds.json`);
 }
 
-/** Returns the entries by test name, and none if the file is missing. Throws UsageError if it is invalid. */
-export function readFailures(path: string): Map<string, readonly FailureEntry[]> {
+/**
+ * Returns the entries by test name, and none if the file is missing. Throws UsageError if it is invalid. A
+ * repeated key counts only in a test that `isNeeded`, so the entries of the others may be incomplete.
+ */
+export function readFailures(
+  path: string,
+  isNeeded: (test: string) => boolean = () => true,
+): Map<string, readonly FailureEntry[]> {
   if (!existsSync(path)) return new Map();
   let text = '';
   let value: unknown;
@@ -58,6 +65,11 @@ export function readFailures(path: string): Map<string, readonly FailureEntry[]>
     const line = position === undefined ? '' : `:${text.slice(0, Number(position)).split('\n').length}`;
     throw new UsageError(`${path}${line}: expected JSON: ${String(error)}`);
   }
+  const repeated = findRepeatedKeys(text).find(({ rootKey }) => rootKey === '$version' || isNeeded(rootKey));
+  if (repeated !== undefined)
+    throw new UsageError(
+      `${path}:${repeated.line}: the key ${JSON.stringify(repeated.key)} is also on line ${repeated.firstLine}, and one would hide the other. If a merge has repeated a test, join its two lists.`,
+    );
   const byTest = withoutVersion(value, path);
   checkInput(z.record(z.string(), z.array(z.unknown())), byTest, path);
   const tests = Object.entries(byTest as Record<string, unknown[]>);
@@ -68,7 +80,18 @@ export function readFailures(path: string): Map<string, readonly FailureEntry[]>
       { [test]: entries },
       path,
     );
-  return new Map(tests as [string, FailureEntry[]][]);
+  return new Map(tests.map(([test, entries]) => [test, (entries as FailureEntry[]).map(withCurrentId)]));
+}
+
+/** The current ids of the properties that had others in c9e1ce23. */
+const renamedProperties = new Map([
+  ['store/linearizability', 'history/linearizability'],
+  ['workload/progress', 'workload/serves-again'],
+]);
+
+function withCurrentId(entry: FailureEntry): FailureEntry {
+  if (!hasSteps(entry)) return entry;
+  return { ...entry, violation: renamedProperties.get(entry.violation) ?? entry.violation };
 }
 
 /** Throws UsageError if the file states a version that this release cannot read. */

@@ -25,6 +25,7 @@ import { formatElapsed, formatRow, plural, slugOf, wrappedRow } from '../report/
 import { redactedInfo, redactorOf } from '../report/redaction.ts';
 import { describeTried, emptyReadLines, faultsLine } from '../report/pass_summary.ts';
 import { FailureStore } from './stored_failures.ts';
+import { ScriptGuard } from './script_guard.ts';
 import { claimDirectory, inFileName, reportIn, textWithoutCredentials } from '../files/run_files.ts';
 import { overridesSchema } from '../load/run_overrides.ts';
 import type { CoverageReporter } from '../files/coverage_files.ts';
@@ -160,6 +161,7 @@ class RunningTest {
   private readonly scenarioFile: string | undefined;
   private readonly scenario: LoadedScenario;
   private readonly stored: FailureStore;
+  private readonly script: ScriptGuard;
   private readonly seeds: TestSeeds;
   private readonly progress: TestProgress;
   private readonly results: TestResults | undefined;
@@ -199,6 +201,8 @@ class RunningTest {
         : loader.load(loadedFile);
     for (const service of withoutCombinations(this.scenario.machines)) service.prepare?.(this.settings);
     if (typeof this.scenario.workload === 'object') this.scenario.workload.prepare?.();
+    this.stored.check({ ...this.settings, scenario: this.scenario });
+    this.script = new ScriptGuard(context.fullName, testPath, this.stored);
     const jobs = jobsOfEnvironment() ?? options.jobs;
     const onlySeed = seedOfEnvironment();
     this.progress = new TestProgress({ name, timeMs });
@@ -233,6 +237,9 @@ class RunningTest {
       replayStored: (seeded) =>
         this.stored.replay(seeded, (number) =>
           this.progress.update(`stored failure of seed ${seeded.seed}, run ${number}`),
+        ) ??
+        this.script.search(seeded, (number) =>
+          this.progress.update(`moving the script's faults, run ${number}`),
         ),
       onStep: (step) => this.progress.startStep(step),
       isSought: (verdict) => findSought(verdict, options) !== undefined,
@@ -449,8 +456,13 @@ class RunningTest {
     const isStored = !('isUsageError' in failure) && !isBaseline;
     if (isStored) stored.addUnshrunk(seed, request, file);
     const storedPath = relative('.', stored.path);
+    const recurrence = this.script.hasFailed
+      ? "with the script's faults at another I/O boundary, because its own no longer occurs"
+      : request.faultSchedule?.length === 0
+        ? `with seed ${request.seed}, in the search for the failure in ${storedPath}`
+        : `with the faults in ${storedPath}`;
     const rows = hasRecurred
-      ? [formatRow('recurred', `with the faults in ${storedPath}`)]
+      ? [formatRow('recurred', recurrence)]
       : isStored
         ? [formatRow('stored', storedPath)]
         : [];
@@ -533,9 +545,9 @@ class RunningTest {
     const tried = describeTried(passes, this.singleFaultsTotal);
     const isWhole = seedOfEnvironment() === undefined && count === 1;
     const verdict = verdictOf(
-      results,
+      [...results, ...this.script.passes],
       isWhole && (options.seeds !== 0 || options.singleFaults) ? 'test' : 'sample',
-      gaps.map((gap) => ({ ...gap, outcome: 'inconclusive' })),
+      [...gaps, ...this.stored.findUntried()].map((gap) => ({ ...gap, outcome: 'inconclusive' })),
     );
     const nameRun = ({ seed }: RunName): string => `seed ${seed}`;
     const notes = noteLines(verdict, false, nameRun);
@@ -581,7 +593,8 @@ class RunningTest {
       ...notes,
       ...remarks,
       ...(this.hasBudget && isWhole ? [searchLonger(seedCount)] : []),
-      ...new Set([...this.stored.describeReplays(), ...this.stored.describeOrphans(name)]),
+      ...this.stored.describeReplays(),
+      ...this.script.describe(),
     ];
     const title = formatVerdict('passed', `${name}: ${summary}`, String);
     printOut([title, ...indented(lines), ''].join('\n'));

@@ -27,12 +27,14 @@ import { readTestModules, type TestModules } from '../load/test_modules.ts';
 import { type CoverageReporter, nodeCoverageReporter } from '../files/coverage_files.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
 import { failuresPathOf, readFailures } from './failures_file.ts';
-import { runsPerStoredFailure } from '../search/neighbourhood.ts';
-import { noteDeclaredTest } from './stored_failures.ts';
+import { isExportedTest } from './exported_test.ts';
+import { DeclaredTests } from './orphans.ts';
 import { pathOfProjectFile, readProjectFile } from '../host/project_paths.ts';
 import { callerOf } from '../load/user_code.ts';
 
 const msPerSeed = 10_000;
+/** The time for a stored failure's runs and its search. */
+const storedFailureMs = 600_000;
 const allSingleFaultsMs = 1_800_000;
 /** The time for the default budget, or for the last seed after `timeMs`, and for the report. */
 const overtimeMs = 600_000;
@@ -99,6 +101,7 @@ export function simTestOf(
   declare: Declare,
   { importModule, readModules, coverageReporter }: RunnerFeatures = {},
 ): SimTest {
+  const declared = new DeclaredTests(runner);
   return function simTest(name: string, options: SimTestOptions, given?: object): void {
     const subject = `simTest('${name}')`;
     checkInput(given === undefined ? optionsWithScenarioSchema : optionsSchema, options, subject);
@@ -108,14 +111,15 @@ export function simTestOf(
         : checkInput(scenarioSchema, given, subject);
     const collect = activeCollector();
     if (collect !== undefined) return collect(name, options, scenario);
-    noteDeclaredTest(name);
+    const noteStart = declared.add();
     const { frame, file } = callerOf(simTest);
-    const limitMs = wantsDebugger() ? neverMs : Math.min(timeoutMsOf(options, file), neverMs);
+    const limitMs = wantsDebugger() ? neverMs : Math.min(timeoutMsOf(name, options, file), neverMs);
     const occurrence = increment(declarationCounts, JSON.stringify([file, name]));
     const isJestWithoutFile = runner === 'jest' && options.file === undefined;
     // The files may be edited while earlier tests run.
     const modules = readModules === undefined ? readTestModules(file, { isJestWithoutFile }) : undefined;
     declare(name, limitMs, async (testPath = file, fullName = name) => {
+      noteStart(testPath, fullName);
       const record = (outcome: TestOutcome): void => {
         if (wantsDebugger()) return;
         recordOutcome(
@@ -142,6 +146,7 @@ export function simTestOf(
             reportCoverage: coverageReporter?.() ?? nodeCoverageReporter(),
           }),
         );
+        declared.afterTest();
       } catch (error) {
         record(outcomes.get(error as Error) ?? { status: 'failed', summary: messageOfError(error).message });
         if (error instanceof SimTestError || error instanceof UsageError) setStack(error, frame, runner);
@@ -171,13 +176,15 @@ function setStack(error: Error, testFrame: string, runner: RunnerName): void {
 }
 
 function timeoutMsOf(
+  name: string,
   { timeoutMs, timeMs, seeds, singleFaults = Math.min(seeds ?? 0, singleFaultsDefault) }: SimTestOptions,
   testPath: string,
 ): number {
   if (timeoutMs !== undefined) return timeoutMs;
   // The test's full name is not known yet, so all stored failures of its file count.
-  const stored = ignoringErrors(() => [...readFailures(failuresPathOf(testPath)).values()].flat()) ?? [];
-  const storedMs = msPerSeed * runsPerStoredFailure * stored.length;
+  const stored =
+    ignoringErrors(() => [...readFailures(failuresPathOf(testPath), () => false).values()].flat()) ?? [];
+  const storedMs = storedFailureMs * (stored.length + Number(isExportedTest(name, testPath)));
   const singleFaultsMs = singleFaults === Infinity ? allSingleFaultsMs : msPerSeed * singleFaults;
   if (timeMs !== undefined) return storedMs + timeMs + overtimeMs;
   return storedMs + singleFaultsMs + (seeds === undefined ? overtimeMs : msPerSeed * (seeds + 10));

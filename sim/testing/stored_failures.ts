@@ -1,21 +1,30 @@
 /**
- * The stored failures of one `simTest`: adds a new one, replays them, and reports which were exercised.
+ * The stored failures of one `simTest`: adds a new one, replays them, and accounts for each.
  *
  * A stored seed first runs with the scenario's own nemesis. If that passes, its entries are replayed
- * (sim/search/neighbourhood.ts). That makes at most ten runs for a stored failure.
+ * (sim/search/stored/neighbourhood.ts). An entry ends in one of four ways:
+ *
+ *     it is invalid                   a usage error, before any run
+ *     a run fails                     the test fails
+ *     its faults could not be tried   the test is inconclusive
+ *     otherwise                       a line says what was tried
  */
 import { relative } from 'node:path';
 import { UsageError } from '../base/input.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
 import { isAnnotation, type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
-import { targetsPeer } from '../faults/steps.ts';
+import { type Anchor, targetsPeer } from '../faults/steps.ts';
+import { describeTrigger } from '../faults/trigger.ts';
 import { textWithoutCredentials } from '../files/run_files.ts';
 import { plural } from '../report/format.ts';
 import { redactorOf } from '../report/redaction.ts';
-import type { RunRequest } from '../run/run.ts';
-import { type FailureReplay, replayFailure, type StoredFailure } from '../search/neighbourhood.ts';
+import { injectsFaults, type RunRequest } from '../run/run.ts';
+import { type FailureReplay, replayFailure, type StoredFailure } from '../search/stored/neighbourhood.ts';
 import type { ShrinkResult } from '../search/shrink/shrink.ts';
 import { hasViolation, stepsOfShrunk } from '../search/stored/anchor_failure.ts';
-import { replayUnshrunk } from '../search/stored/unshrunk_failure.ts';
+import { anchorsOf, checkSteps } from '../search/step_obstacles.ts';
+import type { BoundarySearch } from '../search/stored/other_boundaries.ts';
+import { checkUnshrunk, replayUnshrunk, stepsOfSchedule } from '../search/stored/unshrunk_failure.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { hasKnownFailure } from '../trace/known_failure.ts';
 import type { RunInfo } from '../trace/run_info.ts';
@@ -31,21 +40,10 @@ import {
 
 const messageLengthMax = 200;
 
-/** The names of the tests that this process has declared, without those of their suites. */
-const declaredTests = new Map<string, number>();
-/** The entries that a test has warned about, by file and name. */
-const reportedOrphans = new Set<string>();
-
-/** Records a test's name, so that entries of a test which no longer exists can be noticed. */
-export function noteDeclaredTest(name: string): void {
-  declaredTests.set(name, (declaredTests.get(name) ?? 0) + 1);
-}
-
 /** The stored failures of one test. */
 export class FailureStore {
   readonly path: string;
   private readonly test: string;
-  private readonly otherTests: readonly string[];
   private readonly entries: readonly FailureEntry[];
   private readonly replays = new Map<FailureEntry, FailureReplay>();
   private readonly withKnownFailure = new Set<FailureEntry>();
@@ -54,25 +52,24 @@ export class FailureStore {
   constructor(testPath: string, test: string) {
     this.path = failuresPathOf(testPath);
     this.test = test;
-    const tests = readFailures(this.path);
-    this.entries = tests.get(test) ?? [];
-    this.otherTests = [...tests].flatMap(([name, { length }]) => (name === test || length === 0 ? [] : name));
+    this.entries = readFailures(relative('.', this.path), (name) => name === test).get(test) ?? [];
   }
 
-  /**
-   * Returns a warning for each test in the file that was probably renamed, once per process. `name` is this
-   * test's own, without its suites.
-   */
-  describeOrphans(name: string): string[] {
-    const isNamed = (stored: string, own: string): boolean => stored === own || stored.endsWith(` ${own}`);
-    // If only one test has this name, another entry with it belongs to a suite that was renamed.
-    const others = [...declaredTests].flatMap(([each, count]) => (each === name && count === 1 ? [] : each));
-    if (!declaredTests.has(name)) return [];
-    return this.otherTests.flatMap((stored) => {
-      const key = JSON.stringify([this.path, stored]);
-      if (reportedOrphans.has(key) || others.some((own) => isNamed(stored, own))) return [];
-      reportedOrphans.add(key);
-      return `warning: ${relative('.', this.path)}: no test is called "${stored}", so its stored failures did not run. If it was renamed, rename it there too.`;
+  /** Throws UsageError if an entry does not fit the scenario and the settings of `base`. */
+  check(base: Omit<RunRequest, 'seed'>): void {
+    for (const entry of this.entries) checkEntry({ ...base, seed: seedOf(entry) }, entry, this.place);
+  }
+
+  /** The file and the test, for messages. */
+  private get place(): string {
+    return `${relative('.', this.path)}: ${JSON.stringify(this.test)}`;
+  }
+
+  /** Returns the anchors that the entries wait for. */
+  anchors(base: RunRequest): Anchor[] {
+    return this.entries.flatMap((entry) => {
+      if (typeof entry === 'string') return [];
+      return anchorsOf(hasSteps(entry) ? entry.steps : stepsOfSchedule(base, entry));
     });
   }
 
@@ -83,36 +80,44 @@ export class FailureStore {
 
   /**
    * Replays the entries that have the request's seed, and returns the first run with a new violation. `onRun`
-   * gets the number of each finished run.
+   * gets the number of each finished run. Throws UsageError if a run rejects an entry.
    */
   replay(seeded: RunRequest, onRun?: (number: number) => void): RunRequest | undefined {
     let count = 0;
     for (const entry of this.entries) {
-      if (typeof entry === 'string' || entry.seed !== seeded.seed) continue;
+      if (seedOf(entry) !== seeded.seed) continue;
       const isFailure = ({ verdict }: RunInfo): boolean => {
         onRun?.(++count);
         if (hasKnownFailure(verdict)) this.withKnownFailure.add(entry);
         return verdict.violations.length > 0;
       };
-      const replay = hasSteps(entry)
-        ? replayFailure(seeded, entry, { isFailure })
-        : replayUnshrunk(seeded, entry, isFailure);
+      const replay = withPlace(this.place, entry, () => replayEntry(seeded, entry, isFailure));
       this.replays.set(entry, replay);
       if (replay.failing !== undefined) return replay.failing;
     }
     return undefined;
   }
 
+  /** Returns a reason for each entry that could not be tried. They make the test inconclusive. */
+  findUntried(): StructuredMessage[] {
+    return [...this.replays].flatMap(([entry, { obstacle }]) => {
+      if (obstacle === undefined) return [];
+      return msg(
+        'stored/untried',
+        '{place}: the stored failure of seed {seed} could not be tried, because {reason}. Edit the entry, or delete it',
+        { place: this.place, seed: seedOf(entry), reason: textWithoutCredentials(obstacle.message) },
+      );
+    });
+  }
+
   /** Returns one line for each entry that was replayed without a failure. */
   describeReplays(): string[] {
-    return [...this.replays].map(([entry, { runs, unexercised }]) => {
+    return [...this.replays].map(([entry, replay]) => {
       const name = `stored failure of seed ${seedOf(entry)}${hasSteps(entry) ? ` (${entry.violation})` : ''}`;
       const outcome = this.withKnownFailure.has(entry)
         ? 'which had only known failures'
         : 'and did not recur';
-      return unexercised === undefined
-        ? `${name}: exercised in ${plural(runs, 'run')}, ${outcome}`
-        : `warning: ${relative('.', this.path)}: ${name}: not exercised, because ${textWithoutCredentials(unexercised.message)}`;
+      return `${name}: ${describeTried(entry, replay)}, ${outcome}`;
     });
   }
 
@@ -160,6 +165,53 @@ export class FailureStore {
       if (!(error instanceof UsageError)) throw error;
     }
   }
+}
+
+/** Throws UsageError, which starts with `place`, if an entry does not fit the scenario of `base`. */
+export function checkEntry(base: RunRequest, entry: FailureEntry, place: string): void {
+  if (typeof entry === 'string') return;
+  withPlace(place, entry, () =>
+    hasSteps(entry) ? checkSteps(base, entry.steps) : checkUnshrunk(base, entry),
+  );
+}
+
+/** Adds an entry's place to the UsageError that `act` throws. */
+function withPlace<Result>(place: string, entry: FailureEntry, act: () => Result): Result {
+  try {
+    return act();
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    throw new UsageError(`${place}, seed ${seedOf(entry)}: ${textWithoutCredentials(error.message)}`);
+  }
+}
+
+function replayEntry(
+  seeded: RunRequest,
+  entry: FailureEntry,
+  isFailure: (info: RunInfo) => boolean,
+): FailureReplay {
+  if (hasSteps(entry)) return replayFailure(seeded, entry, { isFailure, searches: true });
+  if (typeof entry !== 'string') return replayUnshrunk(seeded, entry, isFailure);
+  // The seed has just run. It was a race if the scenario has no faults, and otherwise its faults are unknown.
+  if (injectsFaults(seeded.scenario)) return { runs: 1, exercisedRuns: 0 };
+  return replayFailure(seeded, { violation: '', seed: entry, steps: [] }, { isFailure, searches: true });
+}
+
+function describeTried(entry: FailureEntry, { runs, exercisedRuns, search }: FailureReplay): string {
+  if (exercisedRuns > 0) return `exercised in ${plural(exercisedRuns, 'run')}`;
+  if (search !== undefined) return describeSearch(search, runs);
+  const hasFaults = typeof entry !== 'string' && (hasSteps(entry) ? entry.steps : entry.faults).length > 0;
+  if (hasFaults)
+    return `its faults did not all land at their triggers. It was tried in ${plural(runs, 'run')}`;
+  return `it has no faults to repeat, so it was sought in ${plural(runs, 'run')}${runs > 1 ? ' with various seeds' : ''}`;
+}
+
+/** Says which trigger is gone, and what was tried in its place. `runs` includes those that missed it. */
+export function describeSearch({ trigger, tried, total }: BoundarySearch, runs: number): string {
+  // The formatter looks up a machine by its number, so any number gets the anchor's name.
+  const { message } = describeTrigger({ ...trigger, machine: 0 }, () => trigger.machine);
+  const places = `${tried} of ${trigger.machine}'s ${total} I/O ${total === 1 ? 'boundary' : 'boundaries'}`;
+  return `its trigger (${textWithoutCredentials(message)}) no longer fires. It was tried at ${places} in ${plural(runs, 'run')}`;
 }
 
 type Redact = ReturnType<typeof redactorOf>;

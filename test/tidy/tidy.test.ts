@@ -276,6 +276,7 @@ const readsOwnFiles = new Set([
   'sim/files/run_files.ts',
   'sim/load/scenario_file.ts',
   'sim/testing/failures_file.ts',
+  'sim/testing/test_calls.ts',
   'sim/testing/vitest_coverage.ts',
   'sim/load/user_code.ts',
 ]);

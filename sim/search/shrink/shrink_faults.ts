@@ -15,7 +15,7 @@ import { argument, Kind } from '../../trace/kinds.ts';
 import { eventsOfKind } from '../../trace/trace.ts';
 import { stallsAt } from '../../world/preemption.ts';
 import type { Lane } from '../../base/lane.ts';
-import { findObstacle } from '../neighbourhood.ts';
+import { findObstacle } from '../step_obstacles.ts';
 import type { Search } from './candidates.ts';
 import { type AcceptedRemoval, mapLazily, removeChunks, removePairs, type TrySubsets } from './removal.ts';
 import { hasUnrestrictedTiming, isForbiddenLine } from '../kept_parts.ts';

@@ -10,7 +10,7 @@ import { openRun, type RunRequest } from '../../run/run.ts';
 import type { RunInfo } from '../../trace/run_info.ts';
 import { type Violation, violationKey } from '../../trace/violation.ts';
 import { anchorFaults, type AnchorOptions, withRoundSleeps } from './anchors.ts';
-import { replayFailure, type StoredFailure } from '../neighbourhood.ts';
+import { replayFailure, type StoredFailure } from './neighbourhood.ts';
 import { caseOf, requestOfCase, type RunCase } from '../replays.ts';
 import type { ShrinkResult } from '../shrink/shrink.ts';
 

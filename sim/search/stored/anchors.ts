@@ -333,20 +333,30 @@ class StepWriter {
       );
   }
 
-  /** Describes a boundary without the parts that vary: a write to `wal/0007.log` has the target `wal/`. */
-  private anchorAt({ machine, kind, target, text }: Boundary): Anchor {
-    const redact = this.options.redact ?? ((unchanged: string) => unchanged);
-    // The target is a peer's name, which never varies, or else a path.
-    const stableTarget = targetsPeer(kind) ? target : redact(target).replace(variableSuffix, '');
-    // A log line is reduced to one identifying word. Other text, such as a message's type, is kept.
-    const stableText = kind === 'log' ? topicOf(text, redact(text)) : text;
-    return {
-      machine: this.run.world.nameOf(machine),
-      kind,
-      ...(stableTarget !== '' && { target: stableTarget }),
-      ...(stableText !== '' && { text: stableText }),
-    };
+  private anchorAt(boundary: Boundary): Anchor {
+    return anchorOf(boundary, this.run.world.nameOf(boundary.machine), this.options.redact);
   }
+}
+
+/**
+ * Describes a boundary of the machine with this name, without the parts that vary: a write to `wal/0007.log`
+ * has the target `wal/`.
+ */
+export function anchorOf(
+  { kind, target, text }: Boundary,
+  machine: string,
+  redact = (unchanged: string): string => unchanged,
+): Anchor {
+  // The target is a peer's name, which never varies, or else a path.
+  const stableTarget = targetsPeer(kind) ? target : redact(target).replace(variableSuffix, '');
+  // A log line is reduced to one identifying word. Other text, such as a message's type, is kept.
+  const stableText = kind === 'log' ? topicOf(text, redact(text)) : text;
+  return {
+    machine,
+    kind,
+    ...(stableTarget !== '' && { target: stableTarget }),
+    ...(stableText !== '' && { text: stableText }),
+  };
 }
 
 /** Whether a boundary sends or receives bytes whose type of message is unknown. */

@@ -1,26 +1,21 @@
 /**
  * Replays a failure that was stored as its whole fault schedule, because it had not been shrunk yet. An edit
- * to a program shifts its run, so the faults are also tried in neighbours: runs with other seeds and waits. A
- * result is `unexercised` if the runs could not test the failure.
+ * to a program shifts its run, so the faults are then also tried as steps, like those of a shrunk failure.
  *
  * `base` is the request that supplies the scenario and its settings.
  */
-import { UsageError } from '../../base/input.ts';
-import { msg } from '../../base/message.ts';
+import { nsPerMs } from '../../../core/limits.ts';
+import { checkInput } from '../../base/input.ts';
 import { faultsOf } from '../../faults/registry.ts';
 import type { ScheduledFault } from '../../faults/schedule.ts';
-import type { FaultStep } from '../../faults/steps.ts';
-import { openRun, type Run, type RunRequest } from '../../run/run.ts';
+import { type FaultStep, type NamedAction, replaceMachines } from '../../faults/steps.ts';
+import { boundaryOf, triggerSchema } from '../../faults/trigger.ts';
+import { openRun, type RunRequest } from '../../run/run.ts';
 import { layoutOf } from '../../run/scenario/layout.ts';
 import type { RunInfo } from '../../trace/run_info.ts';
-import { anchorFaults } from './anchors.ts';
-import {
-  type FailureReplay,
-  findObstacle,
-  invalidFault,
-  replayFailure,
-  type StoredFailure,
-} from '../neighbourhood.ts';
+import { type FailureReplay, replayFailure } from './neighbourhood.ts';
+import { anchorFaults, anchorOf } from './anchors.ts';
+import { checkAnchor, checkInjection, findObstacle, laneNamed } from '../step_obstacles.ts';
 
 /** A failing run that has not been shrunk. */
 export interface UnshrunkFailure {
@@ -32,70 +27,78 @@ export interface UnshrunkFailure {
   readonly input?: string;
 }
 
-/**
- * Returns the request that applies a recorded schedule to the machines that now have the recorded names. A
- * fault whose machines no longer exist is dropped.
- */
+/** Throws UsageError, with the fault's place, if a fault is malformed or names a machine that does not exist. */
+export function checkUnshrunk(base: RunRequest, unshrunk: UnshrunkFailure): void {
+  const { lanes } = layoutOf(base.scenario, base);
+  const registry = faultsOf(base.scenario);
+  for (const [index, fault] of unshrunk.faults.entries()) {
+    const place = `faults[${index}]`;
+    checkInput(triggerSchema.optional(), fault.trigger, `${place}.trigger`);
+    for (const step of stepsOfSchedule(base, { ...unshrunk, faults: [fault] }))
+      if ('until' in step) checkAnchor(base, lanes, step.until, place);
+      else if ('inject' in step) checkInjection(registry, lanes, step.inject, place);
+  }
+}
+
+/** Converts the schedule to steps without a run, so that they keep the faults whose triggers no longer fire. */
+export function stepsOfSchedule(base: RunRequest, { machines, faults }: UnshrunkFailure): FaultStep[] {
+  const registry = faultsOf(base.scenario);
+  const nameOf = (number: number, isClient = false): string =>
+    isClient ? `c${number}` : (machines[number - 1] ?? String(number));
+  return faults.flatMap(({ atNs, trigger, inRecovery: _, ...action }, index): FaultStep[] => {
+    const gapMs = Math.max(0, atNs - (faults[index - 1]?.atNs ?? 0)) / nsPerMs;
+    const inject = (replaceMachines(action, registry, nameOf) ?? action) as NamedAction;
+    if (trigger === undefined) return [{ sleepMs: gapMs }, { inject }];
+    // The wait starts early, because the trigger may now come sooner.
+    const until = anchorOf(boundaryOf(trigger), nameOf(trigger.machine));
+    return [{ sleepMs: Math.floor(gapMs / 2) }, { until }, { inject }];
+  });
+}
+
+/** Returns the request that applies a valid schedule to the machines that now have the recorded names. */
 export function requestOfUnshrunk(base: RunRequest, { seed, machines, faults }: UnshrunkFailure): RunRequest {
+  const { lanes } = layoutOf(base.scenario, base);
   // Maps each recorded number, which counts from 1, to the machine's current one.
   const numbers = new Map<number, number>();
-  for (const { id, name } of layoutOf(base.scenario, base).lanes)
-    if (machines.includes(name)) numbers.set(machines.indexOf(name) + 1, id);
-  const registry = faultsOf(base.scenario);
-  return { ...base, seed, faultSchedule: registry.renumbered(faults, numbers) };
+  for (const [index, name] of machines.entries()) {
+    const lane = laneNamed(lanes, name);
+    if (lane !== undefined) numbers.set(index + 1, lane.id);
+  }
+  return { ...base, seed, faultSchedule: faultsOf(base.scenario).renumbered(faults, numbers) };
 }
 
 /**
- * Replays the recorded schedule. If that run passes, and the scenario still allows its faults, runs the
- * neighbours until one fails. They need the faults as steps, which wait for events rather than for times, so
- * the first run also converts the schedule.
+ * Replays the recorded schedule and, if that run passes, its neighbours and the search (see `replayFailure`).
+ * Nothing runs if the scenario no longer allows the faults. Throws UsageError if a run rejects one.
  */
 export function replayUnshrunk(
   base: RunRequest,
   unshrunk: UnshrunkFailure,
   isFailure: (info: RunInfo) => boolean,
 ): FailureReplay {
+  const recordedSteps = stepsOfSchedule(base, unshrunk);
+  const obstacle = findObstacle(base, { steps: recordedSteps });
+  if (obstacle !== undefined) return { runs: 0, exercisedRuns: 0, obstacle };
   const request = requestOfUnshrunk(base, unshrunk);
-  let run: Run;
-  try {
-    run = openRun(request);
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
-    // The scenario has changed, and rejects a recorded fault.
-    return { runs: 0, unexercised: invalidFault(error) };
-  }
-  let steps: FaultStep[];
+  const run = openRun(request);
+  const failed = { failing: request, runs: 1, exercisedRuns: 0 };
+  let anchored: FaultStep[];
   let info: RunInfo;
   try {
     // `anchorFaults` simulates the fault phase while it converts the schedule, and `close` runs the rest.
-    steps = anchorFaults(run, { isScripted: typeof base.scenario.nemesis === 'function' });
+    anchored = anchorFaults(run, { isScripted: typeof base.scenario.nemesis === 'function' });
     ({ info } = run.close());
   } catch {
     // The run threw. The test repeats it, and reports the error.
-    return { failing: request, runs: 1 };
+    return failed;
   }
-  // This comes first, because a failure under faults that the scenario now rules out shows no bug.
-  const whyDisallowed = findObstacle(base, { steps });
-  if (whyDisallowed !== undefined) return { runs: 1, unexercised: whyDisallowed };
-  if (isFailure(info)) return { failing: request, runs: 1 };
-  const hasLostAllFaults = steps.length === 0 && unshrunk.faults.length > 0;
-  if (hasLostAllFaults)
-    return { runs: 1, unexercised: msg('stored/no-fault', 'none of its faults could be injected') };
+  if (isFailure(info)) return failed;
+  // The steps that a run yields are more precise, but have only the faults that landed in it.
+  const hasLandedAll = run.faultSchedule.length >= unshrunk.faults.length;
+  const steps = hasLandedAll ? anchored : recordedSteps;
   // A replay ignores the `violation` id, because `isFailure` decides what counts.
   const stored = { ...unshrunk, violation: '', steps, knobs: info.options.knobs ?? {} };
-  const neighbours = replayNeighbours(base, stored, isFailure);
-  return { ...neighbours, runs: 1 + neighbours.runs };
-}
-
-/** Runs only the neighbours, until one fails. The recorded schedule has already served as the first run. */
-function replayNeighbours(
-  base: RunRequest,
-  stored: StoredFailure,
-  isFailure: (info: RunInfo) => boolean,
-): FailureReplay {
-  const { failing, runs, unexercised, isOtherInput } = replayFailure(base, stored, { isFailure, first: 2 });
-  if (failing !== undefined) return { runs, failing };
-  // A replay is unexercised if a stored fault never fired, or if the scenario's input has changed. Only the
-  // latter is reported, because most unshrunk faults are unnecessary.
-  return isOtherInput === true && unexercised !== undefined ? { runs, unexercised } : { runs };
+  const others = replayFailure(base, stored, { isFailure, first: 2, searches: true, isUnshrunk: true });
+  const isExercised = hasLandedAll && steps.length > 0 && info.verdict.passed;
+  return { ...others, runs: 1 + others.runs, exercisedRuns: Number(isExercised) + others.exercisedRuns };
 }

@@ -1,7 +1,7 @@
 /** Stored failures and exported tests that earlier commits wrote still catch their bugs, and pass once fixed. */
 import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
-import { replayFailure, type StoredFailure } from '../../../sim/search/neighbourhood.ts';
+import { replayFailure, type StoredFailure } from '../../../sim/search/stored/neighbourhood.ts';
 import { replayUnshrunk, type UnshrunkFailure } from '../../../sim/search/stored/unshrunk_failure.ts';
 import type { RunInfo } from '../../../sim/trace/run_info.ts';
 import { readFailures } from '../../../sim/testing/failures_file.ts';
@@ -74,7 +74,7 @@ describe.each(fixturesNamed(fixtureNames.failures))('the stored failures %s', (f
   it('are exercised and pass after the fix', { tags: 'slow' }, () => {
     const { out, outcomes } = runTests(source, { ...stored, ...fixedCounter });
     expect(outcomes).toEqual(Array(4).fill('ok'));
-    expect(out).toMatch(/stored failure of seed \d+ \(scenario\/check\): exercised in/);
+    expect(out).toMatch(/stored failure of seed \w+ \(scenario\/check\): exercised in/);
   });
 });
 
@@ -90,6 +90,28 @@ it.each([...exportedTests.values()])('the exported test %s catches its bug', { t
   const fixed = source.replace(/bugs: .*/, '').replace(/seeds: \d+/, 'seeds: 1');
   expect(runTests(fixed, fixedCounter).outcomes).toEqual(['ok']);
 });
+
+/** The counter under another name for its file, and with a fix that never truncates that file. */
+const renamedCounter = (isFixed: boolean) => ({
+  'counter.cjs': `const fs = require('node:fs');
+    let count = fs.existsSync('/data/total') ? fs.readFileSync('/data/total', 'utf8') : '0';
+    if (count === '') console.log('lost');
+    setInterval(() => {
+      fs.writeFileSync('${isFixed ? '/data/next' : '/data/total'}', String(++count));
+      ${isFixed ? "fs.renameSync('/data/next', '/data/total');" : ''}
+    }, 200);`,
+});
+
+it.each([...exportedTests.values()].filter((each) => each.includes('/counter.')))(
+  'the exported test %s guards after its event is gone',
+  { tags: 'slow' },
+  (fixture) => {
+    expect(runTests(fixtureText(fixture), renamedCounter(false)).outcomes).toEqual(['scenario/check']);
+    const { out, outcomes } = runTests(fixtureText(fixture), renamedCounter(true));
+    expect(outcomes).toEqual(['ok']);
+    expect(out).toContain('no longer fires');
+  },
+);
 
 it(
   'an exported test of a newer release is refused by the name of its unknown option',

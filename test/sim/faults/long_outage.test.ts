@@ -13,7 +13,7 @@ import { faultsEndNsOf } from '../../../sim/faults/schedule.ts';
 import { withDefaults } from '../../../sim/load/scenario_schema.ts';
 import { openRun, runScenario } from '../../../sim/run/run.ts';
 import { stepsOfShrunk } from '../../../sim/search/stored/anchor_failure.ts';
-import { replayFailure } from '../../../sim/search/neighbourhood.ts';
+import { replayFailure } from '../../../sim/search/stored/neighbourhood.ts';
 import { shrink } from '../../../sim/search/shrink/shrink.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 

@@ -5,7 +5,7 @@ import { isAnnotation } from '../../../sim/faults/schedule.ts';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { type RunRequest, runScenario } from '../../../sim/run/run.ts';
 import type { CompleteScenario } from '../../../sim/run/scenario/scenario.ts';
-import { replayFailure } from '../../../sim/search/neighbourhood.ts';
+import { replayFailure } from '../../../sim/search/stored/neighbourhood.ts';
 import { anchoredFailure } from '../../../sim/search/stored/anchor_failure.ts';
 import type { RunInfo } from '../../../sim/trace/run_info.ts';
 import { runs } from '../../support/runs.ts';

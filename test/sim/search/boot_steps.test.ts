@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { fromNemesisStart } from '../../../sim/search/stored/boot_steps.ts';
 import type { FaultStep } from '../../../sim/faults/steps.ts';
-import { replayFailure } from '../../../sim/search/neighbourhood.ts';
+import { replayFailure } from '../../../sim/search/stored/neighbourhood.ts';
 import { scenarioOf } from '../runtimes/node/project.ts';
 
 const app = `setInterval(() => console.log('tick'), 400);

@@ -152,7 +152,8 @@ describe('simTest', () => {
       mkdirSync(join(folder, 'testdata'));
       writeFileSync(failuresPathOf(testPath), JSON.stringify({ other: ['1'], 'all is well': ['8', '5'] }));
       await failureOf({ seeds: 9, from: 5, goals: false });
-      expect(started.slice(0, 4)).toEqual(['8', '5', '6', '7']);
+      // The search for a stored race takes seeds from a million on.
+      expect(started.filter((seed) => Number(seed) < 1e6).slice(0, 5)).toEqual(['8', '5', '6', '7', '9']);
       expect(started).toContain('13');
       const stored = { other: ['1'], 'all is well': ['8', '5', '13'] };
       expect(storedSeeds()).toEqual(stored);

@@ -6,8 +6,8 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { loader } from '../../../cli/shared/run_selection.ts';
 import { callback, none, type Scenario } from '../../../sim/api/library.ts';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
-import { replayFailure, type StoredFailure } from '../../../sim/search/neighbourhood.ts';
-import { failuresPathOf, readFailures } from '../../../sim/testing/failures_file.ts';
+import { replayFailure, type StoredFailure } from '../../../sim/search/stored/neighbourhood.ts';
+import { failuresPathOf, readFailures, updateFailures } from '../../../sim/testing/failures_file.ts';
 import type { SimTestOptions } from '../../../sim/testing/options.ts';
 import { runSimTest } from '../../../sim/testing/running_test.ts';
 import { simTestOf } from '../../../sim/testing/sim_test.ts';
@@ -179,7 +179,7 @@ describe('a new failure', () => {
     await expect(runTest(billing(), { seeds: 20, shrinkAttempts: 0 })).rejects.toThrow('scenario/check');
     expect(entries()).toMatchObject([{ faults: expect.any(Array) }]);
     expect(await outputOf(billing({ isFixed: true }))).toMatch(
-      /stored failure of seed 1f\d+: exercised in 9 runs/,
+      /stored failure of seed 1f\d+: exercised in \d+ runs/,
     );
     await expect(runTest({ ...billing({ startMs: 237 }), ...harmless }, { seeds: 0 })).rejects.toThrow(
       'recurred',
@@ -242,29 +242,12 @@ describe('a new failure', () => {
           simTest('works', { seeds: 20, shrinkAttempts: 0, jobs: 1 }, given);
         });
       await expect(runIn('constructor', billing())).rejects.toThrow('scenario/check');
-      await runIn('b > works', { ...billing(), ...harmless });
+      await expect(runIn('b > works', { ...billing(), ...harmless })).rejects.toThrow(
+        'no test is called "constructor"',
+      );
       expect([...readFailures(failuresPathOf(testPath())).keys()]).toEqual(['constructor']);
     },
   );
-
-  it.each([
-    ['a test', 'charges once', 1],
-    ['a suite', 'old > kept', 1],
-    ['neither', 'suite > sibling', 0],
-  ])('gets a warning if %s was renamed', async (what, stored, count) => {
-    const [kept, sibling] = ['kept', 'sibling'].map((name) => `${name} ${what}`) as [string, string];
-    mkdirSync(join(folder, 'testdata'));
-    writeFileSync(failuresPathOf(testPath()), JSON.stringify({ [`${stored} ${what}`]: ['1'] }));
-    const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
-    const given = { ...billing({ isFixed: true }), seeds: 1, jobs: 1 };
-    simTestOf(loader, 'vitest', () => undefined)(sibling, given);
-    await new Promise((resolve) => {
-      simTestOf(loader, 'vitest', (_, __, body) => resolve(body(testPath(), `suite > ${kept}`)))(kept, given);
-    });
-    expect(write.mock.calls.filter(([text]) => String(text).includes('no test is called'))).toHaveLength(
-      count,
-    );
-  });
 
   it('has the line of a syntax error in its file reported', () => {
     mkdirSync(join(folder, 'testdata'));
@@ -331,7 +314,10 @@ describe('a replay', () => {
     const steps = [{ sleepMs: 500 }, ...killAfterCharge.steps.slice(1)];
     const stored = { ...killAfterCharge, steps };
     const isFailure = ({ verdict }: RunInfo): boolean => verdict.violations.length > 0;
-    expect(replayFailure({ scenario: job, seed: '1' }, stored, { isFailure, last: 1 })).toEqual({ runs: 1 });
+    expect(replayFailure({ scenario: job, seed: '1' }, stored, { isFailure, last: 1 })).toMatchObject({
+      runs: 1,
+      exercisedRuns: 0,
+    });
   });
 
   it('is deterministic', () => {
@@ -342,7 +328,7 @@ describe('a replay', () => {
   it('reports that it exercised a fixed bug, without a warning', { tags: 'slow' }, async () => {
     store(killAfterCharge);
     const output = await outputOf(billing({ isFixed: true }));
-    expect(output).toContain('stored failure of seed 1 (scenario/check): exercised in 9 runs');
+    expect(output).toMatch(/stored failure of seed 1 \(scenario\/check\): exercised in \d+ runs/);
     expect(output).not.toMatch(/warning|remove|delete/);
   });
 
@@ -352,39 +338,25 @@ describe('a replay', () => {
       ...billing(),
       knownFailures: [{ id: 'scenario/check', reason: 'ticket 7' }],
     });
-    expect(output).toContain('exercised in 9 runs, which had only known failures');
+    expect(output).toMatch(/exercised in \d+ runs, which had only known failures/);
   });
 
-  it('warns if a trigger never occurs', { tags: 'slow' }, async () => {
-    store(killAfterCharge);
-    const output = await outputOf(billing({ isFixed: true, topic: 'billed' }));
-    expect(output.replaceAll(/\n +/g, ' ')).toMatch(
-      /warning: .*billing\.seeds\.json: stored failure of seed 1 .*worker-2 logs "charged"/,
-    );
-    expect(output).not.toMatch(/remove|delete/);
-  });
-
-  it('names the reason if the faults cannot be injected', { tags: 'slow' }, () => {
-    const reasonFor = (given: Scenario, stored?: StoredFailure) =>
-      replay(given, stored).unexercised?.messageId;
-    const withStep = (step: StoredFailure['steps'][number]) => ({
-      ...killAfterCharge,
-      steps: [step, ...killAfterCharge.steps],
-    });
+  it('names the reason if the faults cannot be tried', { tags: 'slow' }, () => {
+    const reasonFor = (given: Scenario, stored?: StoredFailure) => replay(given, stored).obstacle?.messageId;
     const fixed = billing({ isFixed: true });
-    expect(reasonFor(billing({ name: 'cache' }))).toBe('stored/no-anchor-machine');
-    expect(reasonFor(fixed, withStep({ inject: { kind: 'kill', member: 'cache' } }))).toBe(
-      'stored/no-machine',
-    );
-    expect(reasonFor(fixed, withStep({ until: { machine: 'worker-1', kind: 'wrote' } }))).toBe(
-      'stored/invalid-fault',
-    );
-    expect(reasonFor(fixed, withStep({ inject: { kind: 'flood' } }))).toBe('stored/invalid-fault');
-    expect(reasonFor({ ...fixed, ...harmless }, withStep({ sleepMs: 9000 }))).toBe('stored/too-short');
+    const late = { ...killAfterCharge, steps: [{ sleepMs: 9000 }, ...killAfterCharge.steps] };
+    expect(reasonFor({ ...fixed, ...harmless }, late)).toBe('stored/too-short');
     expect(reasonFor({ ...fixed, input: constant(4) }, { ...killAfterCharge, input: '3' })).toBe(
       'stored/other-input',
     );
     expect(reasonFor({ ...fixed, input: constant(3) }, { ...killAfterCharge, input: '3' })).toBeUndefined();
+  });
+
+  it('makes the test inconclusive if the faults cannot be tried', { tags: 'slow' }, async () => {
+    store(killAfterCharge);
+    await expect(runTest({ ...billing(), nemesis: { faults: ['pause'] } }, { seeds: 0 })).rejects.toThrow(
+      /inconclusive.*seed 1 could not be tried, because `nemesis` now rules out its kill/s,
+    );
   });
 
   it.each<[NonNullable<Scenario['nemesis']>, boolean]>([
@@ -397,8 +369,8 @@ describe('a replay', () => {
     [{ faults: ['kill'], exempt: ['worker-1'] }, false],
     [{ machines: ['worker'] }, false],
   ])('under the nemesis %j omits a stored kill: %s', (nemesis, isRuledOut) => {
-    const { unexercised, failing } = replay({ ...billing(), nemesis });
-    expect(unexercised?.messageId).toBe(isRuledOut ? 'stored/ruled-out' : undefined);
+    const { obstacle, failing } = replay({ ...billing(), nemesis });
+    expect(obstacle?.messageId).toBe(isRuledOut ? 'stored/ruled-out' : undefined);
     expect(failing === undefined).toBe(isRuledOut);
   });
 });
@@ -409,3 +381,196 @@ it('an invalid step is rejected with its place in the file', async () => {
     /billing\.seeds\.json: .*steps\[1\]\.until\.machine/,
   );
 });
+
+describe('an entry is an error, even while the bug is there,', () => {
+  const withStep = (step: object) => ({ ...killAfterCharge, steps: [step, ...killAfterCharge.steps] });
+  const unshrunk = (fault: object, machines = ['worker-1']) => ({
+    seed: '1',
+    machines,
+    faults: [{ atNs: 5, kind: 'kill', member: 1, ...fault }],
+  });
+
+  it.each<[string, object]>([
+    ['steps[0]: there is no fault "kil". Did you mean kill?', withStep({ inject: { kind: 'kil' } })],
+    ['steps[0]: unknown field `membr`', withStep({ inject: { kind: 'kill', member: 'worker-1', membr: 1 } })],
+    ['steps[0]: expected `member`', withStep({ inject: { kind: 'kill' } })],
+    ['there is no event "wrote"', withStep({ until: { machine: 'worker-1', kind: 'wrote' } })],
+    ['no machine "cache"', withStep({ until: { machine: 'cache', kind: 'log' } })],
+    ['no machine "db"', withStep({ until: { machine: 'worker-1', kind: 'send', target: 'db' } })],
+    ['no machine "n1"', withStep({ leader: 'n1' })],
+    ['no machine "worker-4"', withStep({ inject: { kind: 'kill', member: 'worker-4' } })],
+    [
+      'no machine "db"',
+      withStep({ inject: { kind: 'partition', from: ['worker-1'], to: ['worker-2', 'db'] } }),
+    ],
+    ['no step injects a fault', { ...killAfterCharge, steps: [{ sleepMs: 5 }] }],
+    ['faults[0]: the scenario has no machine "cache"', unshrunk({}, ['cache'])],
+    ['faults[0]: there is no fault "kil"', unshrunk({ kind: 'kil' })],
+    ['faults[0].trigger: expected `kind`', unshrunk({ trigger: { machine: 1 } })],
+  ])('with %s', async (message, entry) => {
+    store(entry);
+    await expect(runTest(billing(), { seeds: 20 })).rejects.toMatchObject({
+      name: 'UsageError',
+      message: expect.stringContaining(message),
+    });
+  });
+
+  it.each([
+    ['billing', '{ "billing": ["1"],\n"billing": ["2"] }'],
+    ['seed', '{ "billing": [{ "violation": "a", "seed": "1", "steps": [],\n"s\\u0065ed": "2" }] }'],
+  ])('if the key %s is repeated, and the file is not rewritten', async (key, text) => {
+    store();
+    writeFileSync(failuresPathOf(testPath()), text);
+    await expect(runTest(billing(), { seeds: 20 })).rejects.toThrow(`:2: the key "${key}" is also on line 1`);
+    expect(() => updateFailures(failuresPathOf(testPath()), 'other', () => ['3'])).toThrow('is also on line');
+    expect(readFailures(failuresPathOf(testPath()), (test) => test === 'other').size).toBe(1);
+  });
+});
+
+it("reads a property's former id as its current one", () => {
+  store(
+    ...['store/linearizability', 'workload/progress'].map((violation) => ({ ...killAfterCharge, violation })),
+  );
+  expect(entries()).toMatchObject([
+    { violation: 'history/linearizability' },
+    { violation: 'workload/serves-again' },
+  ]);
+});
+
+describe('after the trigger is gone', () => {
+  /** Each version but `fixed` is inconsistent at one of its boundaries. Only `old` logs "charged". */
+  function ledger(
+    version: 'old' | 'edited' | 'fixed',
+    nemesis: Scenario['nemesis'] = { faults: ['kill'] },
+  ): Scenario {
+    const app = callback(
+      ({ disk, log, after }) => {
+        if (disk.readText('begun') !== disk.readText('ended') && version !== 'fixed') log('duplicate');
+        let count = Number(disk.readText('ended'));
+        const charge = (): void => {
+          log('tick');
+          disk.write('begun', String(++count));
+          if (version === 'old') log('charged');
+          disk.write('ended', String(count));
+          after(130, charge);
+        };
+        after(200, charge);
+        return {};
+      },
+      { count: 1 },
+    );
+    const check: Scenario['check'] = ({ logs }) => none(logs('duplicate'));
+    return { durationMs: 2000, recoveryMs: 100, machines: { app }, nemesis, check };
+  }
+  const steps = JSON.parse(JSON.stringify(killAfterCharge).replaceAll('worker-2', 'app')) as StoredFailure;
+  const schedule = {
+    seed: '1',
+    machines: ['app'],
+    faults: [
+      { atNs: 220e6, kind: 'kill', member: 1, trigger: { machine: 1, kind: 'log', text: 'charged' } },
+      { atNs: 270e6, kind: 'restart', member: 1 },
+    ],
+  };
+  const waitingFor = (...texts: string[]): Scenario['nemesis'] =>
+    function* (nemesis) {
+      yield* nemesis.untilLog(texts[0] ?? '');
+      nemesis.kill('app');
+      yield* nemesis.sleep(50);
+      nemesis.restart('app');
+      if (texts[1] === undefined) return;
+      yield* nemesis.untilLog(texts[1]);
+      nemesis.kill('app');
+    };
+  /** Its seed passes by itself, so only the entry can fail the test. */
+  const atTick = waitingFor('tick');
+
+  it.each([steps, schedule])(
+    'an entry still fails a program with the bug (%#)',
+    { tags: 'slow' },
+    async (entry) => {
+      store(entry);
+      await expect(runTest(ledger('edited', atTick), { seeds: 0, shrinkAttempts: 0 })).rejects.toThrow(
+        'recurred',
+      );
+    },
+  );
+
+  it.each([steps, schedule])(
+    'an entry passes a fixed one, and says what it tried (%#)',
+    { tags: 'slow' },
+    async (entry) => {
+      store(entry);
+      const output = (await outputOf(ledger('fixed'))).replaceAll(/\n +/g, ' ');
+      expect(output).toMatch(
+        /app logs "charged".* no longer fires\. It was tried at (\d) of app's \1 I\/O boundaries/,
+      );
+      expect(output).not.toMatch(/exercised|warning/);
+    },
+  );
+
+  it("a script's wait is moved if a stored failure has it", { tags: 'slow' }, async () => {
+    store(steps);
+    expect(await outputOf(ledger('fixed', waitingFor('charged')))).toContain('nemesis script: its trigger');
+  });
+
+  it.each([
+    ['without a stored failure', [], ledger('fixed', waitingFor('charged'))],
+    ['with a typo', [steps], ledger('fixed', waitingFor('chargd'))],
+    ['after one that is moved', [steps], ledger('fixed', waitingFor('charged', 'tock'))],
+  ])('a wait %s stays open', { tags: 'slow' }, async (_, stored, given) => {
+    store(...stored);
+    await expect(runTest(given, { seeds: 3 })).rejects.toThrow(/inconclusive.*never matched/s);
+  });
+
+  describe.each([
+    ['name', 'billing, with the faults of seed 1', ''],
+    ['comment', 'renamed', "// These faults violated scenario/check.\nsimTest('renamed', {});"],
+  ])('a test that is exported by its %s', (_, name, source) => {
+    const run = (given: Scenario) => {
+      writeFileSync(testPath(), source);
+      return runSimTest(loader, name, { jobs: 1, seeds: 3 }, given, testPath());
+    };
+
+    it('still fails a program with the bug, and stores that', { tags: 'slow' }, async () => {
+      await expect(run(ledger('edited', waitingFor('charged')))).rejects.toThrow('at another I/O boundary');
+      expect(entries(name)).toMatchObject([{ violation: 'scenario/check' }]);
+    });
+
+    it('passes a fixed one, although two waits are gone', { tags: 'slow' }, async () => {
+      await expect(run(ledger('fixed', waitingFor('charged', 'paid')))).resolves.toMatchObject({
+        status: 'passed',
+      });
+    });
+  });
+});
+
+describe.each([{ violation: 'scenario/check', seed: '40', steps: [] }, '40'])(
+  'a race without steps (%#)',
+  (entry) => {
+    const race = (oneIn: number): Scenario => ({
+      durationMs: 100,
+      recoveryMs: 100,
+      machines: {
+        app: callback(({ log, random }) => (log(random.below(oneIn) === 7 ? 'raced' : 'fine'), {}), {
+          count: 1,
+        }),
+      },
+      nemesis: { faults: [] },
+      check: ({ logs }) => none(logs('raced')),
+    });
+
+    it('is found with other seeds', { tags: 'slow' }, async () => {
+      store(entry);
+      await expect(runTest(race(60), { seeds: 0, shrinkAttempts: 0 })).rejects.toThrow(
+        'in the search for the failure',
+      );
+    });
+
+    it('is not called exercised after its fix', { tags: 'slow' }, async () => {
+      store(entry);
+      const output = await outputOf(race(2));
+      expect(output).toMatch(/sought in 400\s+runs/);
+      expect(output).not.toContain('exercised');
+    });
+  },
+);

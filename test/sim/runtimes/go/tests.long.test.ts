@@ -9,7 +9,7 @@ import { recordedRequest } from '../../../../sim/load/recorded_run.ts';
 import { explained } from '../../../../sim/report/explained_run.ts';
 import { runScenario } from '../../../../sim/run/run.ts';
 import type { Scenario } from '../../../../sim/run/scenario/scenario.ts';
-import { findObstacle } from '../../../../sim/search/neighbourhood.ts';
+import { findObstacle } from '../../../../sim/search/step_obstacles.ts';
 import { shrink } from '../../../../sim/search/shrink/shrink.ts';
 import { tests } from '../../../../sim/workloads/tests/workload.ts';
 import type { RunInfo } from '../../../../sim/trace/run_info.ts';

@@ -1,0 +1,256 @@
+/**
+ * Runs a nemesis script whose wait no longer matches, with other boundaries in that wait's place.
+ *
+ * A wait that never matches has a typo, or the program has changed since it did match. Only the second kind
+ * is moved, so there must be evidence that it has matched before:
+ *
+ *     the test was exported     detcd wrote its waits from a run that failed
+ *     a stored failure has it   the failure's anchor came from that wait, and is gone too
+ *
+ * A moved wait is still the script's own call. So it ends its open item (sim/run/world/open_items.ts) by
+ * matching in one of these runs, and any other wait stays open.
+ */
+import { UsageError } from '../../base/input.ts';
+import { baseSeedOf } from '../../base/seed.ts';
+import type { BoundaryFilter, Nemesis } from '../../faults/nemesis.ts';
+import { type Anchor, hasKindAndText, stemOf, targetsPeer } from '../../faults/steps.ts';
+import { openRun, type Run, type RunRequest } from '../../run/run.ts';
+import { originOf } from '../../run/scenario/origin.ts';
+import type { CompleteScenario } from '../../run/scenario/scenario.ts';
+import type { RunInfo } from '../../trace/run_info.ts';
+import type { Boundary } from '../../world/boundaries.ts';
+import type { Script } from '../../world/script.ts';
+import { seedStride } from './neighbourhood.ts';
+import { type BoundarySearch, BoundarySurvey, type Candidate, movesOf } from './other_boundaries.ts';
+import { SearchBudget } from './search_budget.ts';
+
+/** The evidence that a script's waits have matched before. */
+export interface WaitEvidence {
+  readonly isExported: boolean;
+  /** The anchors of the test's stored failures. */
+  readonly anchors: readonly Anchor[];
+}
+
+/** The result of `searchWithMovedWaits`. */
+export interface ScriptSearch {
+  /** The run that failed or threw, as a request with its fault schedule. Absent if none did. */
+  readonly failing?: RunRequest;
+  readonly runs: number;
+  readonly search: BoundarySearch;
+}
+
+/** A wait of the script. Calls that differ only in the machine of a group, as with roles, are one wait. */
+interface Wait {
+  readonly filter: BoundaryFilter;
+  /** The names of the machines that it has watched. */
+  readonly machines: Set<string>;
+  hasMatched: boolean;
+}
+
+/** A wait counts as gone if it matches in none of this many seeds. */
+const probeSeeds = 3;
+
+/**
+ * Returns undefined if no wait needs to move. Otherwise runs the seed of `base` with moved waits, until
+ * `isFailure` accepts a run or the budget is spent.
+ */
+export function searchWithMovedWaits(
+  base: RunRequest,
+  evidence: WaitEvidence,
+  isFailure: (info: RunInfo) => boolean,
+): ScriptSearch | undefined {
+  const hasEvidence = evidence.isExported || evidence.anchors.length > 0;
+  if (typeof base.scenario.nemesis !== 'function' || !hasEvidence) return undefined;
+  return new MovedScript(base, evidence).search(isFailure);
+}
+
+class MovedScript {
+  private readonly base: RunRequest;
+  private readonly evidence: WaitEvidence;
+  /** The scenario whose script's waits come through `wait`. */
+  private readonly scenario: CompleteScenario;
+  private readonly survey = new BoundarySurvey();
+  private readonly budget = new SearchBudget();
+  private readonly waits = new Map<string, Wait>();
+  /** The boundaries that the waits have in the current run. */
+  private choices = new Map<Wait, Candidate | undefined>();
+  private round = 0;
+  /** The other boundaries at which each wait has matched. */
+  private readonly tried = new Map<Wait, Set<string>>();
+
+  constructor(base: RunRequest, evidence: WaitEvidence) {
+    this.base = base;
+    this.evidence = evidence;
+    this.scenario = this.intercepted(base.scenario);
+  }
+
+  search(isFailure: (info: RunInfo) => boolean): ScriptSearch | undefined {
+    this.probe();
+    let gone = this.findGone();
+    const [first] = gone;
+    if (first === undefined) return undefined;
+    const allows = this.budget.startBoundarySearch();
+    let moves = movesOf(gone.map((wait) => this.candidatesFor(wait)));
+    let runs = 0;
+    let failing: RunRequest | undefined;
+    while (failing === undefined && allows()) {
+      const { value: move } = moves.next();
+      if (move === undefined) break;
+      this.choices = new Map(gone.map((wait, index) => [wait, move.choices[index]]));
+      this.round = move.round;
+      failing = this.play(isFailure);
+      runs++;
+      // The script may now get to a further wait that is gone.
+      const further = this.findGone().filter((wait) => !gone.includes(wait));
+      if (further.length === 0) continue;
+      gone = [...gone, ...further];
+      moves = movesOf(gone.map((wait) => this.candidatesFor(wait)));
+    }
+    const [tried, total] = [this.tried.get(first)?.size ?? 0, this.candidatesFor(first).length];
+    return { ...(failing && { failing }), runs, search: { trigger: anchorOfWait(first), tried, total } };
+  }
+
+  /** Runs the unchanged script's fault phase, until each of its waits has matched in some seed. */
+  private probe(): void {
+    for (let index = 0; index < probeSeeds; index++) {
+      const run = this.open(String(BigInt(baseSeedOf(this.base.seed)) + BigInt(index * seedStride)));
+      try {
+        run.runUntil(Infinity);
+        run.dispose();
+      } catch {
+        // The test's own seeds report the errors of its unchanged script.
+      }
+      if (this.findGone().length === 0) return;
+    }
+  }
+
+  private open(seed: string): Run {
+    const run = openRun({ ...this.base, scenario: this.scenario, seed });
+    // A script starts after the boot. Only the unchanged one is surveyed, so that the candidates stay fixed.
+    if (this.choices.size === 0) this.survey.watch(run, () => !run.isBooting);
+    return run;
+  }
+
+  /** Makes one run, and returns its request if it has failed. */
+  private play(isFailure: (info: RunInfo) => boolean): RunRequest | undefined {
+    const run = this.open(this.base.seed);
+    try {
+      const file = run.close();
+      this.budget.charge(file);
+      if (!isFailure(file.info)) return undefined;
+    } catch (error) {
+      // The script's fault may be impossible at this boundary. The caller repeats any other error.
+      if (error instanceof UsageError) return undefined;
+    }
+    return { ...this.base, faultSchedule: run.faultSchedule };
+  }
+
+  private candidatesFor(wait: Wait) {
+    return this.survey.candidatesFor(anchorOfWait(wait), [...wait.machines]);
+  }
+
+  /** Returns the waits that have never matched, although they once did. */
+  private findGone(): Wait[] {
+    const { isExported, anchors } = this.evidence;
+    const isGone = (anchor: Anchor, wait: Wait): boolean =>
+      resembles(wait, anchor) && !this.candidatesFor(wait).some((each) => occursAs(anchor, each.anchor));
+    return [...this.waits.values()].filter(
+      (wait) => !wait.hasMatched && (isExported || anchors.some((anchor) => isGone(anchor, wait))),
+    );
+  }
+
+  /** Returns a copy of a scenario in which `untilBoundary`, and so `untilLog`, calls `wait`. */
+  private intercepted(scenario: CompleteScenario): CompleteScenario {
+    const start = scenario.nemesis as (nemesis: Nemesis) => Script;
+    const copy = {
+      ...scenario,
+      nemesis: (nemesis: Nemesis): Script => {
+        const own = nemesis.untilBoundary.bind(nemesis);
+        nemesis.untilBoundary = (filter, timeoutMs) =>
+          this.wait(nemesis, filter, (each) => own(each, timeoutMs));
+        return start(nemesis);
+      },
+    };
+    const origin = originOf(scenario);
+    if (origin === undefined) return copy;
+    // A run may evaluate the scenario's file again.
+    const reload = origin.reload?.bind(origin);
+    const value: unknown = Object.create(origin, {
+      reload: { value: reload && (() => this.intercepted(reload())) },
+    });
+    return Object.defineProperty(copy, 'origin', { value });
+  }
+
+  private *wait(
+    nemesis: Nemesis,
+    filter: BoundaryFilter,
+    until: (filter: BoundaryFilter) => Script<Boundary | null>,
+  ): Script<Boundary | null> {
+    const { machine } = filter;
+    const names = nemesis
+      .machines(machine === undefined ? undefined : [machine].flat())
+      .map((each) => nemesis.lane(each).name);
+    const key = JSON.stringify([
+      names.map(stemOf),
+      filter.kind,
+      String(filter.target),
+      String(filter.text),
+      String(filter.where),
+    ]);
+    const wait = this.waits.get(key) ?? { filter, machines: new Set<string>(), hasMatched: false };
+    this.waits.set(key, wait);
+    const choice = this.choices.get(wait);
+    if (choice === undefined) {
+      for (const name of names) wait.machines.add(name);
+      const boundary = yield* until(filter);
+      wait.hasMatched ||= boundary !== null;
+      return boundary;
+    }
+    const { anchor } = choice;
+    let left = 1 + (this.round % choice.count);
+    const boundary = yield* until({
+      // The script's role may now have another machine of the group.
+      machine: names.includes(anchor.machine) ? anchor.machine : names,
+      where: (each) =>
+        hasKindAndText(anchor, each) && each.target.startsWith(anchor.target ?? '') && --left === 0,
+    });
+    if (boundary !== null)
+      this.tried.set(wait, (this.tried.get(wait) ?? new Set<string>()).add(JSON.stringify(anchor)));
+    return boundary;
+  }
+}
+
+/** Returns a pattern's text without its syntax. */
+function textOf(pattern: string | RegExp): string {
+  return typeof pattern === 'string' ? pattern : pattern.source.replaceAll(/^\^|\$$|\\d|\\/g, '');
+}
+
+/** Describes a wait as an anchor, for messages and for finding similar boundaries. */
+function anchorOfWait({ filter: { kind = [], target, text }, machines }: Wait): Anchor {
+  return {
+    machine: [...machines].join(' or '),
+    kind: [kind].flat().join(' or '),
+    ...(target !== undefined && { target: textOf(target) }),
+    ...(text !== undefined && { text: textOf(text) }),
+  };
+}
+
+/** Whether a wait may have matched an anchor's boundary. An anchor has only the start of a path, or one word. */
+function resembles({ filter, machines }: Wait, anchor: Anchor): boolean {
+  const fits = (pattern: string | RegExp = '', part = ''): boolean =>
+    (typeof pattern === 'string' ? part.includes(pattern) : part.search(pattern) >= 0) ||
+    (part !== '' && textOf(pattern).includes(part));
+  return (
+    [...machines].some((name) => stemOf(name) === stemOf(anchor.machine)) &&
+    [filter.kind ?? anchor.kind].flat().includes(anchor.kind) &&
+    fits(filter.target, anchor.target) &&
+    fits(filter.text, anchor.text)
+  );
+}
+
+/** Whether a surveyed boundary is the stored one, apart from the numbers of a group's machines. */
+function occursAs(stored: Anchor, { kind, target = '', text = '' }: Anchor): boolean {
+  const wanted = stored.target ?? '';
+  const hasTarget = target.startsWith(targetsPeer(kind) ? stemOf(wanted) : wanted);
+  return hasTarget && hasKindAndText(stored, { machine: 0, kind, target, text });
+}

@@ -1,0 +1,303 @@
+/**
+ * Replays a stored failure. Any edit to a program shifts its run, so the stored run alone would soon pass by
+ * luck. The same faults are therefore tried in more runs, until one fails:
+ *
+ *     stored run    the stored seed, machines and waits
+ *     neighbours    eight runs with other seeds and waits (step_player.ts)
+ *     search        as many runs as a budget allows (search_budget.ts)
+ *
+ * The search depends on what the first nine runs have shown:
+ *
+ *     no steps                other seeds, because the failure is a race that needs no fault
+ *     an anchor never fired   the same faults at the other boundaries of its machine (other_boundaries.ts)
+ *     all anchors fired       a few of both, because an edit may have moved the bug away from its anchor
+ *
+ * A run exercises the failure if each of its anchors (for the user, a trigger) fires, and its faults land.
+ */
+import { nsPerMs } from '../../../core/limits.ts';
+import { UsageError } from '../../base/input.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
+import { baseSeedOf } from '../../base/seed.ts';
+import type { Anchor, FaultStep } from '../../faults/steps.ts';
+import { openRun, type RunRequest } from '../../run/run.ts';
+import type { Knobs, RunInfo } from '../../trace/run_info.ts';
+import { anchorsOf, findObstacle, laneNamed } from '../step_obstacles.ts';
+import { type BoundarySearch, BoundarySurvey, movesOf } from './other_boundaries.ts';
+import { SearchBudget } from './search_budget.ts';
+import {
+  type AnchorCoverage,
+  InvalidFault,
+  splitInitialSleep,
+  StepPlayer,
+  storedRun,
+  type Variation,
+} from './step_player.ts';
+
+/** A failure as fault steps. It runs with the scenario's own machines, workload and duration. */
+export interface StoredFailure {
+  /** The id of the violated property. */
+  readonly violation: string;
+  /** The violation's message, for readers only. */
+  readonly message?: string;
+  readonly seed: string;
+  /** The text of the input that the seed drew, if the scenario has an `input`. */
+  readonly input?: string;
+  /** The knobs that the failure needs (default: none). */
+  readonly knobs?: Knobs;
+  readonly steps: readonly FaultStep[];
+}
+
+/** The result of replaying a stored failure. */
+export interface FailureReplay {
+  /** The run that failed or threw, as a request with its fault schedule. Absent if none did. */
+  readonly failing?: RunRequest;
+  readonly runs: number;
+  /** The number of passing runs that exercised the failure. */
+  readonly exercisedRuns: number;
+  /** The search that took the place of an anchor which never fired. Absent if there was none. */
+  readonly search?: BoundarySearch;
+  /** The reason why the failure could not be tried. Absent if it was. */
+  readonly obstacle?: StructuredMessage;
+}
+
+/** Options of `replayFailure`. */
+export interface FailureReplayOptions {
+  /** Whether a run ends the replay. */
+  readonly isFailure: (info: RunInfo) => boolean;
+  /** The positions of the first and the last run to try before the search. The stored run has 1 (default: all). */
+  readonly first?: number;
+  readonly last?: number;
+  /** Whether the search follows (default false). */
+  readonly searches?: boolean;
+  /** Whether most of the faults are unnecessary, so that a run need not come to the last (default false). */
+  readonly isUnshrunk?: boolean;
+}
+
+/** Far from the seeds that a test runs anyway. */
+export const seedStride = 1_000_000;
+
+/** A repetition can also hide a bug, as a restart ends a hang. So some neighbours inject the faults once. */
+const neighbours: readonly Variation[] = [
+  { seedOffset: 0, repeats: true, startsAsStored: false },
+  { seedOffset: 1, repeats: true, startsAsStored: true },
+  { seedOffset: 2, repeats: false, startsAsStored: true },
+  { seedOffset: 3, repeats: true, startsAsStored: false },
+  { seedOffset: 4, repeats: true, startsAsStored: true },
+  { seedOffset: 5, repeats: false, startsAsStored: false },
+  { seedOffset: 6, repeats: true, startsAsStored: false },
+  { seedOffset: 7, repeats: true, startsAsStored: false },
+];
+
+/**
+ * Runs a stored failure with the scenario and the settings of `base`, until a run fails. If none does, the
+ * result says what was tried. Nothing runs if the scenario no longer allows the faults. Throws UsageError if a
+ * run rejects a step.
+ */
+export function replayFailure(
+  base: RunRequest,
+  stored: StoredFailure,
+  options: FailureReplayOptions,
+): FailureReplay {
+  const obstacle = findObstacle(base, stored);
+  if (obstacle !== undefined) return { runs: 0, exercisedRuns: 0, obstacle };
+  return new Replay(base, stored, options).run();
+}
+
+/** The steps of one run, and how it plays them. */
+interface Attempt {
+  readonly steps: readonly FaultStep[];
+  readonly variation: Variation | null;
+  /** The first wait that has another boundary than the stored one, and that boundary in the survey. */
+  readonly moved?: { readonly until: Anchor; readonly candidate: Anchor };
+}
+
+/** The runs of one stored failure. */
+class Replay {
+  private readonly base: RunRequest;
+  private readonly stored: StoredFailure;
+  private readonly options: FailureReplayOptions;
+  private readonly coverage: AnchorCoverage;
+  private readonly budget = new SearchBudget();
+  /** The boundaries that the runs before the search have passed. */
+  private readonly survey = new BoundarySurvey();
+  private isSearching = false;
+  private search: BoundarySearch | undefined;
+  private runs = 0;
+  private exercisedRuns = 0;
+  /** Whether some run has passed, and whether one of those also had the faults. */
+  private hasPassed = false;
+  private wasTried = false;
+  /** The input that the stored seed draws now. */
+  private input: string | undefined;
+  /** The end of the latest run's fault phase, and the current names of the stored machines. */
+  private faultsEndMs = 0;
+  private currentNameOf = (name: string): string => name;
+
+  constructor(base: RunRequest, stored: StoredFailure, options: FailureReplayOptions) {
+    this.base = base;
+    this.stored = stored;
+    this.options = options;
+    this.coverage = { unseen: new Set(anchorsOf(stored.steps)), fired: new Set() };
+  }
+
+  run(): FailureReplay {
+    for (const attempt of this.attempts()) {
+      const failing = this.play(attempt);
+      if (failing !== undefined) return { failing, runs: this.runs, exercisedRuns: this.exercisedRuns };
+    }
+    const { runs, exercisedRuns, search } = this;
+    const obstacle = this.whyUntried();
+    return { runs, exercisedRuns, ...(search && { search }), ...(obstacle && { obstacle }) };
+  }
+
+  /** Yields the next attempt once the previous one has run, because it depends on the results so far. */
+  private *attempts(): Generator<Attempt, void> {
+    const { stored, budget, options } = this;
+    const { steps } = stored;
+    const { first = 1, last = Infinity, searches = false } = options;
+    for (const variation of [storedRun, ...neighbours].slice(first - 1, last)) yield { steps, variation };
+    if (!searches) return;
+    this.isSearching = true;
+    const missed = anchorsOf(steps).filter((anchor) => !this.coverage.fired.has(anchor));
+    if (steps.length === 0) while (budget.allowsRace(stored.seed)) yield this.furtherNeighbour();
+    else if (this.exercisedRuns === 0 && missed.length > 0) yield* this.searchInPlaceOf(missed as [Anchor]);
+    else yield* this.searchAround();
+  }
+
+  /** Tries the faults at other boundaries than the anchors that never fired. */
+  private *searchInPlaceOf(missed: readonly [Anchor, ...Anchor[]]): Generator<Attempt, void> {
+    const [trigger] = missed;
+    const total = this.candidatesFor(trigger).length;
+    const allows = this.budget.startBoundarySearch();
+    const tried = new Set<Anchor>();
+    this.search = { trigger, tried: 0, total };
+    for (const attempt of this.moved(missed)) {
+      if (!allows()) return;
+      yield attempt;
+      const { moved } = attempt;
+      if (moved !== undefined && this.coverage.fired.has(moved.until)) tried.add(moved.candidate);
+      this.search = { trigger, tried: tried.size, total };
+    }
+  }
+
+  /** Alternates between further neighbours and other boundaries for the first fault. */
+  private *searchAround(): Generator<Attempt, void> {
+    const { steps } = this.stored;
+    const beforeFaults = steps.slice(
+      0,
+      steps.findIndex((step) => 'inject' in step),
+    );
+    // A script has chosen its boundary, and a fault at another one may be more than the program must survive.
+    const isScripted = typeof this.base.scenario.nemesis === 'function';
+    const moved = this.moved(isScripted ? [] : anchorsOf(beforeFaults).slice(-1));
+    while (this.budget.allowsNeighbour())
+      yield (this.runs % 2 === 0 ? moved.next().value : undefined) ?? this.furtherNeighbour();
+  }
+
+  private furtherNeighbour(): Attempt {
+    const pattern = neighbours[this.runs % neighbours.length] as Variation;
+    return { steps: this.stored.steps, variation: { ...pattern, seedOffset: this.runs } };
+  }
+
+  private candidatesFor(anchor: Anchor) {
+    return this.survey.candidatesFor(anchor, [this.currentNameOf(anchor.machine)]);
+  }
+
+  /**
+   * Yields the steps with other boundaries in place of these anchors. The rounds differ as follows:
+   *
+   *     round        0        1        2     3     4     ...
+   *     occurrence   stored   stored   2nd   3rd   4th
+   *     first sleep  no       yes      no    yes   no        it builds up state, but misses the boot
+   *     repeats      yes      no       yes   yes   no
+   */
+  private *moved(anchors: readonly Anchor[]): Generator<Attempt, void> {
+    const { steps } = this.stored;
+    const { sleepMs, rest } = splitInitialSleep(steps);
+    const firstFault = steps.findIndex((step) => 'inject' in step);
+    for (const { round, choices } of movesOf(anchors.map((anchor) => this.candidatesFor(anchor)))) {
+      let moved: Attempt['moved'];
+      const replace = (step: FaultStep): FaultStep => {
+        const choice = 'until' in step ? choices[anchors.indexOf(step.until)] : undefined;
+        if (choice === undefined || !('until' in step)) return step;
+        const { machine, kind, nth: storedNth = 1 } = step.until;
+        const wanted = round >= 2 ? round : kind === choice.anchor.kind ? storedNth : 1;
+        // A longer wait after the first fault would prolong that fault.
+        const timeoutMs = steps.indexOf(step) < firstFault ? this.faultsEndMs : step.until.timeoutMs;
+        const nth = 1 + ((wanted - 1) % choice.count);
+        const until = { ...choice.anchor, machine, nth, ...(timeoutMs !== undefined && { timeoutMs }) };
+        moved ??= { until, candidate: choice.anchor };
+        return { until };
+      };
+      const keepsSleep = round % 2 === 1 && (choices[0]?.lastNs ?? 0) > sleepMs * nsPerMs;
+      const replaced = (keepsSleep ? steps : rest).map(replace);
+      const variation = {
+        seedOffset: Math.max(0, round - 1),
+        repeats: round % 3 !== 1,
+        startsAsStored: true,
+      };
+      yield { steps: replaced, variation, ...(moved && { moved }) };
+    }
+  }
+
+  /** Makes one run, and returns its request if it has failed. */
+  private play({ steps, variation }: Attempt): RunRequest | undefined {
+    const { base, stored, options, coverage } = this;
+    const seed = seedOf(stored, variation);
+    // The empty schedule turns the scenario's nemesis off. The player injects the faults instead.
+    const request = { ...base, seed, knobs: stored.knobs ?? {}, faultSchedule: [] };
+    const run = openRun(request);
+    const { lanes } = run.world;
+    this.currentNameOf = (name) => laneNamed(lanes, name)?.name ?? name;
+    // The label gives each run's player its own random stream.
+    const label = `stored/${(options.first ?? 1) + this.runs++}`;
+    const player = new StepPlayer(run, base.scenario.nemesis, { variation, label, coverage });
+    player.start(steps);
+    if (options.searches === true && !this.isSearching && steps.length > 0)
+      this.survey.watch(run, () => !run.isSettingUp);
+    const failing = (): RunRequest => ({ ...request, faultSchedule: run.faultSchedule });
+    let info: RunInfo;
+    try {
+      const file = run.close();
+      this.budget.charge(file);
+      ({ info } = file);
+    } catch (error) {
+      // A step that the run rejects shows no bug in the program.
+      if (error instanceof InvalidFault) throw new UsageError(error.message);
+      // The error is not lost: the caller repeats the failing run, and reports it then.
+      return failing();
+    }
+    if (options.isFailure(info)) return failing();
+    this.faultsEndMs = Math.ceil(run.world.faultsEndNs / nsPerMs);
+    if (seed === stored.seed) this.input = info.input;
+    // A run that was cut short, or left a check undecided, says nothing about the bug.
+    if (!info.verdict.passed) return undefined;
+    const { isExercised, hasLandedAll, hasLandedAny } = player.progress;
+    this.hasPassed = true;
+    this.wasTried ||= steps.length === 0 || (options.isUnshrunk === true ? hasLandedAny : hasLandedAll);
+    if (isExercised && steps === stored.steps) this.exercisedRuns++;
+    return undefined;
+  }
+
+  /** Returns why runs without a failure say nothing about the stored one, if so. */
+  private whyUntried(): StructuredMessage | undefined {
+    const { stored, input = 'no input' } = this;
+    if (!this.hasPassed) return msg('stored/undecided', 'each of its runs was cut short or left undecided');
+    if (!this.wasTried)
+      return msg(
+        'stored/too-short',
+        'in no run did all of its faults land: the fault phase ended first, or they had nothing to act on',
+      );
+    if (stored.input === undefined || stored.input === input) return undefined;
+    const fields = { stored: stored.input, input };
+    return msg('stored/other-input', 'it had the input {stored}, but its seed now draws {input}', fields);
+  }
+}
+
+/** Returns the seed of the stored run or of a neighbour. */
+function seedOf({ seed, input, steps }: StoredFailure, variation: Variation | null): string {
+  // Another seed would draw another input than the one that failed. Without steps, nothing else can vary.
+  if (input !== undefined && steps.length > 0) return seed;
+  if (variation === storedRun || variation.seedOffset === 0) return seed;
+  return String(BigInt(baseSeedOf(seed)) + BigInt(variation.seedOffset * seedStride));
+}

@@ -1,0 +1,73 @@
+/** Finds the calls of `simTest` in a file's source, including those that the test runner never evaluates. */
+import { readFileSync } from 'node:fs';
+import { ignoringErrors } from '../files/leftovers.ts';
+import { babelParser } from '../runtimes/node/loader/babel_parser.ts';
+
+/** A call of `simTest`. */
+export interface TestCall {
+  /** Matches the names, with those of the suites, that it can declare. A computed part matches any text. */
+  readonly fullName: RegExp;
+  /** The comments right above it. */
+  readonly comments: readonly string[];
+}
+
+/** The fields of Babel's nodes that are read. */
+interface SyntaxNode {
+  readonly type: string;
+  readonly name?: string;
+  readonly value?: unknown;
+  readonly callee?: SyntaxNode;
+  readonly object?: SyntaxNode;
+  readonly property?: SyntaxNode;
+  readonly arguments?: readonly SyntaxNode[];
+  readonly quasis?: readonly { readonly value: { readonly cooked?: string } }[];
+  readonly leadingComments?: readonly { readonly value: string }[] | null;
+}
+
+const suiteFunctions = new Set(['describe', 'xdescribe', 'fdescribe', 'suite', 'test', 'it']);
+
+/** Returns none if the file cannot be read or parsed, or does not contain `mention`. */
+export function testCallsIn(path: string, mention = 'simTest'): TestCall[] {
+  const source = ignoringErrors(() => readFileSync(path, 'utf8')) ?? '';
+  if (!source.includes(mention)) return [];
+  const plugins = [
+    ...(/tsx?$/.test(path) ? (['typescript'] as const) : []),
+    ...(path.endsWith('ts') ? [] : (['jsx'] as const)),
+  ];
+  const file = ignoringErrors(() =>
+    babelParser().parse(source, { sourceType: 'unambiguous', errorRecovery: true, plugins }),
+  );
+  return file === undefined ? [] : callsUnder(file.program as SyntaxNode, [], []);
+}
+
+/** `suites` has the patterns of the enclosing suites' names, and `comments` those of the node's parent. */
+function callsUnder(node: SyntaxNode, suites: readonly string[], comments: readonly string[]): TestCall[] {
+  const { callee, arguments: [title] = [] } = node;
+  if (callee !== undefined && (callee.name ?? callee.property?.name) === 'simTest') {
+    // Jest joins the names with spaces. A function that declares tests may be called in further suites.
+    const names = [...suites, patternOf(title)].join(' (?:> )?');
+    return [{ fullName: new RegExp(`(?:^| )${names}$`, 's'), comments }];
+  }
+  const isSuite = callee !== undefined && suiteFunctions.has(rootNameOf(callee));
+  // `describe.each` fills in its placeholders.
+  const inner = isSuite ? [...suites, patternOf(title).replaceAll(/%[a-z#]|\\\$[\w]+/g, '.*')] : suites;
+  const own = node.leadingComments?.map(({ value }) => value.trim()) ?? [];
+  return Object.values(node)
+    .flat()
+    .filter((value): value is SyntaxNode => typeof Reflect.get(Object(value), 'type') === 'string')
+    .flatMap((child) => callsUnder(child, inner, own));
+}
+
+/** Returns `describe` for `describe.skipIf(condition)`. */
+function rootNameOf({ name = '', callee, object }: SyntaxNode): string {
+  const inner = callee ?? object;
+  return inner === undefined ? name : rootNameOf(inner);
+}
+
+function patternOf(title: SyntaxNode | undefined): string {
+  const parts =
+    typeof title?.value === 'string'
+      ? [title.value]
+      : (title?.quasis?.map(({ value }) => value.cooked ?? '') ?? ['', '']);
+  return parts.map((part) => part.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')).join('.*');
+}
