@@ -28,7 +28,6 @@ import {
 } from './ports.ts';
 import type { RandomStream } from './random.ts';
 import type {
-  ConnectionEnd,
   ConnectionTap,
   PathFault,
   Segmentation,
@@ -332,7 +331,7 @@ export class TcpSockets {
    * May return an observer for a connection that a listener of the process gets.
    * @internal
    */
-  tapAccepted: ((end: ConnectionEnd) => ConnectionTap | undefined) | null = null;
+  tapAccepted: ((socket: TcpSocket) => ConnectionTap | undefined) | null = null;
   private readonly tcp: TcpNetwork;
   private readonly listeners = new Set<TcpListener>();
 

@@ -8,7 +8,8 @@
  *     service    ok  x  x  x  ok  x  ok  ok  ok                    |
  *                                  |-recoveryMs-|-recoveryMs-|
  *
- * The processes and the traffic are watched for a second `recoveryMs`, after the workload has ended.
+ * The processes and the traffic are watched for a second `recoveryMs`, after the workload has ended. Then, and
+ * again after the final reads, whatever the run has started must end, such as a request.
  *
  * A run without faults has nothing to recover from. It only waits for what is broken at its end, to show that
  * the program does not break by itself. Without a baseline, normal means that each kind of operation is
@@ -18,6 +19,7 @@ import { nsPerMs } from '../../../core/limits.ts';
 import type { ReadyCheck } from '../normal/ready_check.ts';
 import type { ProcessMachine } from '../machines/process_machine.ts';
 import type { GoalStatus, LastingGoal, RecoveryGoals } from '../recovery/goals.ts';
+import { OpenItemsGoal } from '../normal/open_items.ts';
 import { OperationGoals } from '../normal/operations.ts';
 import { processGoalsOf } from '../normal/processes.ts';
 import { TrafficGoal } from '../normal/traffic.ts';
@@ -76,19 +78,26 @@ export class ReturnToNormal {
 
   /** Runs the world for `recoveryMs` after the workload has ended, and until all goals are decided. */
   awaitWithoutWorkload(): void {
-    const { world, goals, recoveryMs, program } = this.run;
+    const { world, goals, recoveryMs } = this.run;
     this.operations?.onWorkloadEnd();
     this.traffic?.onWorkloadEnd();
     if (recoveryMs > 0) world.run(world.scheduler.nowNs + recoveryMs * nsPerMs);
     goals.settle();
     // A process may notice a fault only after it has been normal for a while.
-    this.hold([...this.systemGoals(), ...(program?.finalGoals?.() ?? [])], world.healedNs);
+    this.hold(this.systemGoals(), world.healedNs);
+    goals.hold(new OpenItemsGoal(world, goals), 0);
     goals.settle();
     this.traffic?.stop();
   }
 
-  /** Notes the kinds of operation whose recovery the run has not shown. Call it after the final reads. */
+  /**
+   * Waits for what the final reads have left open, and notes the kinds of operation whose recovery the run has
+   * not shown. Call it after the final reads.
+   */
   conclude(): void {
+    const { world, goals } = this.run;
+    if (!world.violations.some((each) => world.isNew(each)))
+      goals.settle([goals.hold(new OpenItemsGoal(world, goals), 0)]);
     this.operations?.conclude();
   }
 

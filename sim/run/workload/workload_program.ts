@@ -86,8 +86,6 @@ export interface WorkloadRuntime {
   run(host: ProcessHost, phase: WorkloadPhase, client: ProgramClient): () => void;
   /** Returns its own goals for the time in which it still runs after the faults. */
   recoveryGoals?(): LastingGoal[];
-  /** Returns its own goals for the time after it has ended. */
-  finalGoals?(): LastingGoal[];
   /** Runs the world until it has come to rest. Such a workload also checks by itself that it was not idle. */
   finish?(): void;
   /** Returns its rows for the default nemesis's table of strategies. Not called in a replay. */

@@ -10,7 +10,7 @@
  */
 import type { StructuredMessage } from '../../base/message.ts';
 import type { Activity, OpenItem } from '../../trace/activity.ts';
-import type { SourceLine } from '../../trace/violation.ts';
+import type { Property, SourceLine, ViolationContext } from '../../trace/violation.ts';
 
 /** Something that a run has started, and that must end. */
 export interface StartedItem {
@@ -18,8 +18,12 @@ export interface StartedItem {
   /** The name of whatever opened it, which is the same in every run, such as a line of a script. */
   readonly key: string;
   readonly startNs: number;
+  /** The property that rule 3 reports it under (default `workload/ends`). */
+  readonly property?: Property;
+  /** Whether rule 3 waits for it now (default true). False if it is allowed to stay open. */
+  isAwaited?(): boolean;
   /** Says that it has not ended, and what to do. It is called only for an item that is reported. */
-  describe(): StructuredMessage & { readonly location?: SourceLine };
+  describe(): StructuredMessage & Omit<ViolationContext, 'location'> & { readonly location?: SourceLine };
 }
 
 /** The open items of one run, oldest first. They are not part of the trace, and never change the run. */
@@ -34,6 +38,10 @@ export class OpenItems implements Iterable<StartedItem> {
   /** Takes an item off the list, because it has ended. */
   end(item: StartedItem): void {
     if (this.items.delete(item) && item.mustEnd === 'in some run') this.endedKeys.add(item.key);
+  }
+
+  has(item: StartedItem): boolean {
+    return this.items.has(item);
   }
 
   [Symbol.iterator](): Iterator<StartedItem> {

@@ -8,10 +8,19 @@ import { HttpDecoder } from '../../protocols/http1.ts';
 import { dataAccessOf, type ServedRequest } from '../../run/machines/data_access.ts';
 import { isInterim } from '../../run/machines/http_tap.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
+import { tapRequests } from '../../run/machines/request_tap.ts';
 import type { ConnectionTap } from '../../world/tcp_segment.ts';
 import type { Goroutines } from './goroutines.ts';
 
-/** Starts to follow the requests of a process, if the scenario has a SQL server. */
+function combine(...taps: (ConnectionTap | undefined)[]): ConnectionTap {
+  return {
+    onRead: (bytes) => taps.forEach((tap) => tap?.onRead(bytes)),
+    onWrite: (bytes) => taps.forEach((tap) => tap?.onWrite(bytes)),
+    onClose: () => taps.forEach((tap) => tap?.onClose()),
+  };
+}
+
+/** Starts to follow the requests of a process to their ends, and to their statements if there is a SQL server. */
 export function followRequests(host: ProcessHost, goroutines: Goroutines): void {
   const record = dataAccessOf(host.world);
   /** By goroutine id. A goroutine up to `newestId` is older than the request, so it works for another. */
@@ -45,7 +54,8 @@ export function followRequests(host: ProcessHost, goroutines: Goroutines): void 
     };
   };
   // A service that runs on this runtime may have its own tap, as upstream etcd does for the programs' calls.
-  host.tcp.tapAccepted ??= () => (record.oracles.length > 0 ? tap() : undefined);
+  host.tcp.tapAccepted ??= (socket) =>
+    record.oracles.length > 0 ? combine(tap(), tapRequests(host, socket)) : tapRequests(host, socket);
   record.requestFinders.set(host, () => {
     const [id = 0, parentId = 0] = goroutines.runningIds();
     const ofParent = unanswered.get(parentId);

@@ -1,4 +1,5 @@
 /** The network system calls of a Node process. They run in the simulation's thread. */
+import { RequestTap } from '../../run/machines/request_tap.ts';
 import { UdpSocket } from '../../run/machines/udp.ts';
 import type { Lookup } from '../../world/dns.ts';
 import type { BindOptions, SocketAddress } from '../../world/ports.ts';
@@ -49,6 +50,9 @@ function tcpCalls(process: RemoteProcess) {
   const subscribers = new Map<number, CallbackId<SocketEvent>>();
   /** By the id of their callback. */
   const listeners = new Map<number, TcpListener>();
+  /** The functions that end the requests which have outlived their connections, by the socket's id. */
+  const keptRequests = new Map<number, () => void>();
+  process.host.onEnd(() => keptRequests.forEach((end) => end()));
   let lastId = 0;
   const register = (socket: TcpSocket, listener?: TcpListener): SocketInfo => {
     const id = ++lastId;
@@ -111,6 +115,16 @@ function tcpCalls(process: RemoteProcess) {
     setReading: (id: number, isReading: boolean): void => streams.get(id)?.setReading(isReading),
     setKeepAlive: (id: number, keepAlive: KeepAlive | null): void =>
       streams.get(id)?.socket.setKeepAlive(keepAlive),
+    /** See abandoned_requests.ts. */
+    keepRequestOpen(id: number): void {
+      const tap = streams.get(id)?.socket.tap;
+      const end = tap instanceof RequestTap ? tap.keepOpen() : undefined;
+      if (end !== undefined) keptRequests.set(id, end);
+    },
+    endKeptRequest(id: number): void {
+      keptRequests.get(id)?.();
+      keptRequests.delete(id);
+    },
     shutDown: (id: number): void => streams.get(id)?.shutDown(),
     close(id: number, how: 'close' | 'reset'): void {
       const stream = streams.get(id);

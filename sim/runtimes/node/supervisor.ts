@@ -10,6 +10,7 @@ import { signals } from './linux_constants.ts';
 import { Task } from './tasks.ts';
 import { type ChainStep, startChain } from './launch/chain.ts';
 import type { RemoteProcess } from './remote_process.ts';
+import { tapRequests } from '../../run/machines/request_tap.ts';
 import { createSystemCalls, type ThrownError, type Supervisor } from './system_calls.ts';
 import { about } from '../../trace/subject.ts';
 
@@ -61,6 +62,7 @@ export class NodeRuntime implements Runtime {
   /** Creates the system calls of the supervised process, or of one of its children or threads. */
   private callsOf(task: Task, step: ChainStep): object {
     const { host, process } = task;
+    host.tcp.tapAccepted ??= (socket) => tapRequests(host, socket);
     const own = createSystemCalls(process, (text, options) => host.log(text, options));
     const calls = { ...own, ...task.createCalls(own) };
     // A command of a script stands for the supervised process.

@@ -13,12 +13,11 @@ import { UsageError } from '../../base/input.ts';
 import { headerOf } from '../../protocols/hpack.ts';
 import type { HttpTarget } from '../../run/machines/http_exchange.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
-import type { LastingGoal } from '../../run/recovery/goals.ts';
 import type { OperationWait, PendingOperation, WorkloadPhase } from '../../run/workload/clients.ts';
 import type { ProgramClient, WorkloadContext, WorkloadRuntime } from '../../run/workload/workload_program.ts';
 import type { World } from '../../run/world/world.ts';
 import type { RandomStream } from '../../world/random.ts';
-import { HttpVerdict, type SentRequest } from './http_verdict.ts';
+import { HttpVerdict } from './http_verdict.ts';
 import { KnownIds } from './known_ids.ts';
 import { type HttpResponse, OpenRequest, type Outcome } from './open_request.ts';
 import { nameOf, type Route, routeOfPath, type RouteRequest, routesOfDocument } from './routes.ts';
@@ -40,6 +39,13 @@ interface Caller {
   readonly client: ProgramClient;
   /** Completes its operations that are pending. Their connections stay open. */
   readonly pending: Set<PendingOperation['complete']>;
+}
+
+/** A request that a client has started. */
+interface SentRequest {
+  readonly connection: OpenRequest;
+  /** Null while it is open. */
+  outcome: Outcome | null;
 }
 
 /** A request that has yet to be sent. */
@@ -93,13 +99,13 @@ export class HttpClients implements WorkloadRuntime {
   private lastSent: SentRequest | undefined;
   private hasResponse = false;
 
-  constructor({ world, recovery }: WorkloadContext, plan: HttpPlan) {
+  constructor({ world }: WorkloadContext, plan: HttpPlan) {
     this.world = world;
     this.plan = plan;
     this.routes = plan.routes;
     this.documentRoute = plan.documentPath === undefined ? undefined : routeOfPath(plan.documentPath);
     this.servers = world.dns.resolve(plan.target.name);
-    this.verdict = new HttpVerdict(world, plan.target, recovery);
+    this.verdict = new HttpVerdict(world, plan.target);
   }
 
   run(host: ProcessHost, phase: WorkloadPhase, client: ProgramClient): () => void {
@@ -111,10 +117,6 @@ export class HttpClients implements WorkloadRuntime {
     };
     host.post(() => (phase === 'finalReads' ? finish() : runSteps(this[phase](caller, random), finish)));
     return () => undefined;
-  }
-
-  finalGoals(): LastingGoal[] {
-    return [this.verdict.noHangGoal(this.open)];
   }
 
   dispose(): void {
@@ -251,14 +253,16 @@ export class HttpClients implements WorkloadRuntime {
     const { body } = request;
     const basePath = route === this.documentRoute ? '' : target.path || (route.serverPath ?? '');
     const path = basePath + request.path;
-    const outgoing = { ...target, method, path, body, headers: { ...request.headers, ...this.plan.headers } };
+    const accept = route.isEventStream === true && { accept: 'text/event-stream' };
+    const headers = { ...accept, ...request.headers, ...this.plan.headers };
+    const outgoing = { ...target, method, path, body, headers };
     const open: RouteOperation['open'] = (host, complete) => {
       const connection = new OpenRequest(host, server, outgoing, (outcome) => {
         own.outcome = outcome;
         this.open.delete(own);
-        this.record(route, request, outcome, complete);
+        this.record(request, outcome, complete);
       });
-      const own: SentRequest = { route, path, connection, outcome: null };
+      const own: SentRequest = { connection, outcome: null };
       this.open.add(own);
       host.post(() => {
         const others = [...this.open].filter((each) => each.connection.host === host);
@@ -281,16 +285,10 @@ export class HttpClients implements WorkloadRuntime {
     };
   }
 
-  private record(
-    route: Route,
-    request: RouteRequest,
-    outcome: Outcome,
-    complete: PendingOperation['complete'],
-  ): void {
+  private record(request: RouteRequest, outcome: Outcome, complete: PendingOperation['complete']): void {
     if ('reason' in outcome) return complete({ status: outcome.status }, outcome.reason);
     const { status, body } = outcome;
     this.hasResponse = true;
-    if (route !== this.documentRoute) this.verdict.noteResponse(route);
     if (status < 300) request.onSuccess?.(body, headerOf(outcome.headers, 'location'));
     complete({ status: 'ok', response: { status, body } });
   }

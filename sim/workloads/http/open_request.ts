@@ -1,18 +1,18 @@
 /**
- * One request of `httpWorkload`, from its connection to its outcome. The client never closes a connection on
- * which the server could still respond, because that would hide a hang. It ends in one of these ways:
+ * One request of `httpWorkload`, from its connection to its outcome. The client has no timeout, so that it
+ * learns the outcome of a slow request too. It ends in one of these ways:
  *
  *     a complete response           its status
- *     a stream that goes on         its status: a body without a length need never end
+ *     an event stream               its status, after a second
  *     an error or an early close    no response, as when the server is killed
  *     a dead connection             no response. Only the simulator can tell it from a hang
  */
 import { type ByteString, fromBytes, toText } from '../../../core/base/bytes.ts';
 import { nsPerMs } from '../../../core/limits.ts';
-import { headerOf } from '../../protocols/hpack.ts';
 import type { HttpDecoder, HttpHead } from '../../protocols/http1.ts';
 import { type OutgoingRequest, startExchange } from '../../run/machines/http_exchange.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
+import { staysOpen } from '../../run/machines/request_tap.ts';
 import type { TcpStream } from '../../world/tcp_stream.ts';
 
 /** A response, with as much of its body as was read. */
@@ -30,11 +30,6 @@ const responseBytesMax = 1024 * 1024;
 /** A request that has been started. */
 export class OpenRequest {
   readonly host: ProcessHost;
-  /** The number of the server's machine. */
-  readonly server: number;
-  readonly startedNs: number;
-  /** The trace event of its operation. */
-  readonly event: number;
   private readonly stream: TcpStream;
   private readonly onEnd: (outcome: Outcome) => void;
   private head: HttpHead | undefined;
@@ -50,16 +45,14 @@ export class OpenRequest {
   ) {
     const { machine, world } = host;
     const { recorder } = world;
+    const { cause } = machine;
     this.host = host;
-    this.server = server;
-    this.startedNs = world.scheduler.nowNs;
-    this.event = machine.cause;
     this.onEnd = onEnd;
     this.stream = startExchange(host, { machine: server, port: request.port }, request, {
       onData: (responses, hasEnded, receivedBytes) => this.onData(responses, hasEnded, receivedBytes),
       onError: (status, reason) => this.end({ status, reason }),
     });
-    recorder?.addFacts(machine, recorder.beginCall(machine, this.event), {
+    recorder?.addFacts(machine, recorder.beginCall(machine, cause), {
       port: this.stream.socket.local.port,
     });
     host.post(() => this.check(), checkIntervalNs);
@@ -68,17 +61,6 @@ export class OpenRequest {
   /** Whether it has no outcome yet. */
   get isOpen(): boolean {
     return !this.hasEnded && !this.host.hasEnded;
-  }
-
-  /** Whether only the server keeps it from ending: its connection works, and all of it has been delivered. */
-  get awaitsServer(): boolean {
-    const { state, isRetransmitting } = this.stream.socket.inspect();
-    return this.isOpen && state === 'established' && !isRetransmitting && !this.isDead;
-  }
-
-  /** Whether the response's headers have arrived. */
-  get hasHead(): boolean {
-    return this.head !== undefined;
   }
 
   /** Closes the connection. */
@@ -94,8 +76,7 @@ export class OpenRequest {
 
   private check(): void {
     if (this.hasEnded) return;
-    if (this.head !== undefined && headerOf(this.head.headers, 'content-length') === undefined)
-      this.accept(this.head);
+    if (this.head !== undefined && staysOpen(this.head)) this.accept(this.head);
     else if (this.isDead) this.abandon('the connection is half-open');
     else this.host.post(() => this.check(), checkIntervalNs);
   }

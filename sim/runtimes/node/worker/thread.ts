@@ -7,6 +7,7 @@ import { promiseHooks } from 'node:v8';
 import { workerData } from 'node:worker_threads';
 import { getOrInsert } from '../../../../core/base/maps.ts';
 import { installCalls } from '../calls.ts';
+import { installAbandonedRequests } from '../abandoned_requests.ts';
 import { installServedRequests } from '../served_requests.ts';
 import { awaitDebugger, detachDebugger } from '../debugger.ts';
 import { installDeterministicApis } from '../determinism/apis.ts';
@@ -237,6 +238,7 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   installProcessObject();
   installCalls();
   installServedRequests();
+  installAbandonedRequests();
   installOperationCalls();
   installChildProcesses();
   installWorkerThreads();

@@ -1,0 +1,181 @@
+/**
+ * Keeps the workload's HTTP requests on the run's list of open items, from when a server reads one until it
+ * ends it (machines/request_tap.ts). It is the same for every workload.
+ *
+ * A request may stay open if the scenario's `operationKind` returns null for it. That function gets the input
+ * of the operation that has sent the request, and `{ method, url }` if the input is not the request itself.
+ */
+import { nsPerSecond } from '../../../core/limits.ts';
+import { msg, verbatim } from '../../base/message.ts';
+import { about } from '../../trace/subject.ts';
+import { hintDetail, type Property } from '../../trace/violation.ts';
+import { exemptionOf, routeOf } from '../activity/operation_kinds.ts';
+import { parseHttpUrl } from '../machines/http_exchange.ts';
+import { observeRequests, type ReceivedRequest } from '../machines/request_tap.ts';
+import type { StartedItem } from '../world/open_items.ts';
+import type { World } from '../world/world.ts';
+import type { Attempt } from './attempt.ts';
+
+const noHang: Property = {
+  id: 'http/no-hang',
+  kind: 'liveness',
+  guarantee:
+    'Once all faults have ended, the server responds to every request that reached it, or closes its connection (liveness).',
+};
+
+/** Returns the kind of an operation, or null if the user has exempted it. */
+export type KindFinder = (operation: Pick<Attempt, 'input'> & Partial<Attempt>) => string | null;
+
+/** The operations of the clients. */
+interface Attempts {
+  readonly ended: readonly Attempt[];
+  readonly pending: ReadonlySet<Attempt>;
+}
+
+/** A request that a server has not ended. */
+interface OpenRequest {
+  readonly request: ReceivedRequest;
+  /** When the server read it, and the trace event of that. */
+  readonly readNs: number;
+  readonly event: number;
+  /** It is looked up only for a request that is still open after the workload. */
+  sender?: Sender;
+}
+
+interface Sender {
+  /** The operation whose input is the request, if there is one. */
+  readonly attempt: Attempt | undefined;
+  /** Null if the request may stay open. */
+  readonly kind: string | null;
+}
+
+const routeNameOf = ({ method, target }: ReceivedRequest): string => `${method} ${routeOf(target) ?? target}`;
+
+function isInputOf({ method, target }: ReceivedRequest, input: unknown): boolean {
+  const own = Object(input) as { readonly method?: unknown; readonly url?: unknown };
+  return own.method === method && typeof own.url === 'string' && parseHttpUrl(own.url)?.path === target;
+}
+
+/** The requests of one run. */
+export class OpenRequests {
+  /** Rule 3 sets this before it reads the list, because the baseline names the kinds. */
+  kindOf: KindFinder = () => '';
+  private readonly world: World;
+  private readonly attempts: Attempts;
+  /** The routes that have had a complete response. */
+  private readonly responsive = new Set<string>();
+  /** The exempt operations that have already excused a request. */
+  private readonly used = new Set<Attempt>();
+
+  constructor(world: World, attempts: Attempts) {
+    this.world = world;
+    this.attempts = attempts;
+    observeRequests(world, (request) => this.add(request));
+  }
+
+  private add(request: ReceivedRequest): (hasResponse: boolean) => void {
+    const { world } = this;
+    const own: OpenRequest = { request, readNs: world.scheduler.nowNs, event: world.trace.length - 1 };
+    const item: StartedItem = {
+      mustEnd: 'in every run',
+      key: routeNameOf(request),
+      startNs: own.readNs,
+      property: noHang,
+      isAwaited: () => this.isAwaited(own),
+      describe: () => this.describe(own),
+    };
+    world.declare(noHang);
+    world.openItems.add(item);
+    return (hasResponse) => {
+      world.openItems.end(item);
+      if (hasResponse) this.responsive.add(item.key);
+    };
+  }
+
+  private isAwaited(own: OpenRequest): boolean {
+    return own.request.awaitsServer() && this.senderOf(own).kind !== null;
+  }
+
+  private senderOf(own: OpenRequest): Sender {
+    return (own.sender ??= this.findSender(own));
+  }
+
+  private findSender({ request, readNs }: OpenRequest): Sender {
+    const client = this.world.nameOf(request.client);
+    const earlier = [...this.attempts.ended, ...this.attempts.pending]
+      .filter((each) => each.client === client && each.startNs <= readNs)
+      .sort((a, b) => a.id - b.id);
+    const attempt = earlier.findLast(({ input }) => isInputOf(request, input));
+    // A test's request has no kind for the other checks, because only the test knows which outcome is right.
+    if (attempt !== undefined) return { attempt, kind: this.kindOf({ ...attempt, isObserved: false }) };
+    // An exempt operation excuses one request, or a long poll would excuse all others of its client.
+    const exempt = earlier.find(
+      (each) =>
+        each.endNs >= readNs &&
+        (each.disposition === 'pending' || each.disposition === 'unanswered') &&
+        !this.used.has(each) &&
+        this.kindOf({ ...each, isObserved: false }) === null,
+    );
+    if (exempt !== undefined) this.used.add(exempt);
+    return { attempt, kind: exempt === undefined ? this.kindOfRequest(request) : null };
+  }
+
+  private kindOfRequest(request: ReceivedRequest): string | null {
+    const { method, authority, target } = request;
+    try {
+      return this.kindOf({ input: { method, url: `http://${authority}${target}` } });
+    } catch {
+      // An `operationKind` that knows only the workload's own inputs has declared nothing about this one.
+      return routeNameOf(request);
+    }
+  }
+
+  /**
+   * Blames a request's route if that has never responded. Otherwise the request only happened to meet a
+   * fault, and the same bug hits another route in the next seed.
+   */
+  private causeOf(own: OpenRequest): { readonly route: string } | { readonly service: string } {
+    const { world } = this;
+    const { request } = own;
+    const name = this.senderOf(own).attempt?.route?.name;
+    const hasResponded =
+      name === undefined
+        ? this.responsive.has(routeNameOf(request))
+        : this.attempts.ended.some(({ route, status }) => route?.name === name && status !== undefined);
+    if (!hasResponded) return { route: name ?? routeNameOf(request) };
+    return { service: world.lanes[request.server]?.group ?? world.nameOf(request.server) };
+  }
+
+  private describe(own: OpenRequest): ReturnType<StartedItem['describe']> {
+    const { world } = this;
+    const { request } = own;
+    const { attempt, kind } = this.senderOf(own);
+    const fields = {
+      machine: world.nameOf(request.server),
+      request: `${request.method} ${request.target}`,
+      clients: [world.nameOf(request.client)],
+      sentNs: attempt?.startNs ?? own.readNs,
+      seconds: Math.floor((world.scheduler.nowNs - world.healedNs) / nsPerSecond),
+    };
+    const message = request.hasHead
+      ? msg(
+          'http/unfinished',
+          '{machine} had not finished its response to {request}, which {clients} sent at {sentNs}, {seconds} s into the recovery phase',
+          fields,
+        )
+      : about('http:hang').msg(
+          'http/hang',
+          '{machine} had not responded to {request}, which {clients} sent at {sentNs}, {seconds} s into the recovery phase',
+          fields,
+        );
+    return {
+      ...message,
+      cause: this.causeOf(own),
+      evidence: [attempt?.event ?? own.event],
+      details: [
+        hintDetail(msg('http/may-stay-open', 'If it is meant to stay open, as a long poll is, add:')),
+        hintDetail(verbatim(`  ${exemptionOf(kind as string)}`)),
+      ],
+    };
+  }
+}
