@@ -157,7 +157,12 @@ export class RunParts {
     this.clients =
       this.services.find(({ providesClients }) => providesClients)?.instance.clients ??
       new ScriptClients(world, primary.members, scenario.consistency === 'sequential');
-    const settings = { durationMs: scenario.durationMs, injectsFaults: injectsFaults(scenario) };
+    const { operationKind } = scenario;
+    const settings = {
+      durationMs: scenario.durationMs,
+      operationKind,
+      injectsFaults: injectsFaults(scenario),
+    };
     const { onTestOutput } = request;
     const seed = baseSeedOf(request.seed);
     const { recovery } = this;

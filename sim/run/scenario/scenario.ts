@@ -151,7 +151,8 @@ export interface Scenario<
   readonly consistency?: 'linearizable' | 'sequential';
   /**
    * Names the kind of an operation. Each kind must succeed at least once, and must do as well after the
-   * faults as without them. Return null for an operation that need not. `kind` is the default, which goes by
+   * faults as without them. Return null for an operation that need not, or for a request that may stay open,
+   * such as a long poll. `kind` is the default, which goes by
    * the HTTP method and route, a field such as `op` or `type`, the first word, or else the names of the
    * fields.
    */

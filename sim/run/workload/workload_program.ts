@@ -68,7 +68,11 @@ export interface WorkloadContext {
   readonly onTestOutput: ((line: string) => void) | undefined;
   readonly recovery: RecoveryGoals;
   /** The scenario's own settings, whatever the shrinker or a flag has changed in this run. */
-  readonly settings: { readonly durationMs: number; readonly injectsFaults: boolean };
+  readonly settings: {
+    readonly durationMs: number;
+    readonly injectsFaults: boolean;
+    readonly operationKind?: ((input: unknown, kind: string) => string | null) | undefined;
+  };
   /** Returns the baseline, unless this run is the baseline. Do not call it from the code of a process. */
   readonly baseline: () => { readonly passed: boolean; readonly tests: Activity['tests'] } | undefined;
 }

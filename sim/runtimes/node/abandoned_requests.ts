@@ -9,7 +9,8 @@
  *     it listens for the departure                `response.on('close', cancel)`, or `pipe`
  *     the departure cancels a timer               a timeout that would have ended the request
  *
- * A listener that also runs when the response finishes, as a logger's does, is not one for the departure.
+ * A listener that also runs when the response finishes, as a logger's does, is not one for the departure. Nor
+ * does a plain `write` count, because a heartbeat may go on for a response that never ends.
  */
 import { subscribe } from 'node:diagnostics_channel';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -57,6 +58,7 @@ class Connection {
   private isClosing = false;
   /** Whether the socket's listeners are running. Node's own use the request too. */
   private isNotifying = false;
+  private isWriting = false;
   /** Set while a request is kept open. */
   private endRequest: (() => void) | undefined;
 
@@ -104,10 +106,19 @@ class Connection {
     if (id === undefined || !response || response.writableEnded || response.destroyed) return;
     if (this.listensForDeparture(response.req, response)) return;
     const { send } = this.process.system;
-    const onUse = (): void => void (this.isNotifying || this.endRequest?.());
+    const onUse = (): void => void (this.isNotifying || this.isWriting || this.endRequest?.());
     const restores = [response.req, response].flatMap((each) =>
       usedMembers.filter((name) => name in each).map((name) => watchMember(each, name, onUse)),
     );
+    replace(response, 'write', (write) => (...args: unknown[]) => {
+      // A callback gets the error of the closed connection.
+      this.isWriting = typeof args.at(-1) !== 'function';
+      try {
+        return write.apply(response, args);
+      } finally {
+        this.isWriting = false;
+      }
+    });
     send.keepRequestOpen(id);
     this.endRequest = () => {
       this.endRequest = undefined;

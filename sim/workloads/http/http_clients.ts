@@ -43,6 +43,8 @@ interface Caller {
 
 /** A request that a client has started. */
 interface SentRequest {
+  /** The input of its operation. */
+  readonly input: unknown;
   readonly connection: OpenRequest;
   /** Null while it is open. */
   outcome: Outcome | null;
@@ -88,6 +90,7 @@ export class HttpClients implements WorkloadRuntime {
   readonly checksOwnPhases = true;
   private readonly world: World;
   private readonly plan: HttpPlan;
+  private readonly settings: WorkloadContext['settings'];
   private readonly servers: readonly number[];
   private readonly verdict: HttpVerdict;
   private readonly ids = new KnownIds();
@@ -99,9 +102,10 @@ export class HttpClients implements WorkloadRuntime {
   private lastSent: SentRequest | undefined;
   private hasResponse = false;
 
-  constructor({ world }: WorkloadContext, plan: HttpPlan) {
+  constructor({ world, settings }: WorkloadContext, plan: HttpPlan) {
     this.world = world;
     this.plan = plan;
+    this.settings = settings;
     this.routes = plan.routes;
     this.documentRoute = plan.documentPath === undefined ? undefined : routeOfPath(plan.documentPath);
     this.servers = world.dns.resolve(plan.target.name);
@@ -172,13 +176,23 @@ export class HttpClients implements WorkloadRuntime {
     const { routes, session } = this;
     const generated = random.shuffle(routes.filter((route) => !isFixed(route))).slice(0, setupRoutesMax);
     let locked: Route | undefined;
+    let hasCredentials = false;
     for (const route of [...routes.filter(isFixed), ...inOrder(generated)]) {
       if (this.nowNs > startNs + (this.hasResponse ? setupNsMax : firstResponseNs)) break;
       const status = yield* this.tryRoute(caller, route, random);
       if (status === Infinity && this.lastSent?.outcome?.status === 'refused') break;
-      if (status === 401 && !isFixed(route) && !session.rejections.has(route)) locked ??= route;
+      if (isFixed(route) || session.rejections.has(route)) continue;
+      // Those in `headers` work, even if some route is for other users.
+      if (status < 300 && (route.schemes?.length ?? 0) > 0) hasCredentials = true;
+      if (status === 401 && !this.isExempt(route)) locked ??= route;
     }
-    if (locked !== undefined && !session.isLoggedIn) this.verdict.noteNoLogin(locked, session.rejections);
+    if (!this.hasResponse) return;
+    this.verdict.noteLogin(hasCredentials || session.isLoggedIn ? undefined : locked, session.rejections);
+  }
+
+  /** Whether the scenario declares that the route of the last request need not succeed. */
+  private isExempt(route: Route): boolean {
+    return this.settings.operationKind?.(this.lastSent?.input, nameOf(route)) === null;
   }
 
   /** Requests a route, and returns its status. */
@@ -256,13 +270,15 @@ export class HttpClients implements WorkloadRuntime {
     const accept = route.isEventStream === true && { accept: 'text/event-stream' };
     const headers = { ...accept, ...request.headers, ...this.plan.headers };
     const outgoing = { ...target, method, path, body, headers };
+    const url = `http://${target.name}:${target.port}${path}`;
+    const input = { method, url, ...(body !== undefined && { body }) };
     const open: RouteOperation['open'] = (host, complete) => {
       const connection = new OpenRequest(host, server, outgoing, (outcome) => {
         own.outcome = outcome;
         this.open.delete(own);
         this.record(request, outcome, complete);
       });
-      const own: SentRequest = { connection, outcome: null };
+      const own: SentRequest = { input, connection, outcome: null };
       this.open.add(own);
       host.post(() => {
         const others = [...this.open].filter((each) => each.connection.host === host);
@@ -273,11 +289,7 @@ export class HttpClients implements WorkloadRuntime {
     };
     return {
       kind: 'operation',
-      input: {
-        method,
-        url: `http://${target.name}:${target.port}${path}`,
-        ...(body !== undefined && { body }),
-      },
+      input,
       options: { timeoutMs: operationTimeoutMs },
       server,
       route: { name: nameOf(route), isGenerated: !isFixed(route) },

@@ -1,9 +1,10 @@
-/** The violations and warnings of the setup of `httpWorkload`. */
+/** The ways in which the setup of `httpWorkload` fails. */
 import { nsPerSecond } from '../../../core/limits.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { HttpTarget } from '../../run/machines/http_exchange.ts';
-import { explainNoListener } from '../../run/activity/operation_kinds.ts';
+import { exemptionOf, explainNoListener } from '../../run/activity/operation_kinds.ts';
 import { setupCompletes } from '../../run/workload/workload_phases.ts';
+import type { StartedItem } from '../../run/world/open_items.ts';
 import type { World } from '../../run/world/world.ts';
 import type { Outcome } from './open_request.ts';
 import { nameOf, type Route } from './routes.ts';
@@ -20,23 +21,20 @@ export class HttpVerdict {
     this.target = target;
   }
 
-  /** Warns of a route that needs credentials. `rejections` are the responses to the attempts to get some. */
-  noteNoLogin(route: Route, rejections: ReadonlyMap<Route, Outcome>): void {
-    const [first] = rejections;
-    const reason =
-      first === undefined
-        ? msg('http/no-login-route', 'no operation returned a token, a key or a cookie')
-        : msg('http/login-rejected', 'for {route}, {outcome}', {
-            route: nameOf(first[0]),
-            outcome: describeOutcome(first[1]),
-          });
-    this.world.warn(
-      msg(
-        'http/no-login',
-        "httpWorkload: {route} needs credentials, and the login failed: {reason}. Pass `headers` with credentials, or add the account of the login's example in the `setup` of the database.",
-        { route: nameOf(route), reason },
-      ),
-    );
+  /**
+   * Notes the outcome of the login. `locked` is a route that no credentials have opened. If every run has one,
+   * the test is inconclusive. `rejections` are the responses to the attempts to get credentials.
+   */
+  noteLogin(locked: Route | undefined, rejections: ReadonlyMap<Route, Outcome>): void {
+    const { openItems, scheduler } = this.world;
+    const item: StartedItem = {
+      mustEnd: 'in some run',
+      key: 'the login of httpWorkload',
+      startNs: scheduler.nowNs,
+      describe: () => describeNoLogin(locked as Route, rejections),
+    };
+    openItems.add(item);
+    if (locked === undefined) openItems.end(item);
   }
 
   /** Reports that the server returned no usable document. */
@@ -72,6 +70,21 @@ export class HttpVerdict {
       },
     );
   }
+}
+
+function describeNoLogin(route: Route, [first]: ReadonlyMap<Route, Outcome>): StructuredMessage {
+  const reason =
+    first === undefined
+      ? msg('http/no-login-route', 'no operation returned a token, a key or a cookie')
+      : msg('http/login-rejected', 'for {route}, {outcome}', {
+          route: nameOf(first[0]),
+          outcome: describeOutcome(first[1]),
+        });
+  return msg(
+    'http/no-login',
+    "httpWorkload: {route} needs credentials, and the login failed: {reason}. Pass `headers` with credentials, or add the account of the login's example in the `setup` of the database. To leave the route untested, add {line}",
+    { route: nameOf(route), reason, line: exemptionOf(nameOf(route)) },
+  );
 }
 
 function describeOutcome(outcome: Outcome | null): StructuredMessage {

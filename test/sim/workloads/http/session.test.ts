@@ -120,7 +120,8 @@ it.each<[string, Variant]>([
     { served: '`var options = ${JSON.stringify({ swaggerDoc: document, a: {} }, null, 2)};`' },
   ],
 ])('writes with %s, and keeps its account', { tags: 'slow' }, (_, variant) => {
-  const { requests, violations, warnings } = runWith(variant);
+  const { requests, violations, warnings, file } = runWith(variant);
+  expect(file.info.activity?.open).toBeUndefined();
   expect(requests).toContain('/notes 201 first');
   expect(requests).not.toContain('/me 401 first');
   if (variant.canRegister !== false) expect(requests).not.toContain('/login 401 first');
@@ -166,10 +167,12 @@ it('has no password, token or cookie in a report', { tags: 'slow' }, () => {
 });
 
 it('names the request that kept it from logging in', { tags: 'slow' }, () => {
-  expect(runWith({ canRegister: false }).warnings[0]).toMatchObject({
-    messageId: 'http/no-login',
-    fields: { reason: { fields: { route: 'POST /signup' } } },
-  });
+  const { scenario, file } = runWith({ canRegister: false });
+  expect(file.info.activity?.open).toMatchObject([
+    { messageId: 'http/no-login', fields: { reason: { fields: { route: 'POST /signup' } } } },
+  ]);
+  const exempt = { ...scenario, operationKind: () => null };
+  expect(openRun({ scenario: exempt, seed: '1' }).close().info.activity?.open).toBeUndefined();
 });
 
 it('rejects a URL that has no document, or is not of the service', { tags: 'slow' }, () => {

@@ -82,7 +82,8 @@ it('is inconclusive if the server never calls its database', { tags: 'slow' }, (
 describe('a correct server passes', () => {
   it.each([
     ['with 200', 'response.end()'],
-    ['with an endless stream', "response.write('data: 1\\n\\n')"],
+    ['with an event stream', "response.writeHead(200, { 'content-type': 'text/event-stream' }).write(':')"],
+    ['with a slow body', "response.write('['); setTimeout(() => response.end(']'), 5000)"],
     ['after 20 s', 'setTimeout(() => response.end(), 20_000)'],
   ])('if it responds %s', { tags: 'slow' }, (_, handler) => {
     const info = infoOf(service(handler));
@@ -128,13 +129,16 @@ describe('a violation', () => {
     ]);
   });
 
-  it('names a response that lacks a part of its declared length', { tags: 'slow' }, () => {
-    const handler =
-      "request.url === '/b' ? response.writeHead(200, { 'content-length': 2 }).write('a') : response.end()";
-    expect(infoOf(service(handler, { paths: ['/a', '/b'] })).verdict.violations).toMatchObject([
-      { id: 'http/no-hang', messageId: 'http/unfinished', cause: { route: 'GET /b' } },
-    ]);
-  });
+  it.each(["{ 'content-length': 2 }", '{}'])(
+    'names a body that never ends, with %s',
+    { tags: 'slow' },
+    (headers) => {
+      const handler = `request.url === '/b' ? response.writeHead(200, ${headers}).write('a') : response.end()`;
+      expect(infoOf(service(handler, { paths: ['/a', '/b'] })).verdict.violations).toMatchObject([
+        { id: 'http/no-hang', messageId: 'http/unfinished', cause: { route: 'GET /b' } },
+      ]);
+    },
+  );
 
   it('says that the server listens only on localhost', () => {
     expect(infoOf(service('response.end()', { env: { IP: '127.0.0.1' } })).verdict.violations).toMatchObject([

@@ -1,0 +1,212 @@
+/** One request of many misbehaves, so that only the list of open items can show it. */
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { describe, expect, it } from 'vitest';
+import { runScenario } from '../../../../sim/run/run.ts';
+import type { Scenario } from '../../../../sim/run/scenario/scenario.ts';
+import type { Client } from '../../../../sim/run/workload/clients.ts';
+import { go } from '../../../../sim/runtimes/go/go.ts';
+import { nodeWorkload } from '../../../../sim/runtimes/node/workload.ts';
+import { httpWorkload } from '../../../../sim/workloads/http/workload.ts';
+import { tests } from '../../../../sim/workloads/tests/workload.ts';
+import { hasGo } from '../../runtimes/go/support.ts';
+import { project, scenarioOf } from '../../runtimes/node/project.ts';
+
+const inProject = (name: string, text: string): string => join(project({ [name]: text }), name);
+const program = (body: string) =>
+  nodeWorkload(
+    inProject(
+      'clients.mjs',
+      `import http from 'node:http'; import https from 'node:https';
+      const get = (signal) => fetch('http://api/items', { signal }).then((response) => response.text());
+      export default async (client) => { for (;; await client.sleep(200)) { ${body} } };`,
+    ),
+  );
+
+const workloads = {
+  function: () =>
+    function* (client: Client) {
+      for (; ; yield* client.sleep(200)) yield* client.fetch('http://api/items');
+    },
+  httpWorkload: () => httpWorkload('http://api', { paths: ['/items'] }),
+  nodeWorkload: () => program("await client.operation({ op: 'list' }, get)"),
+  tests: () =>
+    tests(
+      inProject(
+        'a.test.mjs',
+        `import { test } from 'node:test';
+        test('a', () => fetch('http://api/items', { signal: AbortSignal.timeout(500) }).then((r) => r.text()).catch(() => {}));`,
+      ),
+    ),
+};
+
+/**
+ * Returns the violations of a run. `third` is the code that handles the server's third request, unless
+ * the run is the baseline, whose clock is not stepped.
+ */
+function violationsOf(third: string, fields: Scenario = {}, module = 'http') {
+  const api = `let count = 0; const startMs = Date.now();
+    require('${module}').createServer({ key: 'k', cert: 'c' }, (request, response) => {
+      if (++count !== 3 || Date.now() - startMs < 1e6) return response.end();
+      console.log('third');
+      ${third}
+    }).on('upgrade', (_, socket) => socket.on('error', () => {}).write('HTTP/1.1 101 Switching Protocols\\r\\n\\r\\n'))
+      .listen(80);`;
+  const scenario = scenarioOf({ 'api.cjs': api }, (node) => ({
+    machines: { api: node('api.cjs', { ready: { port: 80 } }) },
+    workload: workloads.function(),
+    clients: 1,
+    durationMs: 4000,
+    recoveryMs: 0,
+    *nemesis(nemesis) {
+      yield* nemesis.sleep(100);
+      nemesis.clockStep('api', 1e6);
+    },
+    ...fields,
+  }));
+  const { info, trace } = runScenario({ scenario, seed: '1' });
+  if (fields.machines === undefined) expect(trace.strings).toContain('third');
+  return info.verdict.violations;
+}
+
+const hang = [{ id: 'http/no-hang', messageId: 'http/hang', fields: { request: 'GET /items' } }];
+const unfinished = [{ id: 'http/no-hang', messageId: 'http/unfinished' }];
+const hangsOf = (violations: ReturnType<typeof violationsOf>) =>
+  violations.filter(({ id }) => id === 'http/no-hang');
+
+describe.each(Object.entries(workloads))('under %s', { tags: 'slow' }, (_, create) => {
+  it('a request without a response fails, with the line that would allow it', () => {
+    const found = hangsOf(violationsOf('', { workload: create() }));
+    expect(found).toMatchObject(hang);
+    expect(found[0]?.cause).toEqual({ service: 'api' });
+    const line = found[0]?.details.at(-1)?.message;
+    // oxlint-disable-next-line typescript/no-implied-eval
+    const declaration = new Function(`return { ${line} }`)() as Scenario;
+    expect(violationsOf('', { workload: create(), ...declaration })).toEqual([]);
+  });
+
+  it('a body that never ends fails', () => {
+    expect(hangsOf(violationsOf("response.write('[')", { workload: create() }))).toMatchObject(unfinished);
+  });
+
+  it.each([
+    ['a late response', 'setTimeout(() => response.end(), 8000)'],
+    ['an event stream', "response.writeHead(200, { 'content-type': 'text/event-stream' }).write(':')"],
+  ])('%s passes', (_name, third) => expect(violationsOf(third, { workload: create() })).toEqual([]));
+});
+
+describe('after its client has left, a Node handler', { tags: 'slow' }, () => {
+  it.each([
+    ['tests for the client', 'setTimeout(() => response.socket?.writable && response.end(), 3000)'],
+    ['tests whether the request was aborted', 'setTimeout(() => request.aborted || response.end(), 3000)'],
+    ['listens to the response', "response.on('close', () => {})"],
+    ['listens to the request', "request.on('close', () => {})"],
+    ['listens to the socket', "request.socket.on('close', () => {})"],
+    ['pipes', "new (require('stream').PassThrough)().pipe(response)"],
+    ['pipes later', "setTimeout(() => require('stream').Readable.from(['a', 'b']).pipe(response), 3000)"],
+    ["has Node's timeout", 'response.setTimeout(5000)'],
+    [
+      'has its own timeout',
+      `const timer = setTimeout(() => response.end(), 5000), clear = () => clearTimeout(timer);
+      response.on('finish', clear).on('close', clear)`,
+    ],
+    ['destroys the socket', 'setTimeout(() => request.socket.destroy(), 3000)'],
+    ['exits', 'setTimeout(() => process.exit(0), 1500)'],
+  ])('does not hang if it %s', (_, third) => expect(hangsOf(violationsOf(third))).toEqual([]));
+
+  it.each([
+    ['has read the body', "request.on('end', () => {}).on('error', () => {}).resume()", hang],
+    [
+      'only has a logger',
+      "const log = () => console.log(request.aborted); response.on('finish', log).on('close', log)",
+      hang,
+    ],
+    ['only sends a heartbeat', "setInterval(() => response.write(' '), 300)", unfinished],
+  ])('hangs if it %s', (_, third, expected) => expect(violationsOf(third)).toMatchObject(expected));
+});
+
+describe('on a connection that a fault has ended', { tags: 'slow' }, () => {
+  describe.each(['resetConnections', 'forgetConnections', 'blackholeConnections'] as const)(
+    'by %s',
+    (fault) => {
+      const fields = (): Scenario => ({
+        workload: workloads.function(),
+        *nemesis(nemesis) {
+          nemesis.clockStep('api', 1e6);
+          yield* nemesis.sleep(900);
+          nemesis[fault]('c1', 'api');
+        },
+      });
+
+      it('a response that is lost is no hang', () => {
+        const third = 'setTimeout(() => response.end(Buffer.alloc(3e6)), 2000)';
+        expect(violationsOf(third, fields())).toEqual([]);
+      });
+
+      it('a hang is still one', () => expect(violationsOf('', fields())).toMatchObject(hang));
+    },
+  );
+});
+
+describe('a workload program', { tags: 'slow' }, () => {
+  const besides = (once: string) =>
+    program(`if (!globalThis.hasRun) { globalThis.hasRun = true; ${once}.on('error', () => {}); }
+      await client.operation({ op: 'list' }, get)`);
+
+  it.each([
+    [
+      'an upgrade',
+      "http.get('http://api/', { headers: { connection: 'upgrade', upgrade: 'a' } }).on('upgrade', () => {})",
+    ],
+    ['a response to HEAD', "http.request('http://api/', { method: 'HEAD' }).end()"],
+  ])('may keep the connection of %s', (_, once) => {
+    expect(violationsOf('response.end()', { workload: besides(once) })).toEqual([]);
+  });
+
+  it('may leave its own request unfinished', () => {
+    const workload = program(`await client.operation('put', async () => {
+      http.request('http://api/', { method: 'PUT' }).on('error', () => {}).write('a'); })`);
+    expect(violationsOf("request.resume().on('end', () => response.end())", { workload })).toEqual([]);
+  });
+
+  it('declares a request by its own operation', () => {
+    const operationKind = ({ op }: { op: string }) => (op.startsWith('list') ? null : op);
+    expect(violationsOf('', { workload: workloads.nodeWorkload(), operationKind })).toEqual([]);
+  });
+
+  it('declares nothing with an `operationKind` that throws on the request', () => {
+    const operationKind = ({ op }: { op: string }) => op.toUpperCase();
+    expect(violationsOf('', { workload: workloads.nodeWorkload(), operationKind })).toMatchObject(hang);
+  });
+
+  it('shows a hang behind TLS', () => {
+    const workload = program(`await client.operation('list', (signal) => new Promise((resolve, reject) =>
+      https.get('https://api:80/items', { signal }, (body) => resolve(!body.resume())).on('error', reject)))`);
+    expect(violationsOf('', { workload }, 'https')).toMatchObject(hang);
+    expect(violationsOf('setTimeout(() => response.end(), 3000)', { workload }, 'https')).toEqual([]);
+  });
+});
+
+it('a request of the final reads must end too', { tags: 'slow' }, () => {
+  function* once(client: Client) {
+    yield* client.fetch('http://api/items');
+  }
+  function* finalReads(client: Client) {
+    yield* once(client);
+    yield* once(client);
+  }
+  expect(violationsOf('', { workload: once, finalReads })).toMatchObject(hang);
+});
+
+it.runIf(hasGo).each([
+  ['hangs', hang],
+  ['stops in its body', unfinished],
+  ['is slow', []],
+  ['is cancelled', []],
+])('a Go handler that %s, whose client leaves', { tags: 'long' }, (THIRD, expected) => {
+  const api = go(fileURLToPath(new URL('testdata/server', import.meta.url)), {
+    env: { THIRD },
+    ready: { port: 80 },
+  });
+  expect(violationsOf('', { machines: { api } })).toMatchObject(expected);
+});
