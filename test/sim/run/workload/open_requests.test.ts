@@ -189,6 +189,7 @@ describe('a workload program', { tags: 'slow' }, () => {
 
 it('a request of the final reads must end too', { tags: 'slow' }, () => {
   function* once(client: Client) {
+    yield* client.sleep(500);
     yield* client.fetch('http://api/items');
   }
   function* finalReads(client: Client) {

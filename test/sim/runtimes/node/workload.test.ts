@@ -101,7 +101,10 @@ it('an operation is ok, refused, or unknown after an error or a timeout', () => 
     { seen: [true, 'given'] },
   ]);
   // The HTTP requests inside the operations are not counted again.
-  expect(result).toMatchObject({ violations: [], summary: { operations: { ok: 1, fail: 1, unknown: 2 } } });
+  expect(result).toMatchObject({
+    violations: [{ id: 'http/no-hang', cause: { route: 'GET /hang' } }],
+    summary: { operations: { ok: 1, fail: 1, unknown: 2 } },
+  });
 });
 
 it('an operation that opens a WebSocket is served, unless that fails', () => {
