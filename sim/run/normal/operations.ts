@@ -115,7 +115,6 @@ export class OperationGoals {
     const attempts = [...clients.ended, ...clients.pending].filter(({ isScripted }) => isScripted);
     const classify = baseline?.classify ?? createKindClassifier(attempts, world);
     this.kindOf = (attempt) => kindOf(attempt, classify, operationKind);
-    clients.requests.kindOf = (operation) => kindOf(operation, classify, operationKind);
     const byKind = new Map<string | null, KindGoal>();
     for (const [kind, own] of groupBy(attempts, this.kindOf)) {
       const normal = baseline?.outcomes.get(kind);

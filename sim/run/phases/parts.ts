@@ -31,6 +31,7 @@ import { type CheckReport, instanceSchema, type ServiceInstance } from '../scena
 import { KnownFailures } from '../verdict/known_failures.ts';
 import { reportDeclared, watchInvariant } from '../verdict/properties_hold.ts';
 import type { Baseline } from '../verdict/works_without_faults.ts';
+import { listRequests } from '../normal/open_requests.ts';
 import { type ClientPool, ScriptClients } from '../workload/clients.ts';
 import { DrawnInput } from '../workload/input.ts';
 import { WorkloadPhases } from '../workload/workload_phases.ts';
@@ -158,6 +159,11 @@ export class RunParts {
       this.services.find(({ providesClients }) => providesClients)?.instance.clients ??
       new ScriptClients(world, primary.members, scenario.consistency === 'sequential');
     const { operationKind } = scenario;
+    if (this.clients instanceof ScriptClients)
+      listRequests(world, this.clients, {
+        ...(operationKind && { operationKind }),
+        findClassifier: () => (world.hasHadFault ? this.baseline?.classify : undefined),
+      });
     const settings = {
       durationMs: scenario.durationMs,
       operationKind,

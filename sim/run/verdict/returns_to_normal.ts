@@ -8,8 +8,8 @@
  *     service    ok  x  x  x  ok  x  ok  ok  ok                    |
  *                                  |-recoveryMs-|-recoveryMs-|
  *
- * The processes and the traffic are watched for a second `recoveryMs`, after the workload has ended. Then, and
- * again after the final reads, whatever the run has started must end, such as a request.
+ * The processes and the traffic are watched for a second `recoveryMs`, after the workload has ended. Then,
+ * and again after the final reads, whatever the run has started must end, such as a request.
  *
  * A run without faults has nothing to recover from. It only waits for what is broken at its end, to show that
  * the program does not break by itself. Without a baseline, normal means that each kind of operation is
@@ -91,8 +91,8 @@ export class ReturnToNormal {
   }
 
   /**
-   * Waits for what the final reads have left open, and notes the kinds of operation whose recovery the run has
-   * not shown. Call it after the final reads.
+   * Waits for what the final reads have left open, and notes the kinds of operation whose recovery the run
+   * has not shown. Call it after the final reads.
    */
   conclude(): void {
     const { world, goals } = this.run;

@@ -29,7 +29,6 @@ import { type ProcessHost, refused } from '../machines/process.ts';
 import { ProcessMachine } from '../machines/process_machine.ts';
 import type { World } from '../world/world.ts';
 import type { Attempt, RouteFacts } from './attempt.ts';
-import { OpenRequests } from './open_requests.ts';
 
 /** The API of a workload script: `const result = yield* client.request(1, { get: 'x' })`. */
 export interface Client {
@@ -200,7 +199,6 @@ export class ScriptClients implements ClientPool<Client> {
   /** The operations in progress, oldest first. */
   readonly pending = new Set<Attempt>();
   readonly unscriptedOperations: number[] = [];
-  readonly requests: OpenRequests;
   /** Called when an operation has ended. */
   onEnd: ((attempt: Attempt) => void) | undefined;
   private readonly world: World;
@@ -220,7 +218,6 @@ export class ScriptClients implements ClientPool<Client> {
     this.world = world;
     this.members = members;
     this.isSequential = isSequential;
-    this.requests = new OpenRequests(world, this);
     this.states = Array.from({ length: world.sizes.clients }, (_, i) => ({
       process: i + 1,
       isFinished: false,

@@ -20,7 +20,7 @@ function combine(...taps: (ConnectionTap | undefined)[]): ConnectionTap {
   };
 }
 
-/** Starts to follow the requests of a process to their ends, and to their statements if there is a SQL server. */
+/** Follows the requests of a process to their ends, and to their statements if there is a SQL server. */
 export function followRequests(host: ProcessHost, goroutines: Goroutines): void {
   const record = dataAccessOf(host.world);
   /** By goroutine id. A goroutine up to `newestId` is older than the request, so it works for another. */

@@ -31,7 +31,7 @@ interface ServerSocket extends Socket {
   readonly _httpMessage?: ServerResponse | null;
 }
 
-/** The members of a request or a response through which a handler responds, reads, or tests for its client. */
+/** The members through which a handler responds, reads its request, or tests for its client. */
 const usedMembers = [
   'aborted',
   'closed',
@@ -166,7 +166,9 @@ function watchMember(holder: object, name: string, onUse: () => void): () => voi
         onUse();
         return value;
       },
-      set: (value) => void unwatched(() => Reflect.set(holder, name, value)),
+      set: (value) => {
+        unwatched(() => Reflect.set(holder, name, value));
+      },
     });
   watch();
   return restore;

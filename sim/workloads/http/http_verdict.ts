@@ -22,8 +22,8 @@ export class HttpVerdict {
   }
 
   /**
-   * Notes the outcome of the login. `locked` is a route that no credentials have opened. If every run has one,
-   * the test is inconclusive. `rejections` are the responses to the attempts to get credentials.
+   * Notes the outcome of the login. `locked` is a route that no credentials have opened. If every run has
+   * one, the test is inconclusive. `rejections` are the responses to the attempts to get credentials.
    */
   noteLogin(locked: Route | undefined, rejections: ReadonlyMap<Route, Outcome>): void {
     const { openItems, scheduler } = this.world;

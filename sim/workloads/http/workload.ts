@@ -47,7 +47,7 @@ const optionsSchema = z
 /**
  * A workload for any HTTP service. Its clients send requests while faults are injected, and it checks that:
  *
- * - `http/no-hang`: after the faults, every request that reached the server gets a whole response or is closed.
+ * - `http/no-hang`: after the faults, the server ends every request that it has read.
  * - `workload/serves-again`: after the faults, every route does as well as without faults.
  *
  * No status is wrong while faults are active. Give the service `ready`, so that the workload waits for it.

@@ -9,12 +9,19 @@ import { nsPerSecond } from '../../../core/limits.ts';
 import { msg, verbatim } from '../../base/message.ts';
 import { about } from '../../trace/subject.ts';
 import { hintDetail, type Property } from '../../trace/violation.ts';
-import { exemptionOf, routeOf } from '../activity/operation_kinds.ts';
+import {
+  createKindClassifier,
+  exemptionOf,
+  type KindClassifier,
+  kindOf,
+  routeOf,
+} from '../activity/operation_kinds.ts';
 import { parseHttpUrl } from '../machines/http_exchange.ts';
 import { observeRequests, type ReceivedRequest } from '../machines/request_tap.ts';
+import type { Scenario } from '../scenario/scenario.ts';
+import type { Attempt } from '../workload/attempt.ts';
 import type { StartedItem } from '../world/open_items.ts';
 import type { World } from '../world/world.ts';
-import type { Attempt } from './attempt.ts';
 
 const noHang: Property = {
   id: 'http/no-hang',
@@ -23,8 +30,11 @@ const noHang: Property = {
     'Once all faults have ended, the server responds to every request that reached it, or closes its connection (liveness).',
 };
 
-/** Returns the kind of an operation, or null if the user has exempted it. */
-export type KindFinder = (operation: Pick<Attempt, 'input'> & Partial<Attempt>) => string | null;
+/** The way in which a scenario names the kinds of operation. */
+interface KindNaming extends Pick<Scenario, 'operationKind'> {
+  /** Returns the classifier of the baseline, if the run is compared with one. */
+  readonly findClassifier: () => KindClassifier | undefined;
+}
 
 /** The operations of the clients. */
 interface Attempts {
@@ -56,24 +66,29 @@ function isInputOf({ method, target }: ReceivedRequest, input: unknown): boolean
   return own.method === method && typeof own.url === 'string' && parseHttpUrl(own.url)?.path === target;
 }
 
-/** The requests of one run. */
-export class OpenRequests {
-  /** Rule 3 sets this before it reads the list, because the baseline names the kinds. */
-  kindOf: KindFinder = () => '';
+/** Starts to list the requests of a run's clients. */
+export function listRequests(world: World, attempts: Attempts, naming: KindNaming): void {
+  const requests = new OpenRequests(world, attempts, naming);
+  observeRequests(world, (request) => requests.add(request));
+}
+
+class OpenRequests {
   private readonly world: World;
   private readonly attempts: Attempts;
+  private readonly naming: KindNaming;
+  private classify: KindClassifier | undefined;
   /** The routes that have had a complete response. */
   private readonly responsive = new Set<string>();
   /** The exempt operations that have already excused a request. */
   private readonly used = new Set<Attempt>();
 
-  constructor(world: World, attempts: Attempts) {
+  constructor(world: World, attempts: Attempts, naming: KindNaming) {
     this.world = world;
     this.attempts = attempts;
-    observeRequests(world, (request) => this.add(request));
+    this.naming = naming;
   }
 
-  private add(request: ReceivedRequest): (hasResponse: boolean) => void {
+  add(request: ReceivedRequest): (hasResponse: boolean) => void {
     const { world } = this;
     const own: OpenRequest = { request, readNs: world.scheduler.nowNs, event: world.trace.length - 1 };
     const item: StartedItem = {
@@ -106,18 +121,29 @@ export class OpenRequests {
       .filter((each) => each.client === client && each.startNs <= readNs)
       .sort((a, b) => a.id - b.id);
     const attempt = earlier.findLast(({ input }) => isInputOf(request, input));
-    // A test's request has no kind for the other checks, because only the test knows which outcome is right.
-    if (attempt !== undefined) return { attempt, kind: this.kindOf({ ...attempt, isObserved: false }) };
+    if (attempt !== undefined) return { attempt, kind: this.kindOf(attempt) };
     // An exempt operation excuses one request, or a long poll would excuse all others of its client.
     const exempt = earlier.find(
       (each) =>
         each.endNs >= readNs &&
         (each.disposition === 'pending' || each.disposition === 'unanswered') &&
         !this.used.has(each) &&
-        this.kindOf({ ...each, isObserved: false }) === null,
+        this.kindOf(each) === null,
     );
     if (exempt !== undefined) this.used.add(exempt);
     return { attempt, kind: exempt === undefined ? this.kindOfRequest(request) : null };
+  }
+
+  /** Here a test's request has a kind too, because it must end whichever outcome is right. */
+  private kindOf({ input, route }: Pick<Attempt, 'input'> & Partial<Attempt>): string | null {
+    const { world, attempts, naming } = this;
+    this.classify ??=
+      naming.findClassifier() ??
+      createKindClassifier(
+        [...attempts.ended, ...attempts.pending].filter(({ isScripted }) => isScripted),
+        world,
+      );
+    return kindOf({ input, route }, this.classify, naming.operationKind);
   }
 
   private kindOfRequest(request: ReceivedRequest): string | null {

@@ -45,9 +45,10 @@ const workloads = {
  * the run is the baseline, whose clock is not stepped.
  */
 function violationsOf(third: string, fields: Scenario = {}, module = 'http') {
-  const api = `let count = 0; const startMs = Date.now();
+  const api = `let count = 0, isStepped = false; const startMs = Date.now();
     require('${module}').createServer({ key: 'k', cert: 'c' }, (request, response) => {
-      if (++count !== 3 || Date.now() - startMs < 1e6) return response.end();
+      isStepped ||= Date.now() - startMs >= 1e6;
+      if (++count !== 3 || !isStepped) return response.end();
       console.log('third');
       ${third}
     }).on('upgrade', (_, socket) => socket.on('error', () => {}).write('HTTP/1.1 101 Switching Protocols\\r\\n\\r\\n'))
