@@ -11,7 +11,7 @@ import { candidateResultOf } from '../search/shrink/candidates.ts';
 import { simulate } from '../search/replays.ts';
 import { encodeRunFile, type RunFile } from '../trace/codec.ts';
 import { runOne } from '../pool/swarm_runs.ts';
-import { unwatched } from '../watchdog/watchdog.ts';
+import { speculatively } from '../watchdog/watchdog.ts';
 import type {
   CandidateReply,
   CandidateTask,
@@ -36,7 +36,7 @@ function scenarioOf(reference: ScenarioReference): LoadedScenario {
 function replyTo({ scenario, base, candidate, target, eventsMax }: CandidateTask): CandidateReply {
   try {
     const request = { ...base, scenario: scenarioOf(scenario) };
-    const replay = unwatched(() => simulate(request, candidate, eventsMax));
+    const replay = speculatively(() => simulate(request, candidate, eventsMax));
     const { outcome, file } = candidateResultOf(replay, target);
     return { outcome, bytes: file && encodeRunFile(file) };
   } catch (error) {
@@ -74,7 +74,7 @@ function perform(task: SeedTask | CandidateTask): void {
         ...(output !== '' && { output }),
       };
     };
-    parentPort?.postMessage(task.limitMs === Infinity ? unwatched(run) : run());
+    parentPort?.postMessage(task.limitMs === Infinity ? speculatively(run) : run());
   }
   Atomics.add(completed, 0, 1);
   Atomics.notify(completed, 0);

@@ -28,6 +28,7 @@ import { type Script, ScriptRunner, wakeDelayNs } from '../world/script.ts';
 import { describeSoFar } from './phases/description.ts';
 import type { FaultInjector } from './machines/fault_injector.ts';
 import type { VirtualMachine } from './machines/machine.ts';
+import { endingAtSpin } from './machines/spin.ts';
 import { type BaselineFinder, type RunningService, RunParts } from './phases/parts.ts';
 import { bootServices } from './phases/boot.ts';
 import { checkRun, summarizeBaseline } from './phases/checks.ts';
@@ -86,11 +87,14 @@ export class Run {
   readonly state: RunState;
   private readonly parts: RunParts;
   private readonly origin: ScenarioOrigin;
+  /** See `numberOf`. */
+  private readonly scenarioNumber: number;
 
-  constructor(request: RunRequest, origin: ScenarioOrigin, baselineFor: BaselineFinder) {
+  constructor(request: RunRequest, origin: ScenarioOrigin, baselineFor: BaselineFinder, scenarioNumber: number) {
     const parts = new RunParts(request, origin, baselineFor);
     this.parts = parts;
     this.origin = origin;
+    this.scenarioNumber = scenarioNumber;
     this.world = parts.world;
     this.injector = parts.injector;
     this.services = parts.services;
@@ -175,7 +179,7 @@ export class Run {
     if (this.world.isStopped) return;
     this.guarded(() => {
       try {
-        phases();
+        endingAtSpin(this.world, this.scenarioNumber, phases);
       } catch (error) {
         if (!(error instanceof RunStopped)) throw error;
       }
@@ -260,12 +264,21 @@ export class Run {
   }
 }
 
+const scenarioNumbers = new WeakMap<object, number>();
+let scenarioCount = 0;
+
+/** Numbers the scenarios of this thread, so that the watchdog can recognize a spin that one has had before. */
+function numberOf(scenario: object): number {
+  if (!scenarioNumbers.has(scenario)) scenarioNumbers.set(scenario, ++scenarioCount);
+  return scenarioNumbers.get(scenario) as number;
+}
+
 function startRun(request: RunRequest, baselineFor: BaselineFinder, changes?: object): Run {
   const origin = originOf(request.scenario) ?? {};
   // The top level of the scenario's file has already printed when it was loaded.
   const own = withConsole(undefined, () => origin.reload?.()) ?? request.scenario;
   const scenario = changes === undefined ? own : { ...own, ...changes };
-  const create = (): Run => new Run({ ...request, scenario }, origin, baselineFor);
+  const create = (): Run => new Run({ ...request, scenario }, origin, baselineFor, numberOf(request.scenario));
   return withConsole(request.console, () => deterministic(create));
 }
 

@@ -1,6 +1,6 @@
 /**
  * The in-memory trace of a run, and its digest. Each event is a row in typed columns. Arguments share one
- * flat column, and strings are interned in a table. The trace is append-only. Rows are folded into the digest
+ * flat column, and strings are interned in a table. The trace is append-only, except for `truncate`. Rows are folded into the digest
  * on demand, because one loop over the columns is cheaper than folding in every caller.
  */
 import { assert } from '../../core/base/assert.ts';
@@ -38,8 +38,8 @@ export class Trace {
   nowNs = 0;
 
   private readonly stringIds = new Map<string, number>();
-  private readonly rows = new Digest();
-  private readonly texts = new Digest();
+  private rows = new Digest();
+  private texts = new Digest();
   /** The state of `rows` before each multiple of `digestStride`, as pairs of numbers. */
   private readonly rowStates: number[] = [];
   /** The number of rows that `rows` covers. */
@@ -84,6 +84,21 @@ export class Trace {
     this.stringIds.set(text, id);
     this.texts.foldText(text);
     return id;
+  }
+
+  /** Removes the events from `length` on, and the strings after the last one that the others refer to. */
+  truncate(length: number): void {
+    if (length < this.length) this.argumentsLength = this.argumentStarts[length] as number;
+    this.length = length;
+    let textCount = 0;
+    for (let i = 0; i < length; i++)
+      for (const [position, name] of (kindSchemas[this.kinds[i] as number]?.args ?? []).entries())
+        if (textArguments.has(name)) textCount = Math.max(textCount, this.arg(i, position) + 1);
+    const kept = this.strings.splice(0).slice(0, textCount);
+    this.stringIds.clear();
+    [this.rows, this.texts] = [new Digest(), new Digest()];
+    this.rowStates.length = this.foldedLength = 0;
+    for (const text of kept) this.string(text);
   }
 
   /** Argument `position` of an event, in the order its kind declares. */

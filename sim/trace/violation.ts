@@ -174,8 +174,9 @@ export function violationKey(violation: Violation): string {
 }
 
 /** `otherPlace` stands for the location if there is none. */
-function keyOf({ id, location, cause = {} }: Violation, otherPlace: string): string {
-  const lines = sourceLinesOf(location).map(
+function keyOf({ id, location, subject, cause = {} }: Violation, otherPlace: string): string {
+  // A spin's line comes from samples of its stack, so two runs may name different lines of one loop.
+  const lines = sourceLinesOf(subject?.kind === 'process:spin' ? undefined : location).map(
     (each) => `${each.package === undefined ? '' : `${each.package}/`}${each.file}:${each.line}`,
   );
   const values = Object.entries(cause).map(([name, value]) => `${name}=${value}`);

@@ -1,5 +1,5 @@
 /**
- * The open calls of all threads of a process, in shared memory. Each thread that runs scenarios owns one row:
+ * The open calls of all threads of a process, in shared memory. Each thread that runs a user's code owns one row:
  * its thread id plus 1 (0 marks a free row), followed by its `openCall.state`.
  */
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
@@ -9,10 +9,28 @@ const key = 'detcd: open calls';
 const rowCount = 1024;
 const rowLength = 1 + CallField.count;
 
-/** A thread's call that has been open for longer than its limit. */
-export interface OverdueCall {
+/** A call that was open at two polls in a row. */
+export interface LongCall {
   readonly threadId: number;
   readonly number: number;
+  readonly state: Int32Array;
+  /** Identifies its scenario in the process. */
+  readonly scenario: string;
+  limitMs: number;
+  /** The CPU time that it has used since about then. */
+  cpuMs: number;
+}
+
+/** The clocks that `pollerOf` reads, in milliseconds. See cpu_time.ts. */
+export interface Clocks {
+  readonly taskCpuMs: (task: number) => number | undefined;
+  readonly processCpuMs: () => number;
+  readonly wallMs: () => number;
+}
+
+/** Whether this thread, or one that it descends from, has created the table. */
+export function hasCallTable(): boolean {
+  return getEnvironmentData(key) !== undefined;
 }
 
 /** Returns the table, which the first caller creates. Workers inherit it from the thread that starts them. */
@@ -39,21 +57,51 @@ export function releaseCallState(table: Int32Array, threadId: number): void {
   row?.fill(0, 1).fill(0, 0, 1);
 }
 
-/** Returns a function to call once a second. It returns a call each time that its limit has passed again. */
-export function pollerOf(table: Int32Array): () => OverdueCall | undefined {
-  const threads = rowsOf(table).map((row) => ({ row, state: row.subarray(1), number: 0, polls: 0 }));
+/** What the poller remembers of one row. */
+interface PolledThread {
+  readonly row: Int32Array;
+  readonly state: Int32Array;
+  number: number;
+  call: LongCall | null;
+  /** Its CPU time at the last poll, if it had an open call and the time was known. */
+  cpuMs: number | undefined;
+}
+
+/** Returns a function that lists the long calls that are open. A call is the same object at each poll. */
+export function pollerOf(table: Int32Array, clocks: Clocks): () => LongCall[] {
+  const threads = rowsOf(table).map(
+    (row): PolledThread => ({ row, state: row.subarray(1), number: 0, call: null, cpuMs: undefined }),
+  );
+  let last = { cpuMs: clocks.processCpuMs(), wallMs: clocks.wallMs() };
   return () => {
-    let overdue: OverdueCall | undefined;
-    for (const thread of threads) {
-      const number = Atomics.load(thread.state, CallField.number);
-      const limit = Atomics.load(thread.state, CallField.limitSeconds);
-      thread.polls = number === thread.number && limit > 0 ? thread.polls + 1 : 0;
-      thread.number = number;
-      if (thread.polls > 0 && thread.polls % limit === 0)
-        overdue ??= { threadId: Atomics.load(thread.row, 0) - 1, number };
-    }
-    return overdue;
+    const now = { cpuMs: clocks.processCpuMs(), wallMs: clocks.wallMs() };
+    const working = threads.filter(
+      ({ state, number }) => state[CallField.number] !== number || state[CallField.limitSeconds] !== 0,
+    );
+    const shareMs = Math.min((now.cpuMs - last.cpuMs) / working.length, now.wallMs - last.wallMs);
+    last = now;
+    for (const thread of threads) if (thread.state[CallField.limitSeconds] === 0) thread.cpuMs = undefined;
+    return working.flatMap((thread) => updateCall(thread, clocks, shareMs) ?? []);
   };
+}
+
+/** Charges a thread's call with its CPU time since the last poll, or with `shareMs` if that is unknown. */
+function updateCall(thread: PolledThread, clocks: Clocks, shareMs: number): LongCall | null {
+  const { row, state, cpuMs: beforeMs } = thread;
+  const read = (field: number): number => Atomics.load(state, field);
+  const [number, limitMs] = [read(CallField.number), 1000 * read(CallField.limitSeconds)];
+  if (number !== thread.number || limitMs === 0) {
+    Object.assign(thread, { number, call: null, cpuMs: undefined });
+    return null;
+  }
+  const ownMs = clocks.taskCpuMs(read(CallField.task));
+  thread.cpuMs = ownMs === undefined ? undefined : ownMs + (clocks.taskCpuMs(read(CallField.servingTask)) ?? 0);
+  const threadId = Atomics.load(row, 0) - 1;
+  const scenario = `${read(CallField.owner)}/${read(CallField.scenario)}`;
+  const call = (thread.call ??= { threadId, number, state, scenario, limitMs, cpuMs: 0 });
+  call.limitMs = limitMs;
+  call.cpuMs += thread.cpuMs === undefined ? shareMs : thread.cpuMs - (beforeMs ?? thread.cpuMs);
+  return call;
 }
 
 function rowsOf(table: Int32Array): Int32Array[] {

@@ -7,11 +7,12 @@ const all = sources();
 const isUnder = (source: Source, ...prefixes: string[]): boolean =>
   prefixes.some((prefix) => source.path.startsWith(prefix));
 /** The directories between the services and the entry points, lowest layer first. */
-const library = ['watchdog', 'files', 'report', 'load', 'pool', 'testing'].map((name) => `sim/${name}/`);
+const library = ['files', 'report', 'load', 'pool', 'testing'].map((name) => `sim/${name}/`);
 const nodeOnly = [
   'core/host/',
   'core/serve/',
   'sim/host/',
+  'sim/watchdog/',
   'sim/runtimes/go/',
   'sim/runtimes/node/',
   'sim/runtimes/posix/',
@@ -57,6 +58,7 @@ const generic = ['base', 'world', 'protocols', 'faults', 'trace', 'checkers', 'r
 const layers = [
   ...generic,
   'sim/host/',
+  'sim/watchdog/',
   'sim/runtimes/',
   'sim/services/',
   'sim/workloads/',

@@ -31,6 +31,7 @@ import { framesAfterMessage, formatUserFrames, locate } from '../world/location.
 import type { CallFacts, Recorder } from '../world/recorder.ts';
 import type { ProcessSnapshot, RuntimeWaits } from '../world/snapshot.ts';
 import { VirtualMachine } from './machine.ts';
+import { noteSpin, readJavaScriptStack, turnEventsMax, turns } from './spin.ts';
 import { assertionOf, reportAssertion } from './thrown.ts';
 import { checkStatus, type NodeStatus, onStatus, statusInLog } from './status.ts';
 import { tcpOf } from '../world/tcp_bridge.ts';
@@ -111,7 +112,7 @@ export const fullySimulated: Property = {
 
 /**
  * Runs `wait` with the endless-loop watchdog suspended. Use it for a call that blocks on another thread or
- * process and has its own time limit, or for a `check` that needs more than 10 s.
+ * process and has its own time limit, or for a `check` that needs more than 10 s of CPU time.
  */
 export function withoutWatchdog<Result>(wait: () => Result): Result {
   const { state } = openCall;
@@ -289,6 +290,11 @@ export class ProcessHost {
    * @internal
    */
   afterCallback: (() => void) | undefined;
+  /**
+   * Returns the program's lines in a stack trace of this thread. A runtime of another language replaces it.
+   * @internal
+   */
+  readStack: (stack: string) => SourceLine[] = readJavaScriptStack;
   /** @internal */
   onSocket: TcpOwner['onSocket'];
   /** @internal */
@@ -406,6 +412,8 @@ export class ProcessHost {
    */
   boundary(kind: BoundaryKind, target: string | number = '', text = ''): void {
     const { world, machine } = this;
+    if (turns.host === this && world.trace.length - turns.firstEvent > turnEventsMax)
+      throw noteSpin(this, this.readStack(new Error().stack ?? ''));
     const connected = kind === 'connect' ? tcpOf(world).atBoundary : null;
     if (connected !== null) world.timeouts.onIo(connected.local, 'connect');
     if (this.hasEnded || !world.boundaries.isWatched) return;
@@ -673,6 +681,12 @@ export class ProcessHost {
     this.machine.cause = cause;
     const outer = this.world.runningMachine;
     this.world.runningMachine = this.machine.number;
+    const isOutermost = turns.host === null;
+    if (isOutermost) {
+      turns.host = this;
+      turns.firstEvent = this.world.trace.length;
+      turns.count++;
+    }
     try {
       if (discardPromise(watched('callback', callback)))
         throw new ProgramError(name + ' returned a Promise: it must be synchronous');
@@ -686,6 +700,9 @@ export class ProcessHost {
       this.reportUncaught(error instanceof Error ? error : { name: typeof error, message: dataText(error) });
       this.exit(1);
     } finally {
+      // The turn has ended just as it was found to spin. The abort must not land outside it.
+      while (turns.isAborting);
+      if (isOutermost) turns.host = null;
       this.world.runningMachine = outer;
     }
   }

@@ -227,6 +227,16 @@ export class Recorder {
     this.snapshots.set(id, { ...this.now({ number: 0, cause: -1 }), processes });
   }
 
+  /** Forgets the events from `length` on. See `Trace.truncate`. */
+  truncate(length: number): void {
+    for (const byEvent of [this.sources, this.causes, this.datagrams, this.fileWrites, this.crashLines])
+      for (const event of byEvent.keys()) if (event >= length) byEvent.delete(event);
+    this.calls.length = this.calls.findLastIndex(({ event }) => event < length) + 1;
+    const transfers = [...this.streams.values()].flatMap(({ writes, reads }) => [writes, reads]);
+    for (const moments of [...transfers, this.serviceEvents, this.overtakings, this.rejections])
+      moments.length = moments.findLastIndex(({ order }) => order < length) + 1;
+  }
+
   /** Called for each write to a file. */
   onFileWrite(event: number, bytes: Uint8Array): void {
     this.fileWrites.set(event, fromBytes(bytes, 0, Math.min(bytes.length, fileBytesMax)));

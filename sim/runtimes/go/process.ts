@@ -159,6 +159,7 @@ export class GoProcess implements Process, Kernel {
     memory.source = instance.memory;
     if (instance.callCounter !== undefined) this.scheduler.chargeCalls(instance.callCounter);
     host.onEnd(() => this.release());
+    host.readStack = (stack) => this.sitesInTrace(stack).map(({ file, line }) => ({ file, line }));
     const goroutines = new Goroutines(this.memory, this.symbols);
     goroutines.register(this.host);
     followRequests(this.host, goroutines);
@@ -232,14 +233,14 @@ export class GoProcess implements Process, Kernel {
     // V8 compiles each function when it is first called, so a larger program gets more time.
     const limitSeconds = 10 + Math.floor(this.start.build.bytes / 2 ** 20);
     try {
-      withLoopLimit(limitSeconds, (stack) => this.describeLoop(stack, limitSeconds), instance.run);
+      withLoopLimit(limitSeconds, null, instance.run);
       this.mappings.share();
     } catch (error) {
       this.host.checkRunning();
       // Linux would send SIGSEGV. A RangeError is a bad address in a system call, or an overflow of V8's
       // stack.
       if (!(error instanceof wasm.RuntimeError || error instanceof RangeError)) throw error;
-      const site = this.siteInTrace(error.stack ?? '');
+      const [site] = this.sitesInTrace(error.stack ?? '');
       const location = site && { location: { file: site.file, line: site.line } };
       const isTooDeep = error.message.includes('call stack size');
       const { onUnsupported } = this.host.root;
@@ -260,17 +261,12 @@ export class GoProcess implements Process, Kernel {
     }
   }
 
-  private describeLoop(stack: string, seconds: number): string {
-    const place = this.siteInTrace(stack)?.name ?? this.start.build.program;
-    return `${place}: a goroutine of ${this.host.name} has been in this function for ${seconds} s without blocking. No time passes until it does: to wait, use a channel, time.Sleep or runtime.Gosched.`;
-  }
-
-  /** Returns the innermost function outside the standard library in a JavaScript stack trace. */
-  private siteInTrace(stack: string): Site | undefined {
+  /** Returns the functions outside the standard library in a JavaScript stack trace, innermost first. */
+  private sitesInTrace(stack: string): Site[] {
     const importCount = wasm.Module.imports(this.start.build.module).length;
     return [...stack.matchAll(/wasm-function\[(\d+)\]/g)].flatMap(
       ([, index]) => this.symbols.siteOfFunction(Number(index) - importCount) ?? [],
-    )[0];
+    );
   }
 
   private onLine(line: string): void {

@@ -5,10 +5,8 @@
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import { createProxy, dispatch, type NamedCall } from './protocol.ts';
 
-/** Indexes into the Int32Array that the two threads share. */
+/** The index of the only number that the two threads share. */
 const messageCount = 0;
-const heartbeatCount = 1;
-const slowFlag = 2;
 const pollMs = 500;
 /** The real functions, which the worker thread replaces for its programs. */
 const { notify, wait } = Atomics;
@@ -33,10 +31,10 @@ export class Channel<Other> {
    * that method in the worker thread.
    */
   private readonly post: (message: Message) => void;
-  private readonly onSilence: (ms: number, isSlow: boolean) => void;
+  private readonly onSilence: (ms: number) => void;
 
-  /** `onSilence` is called during a long wait, with the time since the other thread's last heartbeat. */
-  constructor(end: ChannelEnd, onSilence: (ms: number, isSlow: boolean) => void = () => undefined) {
+  /** `onSilence` is called during a long wait, with the time that it has taken so far. */
+  constructor(end: ChannelEnd, onSilence: (ms: number) => void = () => undefined) {
     this.end = end;
     this.post = end.port.postMessage.bind(end.port);
     this.onSilence = onSilence;
@@ -86,15 +84,6 @@ export class Channel<Other> {
     this.send({ error: { name, message, stack } });
   }
 
-  /**
-   * Tells the other thread that this thread is busy but not stuck. `isSlow` warns that the next heartbeat may
-   * take a long time.
-   */
-  heartbeat(isSlow = false): void {
-    Atomics.store(this.end.shared, slowFlag, Number(isSlow));
-    Atomics.add(this.end.shared, heartbeatCount, 1);
-  }
-
   private send(message: Message): void {
     this.post(message);
     Atomics.add(this.end.shared, messageCount, 1);
@@ -104,15 +93,10 @@ export class Channel<Other> {
   private receive(): Message {
     const { port, shared } = this.end;
     for (let silentMs = 0; ;) {
-      const [messages, heartbeats] = [
-        Atomics.load(shared, messageCount),
-        Atomics.load(shared, heartbeatCount),
-      ];
+      const messages = Atomics.load(shared, messageCount);
       const received = receiveMessageOnPort(port);
       if (received !== undefined) return received.message;
-      if (wait(shared, messageCount, messages, pollMs) !== 'timed-out') continue;
-      silentMs = Atomics.load(shared, heartbeatCount) === heartbeats ? silentMs + pollMs : 0;
-      this.onSilence(silentMs, Atomics.load(shared, slowFlag) === 1);
+      if (wait(shared, messageCount, messages, pollMs) === 'timed-out') this.onSilence((silentMs += pollMs));
     }
   }
 }

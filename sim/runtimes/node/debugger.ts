@@ -6,6 +6,8 @@ import { outsideProcesses } from './isolation.ts';
 
 /** Empty unless the thread was started for a debugger. */
 const port = thread.env['DETCD_INSPECT'] ?? '';
+/** Whether the thread was started for a debugger. */
+export const isForDebugger = port !== '';
 let hasAwaited = false;
 
 /** Opens the inspector, and blocks until a debugger has attached. Only the first call does anything. */

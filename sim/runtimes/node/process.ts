@@ -393,7 +393,7 @@ const { setImmediate: nextRound } = timers;
  */
 const { immediateInfo } = internalBinding('timers') as { readonly immediateInfo: Uint32Array };
 
-/** Sends a heartbeat to the simulation's thread, to show that this worker thread is not stuck. */
+/** Restarts the turn's limit of CPU time. With `isSlow`, it has no limit until the next heartbeat. */
 export function sendHeartbeat(isSlow?: boolean): void {
   heartbeat(isSlow);
 }
@@ -556,15 +556,6 @@ export function realStackOf(error: Pick<Error, 'stack'>): string {
 /** Returns the innermost stack frame in the user's own code or, if there is none, in a package. */
 export function locationOf(error = captureStack()): Located {
   return locate(realStackOf(error));
-}
-
-/**
- * Formats the calling line of the user's code as ` (worker.ts:12)`, or returns an empty string if it is
- * unknown.
- */
-export function formatCallSite(): string {
-  const { location } = locationOf();
-  return location === undefined ? '' : ` (${location.file}:${location.line})`;
 }
 
 /**

@@ -113,6 +113,9 @@ export interface WorldCalls {
   systemCall(batch: readonly NamedCall[], call: NamedCall): unknown;
 }
 
+/** The name of the error with which the worker reports a spin. Its message is the JSON of the loop's lines. */
+export const spinErrorName = 'Spin';
+
 /** Calls a method by name. */
 export function dispatch(target: object, [name, args]: NamedCall): unknown {
   return Reflect.apply(Reflect.get(target, name) as () => unknown, target, args);

@@ -5,6 +5,7 @@
 import { nsPerMs } from '../../../core/limits.ts';
 import { lineOf } from '../../run/world/location.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
+import { noteSpin } from '../../run/machines/spin.ts';
 import type { Moment, RuntimeWaits } from '../../run/world/snapshot.ts';
 import { hitCollectors } from './breakpoint/hit_collector.ts';
 import type { Executable } from './launch/executable.ts';
@@ -17,7 +18,7 @@ import {
   type WorldCalls,
 } from './protocol.ts';
 import { nameProjectFile } from '../../host/project_paths.ts';
-import { sessionOf, type WorkerSession } from './session.ts';
+import { EndlessTurn, sessionOf, type WorkerSession } from './session.ts';
 
 let processCount = 0;
 
@@ -87,7 +88,11 @@ export class RemoteProcess implements WorldCalls {
     const { host } = this;
     const clocks = [host.nowNs(), Number(host.wallNs() / BigInt(nsPerMs))] as const;
     const breakpoint = hitCollectors.get(host.world)?.breakpointFor(host.machine.number);
-    this.apply(this.session.turn(this, this.id, clocks, event, breakpoint));
+    try {
+      this.apply(this.session.turn(this, this.id, clocks, event, breakpoint));
+    } catch (error) {
+      throw error instanceof EndlessTurn ? noteSpin(host, error.lines) : error;
+    }
   }
 
   private describeWaits(): RuntimeWaits {

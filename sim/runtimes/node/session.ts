@@ -6,7 +6,6 @@
  *
  * A program's own worker threads can block, so each borrows a further real thread while it runs.
  */
-import { Session as InspectorSession } from 'node:inspector';
 import { inspect } from 'node:util';
 import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } from 'node:worker_threads';
 import { startThread } from '../../../core/host/threads.ts';
@@ -14,19 +13,31 @@ import { printError } from '../../../core/host/printing.ts';
 import { UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/machines/process.ts';
 import type { World } from '../../run/world/world.ts';
+import type { SourceLine } from '../../trace/violation.ts';
+import { watchForLoops } from '../../watchdog/watchdog.ts';
+import { claimCallState, sharedCallTable } from '../../watchdog/watchdog_table.ts';
+import { CallField, openCall } from '../../world/open_call.ts';
 import { Channel } from './channel.ts';
 import { type Coverage, currentCoverage } from './code_coverage/counts.ts';
 import { addInputs, type HostInput, type InputLog, inputsOf } from '../../host/inputs.ts';
 import type { ProgramFiles } from './launch/executable.ts';
-import type { WorkerCalls, WorldCalls } from './protocol.ts';
+import { spinErrorName, type WorkerCalls, type WorldCalls } from './protocol.ts';
 
-/**
- * The maximum wall time for which a program may run in response to one event. Beyond it, the program is
- * reported as stuck.
- */
-const turnMsMax = 10_000;
-/** The maximum wall time for starting the worker thread or for compiling a module. */
-const prepareMsMax = 120_000;
+/** The maximum wall time for starting the worker thread. */
+const startupMsMax = 120_000;
+/** The watchdog normally leaves a thread within milliseconds of finding its spin. */
+const leavingMsMax = 10_000;
+
+/** A turn did not end, and its worker thread is gone. */
+export class EndlessTurn extends UsageError {
+  /** The line of the loop and its callers. Empty if the thread has run out of memory. */
+  readonly lines: readonly SourceLine[];
+
+  constructor(lines: readonly SourceLine[]) {
+    super('a Node program has spun or run out of memory, which has ended the worker thread of this run.');
+    this.lines = lines;
+  }
+}
 
 class WorkerThread {
   isTerminated = false;
@@ -44,20 +55,22 @@ class WorkerThread {
   private readonly channel: Channel<WorkerCalls>;
   private readonly worker: Worker;
   private readonly inspectPort = debugging?.port;
-  private timeoutMs = prepareMsMax;
-  private inspector: InspectorSession | null = null;
-  /** A port that closes if the worker, which holds its other end, ends. Null after the startup. */
-  private startupPort: MessagePort | null;
+  /** The worker's row in the watchdog's table. Undefined during the startup, and under a debugger. */
+  private callState: Int32Array | undefined;
+  private hasStarted = false;
+  /** A port that closes if the worker, which holds its other end, ends. */
+  private lifeline: MessagePort;
 
   constructor(hasCoverage: boolean) {
     this.hasCoverage = hasCoverage;
     const { port1, port2 } = new MessageChannel();
-    const shared = new Int32Array(new SharedArrayBuffer(12));
-    const startup = new MessageChannel();
-    this.startupPort = startup.port1;
+    const shared = new Int32Array(new SharedArrayBuffer(4));
+    const lifeline = new MessageChannel();
+    this.lifeline = lifeline.port1;
+    watchForLoops();
     this.worker = startThread('program', {
-      workerData: { port: port2, shared, startupPort: startup.port2 },
-      transferList: [port2, startup.port2],
+      workerData: { port: port2, shared, lifeline: lifeline.port2 },
+      transferList: [port2, lifeline.port2],
       // Node's own report would have the offsets of transformed code, and the runs that are not counted. Its
       // debug output would go to the stderr of the program that is running.
       env: {
@@ -74,62 +87,67 @@ class WorkerThread {
       resourceLimits: { maxYoungGenerationSizeMb: 192 },
     });
     // Ignore 'error' events. This thread is blocked during calls and would not receive them, so it detects
-    // the worker's death by `startupPort`, and later by its missing heartbeats.
+    // the worker's death by `lifeline`.
     this.worker.on('error', () => undefined).unref();
-    this.channel = new Channel({ port: port1, shared }, (ms, isCompiling) =>
-      this.onSilence(ms, Math.max(this.timeoutMs, isCompiling ? prepareMsMax : 0)),
-    );
+    this.channel = new Channel({ port: port1, shared }, (ms) => this.onSilence(ms));
     this.awaitStartup();
-    if (hasCoverage) this.call(prepareMsMax, (worker) => worker.startCoverage());
+    if (hasCoverage) this.call((worker) => worker.startCoverage());
   }
 
-  /**
-   * Blocks until the worker is ready, so that its startup does not count against the first program's time
-   * limit. Throws UsageError if the startup fails.
-   */
+  /** Blocks until the worker is ready. Throws UsageError if the startup fails. */
   private awaitStartup(): void {
     try {
-      this.call(prepareMsMax, (worker) => worker.release([]));
-      this.startupPort = null;
+      this.call((worker) => worker.release([]));
+      this.hasStarted = true;
+      if (this.inspectPort === undefined) this.callState = claimCallState(sharedCallTable(), this.worker.threadId);
     } catch (error) {
       this.retire();
       throw new UsageError(`the worker thread for Node programs did not start: ${(error as Error).message}`);
     }
   }
 
-  /** Throws if the worker has ended without reporting an error, or if its startup has taken too long. */
-  private checkStartup(port: MessagePort, isOverdue: boolean): void {
-    if (isOverdue) throw new Error(`it has not responded for ${prepareMsMax / 1000} s.`);
+  /** Whether the worker has ended. */
+  private hasDied(): boolean {
+    const port = this.lifeline;
     // A blocked thread gets no 'close' event. But a port notices the end when it is read, and then it can no
     // longer be transferred.
     receiveMessageOnPort(port);
     try {
-      this.startupPort = structuredClone(port, { transfer: [port] });
+      this.lifeline = structuredClone(port, { transfer: [port] });
+      return false;
     } catch (error) {
       // A test runner's sandbox may lack `structuredClone`.
-      if ((error as Error).name !== 'DataCloneError') return;
-      // The worker's own error arrives only when this thread's event loop runs again.
-      this.worker.on('error', (cause) => printError(`${inspect(cause)}\n`));
-      throw new Error(
-        'it crashed while loading. Check the modules that NODE_OPTIONS preloads, or reinstall detcd.',
-        { cause: error },
-      );
+      return (error as Error).name === 'DataCloneError';
     }
+  }
+
+  /** Called now and then while this thread waits for the worker. Throws if that will never respond. */
+  private onSilence(ms: number): void {
+    if (this.hasStarted) {
+      if (this.isTerminated || this.hasDied()) throw new EndlessTurn([]);
+      return;
+    }
+    if (ms > startupMsMax) throw new Error(`it has not responded for ${startupMsMax / 1000} s.`);
+    if (!this.hasDied()) return;
+    // The worker's own error arrives only when this thread's event loop runs again.
+    this.worker.on('error', (cause) => printError(`${inspect(cause)}\n`));
+    throw new Error('it crashed while loading. Check the modules that NODE_OPTIONS preloads, or reinstall detcd.');
   }
 
   /**
    * Runs `work`, which makes blocking calls to the worker. The worker's calls back to this thread are handled
-   * by `served`. Throws UsageError if a program is stuck.
+   * by `served`. Throws EndlessTurn if a program spins.
    */
-  call<Result>(
-    timeoutMs: number,
-    work: (worker: WorkerCalls) => Result,
-    served: Partial<WorldCalls> = {},
-  ): Result {
+  call<Result>(work: (worker: WorkerCalls) => Result, served: Partial<WorldCalls> = {}): Result {
     if (this.isTerminated)
-      throw new UsageError('this run cannot continue: a stuck program has ended its worker thread.');
-    const { channel, ended } = this;
-    this.timeoutMs = this.inspectPort === undefined ? timeoutMs : Infinity;
+      throw new UsageError('this run cannot continue: a program that spins has ended its worker thread.');
+    const { channel, ended, callState } = this;
+    const limit = callState?.[CallField.limitSeconds] ?? 0;
+    if (callState !== undefined) {
+      callState[CallField.scenario] = openCall.state[CallField.scenario] as number;
+      callState[CallField.owner] = openCall.state[CallField.owner] as number;
+      callState[CallField.servingTask] = openCall.state[CallField.task] as number;
+    }
     try {
       return withoutWatchdog(() => {
         if (ended.length > 0) channel.other.release(ended.splice(0));
@@ -138,72 +156,39 @@ class WorkerThread {
       });
     } catch (error) {
       const { name, message } = error as Error;
-      if (name === 'UsageError') throw new UsageError(message);
-      if (name !== 'Stuck') throw error;
-      withoutWatchdog(() => this.terminate());
-      throw new UsageError(
-        `${message} has not yielded for ${timeoutMs / 1000} s. Virtual time passes only while a program waits for a timer, a socket or a file.`,
-      );
+      if (error instanceof EndlessTurn) this.retire();
+      else if (name === 'UsageError') throw new UsageError(message);
+      if (name !== spinErrorName) throw error;
+      // Terminating the worker while it evaluates the watchdog's probe would abort only the probe.
+      if (callState !== undefined) Atomics.wait(callState, CallField.isLeft, 0, leavingMsMax);
+      this.retire();
+      throw new EndlessTurn(JSON.parse(message) as SourceLine[]);
     } finally {
+      // The worker opens the call (worker/turn_watch.ts). It is still open if this one is nested in it.
+      if (callState !== undefined) callState[CallField.limitSeconds] = this.isTerminated ? 0 : limit;
       channel.served = {};
     }
   }
 
   /** Ends a session in this thread. Adds its inputs here to `log`, and the code that ran to `coverage`. */
   closeSession(id: number, log: InputLog, coverage: Coverage | undefined): void {
-    for (const each of this.call(turnMsMax, (worker) => worker.closeSession(id))) {
+    for (const each of this.call((worker) => worker.closeSession(id))) {
       if (typeof each !== 'number') this.inputs.push(each);
       log.add(typeof each === 'number' ? (this.inputs[each] as HostInput) : each);
     }
     if (coverage !== undefined)
-      for (const file of this.call(turnMsMax, (worker) => worker.takeCoverage(id))) coverage.push(file);
+      for (const file of this.call((worker) => worker.takeCoverage(id))) coverage.push(file);
   }
 
   /** Returns whether the thread can take a new run. See `WorkerCalls.refresh`. */
   refresh(needsCoverage: boolean): boolean {
-    return (this.hasCoverage || !needsCoverage) && this.call(prepareMsMax, (worker) => worker.refresh());
+    return (this.hasCoverage || !needsCoverage) && this.call((worker) => worker.refresh());
   }
 
-  /** Ends the thread, which must be idle. */
+  /** Ends the thread. */
   retire(): void {
     this.isTerminated = true;
     void this.worker.terminate();
-  }
-
-  private terminate(): void {
-    this.isTerminated = true;
-    this.inspector?.disconnect();
-    // Wait a second for the inspector's evaluation (see `onSilence`) to finish. Terminating the worker during
-    // that evaluation would abort only the evaluation, and the stuck program would keep looping.
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
-    void this.worker.terminate();
-  }
-
-  /**
-   * Called periodically while this thread waits for the worker. `ms` is the time since the worker's last
-   * heartbeat. After `timeoutMs`, it uses the inspector to interrupt the program and find the line where it
-   * is stuck. That works only if this is Node's main thread. Otherwise it throws a second later, without a
-   * line.
-   */
-  private onSilence(ms: number, timeoutMs: number): void {
-    if (this.startupPort !== null) return this.checkStartup(this.startupPort, ms > timeoutMs);
-    if (ms > timeoutMs + 1000)
-      throw Object.assign(new Error('a program is out of memory, or'), { name: 'Stuck' });
-    if (ms < timeoutMs || this.inspector !== null) return;
-    const inspector = (this.inspector = new InspectorSession());
-    const message = JSON.stringify({
-      id: 1,
-      method: 'Runtime.evaluate',
-      params: { expression: '__detcdIsStuck()' },
-    });
-    inspector.connect();
-    inspector.on('NodeWorker.attachedToWorker', ({ params: { sessionId, workerInfo } }) => {
-      // Identify our worker by its title, which contains the thread id. `workerId` only counts the threads
-      // that this inspector session has seen.
-      if (workerInfo.title.startsWith(`[worker ${this.worker.threadId}]`))
-        inspector.post('NodeWorker.sendMessageToWorker', { sessionId, message });
-    });
-    inspector.post('NodeWorker.enable', { waitForDebuggerOnStart: false });
   }
 }
 
@@ -258,7 +243,7 @@ export function withDebugger<Result>(from: 'start' | 'lastHit', work: () => Resu
   } finally {
     debugging = undefined;
     outcomes = [sharedThread, ...spareThreads].flatMap((thread) =>
-      thread?.isTerminated === false ? thread.call(turnMsMax, (worker) => worker.detachDebugger()) : [],
+      thread?.isTerminated === false ? thread.call((worker) => worker.detachDebugger()) : [],
     );
     retireWorker();
   }
@@ -299,7 +284,7 @@ export class WorkerSession {
 
   /** Compiles a program in the worker. Throws UsageError if it has a syntax error or a missing import. */
   compile(file: string, options: ProgramFiles = {}): void {
-    this.thread.call(prepareMsMax, (worker) => worker.compile(this.id, file, options));
+    this.thread.call((worker) => worker.compile(this.id, file, options));
   }
 
   /** Runs a process in the worker until its event loop is idle. See `WorkerCalls.turn`. */
@@ -307,15 +292,15 @@ export class WorkerSession {
     if (this.isClosed) throw new UsageError('this run cannot continue: it is closed.');
     const [process, , event] = args;
     if (debugging?.from === 'start' && event[0] === 'start' && !('builtIn' in event[1].executable))
-      this.thread.call(turnMsMax, (worker) => worker.awaitDebugger());
+      this.thread.call((worker) => worker.awaitDebugger());
     const thread = this.borrowed.get(process) ?? this.thread;
-    return thread.call(turnMsMax, (worker) => worker.turn(...args), served);
+    return thread.call((worker) => worker.turn(...args), served);
   }
 
   /** See `WorkerCalls.describeWaits`. A program's worker thread may be blocked, and is not asked. */
   describeWaits(process: number): ReturnType<WorkerCalls['describeWaits']> {
-    if (this.isClosed || this.borrowed.has(process)) return undefined;
-    return this.thread.call(prepareMsMax, (worker) => worker.describeWaits(process));
+    if (this.isClosed || this.thread.isTerminated || this.borrowed.has(process)) return undefined;
+    return this.thread.call((worker) => worker.describeWaits(process));
   }
 
   /**
@@ -334,7 +319,7 @@ export class WorkerSession {
     for (const thread of this.returned.splice(0)) {
       if (thread.isTerminated) continue;
       // Any call but a wake-up ends a thread that is blocked, and has no other effect then.
-      thread.call(turnMsMax, (worker) => worker.release([]));
+      thread.call((worker) => worker.release([]));
       thread.closeSession(this.id, this.log, this.coverage);
       if (spareThreads.length < spareThreadsMax) spareThreads.push(thread);
       else thread.retire();

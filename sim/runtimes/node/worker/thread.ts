@@ -28,11 +28,10 @@ import { installInstrumentation } from '../instrumentation.ts';
 import { handleSignal, installProcessObject } from '../process_object.ts';
 import {
   current,
-  currentOrNone,
   Exit,
   locationOf,
   NodeProcess,
-  formatCallSite,
+  sendHeartbeat,
   takeTurns,
   type Turn,
 } from '../process.ts';
@@ -44,6 +43,7 @@ import { installNodeSqlite } from '../sqlite/node_sqlite.ts';
 import { installNodeTest, startTestFile } from '../test_runners/main.ts';
 import { trackWaits, waitTrackerOf } from '../waits.ts';
 import { installOperationCalls } from './operation_calls.ts';
+import { watchTurns } from './turn_watch.ts';
 import { startWorkload } from './workload_client.ts';
 
 /** The code that services, such as etcd, add to the worker thread. */
@@ -62,9 +62,8 @@ type Served = {
   ) => ReturnType<WorkerCalls[Name]> | Promise<ReturnType<WorkerCalls[Name]>>;
 };
 
-function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions): Served {
+function createCalls(channel: Channel<WorldCalls>, heartbeat: () => void, { builtIn }: WorkerExtensions): Served {
   const processes = new Map<number, NodeProcess>();
-  const heartbeat = channel.heartbeat.bind(channel);
   const logs = new Map<number, InputLog>();
   const recordFor = (session: number): void => {
     recording.log = getOrInsert(logs, session, () => new Set());
@@ -188,6 +187,7 @@ function suspendTurn(channel: Channel<WorldCalls>): 'ok' | 'timed-out' {
   }
   [process.nowNs, process.wallMs] = clocks;
   setTurnBreakpoint(breakpoint, clocks);
+  sendHeartbeat();
   return event[1];
 }
 
@@ -222,16 +222,7 @@ function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtension
  */
 export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   const channel = new Channel<WorldCalls>(workerData);
-  // When a program is stuck in an endless loop, session.ts calls this through the inspector. It runs on top
-  // of the loop's stack, so it can report the line.
-  Object.assign(globalThis, {
-    __detcdIsStuck: () =>
-      channel.fail(
-        Object.assign(new Error(`${currentOrNone()?.name ?? 'a program'}${formatCallSite()}`), {
-          name: 'Stuck',
-        }),
-      ),
-  });
+  const heartbeat = watchTurns(channel);
   // Any earlier, Node would parse detcd's own maps, and the code cache would be off.
   thread.setSourceMapsEnabled(true);
   installDeterministicApis();
@@ -243,7 +234,7 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   installChildProcesses();
   installWorkerThreads();
   installAtomics(() => suspendTurn(channel));
-  channel.served = createCalls(channel, extensions);
+  channel.served = createCalls(channel, heartbeat, extensions);
   installInstrumentation();
   installHostAccess();
   installNodeTest();
