@@ -4,6 +4,7 @@
  * next.
  */
 import { msg } from '../base/message.ts';
+import { noSpin } from '../run/machines/spin.ts';
 import { originOf } from '../run/scenario/origin.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
@@ -70,7 +71,8 @@ export function explainModuleState(request: RunRequest, file: RunFile): RunFile 
   const { info } = file;
   const [first, ...others] = info.verdict.violations;
   const reload = originOf(request.scenario)?.reload;
-  if (first === undefined || reload === undefined) return file;
+  // The watchdog would not recognize the loop in another scenario, and would wait out its whole limit.
+  if (first === undefined || first.id === noSpin.id || reload === undefined) return file;
   if (!withoutCombinations(request.scenario.machines).some(programOf)) return file;
   if (digestOf({ ...request, scenario: reload() }) === info.digest) return file;
   const hint = msg(

@@ -75,6 +75,8 @@ export class Spinning extends UsageError {}
 
 /** Returns the lines of the user's own code in a JavaScript stack trace, or else those of its packages. */
 export function readJavaScriptStack(stack: string): SourceLine[] {
+  // V8 applies no source map to a stack that it takes while it formats another.
+  if (stack.includes('prepareStackTrace')) return [];
   const frames = framesOf(stack);
   const own = frames.filter(({ isDependency }) => !isDependency);
   return (own.length > 0 ? own : frames).map(({ source }) => source);

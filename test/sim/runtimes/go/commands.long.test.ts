@@ -11,13 +11,13 @@ const probe = (...args: string[]): string =>
   `go(${JSON.stringify(probeFolder)}, ${JSON.stringify({ args })})`;
 
 describe.runIf(hasGo)('a Go program', () => {
-  it('that loops forever ends the command with its function', () => {
+  it('that loops forever fails the run at its function', () => {
     const folder = project({
       'loops.mjs': `import { go } from 'detcd';\nexport default { machines: { app: ${probe('loop')} } };`,
     });
-    const { code, err } = detcdIn(folder, 'run', './loops.mjs');
+    const { code, out } = detcdIn(folder, 'run', './loops.mjs');
     const { file, line } = lineOf('the loop');
-    expect([code, err]).toEqual([2, expect.stringContaining(`${file}:${line}: a goroutine of app`)]);
+    expect([code, out]).toEqual([1, expect.stringContaining(`(process/no-spin, ${file}:${line})`)]);
   });
 
   it('is built although the cache cannot be written', () => {

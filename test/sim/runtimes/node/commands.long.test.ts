@@ -102,14 +102,6 @@ it.for(nodes)('under $name no two machines fetch through one pool', (engine, { s
   expect(status, stdout).toBe(0);
 });
 
-it('a program that never yields is reported with its line, also in a restarted worker, and the next run works', () => {
-  for (let thread = 1; thread <= 2; thread++)
-    expect(() => simulated({ 'a.js': 'const end = Date.now() + 5;\nwhile (Date.now() < end);' })).toThrow(
-      /^a \(a\.js:2\) has not yielded/,
-    );
-  expect(simulated({ 'a.js': 'console.log(1)' }).lines).toEqual(['1']);
-});
-
 it('nondeterminism is reported with the call that caused it', async () => {
   const folder = project({
     'a.js': `// The seed does not control keys on this curve.

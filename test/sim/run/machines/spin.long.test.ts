@@ -1,0 +1,94 @@
+/** A program that spins is a violation. The first spin of each scenario uses its whole limit of CPU time. */
+import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { detcdIn } from '../../../cli/run_here.ts';
+import { project } from '../../runtimes/node/project.ts';
+
+/** Runs a machine with `run`, replays that run, and then runs a correct Node program. */
+function runAndReplay(machine: string, files: Record<string, string> = {}): unknown {
+  const cwd = project({
+    ...files,
+    'correct.cjs': "setInterval(() => console.log('up'), 100);",
+    'main.mjs': `import { callback, node, replay, run } from 'detcd';
+      const quiet = { durationMs: 500, nemesis: { faults: [] } };
+      const result = run({ machines: { app: ${machine} }, ...quiet });
+      console.log(JSON.stringify({
+        found: result.violations.map(({ id, location }) => [id, location?.file, location?.line]),
+        differences: replay(result).differences,
+        nextPasses: run({ machines: { app: node('./correct.cjs') }, ...quiet }).passed,
+      }));`,
+  });
+  const { stdout, stderr } = spawnSync(process.execPath, ['main.mjs'], { cwd, encoding: 'utf8' });
+  expect(stderr).toBe('');
+  return JSON.parse(stdout);
+}
+
+const spinAt = (file: string, line: number) => ({
+  found: [['process/no-spin', file, line]],
+  differences: [],
+  nextPasses: true,
+});
+
+it.each([
+  ['reads the clock', 'for (const end = Date.now() + 5; Date.now() < end; );'],
+  ['logs and makes system calls', "while (!require('fs').existsSync('/tmp/a')) console.log(Math.random());"],
+  ['chains promises', '(async () => { for (;;) await 0; })();'],
+  ['chains ticks', '(function again() { process.nextTick(again); })();'],
+])('a Node program that %s forever fails at its line, and replays', (_, loop) => {
+  const files = { 'app.cjs': `console.log('up');\n${loop}` };
+  expect(runAndReplay("node('./app.cjs')", files)).toEqual(spinAt('app.cjs', 2));
+});
+
+it.each([
+  ['catches every error', 'for (;;) try { machine.nowMs(); } catch {}'],
+  ['logs', 'for (let i = 0; ; i++) machine.log(`line ${i}`);'],
+])('a callback machine whose loop %s fails at its line, and replays', (_, loop) => {
+  const machine = `callback((machine) => (machine.after(100, () => { ${loop} }), {}), { count: 1 })`;
+  expect(runAndReplay(machine)).toEqual(spinAt('main.mjs', 3));
+});
+
+it('a long computation passes', () => {
+  const app = `let hash = 1;
+    for (let i = 0; i < 3e8; i++) hash = (Math.imul(hash, 31) + i) | 0;
+    setInterval(() => console.log('up', hash), 100);`;
+  expect(runAndReplay("node('./app.cjs')", { 'app.cjs': app })).toMatchObject({ found: [], differences: [] });
+});
+
+const reader = `const fs = require('node:fs');
+  const text = fs.readFileSync('/data/count', 'utf8');
+  for (let end = 0; text[end] !== ';'; ) end++;
+  setInterval(() => (fs.writeFileSync('/data/count', '1;'), console.log('saved')), 200);`;
+const killed = `machines: { app: node('./reader.cjs', { files: { '/data/count': '0;' } }) },
+  nemesis: { faults: ['kill'] }, check: ({ logs }) => logs('saved').length > 0`;
+
+it('simTest stores a spin with its fault', () => {
+  const cwd = project({
+    'reader.cjs': reader,
+    'a.test.mjs': `import { node, simTest } from 'detcd';\nsimTest('reads', { ${killed}, seeds: 20 });`,
+  });
+  const { status, stdout } = spawnSync(process.execPath, ['a.test.mjs'], { cwd, encoding: 'utf8' });
+  expect([status, stdout]).toEqual([1, expect.stringContaining('(process/no-spin, reader.cjs:3)')]);
+  const { reads } = JSON.parse(readFileSync(join(cwd, 'testdata/a.seeds.json'), 'utf8'));
+  const kill = { inject: { kind: 'kill', member: 'app' } };
+  expect(reads).toMatchObject([{ violation: 'process/no-spin', steps: expect.arrayContaining([kill]) }]);
+});
+
+it.each([
+  ['a Node program', `{ ${killed} }`, 'reader.cjs:3'],
+  [
+    'a callback machine',
+    `{ machines: { app: callback(({ disk }) => { while (disk.read('lock') !== null); disk.write('lock', 'x'); return {}; }) },
+      *nemesis(nemesis) { yield* nemesis.sleep(100); nemesis.kill('app-1'); } }`,
+    'spins.mjs:2',
+  ],
+])('a swarm reports %s that spins in its threads', (_, scenario, place) => {
+  const folder = project({
+    'reader.cjs': reader,
+    'spins.mjs': `import { callback, node } from 'detcd';\nexport default ${scenario};`,
+  });
+  const { code, out } = detcdIn(folder, 'swarm', './spins.mjs', '--seeds', '8', '--jobs', '1');
+  expect(out).toContain('process/no-spin');
+  expect([code, out]).toEqual([1, expect.stringContaining(place)]);
+});
