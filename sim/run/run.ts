@@ -90,7 +90,12 @@ export class Run {
   /** See `numberOf`. */
   private readonly scenarioNumber: number;
 
-  constructor(request: RunRequest, origin: ScenarioOrigin, baselineFor: BaselineFinder, scenarioNumber: number) {
+  constructor(
+    request: RunRequest,
+    origin: ScenarioOrigin,
+    baselineFor: BaselineFinder,
+    scenarioNumber: number,
+  ) {
     const parts = new RunParts(request, origin, baselineFor);
     this.parts = parts;
     this.origin = origin;
@@ -278,7 +283,8 @@ function startRun(request: RunRequest, baselineFor: BaselineFinder, changes?: ob
   // The top level of the scenario's file has already printed when it was loaded.
   const own = withConsole(undefined, () => origin.reload?.()) ?? request.scenario;
   const scenario = changes === undefined ? own : { ...own, ...changes };
-  const create = (): Run => new Run({ ...request, scenario }, origin, baselineFor, numberOf(request.scenario));
+  const create = (): Run =>
+    new Run({ ...request, scenario }, origin, baselineFor, numberOf(request.scenario));
   return withConsole(request.console, () => deterministic(create));
 }
 

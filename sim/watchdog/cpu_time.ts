@@ -22,7 +22,10 @@ export function taskCpuMs(task: number): number | undefined {
   try {
     const stat = readFileSync(`/proc/self/task/${task}/stat`, 'latin1');
     // The second field is the thread's name, which may have spaces. `utime` and `stime` are the 14th and 15th.
-    const [user, system] = stat.slice(stat.lastIndexOf(')') + 2).split(' ').slice(11, 13);
+    const [user, system] = stat
+      .slice(stat.lastIndexOf(')') + 2)
+      .split(' ')
+      .slice(11, 13);
     return (Number(user) + Number(system)) * tickMs;
   } catch {
     return undefined;

@@ -69,9 +69,13 @@ interface PolledThread {
 
 /** Returns a function that lists the long calls that are open. A call is the same object at each poll. */
 export function pollerOf(table: Int32Array, clocks: Clocks): () => LongCall[] {
-  const threads = rowsOf(table).map(
-    (row): PolledThread => ({ row, state: row.subarray(1), number: 0, call: null, cpuMs: undefined }),
-  );
+  const threads = rowsOf(table).map((row): PolledThread => ({
+    row,
+    state: row.subarray(1),
+    number: 0,
+    call: null,
+    cpuMs: undefined,
+  }));
   let last = { cpuMs: clocks.processCpuMs(), wallMs: clocks.wallMs() };
   return () => {
     const now = { cpuMs: clocks.processCpuMs(), wallMs: clocks.wallMs() };
@@ -95,7 +99,8 @@ function updateCall(thread: PolledThread, clocks: Clocks, shareMs: number): Long
     return null;
   }
   const ownMs = clocks.taskCpuMs(read(CallField.task));
-  thread.cpuMs = ownMs === undefined ? undefined : ownMs + (clocks.taskCpuMs(read(CallField.servingTask)) ?? 0);
+  thread.cpuMs =
+    ownMs === undefined ? undefined : ownMs + (clocks.taskCpuMs(read(CallField.servingTask)) ?? 0);
   const threadId = Atomics.load(row, 0) - 1;
   const scenario = `${read(CallField.owner)}/${read(CallField.scenario)}`;
   const call = (thread.call ??= { threadId, number, state, scenario, limitMs, cpuMs: 0 });

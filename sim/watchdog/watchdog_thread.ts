@@ -39,7 +39,7 @@ function isDue(call: LongCall): boolean {
 /** Resolves to null if the call returns meanwhile. */
 async function takeSamples(thread: ThreadInspector, number: number): Promise<TurnSample[] | null> {
   const samples: TurnSample[] = [];
-  for (let located = 0; samples.length < samplesMax && located < locatedSamplesMin; ) {
+  for (let located = 0; samples.length < samplesMax && located < locatedSamplesMin;) {
     const sample = await thread.probe('sample', number);
     if (sample === null) return null;
     samples.push(sample);

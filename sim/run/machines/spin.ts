@@ -143,7 +143,11 @@ function report(world: World, spin: Spin): void {
 /** Removes the events from `first` on, but none before a fault or a violation: the report needs those. */
 function removeEvents({ trace, logs, recorder }: World, first: number): void {
   let length = trace.length;
-  while (length > first && trace.kinds[length - 1] !== Kind.fault && trace.kinds[length - 1] !== Kind.violation)
+  while (
+    length > first &&
+    trace.kinds[length - 1] !== Kind.fault &&
+    trace.kinds[length - 1] !== Kind.violation
+  )
     length--;
   trace.truncate(length);
   logs.lines.length = logs.lines.findLastIndex(({ event }) => event < length) + 1;

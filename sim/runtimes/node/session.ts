@@ -99,7 +99,8 @@ class WorkerThread {
     try {
       this.call((worker) => worker.release([]));
       this.hasStarted = true;
-      if (this.inspectPort === undefined) this.callState = claimCallState(sharedCallTable(), this.worker.threadId);
+      if (this.inspectPort === undefined)
+        this.callState = claimCallState(sharedCallTable(), this.worker.threadId);
     } catch (error) {
       this.retire();
       throw new UsageError(`the worker thread for Node programs did not start: ${(error as Error).message}`);
@@ -131,7 +132,9 @@ class WorkerThread {
     if (!this.hasDied()) return;
     // The worker's own error arrives only when this thread's event loop runs again.
     this.worker.on('error', (cause) => printError(`${inspect(cause)}\n`));
-    throw new Error('it crashed while loading. Check the modules that NODE_OPTIONS preloads, or reinstall detcd.');
+    throw new Error(
+      'it crashed while loading. Check the modules that NODE_OPTIONS preloads, or reinstall detcd.',
+    );
   }
 
   /**

@@ -3,7 +3,12 @@ import { findLoop, KnownSpins } from '../../../sim/watchdog/loop_finder.ts';
 
 const at = (name: string, line: number) => ({ file: 'a.js', line, function: name });
 const caller = at('main', 20);
-const samples = [[at('helper', 2), at('loop', 12), caller], [at('loop', 11), caller], [], [at('loop', 13), caller]];
+const samples = [
+  [at('helper', 2), at('loop', 12), caller],
+  [at('loop', 11), caller],
+  [],
+  [at('loop', 13), caller],
+];
 
 it('the loop is in the innermost function that stays on the stack, at its first sampled line', () => {
   expect(findLoop(samples).lines).toEqual([at('loop', 11), caller]);

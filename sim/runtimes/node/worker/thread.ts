@@ -26,15 +26,7 @@ import { type HostInput, type InputLog, lookAgain, recording } from '../../../ho
 import { hasStalePackages } from '../loader/resolve.ts';
 import { installInstrumentation } from '../instrumentation.ts';
 import { handleSignal, installProcessObject } from '../process_object.ts';
-import {
-  current,
-  Exit,
-  locationOf,
-  NodeProcess,
-  sendHeartbeat,
-  takeTurns,
-  type Turn,
-} from '../process.ts';
+import { current, Exit, locationOf, NodeProcess, sendHeartbeat, takeTurns, type Turn } from '../process.ts';
 import type { RuntimeWaits } from '../../../run/world/snapshot.ts';
 import { namedPaths } from '../../../host/project_paths.ts';
 import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from '../protocol.ts';
@@ -62,7 +54,11 @@ type Served = {
   ) => ReturnType<WorkerCalls[Name]> | Promise<ReturnType<WorkerCalls[Name]>>;
 };
 
-function createCalls(channel: Channel<WorldCalls>, heartbeat: () => void, { builtIn }: WorkerExtensions): Served {
+function createCalls(
+  channel: Channel<WorldCalls>,
+  heartbeat: () => void,
+  { builtIn }: WorkerExtensions,
+): Served {
   const processes = new Map<number, NodeProcess>();
   const logs = new Map<number, InputLog>();
   const recordFor = (session: number): void => {

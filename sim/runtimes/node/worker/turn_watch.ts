@@ -22,7 +22,9 @@ export function watchTurns(channel: Channel<WorldCalls>): (isSlow?: boolean) => 
   const isOpen = (number: number): boolean => number === state[CallField.number];
   installProbe({
     sample: (number) =>
-      isOpen(number) ? { turn: number, lines: readJavaScriptStack(realStackOf(captureStack(framesMax))) } : null,
+      isOpen(number)
+        ? { turn: number, lines: readJavaScriptStack(realStackOf(captureStack(framesMax))) }
+        : null,
     onSpin(number, lines) {
       if (!isOpen(number)) return null;
       channel.fail(Object.assign(new Error(JSON.stringify(lines)), { name: spinErrorName }));
