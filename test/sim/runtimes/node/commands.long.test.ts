@@ -11,7 +11,7 @@ import { binaryOf, engines } from '../../../../tools/js_engines.mjs';
 import { detcdIn } from '../../../cli/run_here.ts';
 import { root } from '../../../tidy/sources.ts';
 import { testMsMax } from '../../../support/timeouts.ts';
-import { project, simulated } from './project.ts';
+import { project } from './project.ts';
 import { loader } from '../../../../cli/shared/run_selection.ts';
 
 const blocks = readFileSync(join(root, 'docs/tutorials/test-your-service.md'), 'utf8').matchAll(
