@@ -15,7 +15,6 @@ export class ThreadInspector {
   private onResponse: (response: Evaluated | undefined) => void = () => undefined;
   private hasEnded = false;
 
-  /** The thread must exist. If it does not, no call ever settles. */
   constructor(threadId: number) {
     const { session } = this;
     session.connectToMainThread();
@@ -34,7 +33,11 @@ export class ThreadInspector {
         this.hasEnded = true;
         this.onResponse(undefined);
       });
-      session.post('NodeWorker.enable', { waitForDebuggerOnStart: false });
+      // Node attaches all existing workers before it responds.
+      session.post('NodeWorker.enable', { waitForDebuggerOnStart: false }, () => {
+        this.hasEnded ||= ownId === undefined;
+        resolve(ownId ?? null);
+      });
     });
   }
 
@@ -51,7 +54,7 @@ export class ThreadInspector {
     return (evaluated?.result?.value ?? null) as ReturnType<Probe[Name]> | null;
   }
 
-  /** Calls a method of the inspector's protocol. Only one call may be pending. */
+  /** Calls a method of the inspector's protocol. Resolves to undefined if the thread has ended. */
   async post(method: string, params: object = {}): Promise<Evaluated | undefined> {
     const sessionId = await this.workerSession;
     if (this.hasEnded) return undefined;

@@ -50,14 +50,14 @@ export function claimCallState(table: Int32Array, threadId: number): Int32Array 
   return row?.subarray(1);
 }
 
-/** Frees the row of a thread that has exited. */
+/** Frees the rows of a thread that has exited, and of those that ran its programs. */
 export function releaseCallState(table: Int32Array, threadId: number): void {
-  const row = rowsOf(table).find((each) => each[0] === threadId + 1);
-  // The id goes last, because another thread can claim the row from then on.
-  row?.fill(0, 1).fill(0, 0, 1);
+  for (const row of rowsOf(table))
+    // The id goes last, because another thread can claim the row from then on.
+    if (row[0] === threadId + 1 || row[1 + CallField.owner] === threadId) row.fill(0, 1).fill(0, 0, 1);
 }
 
-/** What the poller remembers of one row. */
+/** The poller's memory of one row. */
 interface PolledThread {
   readonly row: Int32Array;
   readonly state: Int32Array;

@@ -33,6 +33,7 @@ import {
   type WorldCalls,
 } from './protocol.ts';
 import type { Escape, Located, SystemCalls } from './system_calls.ts';
+import { abortToEventLoop } from './abort.ts';
 import { creationOf, keepOrigin, trackCallSites, withCallSite } from './call_sites.ts';
 import { internalBinding } from './internals.ts';
 import { PrintedErrors } from './printed_errors.ts';
@@ -89,7 +90,12 @@ export interface Script {
 }
 
 /** Thrown to unwind the program's stack after it calls `process.exit`. */
-export class Exit extends Error {}
+export class Exit extends Error {
+  constructor() {
+    super();
+    onUnwind();
+  }
+}
 
 /**
  * The minimum duration of a thread pool operation. An exponential delay with the same mean is added to it.
@@ -386,7 +392,10 @@ let hadActivity = false;
 let realWorkCount = 0;
 let heartbeat: (isSlow?: boolean) => void = () => undefined;
 let resumeTurn: (() => void) | null = null;
-const { setImmediate: nextRound } = timers;
+let onUnwind = (): void => undefined;
+/** A process that has ended, and has caught this many `Exit` errors in one turn, is aborted. */
+const unwindsMax = 5000;
+const { setImmediate: nextRound, clearImmediate: cancelRound } = timers;
 /**
  * Index 1 counts the thread's pending immediates. A module that loads before `installTurns` keeps the real
  * `setImmediate`, as that of Blob streams does, and its work must not outlast the turn.
@@ -467,13 +476,24 @@ export function takeTurns<Result>(
   heartbeat = onTurn;
   return new Promise((resolve, reject) => {
     let idleCount = 0;
+    let unwindsLeft = Infinity;
+    let next: NodeJS.Immediate | undefined;
+    const scheduleRound = (): void => void (next = nextRound(round));
+    onUnwind = () => {
+      if (running?.isOver !== true || --unwindsLeft > 0) return;
+      unwindsLeft = unwindsMax;
+      // The abort may skip the code that schedules the next round, or lose one that is scheduled.
+      cancelRound(next);
+      scheduleRound();
+      abortToEventLoop();
+    };
     const round = (): void => {
       // Unbound, all later turns would inherit the async context of the code that started the work.
-      resumeTurn = realWorkCount > 0 ? AsyncResource.bind(() => void nextRound(round)) : null;
+      resumeTurn = realWorkCount > 0 ? AsyncResource.bind(scheduleRound) : null;
       if (realWorkCount > 0) return;
       idleCount = hadActivity || immediateInfo[1] !== 0 ? 0 : idleCount + 1;
       hadActivity = false;
-      if (running !== null && idleCount < running.idleIterations) return void nextRound(round);
+      if (running !== null && idleCount < running.idleIterations) return scheduleRound();
       try {
         running = null;
         onTurn();
@@ -481,13 +501,15 @@ export function takeTurns<Result>(
         if (step.done === true) return resolve(step.value);
         idleCount = 0;
         running = step.value.process;
+        // The cleanups of a process that has ended earlier must all run.
+        unwindsLeft = running.isOver ? Infinity : unwindsMax;
         running.attempt(step.value.work);
-        nextRound(round);
+        scheduleRound();
       } catch (error) {
         reject(error as Error);
       }
     };
-    nextRound(round);
+    scheduleRound();
   });
 }
 

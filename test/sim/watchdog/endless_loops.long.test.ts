@@ -10,7 +10,6 @@ const machines = 'machines: { a: callback(() => ({})) }';
 
 it.each([
   '*nemesis(nemesis) { yield* nemesis.sleep(100); for (;;); }',
-  '*workload(client) { for (;;) client.random.below(10); }',
   'check({ logs }) { while (logs().length === 0); }',
 ])('detcd run reports the line of %s', (field) => {
   const folder = project({
@@ -19,6 +18,14 @@ it.each([
   const { code, err } = detcdIn(folder, 'run', './loops.mjs');
   expect(err).toMatch(/^loops\.mjs:3: .*\n$/);
   expect(code).toBe(2);
+});
+
+it('a workload that spins fails its process, as one that throws does', () => {
+  const folder = project({
+    'loops.mjs': `import { callback } from 'detcd';\nexport default { ${machines},\n*workload(client) { for (;;) client.random.below(10); } };`,
+  });
+  const { code, out } = detcdIn(folder, 'run', './loops.mjs');
+  expect([code, out]).toEqual([1, expect.stringMatching(/process\/no-spin,\s+loops\.mjs:3/)]);
 });
 
 it('simTest reports the line of an invariant that never returns', () => {

@@ -44,6 +44,13 @@ it('a thread whose calls return has no long call', () => {
   expect(after(20, () => Atomics.add(state, CallField.number, 1))).toEqual([]);
 });
 
+it('the thread of a program is released with the thread that owns it', () => {
+  const { table, state, after } = openCalls([3, 4]);
+  state[CallField.owner] = 2;
+  releaseCallState(table, 2);
+  expect(after(3)).toMatchObject([{ threadId: 4 }]);
+});
+
 it('a thread that was terminated during a call has no long call', () => {
   const { table, after } = openCalls([3]);
   expect(after(3)).toHaveLength(1);

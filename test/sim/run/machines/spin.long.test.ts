@@ -56,6 +56,15 @@ it('a long computation passes', () => {
   expect(runAndReplay("node('./app.cjs')", { 'app.cjs': app })).toMatchObject({ found: [], differences: [] });
 });
 
+it.each(['loop()', 'setTimeout(loop, 5)', 'Promise.resolve().then(loop)', "require('fs').stat('/', loop)"])(
+  'a Node program that has ended does not spin, although %s catches every error',
+  (start) => {
+    const app = `function loop() { for (;;) try { process.exit(0); } catch {} }\n${start};`;
+    const result = runAndReplay("node('./app.cjs')", { 'app.cjs': app });
+    expect(result).toEqual({ found: [], differences: [], nextPasses: true });
+  },
+);
+
 const reader = `const fs = require('node:fs');
   const text = fs.readFileSync('/data/count', 'utf8');
   for (let end = 0; text[end] !== ';'; ) end++;
@@ -68,7 +77,8 @@ it('simTest stores a spin with its fault', () => {
     'reader.cjs': reader,
     'a.test.mjs': `import { node, simTest } from 'detcd';\nsimTest('reads', { ${killed}, seeds: 20 });`,
   });
-  const { status, stdout } = spawnSync(process.execPath, ['a.test.mjs'], { cwd, encoding: 'utf8' });
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('VITEST')));
+  const { status, stdout } = spawnSync(process.execPath, ['a.test.mjs'], { cwd, env, encoding: 'utf8' });
   expect([status, stdout]).toEqual([1, expect.stringContaining('(process/no-spin, reader.cjs:3)')]);
   const { reads } = JSON.parse(readFileSync(join(cwd, 'testdata/a.seeds.json'), 'utf8'));
   const kill = { inject: { kind: 'kill', member: 'app' } };

@@ -17,7 +17,8 @@ describe.runIf(hasGo)('a Go program', () => {
     });
     const { code, out } = detcdIn(folder, 'run', './loops.mjs');
     const { file, line } = lineOf('the loop');
-    expect([code, out]).toEqual([1, expect.stringContaining(`(process/no-spin, ${file}:${line})`)]);
+    expect(out).toContain('process/no-spin');
+    expect([code, out]).toEqual([1, expect.stringContaining(`${file}:${line})`)]);
   });
 
   it('is built although the cache cannot be written', () => {
