@@ -127,8 +127,8 @@ export class PoolThread implements Runner {
 
   /**
    * Executes a run after the earlier tasks. If that takes more than `limitMs` of wall time, the thread is
-   * lost. Without a limit nothing ends an endless loop in the scenario's own code, so the caller must not wait
-   * for the result.
+   * lost. Without a limit nothing ends an endless loop in the scenario's own code, so the caller must not
+   * wait for the result.
    */
   run(
     { scenario, settings, run, keepsTrace = false, hasCoverage = false, isSingleRun = false }: SeedJob,

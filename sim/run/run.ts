@@ -272,7 +272,7 @@ export class Run {
 const scenarioNumbers = new WeakMap<object, number>();
 let scenarioCount = 0;
 
-/** Numbers the scenarios of this thread, so that the watchdog can recognize a spin that one has had before. */
+/** Numbers the scenarios of this thread, so that the watchdog can recognize their earlier spins. */
 function numberOf(scenario: object): number {
   if (!scenarioNumbers.has(scenario)) scenarioNumbers.set(scenario, ++scenarioCount);
   return scenarioNumbers.get(scenario) as number;

@@ -1,7 +1,8 @@
 /**
  * The in-memory trace of a run, and its digest. Each event is a row in typed columns. Arguments share one
- * flat column, and strings are interned in a table. The trace is append-only, except for `truncate`. Rows are folded into the digest
- * on demand, because one loop over the columns is cheaper than folding in every caller.
+ * flat column, and strings are interned in a table. The trace is append-only, except for `truncate`. Rows
+ * are folded into the digest on demand, because one loop over the columns is cheaper than folding in every
+ * caller.
  */
 import { assert } from '../../core/base/assert.ts';
 import type { LooselyBranded } from '../../core/base/ids.ts';

@@ -21,7 +21,7 @@ export function taskCpuMs(task: number): number | undefined {
   if (task === 0) return undefined;
   try {
     const stat = readFileSync(`/proc/self/task/${task}/stat`, 'latin1');
-    // The second field is the thread's name, which may have spaces. `utime` and `stime` are the 14th and 15th.
+    // The second field, a name, may have spaces. `utime` and `stime` are the 14th and 15th.
     const [user, system] = stat
       .slice(stat.lastIndexOf(')') + 2)
       .split(' ')

@@ -1,6 +1,6 @@
 /**
- * The open calls of all threads of a process, in shared memory. Each thread that runs a user's code owns one row:
- * its thread id plus 1 (0 marks a free row), followed by its `openCall.state`.
+ * The open calls of all threads of a process, in shared memory. Each thread that runs a user's code owns one
+ * row: its thread id plus 1 (0 marks a free row), followed by its `openCall.state`.
  */
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 import { CallField } from '../world/open_call.ts';

@@ -9,7 +9,7 @@
  */
 export type CallKind = 'callback' | 'script' | 'property' | 'check';
 
-/** The CPU time that each kind of call may use. A `check` gets more, because it may search a whole history. */
+/** The CPU time that each kind of call may use. A `check` gets more, because it may search a history. */
 export const limitSeconds: Readonly<Record<CallKind, number>> = {
   callback: 5,
   script: 5,

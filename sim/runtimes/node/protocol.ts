@@ -113,7 +113,7 @@ export interface WorldCalls {
   systemCall(batch: readonly NamedCall[], call: NamedCall): unknown;
 }
 
-/** The name of the error with which the worker reports a spin. Its message is the JSON of the loop's lines. */
+/** The name of the worker's error for a spin. Its message is the JSON of the loop's lines. */
 export const spinErrorName = 'Spin';
 
 /** Calls a method by name. */

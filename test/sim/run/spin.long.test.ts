@@ -3,8 +3,8 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { detcdIn } from '../../../cli/run_here.ts';
-import { project } from '../../runtimes/node/project.ts';
+import { detcdIn } from '../../cli/run_here.ts';
+import { project } from '../runtimes/node/project.ts';
 
 /** Runs a machine with `run`, replays that run, and then runs a correct Node program. */
 function runAndReplay(machine: string, files: Record<string, string> = {}): unknown {
