@@ -6,7 +6,6 @@ import { msg, type StructuredMessage } from '../base/message.ts';
 import type { Replay } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { differentCode } from '../trace/fingerprint.ts';
-import type { RunInfo } from '../trace/run_info.ts';
 import { firstDifferentEvent } from '../trace/first_different_event.ts';
 import { hintDetail } from '../trace/violation.ts';
 
@@ -38,7 +37,7 @@ function describeReplay(run: RunFile, { file, error }: Replay): StructuredMessag
   );
 }
 
-/** Returns the run with the divergence as a hint of its first violation, or else as a warning. */
+/** Returns the run with the divergence as the first detail of its first violation, or else as a warning. */
 export function withDivergence(file: RunFile, divergence: StructuredMessage): RunFile {
   const { info } = file;
   const [first, ...others] = info.verdict.violations;
@@ -46,9 +45,4 @@ export function withDivergence(file: RunFile, divergence: StructuredMessage): Ru
     return { ...file, info: { ...info, warnings: [...(info.warnings ?? []), divergence] } };
   const violations = [{ ...first, details: [hintDetail(divergence), ...first.details] }, ...others];
   return { ...file, info: { ...info, verdict: { ...info.verdict, violations } } };
-}
-
-/** Returns the reason why a failing run could not be explained, if its replay has diverged. */
-export function divergenceOf({ verdict }: RunInfo): StructuredMessage | undefined {
-  return verdict.violations[0]?.details.find(({ messageId }) => messageId === 'explain/diverged');
 }
