@@ -14,9 +14,9 @@
  * In a goroutine that serves a request, that is a crash, whether the server, a middleware or an interceptor
  * recovers. It is none if the recovering function only guards its own work, and the handler goes on:
  *
- *     a helper of the program    from an error in its own body, such as a send on a channel that may be closed
+ *     a helper of the program    from an error in its own body, such as a send on a closed channel
  *     a library                  from an error in library code, or in a method that formats a value for it
- *     the standard library       outside net/http, where it documents the result, as fmt and text/template do
+ *     the standard library       outside net/http, as fmt and text/template do
  */
 import type { GoBuild } from './build.ts';
 import { isStandardFile, withoutVersion } from './symbols.ts';
