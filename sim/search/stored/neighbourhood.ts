@@ -180,7 +180,7 @@ class Replay {
     }
   }
 
-  /** Alternates between further neighbours and other boundaries for the first fault. */
+  /** Tries other boundaries for the first fault, and a further neighbour in every fourth run. */
   private *searchAround(): Generator<Attempt, void> {
     const { steps } = this.stored;
     const beforeFaults = steps.slice(
@@ -191,7 +191,7 @@ class Replay {
     const isScripted = typeof this.base.scenario.nemesis === 'function';
     const moved = this.moved(isScripted ? [] : anchorsOf(beforeFaults).slice(-1));
     while (this.budget.allowsNeighbour())
-      yield (this.runs % 2 === 0 ? moved.next().value : undefined) ?? this.furtherNeighbour();
+      yield (this.runs % 4 === 0 ? undefined : moved.next().value) ?? this.furtherNeighbour();
   }
 
   private furtherNeighbour(): Attempt {

@@ -8,7 +8,7 @@ import type { RunFile } from '../../trace/codec.ts';
 import { defaultBudget, testCosts, workOf } from '../budget.ts';
 
 /** Work is in units of a default test's. */
-const aroundAnchors = { work: 0.25, runsMax: 40 };
+const aroundAnchors = { work: 0.25, runsMin: 18, runsMax: 40 };
 const atOtherBoundaries = { work: 1, runsMin: 32, runsMax: 120 };
 const overSeeds = { work: 1, runsMax: 200 };
 /** A race that took N seeds to find occurs about once in N, and so gets `runsPerSeed` times N runs. */
@@ -26,7 +26,8 @@ export class SearchBudget {
 
   /** Whether a failure whose anchors have fired gets another run. The runs so far count. */
   allowsNeighbour(): boolean {
-    return this.work < aroundAnchors.work && this.runs < aroundAnchors.runsMax;
+    const { work, runsMin, runsMax } = aroundAnchors;
+    return this.runs < (this.work < work ? runsMax : runsMin);
   }
 
   /** Whether a failure without steps, which `seed` has found, gets another run. The runs so far count. */

@@ -45,7 +45,8 @@ export function stepsOfSchedule(base: RunRequest, { machines, faults }: Unshrunk
   const registry = faultsOf(base.scenario);
   const nameOf = (number: number, isClient = false): string =>
     isClient ? `c${number}` : (machines[number - 1] ?? String(number));
-  return faults.flatMap(({ atNs, trigger, inRecovery: _, ...action }, index): FaultStep[] => {
+  return faults.flatMap((fault, index): FaultStep[] => {
+    const { atNs, trigger, inRecovery: _, ...action } = fault;
     const gapMs = Math.max(0, atNs - (faults[index - 1]?.atNs ?? 0)) / nsPerMs;
     const inject = (replaceMachines(action, registry, nameOf) ?? action) as NamedAction;
     if (trigger === undefined) return [{ sleepMs: gapMs }, { inject }];
