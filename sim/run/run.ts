@@ -39,6 +39,7 @@ import { withConsole } from './scenario/console.ts';
 import { originOf, type ScenarioOrigin } from './scenario/origin.ts';
 import type { RunState } from './scenario/scenario.ts';
 import type { AnyService } from './scenario/service.ts';
+import { rejectBrokenProperty } from './verdict/broken_properties.ts';
 import { describeStoppedRun, withoutUnsimulated } from './verdict/tested_something.ts';
 import {
   type Baseline,
@@ -61,7 +62,12 @@ export function runScenario(
   if (onProgress !== undefined)
     while (run.nowNs < run.world.faultsEndNs)
       onProgress(run.runUntil(run.nowNs + sliceNs), run.world.faultsEndNs);
-  return run.close();
+  const file = run.close();
+  rejectBrokenProperty(request, { world: run.world, info: file.info }, (other) => {
+    const baseline = openRun(other);
+    return { world: baseline.world, info: baseline.close().info };
+  });
+  return file;
 }
 
 /**

@@ -11,7 +11,7 @@ import { UsageError } from '../../base/input.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
 import { isMessage, messageOf, msg, type StructuredMessage, verbatim } from '../../base/message.ts';
 import { logLineDetail, type PropertyReport, type ViolationContext } from '../../trace/violation.ts';
-import { assertionOf } from '../machines/thrown.ts';
+import { assertionOf, isBug } from '../machines/thrown.ts';
 import { framesAfterMessage, locate } from '../world/location.ts';
 import type { LogRecord, Logs } from '../world/logs.ts';
 import { discardPromise } from '../machines/process.ts';
@@ -21,6 +21,10 @@ import { about, type ViolationMessage, type ViolationSubject } from '../../trace
 
 /** A violation without its property and time. */
 export interface Failure extends StructuredMessage, ViolationContext {}
+
+/** An error such as a TypeError that a property has thrown. A failed assertion is none. */
+export interface ProgrammingError
+  extends Pick<Error, 'name' | 'message'>, Pick<ViolationContext, 'location'> {}
 
 /** A message that a property returned or threw, with the data from which its evidence is found. */
 interface ReturnedFinding extends Partial<ViolationMessage> {
@@ -160,9 +164,10 @@ export function isEmptyData(value: unknown): boolean {
 export function evaluate(
   call: () => unknown,
   logs: Logs,
-): { failures: Failure[]; reports: PropertyReport[] } {
+): { failures: Failure[]; reports: PropertyReport[]; programmingError: ProgrammingError | undefined } {
   let results: unknown[];
   let context: ViolationContext = {};
+  let programmingError: ProgrammingError | undefined;
   try {
     // The function may return one result, or lists of them at any depth.
     results = [call()].flat(Infinity);
@@ -180,13 +185,19 @@ export function evaluate(
       ...locate(framesAfterMessage(thrown)),
       ...(diff.length > 0 && { details: diff.map(verbatim) }),
     };
+    if (typeof message === 'string' && isBug(thrown) && assertionOf(thrown) === undefined)
+      programmingError = {
+        name: thrown.name,
+        message,
+        ...(context.location && { location: context.location }),
+      };
   }
   const failures: Failure[] = [];
   for (const result of results) {
     const failure = isReport(result) ? null : failureOf(result, logs);
     if (failure !== null) failures.push({ ...failure, ...context });
   }
-  return { failures, reports: results.filter(isReport) };
+  return { failures, reports: results.filter(isReport), programmingError };
 }
 
 /** Whether a property's function returned the report of a checker. */

@@ -25,6 +25,7 @@ import type { GoalStatus, RecoveryGoal, RecoveryGoals } from '../recovery/goals.
 import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
 import type { CheckReport, Invariant } from '../scenario/service.ts';
 import type { World } from '../world/world.ts';
+import { notePropertyCall } from './broken_properties.ts';
 import { modelWithoutSuccess } from './tested_something.ts';
 
 const modelStepsMax = 5_000_000;
@@ -33,13 +34,11 @@ const modelStepsMax = 5_000_000;
  * Calls a property's function. A run that is being explained has a recorder, which keeps what a failing call
  * has read.
  */
-function evaluateProperty(
-  { logs, recorder }: World,
-  id: string,
-  call: () => unknown,
-): ReturnType<typeof evaluate> {
+function evaluateProperty(world: World, id: string, call: () => unknown): ReturnType<typeof evaluate> {
+  const { logs, recorder } = world;
   if (recorder !== null) recorder.reads = [];
   const result = evaluate(call, logs);
+  notePropertyCall(world, id, result.programmingError);
   if (result.failures.length > 0) recorder?.failedReads.set(id, [...recorder.reads]);
   return result;
 }

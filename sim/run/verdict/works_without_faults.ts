@@ -101,7 +101,7 @@ export function findBaseline(
 ): Baseline | undefined {
   const { scenario, etcd, imported, knownFailures = [] } = request;
   if (!hasBaseline(scenario)) return undefined;
-  return cached(scenario, JSON.stringify([etcd, imported?.length, knownFailures]), simulate, user);
+  return cachedRun(scenario, JSON.stringify([etcd, imported?.length, knownFailures]), simulate, user);
 }
 
 /** Returns the crash points of this seed's run without faults, cached by its inputs. */
@@ -110,10 +110,11 @@ export function findSurvey(
   { imported, ...inputs }: RunParameters,
   simulate: () => { readonly result: Survey; readonly world: World },
 ): Survey {
-  return cached(scenario, JSON.stringify([inputs, imported?.length]), simulate);
+  return cachedRun(scenario, JSON.stringify([inputs, imported?.length]), simulate);
 }
 
-function cached<Result>(
+/** Returns the result of `simulate`, which a thread calls once for each key and version of the code. */
+export function cachedRun<Result>(
   scenario: CompleteScenario,
   key: string,
   simulate: () => { readonly result: Result; readonly world: World },
