@@ -81,7 +81,7 @@ export function parseMoment(text: string): RunMoment | 'end' {
 }
 
 function parseSeed(text: string): number | string {
-  if (text.includes('f') && !seedPattern.test(text))
+  if (/f|\dr/.test(text) && !seedPattern.test(text))
     throw new UsageError(`expected ${expectedSeed}, got "${text}".`);
   return singleFaultOf(text) > 0 ? text : integer(0)(text);
 }

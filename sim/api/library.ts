@@ -16,7 +16,7 @@ import type { ScheduledFault } from '../faults/schedule.ts';
 import { asRecorded, withVacuityCheck } from '../run/verdict/verdict.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { Machines, Scenario } from '../run/scenario/scenario.ts';
-import { expectedSeed, seedPattern } from '../base/seed.ts';
+import { expectedSeed, seedPattern, singleFaultOf } from '../base/seed.ts';
 import { runSeed } from '../search/seed_run.ts';
 import { shrink as shrinkRequest } from '../search/shrink/shrink.ts';
 import { describeShrunkRun } from '../search/shrink/shrunk_steps.ts';
@@ -106,7 +106,7 @@ export interface ShrinkOptions {
 const loader = new ScenarioLoader({ builtIn: builtInScenarios, extendService: withUpstream });
 
 const isSingleFault = (seed: unknown): boolean =>
-  typeof seed === 'string' && seedPattern.test(seed) && seed.includes('f');
+  typeof seed === 'string' && seedPattern.test(seed) && singleFaultOf(seed) > 0;
 const runOptionsSchema = overridesSchema.extend({
   seed: z.union([wholeNumber(0), z.custom<string>(isSingleFault)], expectedSeed).optional(),
 });

@@ -1,7 +1,7 @@
 /** The lines that say what the runs of a passing test or swarm did. They are not indented. */
 import { grouped } from '../base/format_values.ts';
 import { groupBy } from '../base/group_by.ts';
-import { singleFaultOf } from '../base/seed.ts';
+import { isRestartSeed, singleFaultOf } from '../base/seed.ts';
 import { checkId } from '../run/properties/reads.ts';
 import { activitiesOf, type SwarmResult } from '../search/swarm.ts';
 import type { Activity, NearMatch } from '../trace/activity.ts';
@@ -10,8 +10,16 @@ import { abridge } from './verdict.ts';
 
 const familiesShown = 3;
 
-/** Returns a phrase such as `20 seeds and 12 of 3,100 single faults`. `total` is the number that exist. */
+/**
+ * Returns a phrase such as `20 seeds and 10 of 3,100 single faults, plus 2 graceful restarts`. `total` is the
+ * number of single faults that exist.
+ */
 export function describeTried(results: readonly SwarmResult[], total: number): string {
+  const others = results.filter(({ seed }) => !isRestartSeed(seed));
+  if (others.length < results.length) {
+    const restarts = plural(results.length - others.length, 'graceful restart');
+    return others.length === 0 ? restarts : `${describeTried(others, total)}, plus ${restarts}`;
+  }
   const numbers = results.map(({ seed }) => singleFaultOf(seed));
   const seedCount = numbers.filter((number) => number === 0).length;
   // The seed of a stored failure may be beyond today's list. With DETCD_SEED, `total` is unknown and 0.

@@ -325,7 +325,7 @@ export function replacementOf(request: RunRequest): Baseline | undefined {
 function withSingleFault(request: RunRequest): RunRequest {
   const number = singleFaultOf(request.seed);
   if (number === 0 || (request.faultSchedule ?? request.singleFault) !== undefined) return request;
-  return { ...request, singleFault: surveyOf(request)?.sites.singleFaults[number - 1] };
+  return { ...request, singleFault: surveyOf(request)?.sites.faultOf(request.seed) };
 }
 
 /**

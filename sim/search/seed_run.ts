@@ -26,7 +26,7 @@ export function runSeed<Request extends RunRequest>(full: Request): { request: R
   const runOf = (request: Request) => ({ request, file: runScenario(request) });
   const number = full.faultSchedule === undefined ? singleFaultOf(full.seed) : 0;
   const survey = number === 0 ? undefined : surveyOf(full);
-  const singleFault = survey?.sites.singleFaults[number - 1];
+  const singleFault = survey?.sites.faultOf(full.seed);
   if (survey === undefined || singleFault === undefined) return runOf(full);
   const durationMs = Math.max(0, singleFault.endMs - survey.bootMs) + workAfterMs;
   if (durationMs >= (full.durationMs ?? full.scenario.durationMs)) return runOf(full);

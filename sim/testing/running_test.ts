@@ -6,7 +6,7 @@
  *     report    print, shrink and explain it, or summarize the pass     sim/report
  */
 import { basename, join, relative } from 'node:path';
-import { singleFaultOf } from '../base/seed.ts';
+import { singleFaultOf, singleFaultSeed } from '../base/seed.ts';
 import { defaultBudget } from '../search/budget.ts';
 import { countSingleFaults, singleFaultsDefault, suitsSingleFaults } from '../search/seed_run.ts';
 import { printable } from '../../core/base/bytes.ts';
@@ -37,7 +37,13 @@ import { readTestModules, type TestModules } from '../load/test_modules.ts';
 import { describeNames, differentCode } from '../trace/fingerprint.ts';
 import { TestResults } from './test_results.ts';
 import { TestProgress } from './test_progress.ts';
-import { jobsOfEnvironment, seedOfEnvironment, seedsOfTest, type TestSeeds } from './test_seeds.ts';
+import {
+  jobsOfEnvironment,
+  seedOfEnvironment,
+  seedsOfTest,
+  singleFaultSeeds,
+  type TestSeeds,
+} from './test_seeds.ts';
 import { TestWorkers } from '../pool/test_workers.ts';
 import { version } from '../../core/version.ts';
 import { storedFormats } from '../base/stored_formats.ts';
@@ -251,21 +257,24 @@ class RunningTest {
     return (this.options.seeds ?? this.options.timeMs) === undefined;
   }
 
-  /** Returns the number of single faults to try. That takes the run without faults. */
-  private planSingleFaults(): number {
+  /** Returns the seeds of the single faults to try. That takes the run without faults. */
+  private planSingleFaults(): string[] {
     const { scenario, settings } = this;
     const { from = 1, seeds = Infinity } = this.options;
     const byDefault = suitsSingleFaults(scenario) ? Math.min(seeds, singleFaultsDefault) : 0;
     const { singleFaults = byDefault } = this.options;
-    if (singleFaults === 0) return 0;
+    if (singleFaults === 0) return [];
     this.progress.startStep('the run without faults');
     try {
-      this.singleFaultsTotal = countSingleFaults({ ...settings, scenario, seed: String(from) });
+      const request = { ...settings, scenario, seed: String(from) };
+      this.singleFaultsTotal = countSingleFaults(request);
+      const planned = singleFaultSeeds(request, singleFaults, this.options.singleFaults !== undefined);
+      if (planned.length > 0) return planned;
     } catch {
       // The run below throws again, where the error is reported.
     }
     // Without any, one run shows why: the baseline fails, or no fault can be injected.
-    return Math.min(singleFaults, this.singleFaultsTotal || (seeds === 0 ? 1 : 0));
+    return seeds === 0 ? [singleFaultSeed(from, 1)] : [];
   }
 
   async run(): Promise<TestOutcome> {

@@ -1,6 +1,7 @@
 /** Decides which seeds a `simTest` runs, and on how many threads, from its options and the environment. */
 import { UsageError } from '../base/usage_error.ts';
-import { expectedSeed, seedPattern, singleFaultSeed } from '../base/seed.ts';
+import { expectedSeed, restartSeed, seedPattern, singleFaultSeed } from '../base/seed.ts';
+import { type RunRequest, surveyOf } from '../run/run.ts';
 import type { Shard } from '../search/swarm.ts';
 import { parseShard } from '../files/results_files.ts';
 
@@ -28,7 +29,7 @@ export function seedsOfTest(
   from: number,
   count: number,
   isDivisible: boolean,
-  countSingleFaults = (): number => 0,
+  planSingleFaults = (): readonly string[] => [],
 ): TestSeeds {
   const only = seedOfEnvironment();
   if (only !== undefined) return { shard: whole, saved: [only], fresh: [].values(), freshCount: 0 };
@@ -40,9 +41,9 @@ export function seedsOfTest(
     const position = Number(seed) - from;
     return String(Number(seed)) === seed && position >= 0 && position < count && isOwn(position);
   });
-  const singleFaults = Array.from({ length: countSingleFaults() }, (_, at) =>
-    singleFaultSeed(from, at + 1),
-  ).filter((seed, position) => isOwn(position) && !known.includes(seed));
+  const singleFaults = planSingleFaults().filter(
+    (seed, position) => isOwn(position) && !known.includes(seed),
+  );
   function* fresh(): Generator<string, void> {
     yield* singleFaults;
     for (let position = shard.number - 1; position < count; position += shard.count)
@@ -57,6 +58,20 @@ export function seedsOfTest(
       Math.max(0, Math.ceil((count - shard.number + 1) / shard.count)) -
       repeated.length,
   };
+}
+
+/**
+ * Returns the seeds of the first `count` single faults of a seed, and of each program's restart. Unless the
+ * user has chosen `count`, the restarts take the places of up to half of those. It takes the run without faults.
+ */
+export function singleFaultSeeds(request: RunRequest, count: number, isChosen: boolean): string[] {
+  const { sites } = surveyOf(request) ?? {};
+  const restarts = sites?.restarts.list() ?? [];
+  const places = isChosen ? count : Math.max(count - restarts.length, Math.ceil(count / 2));
+  return [
+    ...(sites?.singleFaults ?? []).slice(0, places).map((_, at) => singleFaultSeed(request.seed, at + 1)),
+    ...restarts.map((_, at) => restartSeed(request.seed, at + 1)),
+  ];
 }
 
 /** Returns the seed in DETCD_SEED, if it is set. Throws UsageError if it is invalid. */

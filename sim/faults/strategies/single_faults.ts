@@ -7,23 +7,29 @@
  *     then               X       X     X                                                  X ...
  *
  * The list starts with one pass of each site (see `siteOf`), and the faults take turns. So a short prefix of
- * it is a varied sample, and the whole list is an exhaustive search of crash points.
+ * it is a varied sample, and the whole list is an exhaustive search of crash points. The restart of
+ * each program (graceful_restarts.ts) is run in the same way, but has a list and names of its own.
  */
 import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import { msg } from '../../base/message.ts';
+import { isRestartSeed, singleFaultOf } from '../../base/seed.ts';
 import type { PassedBoundary } from '../../world/boundaries.ts';
 import { type Script, untilBoundary } from '../../world/script.ts';
 import { allowedFaults, type NemesisOptions } from './default_nemesis.ts';
 import { type DisruptionRules, nameOf, peerAt } from './disruptor.ts';
+import { type GracefulRestart, playRestart, RestartSurvey } from './graceful_restarts.ts';
 import type { Nemesis } from '../nemesis.ts';
 import { atFiles, attractionOf } from './trigger_picker.ts';
 
 /** Describes what is left out of a run whose number is beyond the list. */
 export const noSuchSingleFault = msg('fault/no-single-fault', 'the single fault, because the seed has fewer');
 
+/** The only fault of a run. */
+export type SingleFault = BoundaryFault | GracefulRestart;
+
 /** One fault at one boundary. */
-export interface SingleFault {
+interface BoundaryFault {
   /** Its index in `allowedFaults`. */
   readonly fault: number;
   /** The boundary is the one of this site (see `siteOf`) that follows `skip` others. */
@@ -39,7 +45,7 @@ export interface SingleFault {
  */
 export type Stage = 'no faults' | 'early' | 'at work';
 
-type Pass = Pick<SingleFault, 'site' | 'skip'> & { readonly atMs: number; readonly isEarly: boolean };
+type Pass = Pick<BoundaryFault, 'site' | 'skip'> & { readonly atMs: number; readonly isEarly: boolean };
 
 interface FaultSummary {
   readonly weight: number;
@@ -67,13 +73,14 @@ function lengthMsOf({ isInstant, endsProcess, needsTime }: DisruptionRules): num
 
 /** The sites of a run without faults. */
 export class SiteSurvey {
+  readonly restarts: RestartSurvey;
   private readonly sites = new Map<string, Site>();
   private readonly passCounts = new Map<string, number>();
   /** Not the rules themselves, which would keep the whole run in memory. */
   private readonly faults: readonly FaultSummary[];
   /** The faults that need no particular boundary, and have a target. */
   private readonly unplaced = new Set<number>();
-  private list: SingleFault[] | undefined;
+  private list: BoundaryFault[] | undefined;
 
   /** `watch` gets the function to call at each boundary. It must not retain that beyond the run. */
   constructor(
@@ -82,6 +89,7 @@ export class SiteSurvey {
     watch: (count: (boundary: PassedBoundary, stage: Stage) => void) => void,
   ) {
     const all = allowedFaults(nemesis, options);
+    this.restarts = new RestartSurvey(nemesis, options);
     const [{ tcp }, servers] = [nemesis.internals, nemesis.internals.servers()];
     this.faults = all.map((rules) => ({
       weight: rules.weight ?? 1,
@@ -89,7 +97,9 @@ export class SiteSurvey {
       endsProcess: rules.endsProcess === true,
     }));
     const distinct = [...all.entries()].filter(([at, one]) => all.findIndex(isLike(one)) === at);
-    watch(({ machine, kind, site: own }, stage) => {
+    watch((boundary, stage) => {
+      const { machine, kind, site: own } = boundary;
+      if (stage !== 'no faults') this.restarts.onBoundary(boundary, nemesis.nowNs / nsPerMs);
       const { group = 'client', kind: laneKind } = nemesis.lane(machine);
       // The boundaries of etcd's members are not exact. Its own scenarios have failpoints instead.
       if (laneKind === 'member' && servers.includes(machine)) return;
@@ -121,13 +131,18 @@ export class SiteSurvey {
   }
 
   /** The single faults, in order. Read it only after the run. */
-  get singleFaults(): readonly SingleFault[] {
+  get singleFaults(): readonly BoundaryFault[] {
     return (this.list ??= this.listFaults());
   }
 
-  private listFaults(): SingleFault[] {
+  /** Returns the fault that a seed names, such as `1f7` or `1r2`, if there are that many. */
+  faultOf(seed: string): SingleFault | undefined {
+    return (isRestartSeed(seed) ? this.restarts.list() : this.singleFaults)[singleFaultOf(seed) - 1];
+  }
+
+  private listFaults(): BoundaryFault[] {
     const summaryOf = (fault: number): FaultSummary => this.faults[fault] as FaultSummary;
-    const faultsAt = (faults: readonly number[], { site, skip, atMs, isEarly }: Pass): SingleFault[] =>
+    const faultsAt = (faults: readonly number[], { site, skip, atMs, isEarly }: Pass): BoundaryFault[] =>
       faults
         .filter((fault) => !isEarly || summaryOf(fault).endsProcess)
         .map((fault) => ({ fault, site, skip, endMs: Math.ceil(atMs) + summaryOf(fault).lengthMs }));
@@ -164,6 +179,7 @@ const isLike = (one: DisruptionRules) => (other: DisruptionRules) => nameOf(one)
 
 /** Injects a single fault and heals it. `options` are those of its survey. */
 export function* playSingleFault(nemesis: Nemesis, options: NemesisOptions, single: SingleFault): Script {
+  if ('machines' in single) return yield* playRestart(nemesis, single);
   const rules = allowedFaults(nemesis, options)[single.fault] as DisruptionRules;
   let { skip } = single;
   const boundary = yield* untilBoundary(({ site }) => site === single.site && skip-- === 0, Infinity);

@@ -150,7 +150,10 @@ export function surveySites(run: RunParts): SiteSurvey {
     const hasHadTime = run.awaited === null && nowNs > world.measured.fromNs + quietStartMs * nsPerMs;
     return hasHadTime || world.activeClients.size === world.sizes.clients ? 'at work' : 'early';
   };
-  return new SiteSurvey(...forSingleFaults(run), (count) =>
+  const [nemesis, options] = forSingleFaults(run);
+  const survey = new SiteSurvey(nemesis, options, (count) =>
     world.boundaries.listen((each) => count(each, stageNow())),
   );
+  world.observe(() => stageNow() === 'at work' && survey.restarts.onWork(nemesis));
+  return survey;
 }
