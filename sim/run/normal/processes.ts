@@ -130,11 +130,19 @@ function reportEnd({ world, baseline }: ProcessContext, name: string, { lastExit
   );
 }
 
-function reportCrashLoop(world: World, name: string, { lastExit }: SupervisedProcess): void {
-  const { host, code } = lastExit as NonNullable<typeof lastExit>;
+function reportCrashLoop(world: World, name: string, process: SupervisedProcess): void {
   // The loop only repeats a crash that the user has listed as known.
   const isNewCrash = (each: Violation): boolean => each.id === noFailure.id && world.isNew(each);
-  if (host.hasCrashed && !world.violations.some(isNewCrash)) return;
+  if (process.lastExit?.host.hasCrashed === true && !world.violations.some(isNewCrash)) return;
+  const { message, context } = describeCrashLoop(name, process);
+  const known = world.violations.length;
+  world.report(noFailure, message, context);
+  for (const each of world.violations.slice(known)) world.rootCauses.add(each);
+}
+
+/** Describes the violation of a process that keeps exiting. `name` includes that of its machine. */
+export function describeCrashLoop(name: string, { lastExit }: SupervisedProcess) {
+  const { host, code } = lastExit as NonNullable<typeof lastExit>;
   const { reason, context } = host.exitCause ?? {
     reason: msg('process/exit-code', 'it exited with code {code}', { code }),
     context: host.causeOfFailure({}, { exitCode: code }),
@@ -145,7 +153,5 @@ function reportCrashLoop(world: World, name: string, { lastExit }: SupervisedPro
     '{process} keeps exiting after the faults have ended: {reason}',
     fields,
   );
-  const known = world.violations.length;
-  world.report(noFailure, message, context);
-  for (const each of world.violations.slice(known)) world.rootCauses.add(each);
+  return { message, context };
 }

@@ -9,9 +9,10 @@
  * Only the recovery goes unchecked in such a run. Crashes, invariants and the final checks still count.
  */
 import { nsPerMs } from '../../../core/limits.ts';
-import type { Violation } from '../../trace/violation.ts';
+import { createViolation, type Violation } from '../../trace/violation.ts';
 import { noFailure } from '../machines/process.ts';
 import type { ProcessMachine, SupervisedProcess } from '../machines/process_machine.ts';
+import { describeCrashLoop } from '../normal/processes.ts';
 import type { World } from '../world/world.ts';
 
 /** One or two crashes may only mean that a dependency was still starting. */
@@ -45,6 +46,7 @@ export function watchForKnownOutage(
     const count = world.exits.length + world.violations.length;
     if (hasFound || count === seenCount) return;
     seenCount = count;
+    for (const process of machines.flatMap(({ supervised }) => supervised)) reportKnownLoop(world, process);
     const known = findCause();
     hasFound = known !== undefined;
     if (known !== undefined) onOutage(known);
@@ -54,8 +56,22 @@ export function watchForKnownOutage(
 }
 
 /** Whether a process has crashed, and will not be restarted or keeps exiting. */
-function isDownForCrashes(world: World, { host, isFinished, lastExit }: SupervisedProcess): boolean {
-  if (host !== null || lastExit?.host.hasCrashed !== true) return false;
+function isDownForCrashes(world: World, process: SupervisedProcess): boolean {
+  return process.lastExit?.host.hasCrashed === true && (process.isFinished || keepsExiting(world, process));
+}
+
+/** A loop of exits that are no crashes is a violation only at the deadline. A known one need not wait. */
+function reportKnownLoop(world: World, process: SupervisedProcess): void {
+  const { lastExit } = process;
+  if (lastExit === undefined || lastExit.host.hasCrashed || !keepsExiting(world, process)) return;
+  const name = lastExit.machine + (lastExit.process === undefined ? '' : `/${lastExit.process}`);
+  const { message, context } = describeCrashLoop(name, process);
+  if (!world.isNew(createViolation(noFailure, message, world.scheduler.nowNs, context)))
+    world.report(noFailure, message, context);
+}
+
+function keepsExiting(world: World, { host, lastExit }: SupervisedProcess): boolean {
+  if (host !== null || lastExit === undefined || lastExit.code === 0) return false;
   const exits = world.exits.filter(
     ({ machine, process, atMs, code }) =>
       machine === lastExit.machine &&
@@ -63,5 +79,5 @@ function isDownForCrashes(world: World, { host, isFinished, lastExit }: Supervis
       code !== 0 &&
       atMs * nsPerMs > world.healedNs,
   );
-  return isFinished || exits.length >= loopExitsMin;
+  return exits.length >= loopExitsMin;
 }

@@ -1,8 +1,9 @@
 /** Tests runs in which a known failure keeps a process down after the faults. */
 import { describe, expect, it } from 'vitest';
 import { nsPerSecond } from '../../../core/limits.ts';
-import { callback, type KnownFailure, run, type Scenario } from '../../../sim/api/library.ts';
+import { callback, type KnownFailure, node, run, type Scenario } from '../../../sim/api/library.ts';
 import { entriesFor } from '../../../sim/run/verdict/known_failures.ts';
+import { project } from '../runtimes/node/project.ts';
 
 const server = { onRequest: (_: unknown, respond: (value: number) => void) => respond(1) };
 
@@ -46,7 +47,7 @@ const printedFor = (scenario: Scenario): KnownFailure[] =>
 describe('a known crash at every start', () => {
   it('excuses the failed recovery, and ends the run before the deadline', () => {
     const scenario = scenarioWith({
-      eventually: { 'it is back': ({ exits }) => exits.length === 0 && false },
+      eventually: { 'it is back': () => false },
     });
     const [failed, excused] = [run(scenario), run(scenario, { knownFailures: [lock] })];
     expect(failed.summary.virtualNs).toBeGreaterThan(30 * nsPerSecond);
@@ -72,6 +73,35 @@ describe('a known crash at every start', () => {
     expect(violations[0]?.fields).toMatchObject({ machine: 'other', name: 'SyntaxError' });
   });
 });
+
+it(
+  'ends early for the printed entry of a process that keeps giving up, but not for another exit',
+  { tags: 'slow' },
+  () => {
+    const exiting = (code: number): Scenario => {
+      const folder = project({
+        'store.cjs': `const fs = require('fs');
+        if (fs.existsSync('/lock')) process.exit(${code});
+        fs.writeFileSync('/lock', '');
+        require('http').createServer((_, response) => response.end()).listen(80);`,
+      });
+      return scenarioWith({
+        machines: { store: node(`${folder}/store.cjs`) },
+        *workload(client) {
+          for (;;) {
+            yield* client.fetch('http://store/');
+            yield* client.sleep(100);
+          }
+        },
+      });
+    };
+    const knownFailures = printedFor(exiting(3));
+    expect(knownFailures).toMatchObject([{ subject: 'process:crashLoop' }]);
+    const { passed, summary } = run(exiting(3), { knownFailures });
+    expect([passed, summary.virtualNs < 15 * nsPerSecond]).toEqual([true, true]);
+    expect(run(exiting(4), { knownFailures }).passed).toBe(false);
+  },
+);
 
 it('checks the recovery if the process comes back after its known crash', () => {
   expect(idsOf(scenarioWith({ machines: { store: store(2) } }))).toEqual([]);
