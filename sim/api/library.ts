@@ -92,7 +92,7 @@ export interface RunOptions extends RunOverrides {
    * A whole number (default 1), or a seed with one of its single faults, such as `'1f7'`. The same seed gives
    * the same run.
    */
-  readonly seed?: number | `${number}f${number}`;
+  readonly seed?: number | `${number}${'f' | 'r'}${number}`;
 }
 
 /** Options of `shrink`. */

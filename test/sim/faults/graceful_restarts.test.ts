@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { loader } from '../../../cli/shared/run_selection.ts';
 import { nsPerMs } from '../../../core/limits.ts';
-import { callback, node, replay, run, type Scenario } from '../../../sim/api/library.ts';
+import { callback, type Client, node, replay, run, type Scenario } from '../../../sim/api/library.ts';
 import { compareSeeds } from '../../../sim/base/seed.ts';
 import { runSimTest } from '../../../sim/testing/running_test.ts';
 import { singleFaultSeeds } from '../../../sim/testing/test_seeds.ts';
@@ -21,7 +21,7 @@ const serving = (fromMs: number, toMs: number, more: Scenario = {}): Scenario =>
   clients: 1,
   durationMs: 10_000,
   recoveryMs: 100,
-  *workload(client) {
+  *workload(client: Client) {
     yield* client.sleep(fromMs);
     for (let ms = fromMs; ms < toMs; ms += 20) {
       yield* client.request(1, { op: 'read' }, { timeoutMs: 100 });

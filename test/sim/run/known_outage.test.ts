@@ -1,7 +1,14 @@
 /** Tests runs in which a known failure keeps a process down after the faults. */
 import { describe, expect, it } from 'vitest';
 import { nsPerSecond } from '../../../core/limits.ts';
-import { callback, type KnownFailure, node, run, type Scenario } from '../../../sim/api/library.ts';
+import {
+  callback,
+  type Client,
+  type KnownFailure,
+  node,
+  run,
+  type Scenario,
+} from '../../../sim/api/library.ts';
 import { entriesFor } from '../../../sim/run/verdict/known_failures.ts';
 import { project } from '../runtimes/node/project.ts';
 
@@ -29,7 +36,7 @@ const scenarioWith = (more: Scenario = {}): Scenario => ({
     yield* nemesis.sleep(1000);
     nemesis.kill('store');
   },
-  *workload(client) {
+  *workload(client: Client) {
     for (;;) {
       yield* client.request(1, { op: 'read' }, { timeoutMs: 200 });
       yield* client.sleep(100);
@@ -87,7 +94,7 @@ it(
       });
       return scenarioWith({
         machines: { store: node(`${folder}/store.cjs`) },
-        *workload(client) {
+        *workload(client: Client) {
           for (;;) {
             yield* client.fetch('http://store/');
             yield* client.sleep(100);
