@@ -227,6 +227,8 @@ export class Database {
     const [found] = await sql<{ format: number }>('select format from fleet.format');
     const problem = findVersionProblem(storedFormats.fleet, found?.format);
     if (problem !== null) throw new UsageError(`${place}: --fleet ${name}: ${problem.message}.`);
+    // An older fleet's rows are valid as they are. Only a submitted build adds results of today's version.
+    if (Boss !== null) await sql('update fleet.format set format = $1', storedFormats.fleet.version);
   }
 
   readonly sql: Sql = (text, ...values) => this.connected((sql) => sql(text, ...values));

@@ -47,7 +47,7 @@ export const storedFormats = {
   results: {
     noun: msg('format/results', 'file of swarm results'),
     oldest: 2,
-    version: 2,
+    version: 3,
     reader: 'parseResults',
   },
   link: { noun: msg('format/link', 'share link'), oldest: 1, version: 1, reader: 'specOfLink' },
@@ -58,7 +58,7 @@ export const storedFormats = {
     version: ownRelease,
     reader: 'serve',
   },
-  fleet: { noun: msg('format/fleet', 'fleet'), oldest: 6, version: 6, reader: 'Database' },
+  fleet: { noun: msg('format/fleet', 'fleet'), oldest: 6, version: 7, reader: 'Database' },
 } as const satisfies Record<string, StoredFormat>;
 
 /**

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { Database } from '../../fleet/database.ts';
 import { take } from '../../fleet/queue.ts';
 import { reportOf, writeReport } from '../../fleet/report.ts';
+import { storedFormats } from '../../sim/base/stored_formats.ts';
 import { readRunFile } from '../../sim/files/run_files.ts';
 import { project } from '../sim/runtimes/node/project.ts';
 import { expectedOf, fixtureNames, fixturesNamed, fixtureText } from '../support/formats/fixtures.ts';
@@ -60,6 +61,16 @@ describe.runIf(hasPostgres)('a stored fleet', { tags: 'slow' }, () => {
     // This machine's clock may be behind that of the writer.
     await db.sql(`update fleet_queue.job set start_after = now() - interval '1 minute'`);
     expect(await take(db)).toMatchObject({ data: { kind: 'seeds', campaign: 2, from: 100 } });
+  });
+
+  it("gets today's version with the first submission, and not by being read", async () => {
+    const address = await restore(fixtureText('ab28c6a9/fleet.sql.gz'));
+    const formats = [];
+    for (const creates of [false, true]) {
+      await (await Database.open({ address, name: 'main', creates })).close();
+      formats.push(...(await query(address, 'select format from detcd_main.format')));
+    }
+    expect(formats).toEqual([{ format: 6 }, { format: storedFormats.fleet.version }]);
   });
 
   it('of a newer release is refused by name', async () => {
