@@ -106,6 +106,7 @@ export const wholeApi: EtcdScenario = {
   durationMs: 10_000,
   windDownMs: 60_000,
   workload: anyCallsAsAdmin,
+  waitsForIo: true,
   *nemesis(nemesis) {
     const {
       random,

@@ -10,7 +10,7 @@
 import * as z from 'zod';
 import { wholeNumber } from '../base/input.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
-import { type Boundary, type BoundaryKind, firstWordOf, type PassedBoundary } from '../world/boundaries.ts';
+import { type Boundary, type BoundaryKind, firstWordOf, type PassedBoundary, siteOf } from '../world/boundaries.ts';
 import type { NameOf } from './fault.ts';
 
 /** The I/O boundary at which a fault lands. Numbers in `target` and `text` need not match. */
@@ -19,7 +19,7 @@ export interface FaultTrigger {
   readonly machine: number;
   /** A `BoundaryKind`, or a kind that the machine's service defines. */
   readonly kind: string;
-  /** The file's path or the peer's name, if the boundary has one. */
+  /** The file's path or the peer's name, if the boundary has one. Without it, `sync` selects any file. */
   readonly target?: string;
   /** The start of the logged line, or the message's type, if the boundary has one. */
   readonly text?: string;
@@ -60,6 +60,16 @@ export function triggerAt({
 /** Returns the boundary that a trigger describes. */
 export function boundaryOf({ machine, kind, target = '', text = '' }: FaultTrigger): Boundary {
   return { machine, kind, target, text };
+}
+
+/** Returns a predicate that accepts the boundaries which a trigger selects, apart from its `skip`. */
+export function selectorOfTrigger(trigger: FaultTrigger): (boundary: PassedBoundary) => boolean {
+  const wanted = boundaryOf(trigger);
+  // The built-in etcd names the file only with `Boundaries.isDetailed`, and a schedule must fit either way.
+  if (wanted.kind === 'sync' && wanted.target === '')
+    return ({ machine, kind }) => machine === wanted.machine && kind === 'sync';
+  const site = siteOf(wanted);
+  return (boundary) => boundary.site === site;
 }
 
 type Phrase = (fields: { machine: string; target: string; text: string }) => StructuredMessage;

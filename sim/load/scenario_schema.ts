@@ -142,6 +142,7 @@ export const scenarioSchema: z.ZodObject = z
     subject: z.string(),
     expectsRequests: z.boolean(),
     rejectsVacuousPass: z.boolean(),
+    waitsForIo: z.boolean(),
   } satisfies ShapeOf<CompleteScenario>)
   .partial();
 

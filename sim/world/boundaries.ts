@@ -96,7 +96,7 @@ export class Boundaries {
   current: PassedBoundary | null = null;
   /**
    * Whether a service with a fast path, such as the built-in etcd, also reports each write and message. That
-   * is costly, so it is set only for a scenario with a user's fault script, and then in its replays too.
+   * is costly, so it is set only for a user's fault script or with `waitsForIo`, and then in replays too.
    */
   isDetailed = false;
   private readonly clock: { readonly nowNs: number };

@@ -33,8 +33,7 @@ import {
 import { type GroupView, Nemesis, type NemesisHost, type RandomFault } from '../../faults/nemesis.ts';
 import { FaultRegistry } from '../../faults/registry.ts';
 import { StrategyScheduler } from '../../faults/strategy.ts';
-import { boundaryOf, type FaultTrigger, triggerAt } from '../../faults/trigger.ts';
-import { siteOf } from '../../world/boundaries.ts';
+import { type FaultTrigger, selectorOfTrigger, triggerAt } from '../../faults/trigger.ts';
 import { FaultReach } from './fault_reach.ts';
 import { VirtualMachine } from './machine.ts';
 import type { NodeStatus } from './status.ts';
@@ -261,10 +260,10 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   }
 
   private awaitTrigger(fromNs: number, trigger: FaultTrigger, inject: () => void): void {
-    const site = siteOf(boundaryOf(trigger));
+    const selects = selectorOfTrigger(trigger);
     let { skip = 0 } = trigger;
     this.world.scheduleFaultAtBoundary(
-      (boundary) => this.nowNs >= fromNs && boundary.site === site && skip-- === 0,
+      (boundary) => this.nowNs >= fromNs && selects(boundary) && skip-- === 0,
       inject,
     );
   }

@@ -243,6 +243,12 @@ export interface CompleteScenario<Of extends Machines = Machines> extends Scenar
    * It is true for a user's scenario. Built-in scenarios have coverage goals instead.
    */
   readonly rejectsVacuousPass?: boolean;
+  /**
+   * Whether a built-in scenario's script waits for the files or messages of the built-in etcd, which are
+   * costly to report (default false). A user's script always can.
+   * @internal
+   */
+  readonly waitsForIo?: boolean;
 }
 
 /** A liveness property with its own deadline. */

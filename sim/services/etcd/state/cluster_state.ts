@@ -56,7 +56,7 @@ export const memberBoundaryKinds = [
   'lateVote',
   /** The member has started and has read its state from disk. */
   'start',
-  /** A sync of the member's log has begun. */
+  /** A sync of the member's log has begun, or with `Boundaries.isDetailed` that of any file. */
   'sync',
   /** A backend commit is about to begin. */
   'commit',

@@ -1,9 +1,9 @@
 /** A fault script can wait for the I/O of the built-in etcd. */
 import { expect, it } from 'vitest';
-import { steadyWrites } from '../../../../scenarios/api.ts';
+import { findScenario, steadyWrites } from '../../../../scenarios/api.ts';
 import type { BoundaryFilter } from '../../../../sim/faults/nemesis.ts';
 import { completeScenario } from '../../../../sim/load/complete_scenario.ts';
-import { runScenario } from '../../../../sim/run/run.ts';
+import { openRun, runScenario } from '../../../../sim/run/run.ts';
 import { argument, Kind } from '../../../../sim/trace/kinds.ts';
 import { etcd, replay, run, scenario } from '../../../../sim/api/library.ts';
 
@@ -25,6 +25,7 @@ const crashAt = (filter: BoundaryFilter) =>
 
 it.each<BoundaryFilter>([
   { kind: 'write', target: 'wal' },
+  { kind: 'sync' },
   { kind: 'sync', target: 'wal' },
   { kind: 'sync', target: 'db' },
   { kind: 'synced', target: 'wal' },
@@ -54,4 +55,27 @@ it.each([
   const { trace } = runScenario({ scenario: complete, seed: '1' });
   const dropped = trace.arg(trace.kinds.indexOf(Kind.crash), argument('crash', 'droppedSectors'));
   expect(dropped > 0).toBe(dropsData);
+});
+
+it('a scheduled fault whose `sync` trigger names no file lands at its recorded time', () => {
+  const complete = completeScenario(crashAt({ kind: 'sync', target: 'wal' }), import.meta.filename);
+  const request = { scenario: complete, seed: '1' };
+  const [recorded] = runScenario(request).info.faultSchedule;
+  const bare = { ...recorded!, trigger: { machine: recorded!.trigger!.machine, kind: 'sync' } };
+  const [replayed] = runScenario({ ...request, faultSchedule: [bare] }).info.faultSchedule;
+  expect(replayed).toEqual(recorded);
+  expect(replayed).toMatchObject({ kind: 'crash' });
+});
+
+it('whole-api crashes members during the fsyncs of the WAL and of the database', { tags: 'slow' }, () => {
+  const files = new Set<string>();
+  for (let seed = 1; seed <= 30 && files.size < 2; seed++) {
+    const opened = openRun({ scenario: findScenario('whole-api'), seed: `${seed}`, durationMs: 4000 });
+    opened.runUntil(Infinity);
+    for (const { kind, trigger } of opened.faultSchedule)
+      if (kind === 'crash' && trigger?.kind === 'sync')
+        files.add(/wal|db/.exec(trigger.target ?? '')?.[0] ?? 'none');
+    opened.dispose();
+  }
+  expect(files).toEqual(new Set(['wal', 'db']));
 });
