@@ -214,10 +214,10 @@ export class Nemesis implements VerbHost {
   /** @internal */
   origin: FaultOrigin;
   /**
-   * Sees each fault first, and returns whether to apply it.
+   * Injects each fault in place of `apply`, and returns whether it had something to act on.
    * @internal
    */
-  intercept: ((action: AnyAction) => boolean) | null = null;
+  intercept: ((action: AnyAction, apply: () => boolean) => boolean) | null = null;
   private readonly host: NemesisHost;
   private readonly group: GroupView;
 
@@ -254,7 +254,10 @@ export class Nemesis implements VerbHost {
     });
     return splitByMachine(fields, action, (name) => this.machines(name))
       .map((each) => mapReferences(fields, each, mapperFor) ?? each)
-      .map((each) => this.intercept?.(each) === false || this.host.apply(each, this.origin))
+      .map((each) => {
+        const apply = (): boolean => this.host.apply(each, this.origin);
+        return this.intercept?.(each, apply) ?? apply();
+      })
       .every(Boolean);
   }
 

@@ -10,7 +10,13 @@
 import * as z from 'zod';
 import { wholeNumber } from '../base/input.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
-import { type Boundary, type BoundaryKind, firstWordOf, type PassedBoundary, siteOf } from '../world/boundaries.ts';
+import {
+  type Boundary,
+  type BoundaryKind,
+  firstWordOf,
+  type PassedBoundary,
+  siteOf,
+} from '../world/boundaries.ts';
 import type { NameOf } from './fault.ts';
 
 /** The I/O boundary at which a fault lands. Numbers in `target` and `text` need not match. */

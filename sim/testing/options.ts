@@ -30,8 +30,9 @@ export interface SimTestOptions extends RunOverrides {
   /** The first new seed (default 1). */
   readonly from?: number;
   /**
-   * Whether each goal must be reached by some seed (default: true if at least 10 seeds run, unless the
-   * test is limited by `timeMs`).
+   * Whether a goal that no seed reaches fails the test (default: true if at least 10 seeds run, unless the
+   * test is limited by `timeMs`). Otherwise a missed goal of your own makes the test inconclusive, unless this
+   * is false or `seeds` is 0. A shard and DETCD_SEED check no goals.
    */
   readonly goals?: boolean;
   /**
@@ -44,8 +45,8 @@ export interface SimTestOptions extends RunOverrides {
   readonly file?: string;
   /**
    * The wall-time limit for the whole test, in milliseconds (default: 10 min, or 10 s per seed and single
-   * fault plus 100 s, or `timeMs` plus 10 min). Each stored failure of the file adds 100 s to the default,
-   * and all single faults count as 30 min. It must be at least 1. Infinity means no limit.
+   * fault plus 100 s, or `timeMs` plus 10 min). Each stored failure of the file adds 10 min, as does an
+   * exported test, and all single faults count as 30 min. It must be at least 1. Infinity means no limit.
    */
   readonly timeoutMs?: number;
   /**

@@ -16,6 +16,7 @@ import type { SimTestOptions } from './options.ts';
 import { type FailedSeed, LocalRunner } from '../pool/local_runner.ts';
 import type { LoadedRequest, LoadedScenario, ScenarioLoader } from '../load/loader.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
+import { isBuiltInGoal } from '../run/scenario/origin.ts';
 import { fullySimulated } from '../run/machines/process.ts';
 import { replacementOf } from '../run/run.ts';
 import type { ShrinkOptions } from '../search/shrink/shrink.ts';
@@ -92,7 +93,7 @@ function errorWith(outcome: TestOutcome, message: string): SimTestError {
   return error;
 }
 
-/** With fewer seeds, goals are not checked by default. The seeds are fixed, so this check is never flaky. */
+/** With fewer seeds, a missed goal is inconclusive by default, instead of a failure. */
 const goalSeedsMin = 10;
 
 /** By test runner: the command that runs one test of a file. Both are quoted for a shell. */
@@ -424,7 +425,7 @@ class RunningTest {
     if (results?.resumed.has(result.seed) !== true || !result.passed) {
       // A report on several tests must not check the goals of one that has turned that off.
       const missed = this.hasGoals && singleFaultOf(result.seed) === 0 ? result.missed : [];
-      results?.add({ ...result, missed, endedMs: Math.round(progress.elapsedMs) });
+      results?.add({ ...this.script.creditTo(result), missed, endedMs: Math.round(progress.elapsedMs) });
       this.finishedCount++;
     }
     // Only lower seeds still run after a failure, so an estimate for all seeds would mislead.
@@ -541,6 +542,19 @@ class RunningTest {
     };
   }
 
+  /** Returns a reason for each of the user's own goals that too few seeds have missed to fail the test. */
+  private findUndecidedGoals(missed: readonly string[], seedCount: number): StructuredMessage[] {
+    const { goals, seeds, finds } = this.options;
+    if (goals === false || seeds === 0 || finds !== undefined) return [];
+    return missed
+      .filter((goal) => !isBuiltInGoal(goal))
+      .map((goal) =>
+        verbatim(
+          `the goal "${goal}" was not reached in ${plural(seedCount, 'seed')}: run more seeds, or set \`goals: false\``,
+        ),
+      );
+  }
+
   /**
    * Prints and returns the summary of a test in which no seed failed. Throws unless it has passed. `gaps`
    * has the reasons why its search ended early.
@@ -553,10 +567,22 @@ class RunningTest {
     const seeds = plural(seedCount, 'seed');
     const tried = describeTried(passes, this.singleFaultsTotal);
     const isWhole = seedOfEnvironment() === undefined && count === 1;
+    const isOutOfTime = options.timeMs !== undefined && passes.length < this.seedCount;
+    const reached = new Set(passes.flatMap((result) => result.reached));
+    const optional = new Set(passes.flatMap((result) => result.optionalGoals ?? []));
+    // Only the runs know the goals inside a program.
+    const goals = new Set([
+      ...Object.keys(this.scenario.sometimes ?? {}),
+      ...passes.flatMap((result) => result.missed),
+    ]);
+    const missed = [...goals].filter((goal) => !reached.has(goal) && !optional.has(goal));
+    const hasGoals = options.goals ?? (this.hasGoals && !isOutOfTime && seedCount >= goalSeedsMin);
+    const ofGoals = isWhole && !hasGoals ? this.findUndecidedGoals(missed, seedCount) : [];
+    const wholeScope = options.seeds !== 0 || options.singleFaults ? 'test' : 'sample';
     const verdict = verdictOf(
       [...results, ...this.script.passes],
-      isWhole && (options.seeds !== 0 || options.singleFaults) ? 'test' : 'sample',
-      [...gaps, ...this.stored.findUntried()].map((gap) => ({ ...gap, outcome: 'inconclusive' })),
+      isWhole ? wholeScope : 'part',
+      [...gaps, ...this.stored.findUntried(), ...ofGoals].map((gap) => ({ ...gap, outcome: 'inconclusive' })),
     );
     const nameRun = ({ seed }: RunName): string => `seed ${seed}`;
     const notes = noteLines(verdict, false, nameRun);
@@ -576,16 +602,6 @@ class RunningTest {
         `${noSeed} found ${typeof options.finds === 'object' ? JSON.stringify(options.finds) : String(options.finds)}`,
       );
     const resumedCount = this.results?.resumed.size ?? 0;
-    const isOutOfTime = options.timeMs !== undefined && passes.length < this.seedCount;
-    const reached = new Set(passes.flatMap((result) => result.reached));
-    const optional = new Set(passes.flatMap((result) => result.optionalGoals ?? []));
-    // Only the runs know the goals inside a program.
-    const goals = new Set([
-      ...Object.keys(this.scenario.sometimes ?? {}),
-      ...passes.flatMap((result) => result.missed),
-    ]);
-    const missed = [...goals].filter((goal) => !reached.has(goal) && !optional.has(goal));
-    const hasGoals = options.goals ?? (this.hasGoals && !isOutOfTime && seedCount >= goalSeedsMin);
     if (isWhole && hasGoals && missed.length > 0)
       throw new SimTestError(`${noSeed} reached this goal: ${missed.join('; ')}`);
     const summary = [

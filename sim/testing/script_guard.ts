@@ -47,10 +47,20 @@ export class ScriptGuard {
     return this.result?.failing;
   }
 
+  /** Adds the open items that the search has ended to a result, since a results file lacks the search's runs. */
+  creditTo<Result extends RunResult>(result: Result): Result {
+    const { activity } = result;
+    if (activity === undefined || this.passes.length === 0) return result;
+    const ended = new Set([result, ...this.passes].flatMap((run) => run.activity?.ended ?? []));
+    return { ...result, activity: { ...activity, ended: [...ended] } };
+  }
+
   /** Returns the line that says what was tried, if there was a search. */
   describe(): string[] {
     if (this.result === undefined) return [];
     const outcome = this.passes.some(hasKnownFailure) ? 'which had only known failures' : 'and none failed';
-    return [`nemesis script: ${describeSearch(this.result.search, this.result.runs)}, ${outcome}`];
+    const { search, runs, hasSkippedWaits } = this.result;
+    const skipped = hasSkippedWaits ? ', then once without waiting' : '';
+    return [`nemesis script: ${describeSearch(search, runs)}${skipped}, ${outcome}`];
   }
 }

@@ -2,6 +2,7 @@
  * Follows a user's fault script, and puts what it leaves undone on the run's list of open items:
  *
  * - Each wait without a timeout, by its line, until it matches.
+ * - Each call that injects a fault, by its line, until one of its faults has something to act on.
  * - The rest of the script, if the fault phase ends before one of its faults.
  *
  * A script that is cut off need not have anything left to do. Only its code can tell, so after the run's
@@ -38,6 +39,9 @@ import { type CallSite, lineOf, parseCallSite } from '../world/location.ts';
 import type { StartedItem } from '../world/open_items.ts';
 import type { World } from '../world/world.ts';
 
+/** The key of the item that ends if the script has no fault left. */
+export const wholeScriptKey = 'nemesis script';
+
 /** A dry run that starts more scripts than this is taken to be in an endless loop. */
 const dryStartsMax = 100;
 /** Ends a dry run that loops without a wait, because it expects one of its faults to have an effect. */
@@ -73,14 +77,21 @@ export class ScriptProgress implements ScriptObserver {
   /** By name: the last result of a script. The dry run gets it again. */
   private readonly results = new Map<string, unknown>();
   private faultCount = 0;
+  /** For each fault that `addFaults` has not yet taken: whether it had something to act on. */
+  private readonly effects: boolean[] = [];
   private dryRun: DryRun | null = null;
 
   constructor(world: World, faults: FaultRegistry, nemesis: Nemesis, start: (nemesis: Nemesis) => Script) {
     this.world = world;
     this.nemesis = nemesis;
-    nemesis.intercept = (action: AnyAction) => {
-      if (!isAnnotation(action) && !faults.isRepair(action as FaultAction)) this.faultCount++;
-      return this.dryRun === null;
+    nemesis.intercept = (action: AnyAction, apply) => {
+      const isFault = !isAnnotation(action) && !faults.isRepair(action as FaultAction);
+      if (isFault) this.faultCount++;
+      if (this.dryRun !== null) return true;
+      const hasActed = apply();
+      // Inside `ifPossible`, the origin is another one, and the user has allowed a fault to be skipped.
+      if (isFault && nemesis.origin === 'named') this.effects.push(hasActed);
+      return hasActed;
     };
     observeScript(nemesis, this);
     this.script = start(nemesis);
@@ -89,8 +100,12 @@ export class ScriptProgress implements ScriptObserver {
   call(name: string, invoke: () => unknown): unknown {
     const { dryRun, faultCount } = this;
     if (dryRun !== null && ++dryRun.callCount > dryCallsMax) throw new ScriptError('the dry run is over');
+    const effectsBefore = this.effects.length;
     const result = invoke();
-    if (this.faultCount > faultCount) (dryRun?.calls ?? this.done).push({ name, site: new Error() });
+    if (this.faultCount === faultCount) return result;
+    const call = { name, site: new Error() };
+    (dryRun?.calls ?? this.done).push(call);
+    this.addFaults(call, effectsBefore);
     return result;
   }
 
@@ -104,8 +119,14 @@ export class ScriptProgress implements ScriptObserver {
     const call: OpenCall = { ...started };
     const { open } = this;
     open.push(call);
+    const advance = (resume: () => IteratorResult<ScriptWait>): IteratorResult<ScriptWait> => {
+      const effectsBefore = this.effects.length;
+      const step = resume();
+      this.addFaults(started, effectsBefore);
+      return step;
+    };
     try {
-      let step = created.next();
+      let step = advance(() => created.next());
       while (step.done !== true) {
         const isInnermost = open.at(-1) === call;
         call.wait = step.value;
@@ -114,12 +135,12 @@ export class ScriptProgress implements ScriptObserver {
         try {
           result = yield step.value;
         } catch (error) {
-          step = created.throw(error);
+          step = advance(() => created.throw(error));
           continue;
         }
         if (this.dryRun !== null && isInnermost) return this.assumedResultOf(call);
         if (item !== undefined) this.world.openItems.end(item);
-        step = created.next(result);
+        step = advance(() => created.next(result));
       }
       if (this.dryRun === null) {
         this.done.push(started);
@@ -142,12 +163,38 @@ export class ScriptProgress implements ScriptObserver {
     if (cut?.wait !== undefined && hasNoTimeout(cut.wait) && !this.hasRun(cut)) return;
     const item: StartedItem = {
       mustEnd: 'in some run',
-      key: 'nemesis script',
+      key: wholeScriptKey,
       startNs: faultsEndNs,
       describe: () => this.describeLeftWork(cut as OpenCall, left as ScriptCall),
     };
     openItems.add(item);
     if (left === undefined) openItems.end(item);
+  }
+
+  // --- Faults with nothing to act on
+
+  /** Takes the effects from position `from` on, which are those of this call. */
+  private addFaults({ name, site }: ScriptCall, from: number): void {
+    const effects = this.effects.splice(from);
+    if (effects.length === 0) return;
+    const { openItems, scheduler } = this.world;
+    const [callSite, startNs] = [callSiteOf(site), scheduler.nowNs];
+    const item: StartedItem = {
+      mustEnd: 'in some run',
+      key: `${name} acts ${keyOf(callSite)}`,
+      startNs,
+      describe: () =>
+        at(
+          callSite,
+          msg(
+            'script/never-acted',
+            '`{name}` never had anything to act on, as at {startNs}. Choose another target or time, or wrap the call in `nemesis.ifPossible` if it need not act',
+            { name, startNs },
+          ),
+        ),
+    };
+    openItems.add(item);
+    if (effects.includes(true)) openItems.end(item);
   }
 
   // --- Waits without a timeout

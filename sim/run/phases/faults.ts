@@ -36,7 +36,8 @@ export function startFirstBootFaults(run: RunParts): void {
   const { scenario, faultSchedule, singleFault } = run.request;
   const { nemesis = {} } = scenario;
   injector.isSuspended = run.isSettingUp || run.hasBootFailed;
-  world.boundaries.isDetailed = typeof nemesis === 'function' && (scenario.waitsForIo ?? scenario.rejectsVacuousPass === true);
+  world.boundaries.isDetailed =
+    typeof nemesis === 'function' && (scenario.waitsForIo ?? scenario.rejectsVacuousPass === true);
   if (faultSchedule !== undefined) return;
   if (run.hasSingleFault) {
     injector.strategies.selection = { strategies: ['rollout'] };

@@ -9,11 +9,15 @@
  *
  * A moved wait is still the script's own call. So it ends its open item (sim/run/world/open_items.ts) by
  * matching in one of these runs, and any other wait stays open.
+ *
+ * An exported script may also wait for longer than the fault phase lasts. If no move gets it to its end, as
+ * when the machine has too little I/O left, it runs once more without the waits that have not matched.
  */
 import { UsageError } from '../../base/input.ts';
 import { baseSeedOf } from '../../base/seed.ts';
 import type { BoundaryFilter, Nemesis } from '../../faults/nemesis.ts';
-import { type Anchor, hasKindAndText, stemOf, targetsPeer } from '../../faults/steps.ts';
+import { type Anchor, hasKindAndText, repeatedTimeoutMs, stemOf, targetsPeer } from '../../faults/steps.ts';
+import { wholeScriptKey } from '../../run/activity/script_progress.ts';
 import { openRun, type Run, type RunRequest } from '../../run/run.ts';
 import { originOf } from '../../run/scenario/origin.ts';
 import type { CompleteScenario } from '../../run/scenario/scenario.ts';
@@ -35,7 +39,10 @@ export interface WaitEvidence {
 export interface ScriptSearch {
   /** The run that failed or threw, as a request with its fault schedule. Absent if none did. */
   readonly failing?: RunRequest;
+  /** The number of runs with moved waits. */
   readonly runs: number;
+  /** Whether there was a further run without the waits. */
+  readonly hasSkippedWaits: boolean;
   readonly search: BoundarySearch;
 }
 
@@ -75,6 +82,9 @@ class MovedScript {
   /** The boundaries that the waits have in the current run. */
   private choices = new Map<Wait, Candidate | undefined>();
   private round = 0;
+  /** Whether a run has got to the script's end. */
+  private hasFinished = false;
+  private skipsWaits = false;
   /** The other boundaries at which each wait has matched. */
   private readonly tried = new Map<Wait, Set<string>>();
 
@@ -106,8 +116,11 @@ class MovedScript {
       gone = [...gone, ...further];
       moves = movesOf(gone.map((wait) => this.candidatesFor(wait)));
     }
+    this.skipsWaits = failing === undefined && this.evidence.isExported && !this.hasFinished;
+    if (this.skipsWaits) failing = this.play(isFailure);
     const [tried, total] = [this.tried.get(first)?.size ?? 0, this.candidatesFor(first).length];
-    return { ...(failing && { failing }), runs, search: { trigger: anchorOfWait(first), tried, total } };
+    const search = { trigger: anchorOfWait(first), tried, total };
+    return { ...(failing && { failing }), runs, hasSkippedWaits: this.skipsWaits, search };
   }
 
   /** Runs the unchanged script's fault phase, until each of its waits has matched in some seed. */
@@ -137,6 +150,7 @@ class MovedScript {
     try {
       const file = run.close();
       this.budget.charge(file);
+      this.hasFinished ||= file.info.activity?.ended?.includes(wholeScriptKey) === true;
       if (!isFailure(file.info)) return undefined;
     } catch (error) {
       // The script's fault may be impossible at this boundary. The caller repeats any other error.
@@ -166,8 +180,7 @@ class MovedScript {
       ...scenario,
       nemesis: (nemesis: Nemesis): Script => {
         const own = nemesis.untilBoundary.bind(nemesis);
-        nemesis.untilBoundary = (filter, timeoutMs) =>
-          this.wait(nemesis, filter, (each) => own(each, timeoutMs));
+        nemesis.untilBoundary = (filter, timeoutMs = Infinity) => this.wait(nemesis, filter, timeoutMs, own);
         return start(nemesis);
       },
     };
@@ -184,7 +197,8 @@ class MovedScript {
   private *wait(
     nemesis: Nemesis,
     filter: BoundaryFilter,
-    until: (filter: BoundaryFilter) => Script<Boundary | null>,
+    timeoutMs: number,
+    until: (filter: BoundaryFilter, timeoutMs: number) => Script<Boundary | null>,
   ): Script<Boundary | null> {
     const { machine } = filter;
     const names = nemesis
@@ -199,21 +213,28 @@ class MovedScript {
     ]);
     const wait = this.waits.get(key) ?? { filter, machines: new Set<string>(), hasMatched: false };
     this.waits.set(key, wait);
-    const choice = this.choices.get(wait);
+    // detcd writes each wait with a timeout, so one without is the user's and must match.
+    if (this.skipsWaits && !wait.hasMatched && timeoutMs < Infinity) return yield* until(filter, 0);
+    const choice = this.skipsWaits ? undefined : this.choices.get(wait);
     if (choice === undefined) {
       for (const name of names) wait.machines.add(name);
-      const boundary = yield* until(filter);
+      // A script that does not repeat needs each occurrence that it waits for, so an earlier one is no proof.
+      const { durationMs = this.base.scenario.durationMs } = this.base;
+      const isLong = timeoutMs < Infinity && timeoutMs > repeatedTimeoutMs(durationMs);
+      if (this.evidence.isExported && isLong && this.choices.size === 0) wait.hasMatched = false;
+      const boundary = yield* until(filter, timeoutMs);
       wait.hasMatched ||= boundary !== null;
       return boundary;
     }
     const { anchor } = choice;
     let left = 1 + (this.round % choice.count);
-    const boundary = yield* until({
+    const moved: BoundaryFilter = {
       // The script's role may now have another machine of the group.
       machine: names.includes(anchor.machine) ? anchor.machine : names,
       where: (each) =>
         hasKindAndText(anchor, each) && each.target.startsWith(anchor.target ?? '') && --left === 0,
-    });
+    };
+    const boundary = yield* until(moved, timeoutMs);
     if (boundary !== null)
       this.tried.set(wait, (this.tried.get(wait) ?? new Set<string>()).add(JSON.stringify(anchor)));
     return boundary;

@@ -92,6 +92,14 @@ describe('a wait without a timeout', () => {
       },
     ],
     [
+      'a fault that may have nothing to act on',
+      function* (n) {
+        yield* n.sleep(10);
+        n.kill(1);
+        n.kill(n.random.pick([1, 2]));
+      },
+    ],
+    [
       'a late fault',
       function* (n) {
         yield* n.sleep(n.random.pick([10, 5000]));
@@ -222,6 +230,35 @@ describe('a script that the fault phase cuts off', () => {
     );
     expect(violations).toEqual([]);
     expect(faultSchedule.map(({ kind }) => kind)).not.toContain('crash');
+  });
+});
+
+describe('a call whose fault has nothing to act on', () => {
+  it.each<[string, (n: Nemesis) => Script<unknown> | void]>([
+    ['kill', (n) => void n.kill(1)],
+    ['bounce', (n) => n.bounce(1, 10)],
+    ['resetConnections', (n) => void n.resetConnections([1], [2])],
+  ])('is reported with its line: %s', (name, inject) => {
+    expect(
+      undecided(function* (n) {
+        n.kill(1);
+        yield* n.sleep(10);
+        yield* inject(n) ?? [];
+      }),
+    ).toEqual(leftOpen(new RegExp(`\`${name}\` never had anything to act on`)));
+  });
+
+  it('passes if it is a repair, optional, or in a loop in which it acts once', () => {
+    expect(
+      undecided(function* (n) {
+        n.heal();
+        n.restart(2);
+        n.kill(1);
+        yield* n.sleep(10);
+        n.ifPossible(() => n.kill(1));
+        for (const member of n.members) n.kill(member);
+      }),
+    ).toEqual([]);
   });
 });
 

@@ -536,6 +536,36 @@ describe('after the trigger is gone', () => {
       expect(entries(name)).toMatchObject([{ violation: 'scenario/check' }]);
     });
 
+    it.each([
+      ['has no I/O left', 0, 1],
+      ['logs the line less often', 1, 3],
+    ])(
+      'passes with a wait longer than the run, if the program %s',
+      { tags: 'slow' },
+      async (_, lines, nth) => {
+        const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+        await run({
+          durationMs: 1000,
+          recoveryMs: 100,
+          machines: {
+            app: callback(({ log, after }) => (after(200, () => lines > 0 && log('charged')), {}), {
+              count: 1,
+            }),
+          },
+          *nemesis(nemesis) {
+            yield* nemesis.sleep(50);
+            for (let i = 0; i < nth; i++)
+              yield* nemesis.untilBoundary({ machine: 'app', kind: 'log', text: 'charged' }, 5000);
+            nemesis.kill('app');
+            yield* nemesis.sleep(50);
+            nemesis.restart('app');
+          },
+        });
+        const output = write.mock.calls.join('').replaceAll(/\s+/g, ' ');
+        expect(output).toMatch(/PASSED.*no longer fires.*then once without waiting, and none failed/);
+      },
+    );
+
     it('passes a fixed one, although two waits are gone', { tags: 'slow' }, async () => {
       await expect(run(ledger('fixed', waitingFor('charged', 'paid')))).resolves.toMatchObject({
         status: 'passed',

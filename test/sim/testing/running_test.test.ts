@@ -1,0 +1,118 @@
+/** What the seeds of a test leave undecided, as a whole and in parts. */
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { loader } from '../../../cli/shared/run_selection.ts';
+import { findScenario } from '../../../scenarios/api.ts';
+import { callback, type Scenario } from '../../../sim/api/library.ts';
+import { readResults } from '../../../sim/files/results_files.ts';
+import { collect } from '../../../sim/report/swarm_report.ts';
+import type { SimTestOptions } from '../../../sim/testing/options.ts';
+import { runsDirectory, runSimTest } from '../../../sim/testing/running_test.ts';
+import { hideFailureNotices } from './quiet_notices.ts';
+
+hideFailureNotices();
+
+let folder = '';
+let output = '';
+const testPath = (): string => join(folder, `${basename(folder)}.test.ts`);
+const resultsFolder = (): string => join(runsDirectory, basename(testPath()));
+
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'detcd-running-'));
+  output = '';
+  vi.spyOn(process.stdout, 'write').mockImplementation((text) => ((output += String(text)), true));
+});
+afterEach(() => {
+  for (const each of [folder, resultsFolder()]) rmSync(each, { recursive: true, force: true });
+  vi.restoreAllMocks();
+  vi.unstubAllEnvs();
+});
+
+const base: Scenario = {
+  name: 'parts',
+  durationMs: 500,
+  recoveryMs: 100,
+  machines: { app: callback(({ log, after }) => (after(100, () => log('common')), {}), { count: 1 }) },
+  nemesis: (nemesis) => nemesis.bounce('app', 10),
+};
+
+const runTest = (given: Scenario, options: SimTestOptions, name = 'parts') =>
+  runSimTest(loader, name, { jobs: 1, ...options }, given, testPath());
+
+describe('a wait that only other seeds match', { tags: 'slow' }, () => {
+  /** Each of the two shards has one seed, and the script of shard I waits for the Ith text. */
+  async function runShards(texts: readonly string[], name?: string) {
+    for (const [index, text] of texts.entries()) {
+      vi.stubEnv('DETCD_SHARD', `${index + 1}/2`);
+      await runTest(waitingFor(text), { seeds: 2 }, name);
+    }
+    const files = readdirSync(resultsFolder(), { recursive: true, encoding: 'utf8' })
+      .filter((path) => path.endsWith('.jsonl'))
+      .map((path) => readResults(join(resultsFolder(), path)));
+    expect(files).toHaveLength(2);
+    for (const file of files) expect(collect([file], { checkGoals: false }).verdict.outcome).toBe('passed');
+    return collect(files, { allShards: true }).verdict;
+  }
+
+  const waitingFor = (text: string): Scenario => ({
+    ...base,
+    *nemesis(nemesis) {
+      yield* nemesis.untilLog(text);
+      yield* nemesis.bounce('app', 10);
+    },
+  });
+
+  it('passes each shard, and all shards together', async () => {
+    expect(await runShards(['rare', 'common'])).toMatchObject({ outcome: 'passed' });
+    expect(output.replaceAll(/\s+/g, ' ')).toMatch(/holds in all seeds: `untilLog` never matched/);
+  });
+
+  it('makes all shards together inconclusive if none matches', async () => {
+    expect(await runShards(['rare', 'rare'])).toMatchObject({
+      outcome: 'inconclusive',
+      reasons: [{ id: 'scenario/started-work-ends' }],
+    });
+  });
+
+  it('passes all shards of an exported test together, if they have moved it', async () => {
+    const verdict = await runShards(['rare', 'rare'], 'parts, with the faults of seed 1');
+    expect(verdict).toMatchObject({ outcome: 'passed' });
+  });
+
+  it('passes one reproduced seed, but not a test of one seed', async () => {
+    await expect(runTest(waitingFor('rare'), { seeds: 1 })).rejects.toThrow(/inconclusive.*never matched/s);
+    vi.stubEnv('DETCD_SEED', '1');
+    await expect(runTest(waitingFor('rare'), { seeds: 5 })).resolves.toMatchObject({ status: 'passed' });
+  });
+});
+
+describe('a goal that no seed reaches', { tags: 'slow' }, () => {
+  const missing: Scenario = { ...base, sometimes: { 'it rains': () => false, 'it runs': () => true } };
+
+  it.each([{ seeds: 3 }, { timeMs: 1 }])('is inconclusive with %j', async (options) => {
+    await expect(runTest(missing, options)).rejects.toThrow(
+      /^inconclusive .*\n +the goal "it rains" was not reached in \d+ seeds?: run more seeds, or set `goals: false`$/,
+    );
+  });
+
+  it.each([{ seeds: 10 }, { seeds: 3, goals: true }])('fails with %j', async (options) => {
+    await expect(runTest(missing, options)).rejects.toThrow('reached this goal: it rains');
+  });
+
+  it.each<[SimTestOptions, string?, string?]>([
+    [{ seeds: 3, goals: false }],
+    [{ seeds: 3 }, 'DETCD_SEED', '2'],
+    [{ seeds: 3 }, 'DETCD_SHARD', '1/2'],
+  ])('passes with %j %s', async (options, variable, value) => {
+    if (variable !== undefined) vi.stubEnv(variable, value);
+    expect((await runTest(missing, options)).summary).toContain('never reached: "it rains"');
+  });
+
+  it('passes if it is that of a built-in scenario, also in a copy', async () => {
+    const [goal = ''] = Object.keys(findScenario('whole-api').sometimes ?? {});
+    const { summary } = await runTest({ ...base, sometimes: { [goal]: () => false } }, { seeds: 3 });
+    expect(summary).toContain(`never reached: "${goal}"`);
+  });
+});
