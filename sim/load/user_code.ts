@@ -1,5 +1,5 @@
 /** Finds the place in the user's files that an error is about. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { isAbsolute, normalize, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../core/host/package_root.ts';
@@ -7,9 +7,14 @@ import { describeValue } from '../base/input.ts';
 import { type FieldPath, UsageError } from '../base/usage_error.ts';
 import { ScenarioCodeError } from '../run/machines/process.ts';
 
+/** Returns the text of one of the user's modules, or the empty string if there is no such file. */
+export function readSource(file: string): string {
+  return existsSync(file) && statSync(file).isFile() ? readFileSync(file, 'utf8') : '';
+}
+
 /** Returns `file:line` of the last pattern that matches. Each is searched from the previous match on. */
 export function findLine(file: string, ...patterns: readonly RegExp[]): string {
-  const lines = existsSync(file) ? readFileSync(file, 'utf8').split('\n') : [];
+  const lines = readSource(file).split('\n');
   const index = patterns.reduce(
     (from, pattern) =>
       Math.max(

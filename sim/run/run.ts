@@ -241,6 +241,11 @@ export class Run {
     return this.injector.record;
   }
 
+  /** Whether the fault script has read the scenario's `input` so far. */
+  get hasNemesisReadInput(): boolean {
+    return this.parts.input?.isReadByNemesis === true;
+  }
+
   /** The operations of the clients so far. */
   get history(): readonly Operation<unknown, unknown>[] {
     return this.parts.clients.history();

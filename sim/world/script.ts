@@ -245,6 +245,8 @@ export interface ScriptCall {
 
 /** Stands between a user's script and its subject. */
 export interface ScriptObserver {
+  /** Called first, with the user's function. */
+  begin(script: (...args: never[]) => unknown): void;
   /** Called for each method of the subject. `invoke` makes the call. */
   call(name: string, invoke: () => unknown): unknown;
   /** Called when the script starts another one with `yield*`. Returns the script to run for it. */
@@ -322,6 +324,7 @@ export function* runUserScript<Subject extends object>(
   explain: (error: Error) => unknown = (error) => error,
 ): Script {
   const observer = observers.get(subject);
+  observer?.begin(start);
   const unstarted = new UnstartedScripts(explain);
   unstartedScripts.set(subject, unstarted);
   const track = (name: string, created: Script<unknown>): Script<unknown> =>

@@ -16,6 +16,9 @@
  *
  * A fault is left if its line has never run, and it comes before the first line that has, or after the last
  * one. In between, it is in a branch of a loop that the run happened not to take.
+ *
+ * A dry run cannot get past `while (!isReady) yield* sleep(100)`, because the condition stays false. Such a
+ * loop is a wait without a timeout, so the script is unfinished if the fault phase ends in it.
  */
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { AnyAction } from '../../faults/fault.ts';
@@ -49,6 +52,9 @@ const dryCallsMax = 10_000;
 /** The steps that still have machines to visit if they are cut off. */
 const rollouts: ReadonlySet<string> = new Set(['rollingRestart', 'rollingUpgrade']);
 const textLengthMax = 80;
+/** Matches a `while` loop that has a condition, and whose body only sleeps. */
+const pollingLoop =
+  /\bwhile\s*\((?!\s*(?:true|1|!0)\s*\)).*\)\s*(?:yield\s*\*[^;]*sleep[^;]*;|\{\s*yield\s*\*[^;\n]*sleep[^;\n]*;?\s*\})/;
 
 /** A call that has started a script, which has not returned. */
 interface OpenCall extends ScriptCall {
@@ -80,6 +86,7 @@ export class ScriptProgress implements ScriptObserver {
   /** For each fault that `addFaults` has not yet taken: whether it had something to act on. */
   private readonly effects: boolean[] = [];
   private dryRun: DryRun | null = null;
+  private hasPollingLoop = false;
 
   constructor(world: World, faults: FaultRegistry, nemesis: Nemesis, start: (nemesis: Nemesis) => Script) {
     this.world = world;
@@ -95,6 +102,10 @@ export class ScriptProgress implements ScriptObserver {
     };
     observeScript(nemesis, this);
     this.script = start(nemesis);
+  }
+
+  begin(script: (...args: never[]) => unknown): void {
+    this.hasPollingLoop = pollingLoop.test(Function.prototype.toString.call(script));
   }
 
   call(name: string, invoke: () => unknown): unknown {
@@ -254,6 +265,7 @@ export class ScriptProgress implements ScriptObserver {
         dryRun.calls.push({ name: '', site: error });
     }
     const { calls } = dryRun;
+    if (dryRun.starts > dryStartsMax && this.isPolling(cut, calls)) return cut;
     if (!this.hasRun(cut)) {
       if (rollouts.has(cut.name)) return cut;
       const first = calls.find((call) => isWork(call) || this.hasRun(call));
@@ -262,6 +274,13 @@ export class ScriptProgress implements ScriptObserver {
     return hasEnded
       ? calls.slice(calls.findLastIndex((call) => this.hasRun(call)) + 1).find(isWork)
       : undefined;
+  }
+
+  /** Whether the dry run has only repeated the sleep that was cut off, in a script with a polling loop. */
+  private isPolling(cut: OpenCall, calls: readonly ScriptCall[]): boolean {
+    if (!this.hasPollingLoop || isWork(cut)) return false;
+    const line = keyOf(callSiteOf(cut.site));
+    return calls.every(({ site }) => keyOf(callSiteOf(site)) === line);
   }
 
   /** A wait that has never returned is assumed to succeed. */
@@ -301,7 +320,9 @@ export class ScriptProgress implements ScriptObserver {
     const hasNearest = cut.wait !== undefined && isBoundaryWait(cut.wait) && !this.hasRun(cut);
     const advice = hasNearest
       ? this.describeNearest(cut.wait)
-      : msg('script/increase-duration', 'Increase `durationMs`, or shorten the script');
+      : left === cut && !isWork(cut)
+        ? this.describeNearest(undefined)
+        : msg('script/increase-duration', 'Increase `durationMs`, or shorten the script');
     return at(waiting, msg('script/with-advice', '{reason}. {advice}', { reason, advice }));
   }
 }

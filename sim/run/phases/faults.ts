@@ -113,7 +113,7 @@ function startNemesis(run: RunParts): void {
 function startScript(run: RunParts, start: (nemesis: Nemesis) => Script): Script {
   const { world, injector, primary, input } = run;
   const nemesis = injector.createNemesis(primary.name, 'nemesis', 'named');
-  input?.giveTo(nemesis);
+  input?.giveToNemesis(nemesis);
   if (run.request.scenario.rejectsVacuousPass !== true) return start(nemesis);
   run.scriptProgress = new ScriptProgress(world, injector.faults, nemesis, start);
   return run.scriptProgress.script;

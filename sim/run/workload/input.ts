@@ -34,6 +34,8 @@ export interface InputArbitrary<Input = unknown> {
 export class DrawnInput {
   /** The positions of the shrink candidates that lead from the seed's value to this one. */
   readonly path: readonly number[];
+  /** Whether a fault script has read `nemesis.input`. */
+  isReadByNemesis = false;
   private readonly arbitrary: InputArbitrary;
   private readonly drawn: ArbitraryValue<unknown>;
 
@@ -65,6 +67,16 @@ export class DrawnInput {
   /** Sets `client.input` to a copy, because a script may change it. */
   giveTo(client: object): void {
     Object.assign(client, { input: this.copy() });
+  }
+
+  /** Sets `nemesis.input` to a copy, and notes when it is read. */
+  giveToNemesis(nemesis: object): void {
+    const input = this.copy();
+    const get = (): unknown => {
+      this.isReadByNemesis = true;
+      return input;
+    };
+    Object.defineProperty(nemesis, 'input', { get, enumerable: true });
   }
 
   /** The value on one line, for reports. */

@@ -178,6 +178,8 @@ export class Search {
   /** The number of runs that were abandoned because they had too many events. */
   abandoned = 0;
   pass = '';
+  /** Whether a script has derived the faults from the input, which then must not change without them. */
+  doFaultsFollowInput = false;
   /** The `recoveryMs` of drafts. Undefined while each candidate is verified. */
   draftRecoveryMs: number | undefined;
   /** The cases that were accepted and not refuted, in order, from the original one. */

@@ -57,7 +57,7 @@ import {
   mayDependOnOutcomes,
 } from '../kept_parts.ts';
 import { isRepair } from '../../faults/classify.ts';
-import { shrinkInput, withSimplestInput } from './shrink_input.ts';
+import { shrinkInput, shrinkInputOfScript, withSimplestInput } from './shrink_input.ts';
 import { type Violation, violationKey } from '../../trace/violation.ts';
 import { type FaultRegistry, faultsOf } from '../../faults/registry.ts';
 import { type AcceptedRemoval, bisect, mapLazily, removeChunks } from './removal.ts';
@@ -232,6 +232,20 @@ function shrinkWithDrafts(search: Search, request: RunRequest): PassesResult {
 /** Removes faults, and then simplifies the rest. If the times must be kept, nothing moves. */
 function runStages(search: Search, request: RunRequest, kept: readonly KeptPart[]): PassesResult {
   const keepsTime = kept.includes('time');
+  removeWholeFaults(search, request, keepsTime);
+  // This comes second, because a stored failure needs few faults for the seed's own input.
+  if (shrinkInputOfScript(search, request, { mayShrink: !keepsTime }))
+    removeWholeFaults(search, request, keepsTime);
+  search.spendOn(request.scenario.input === undefined ? 'simplifying' : 'simplifyingInput');
+  if (!keepsTime)
+    return { didConverge: runPassesAndRoundTimes(search, passesFor(search, request), kept), kept };
+  if (!shrinkFaultsKeepingTime(search, request)) return { didConverge: false, kept };
+  // Only this step can add to `kept`: it may find that the operations or the input must stay too.
+  return shrinkWorkloadKeepingTime(search, request, kept);
+}
+
+/** The first stage. */
+function removeWholeFaults(search: Search, request: RunRequest, keepsTime: boolean): void {
   search.spendOn('removingFaults');
   search.pass = 'faults';
   if (keepsTime) {
@@ -252,12 +266,6 @@ function runStages(search: Search, request: RunRequest, kept: readonly KeptPart[
   }
   if (removeTargets(search, request)) removeSpareRepairs(search, request, behavesAsCurrent(search));
   removeStalledLines(search);
-  search.spendOn(request.scenario.input === undefined ? 'simplifying' : 'simplifyingInput');
-  if (!keepsTime)
-    return { didConverge: runPassesAndRoundTimes(search, passesFor(search, request), kept), kept };
-  if (!shrinkFaultsKeepingTime(search, request)) return { didConverge: false, kept };
-  // Only this step can add to `kept`: it may find that the operations or the input must stay too.
-  return shrinkWorkloadKeepingTime(search, request, kept);
 }
 
 /**

@@ -7,12 +7,16 @@
  *
  *     input    a   b   c         c
  *     fault           ^         ^
+ *
+ * If the fault script reads the input, a simpler input gets the faults that the script injects for it instead.
  */
-import { DrawnInput } from '../../run/workload/input.ts';
-import { type RunRequest, worldSeedOf } from '../../run/run.ts';
+import { ScenarioCodeError } from '../../run/machines/process.ts';
+import { DrawnInput, type InputArbitrary } from '../../run/workload/input.ts';
+import { UsageError } from '../../base/input.ts';
+import { openRun, type RunRequest, worldSeedOf } from '../../run/run.ts';
 import { rootStream } from '../../run/world/world.ts';
 import type { Search } from './candidates.ts';
-import type { RunCase } from '../replays.ts';
+import { requestOfCase, type RunCase } from '../replays.ts';
 import { workloadCalls } from './shrunk_steps.ts';
 
 /**
@@ -26,7 +30,7 @@ export function shrinkInput(
   { movesFaults }: { movesFaults: boolean },
 ): void {
   const { input: arbitrary } = request.scenario;
-  if (arbitrary === undefined) return;
+  if (arbitrary === undefined || search.doFaultsFollowInput) return;
   const seedStream = rootStream(worldSeedOf(request));
   let hasShrunk = true;
   while (hasShrunk) {
@@ -35,6 +39,54 @@ export function shrinkInput(
     // The first simpler run that still fails becomes `search.current`, from which the next round starts.
     const acceptedPosition = search.attemptFirst(casesWithSimplerInput(search.current, input, shiftsNs));
     hasShrunk = acceptedPosition !== null;
+  }
+}
+
+/**
+ * Sets `search.doFaultsFollowInput`. If they do, and `mayShrink`, it simplifies the input by running the script
+ * again. Returns whether that has replaced the current case, whose faults are then not shrunk yet.
+ */
+export function shrinkInputOfScript(
+  search: Search,
+  request: RunRequest,
+  { mayShrink }: { mayShrink: boolean },
+): boolean {
+  const { input: arbitrary, nemesis } = request.scenario;
+  const [original] = search.history;
+  if (arbitrary === undefined || typeof nemesis !== 'function' || original === undefined) return false;
+  // A script that has thrown may have read the input.
+  search.doFaultsFollowInput = playScript(request, original)?.hasReadInput ?? true;
+  if (!search.doFaultsFollowInput || !mayShrink) return false;
+  search.spendOn('simplifyingInput');
+  search.pass = 'input';
+  const seedStream = rootStream(worldSeedOf(request));
+  function* simplerCases(base: RunCase): Generator<RunCase> {
+    const input = DrawnInput.draw(arbitrary as InputArbitrary, seedStream, search.current.inputPath);
+    for (const { path: inputPath } of input.candidates()) {
+      const played = playScript(request, { ...base, inputPath });
+      if (played !== null) yield { ...base, inputPath, faultSchedule: played.faultSchedule };
+    }
+  }
+  let hasShrunk = false;
+  while (search.attemptFirst(simplerCases(original)) !== null) hasShrunk = true;
+  return hasShrunk;
+}
+
+/** Runs a case's fault phase with the scenario's script in place of its faults. Null if the script throws. */
+function playScript(
+  request: RunRequest,
+  runCase: RunCase,
+): { faultSchedule: RunCase['faultSchedule']; hasReadInput: boolean } | null {
+  const { faultSchedule: _, ...scripted } = requestOfCase(request, runCase);
+  const run = openRun(scripted);
+  try {
+    run.runUntil(Infinity);
+    return { faultSchedule: run.faultSchedule, hasReadInput: run.hasNemesisReadInput };
+  } catch (error) {
+    if (error instanceof UsageError || error instanceof ScenarioCodeError) return null;
+    throw error;
+  } finally {
+    run.dispose();
   }
 }
 

@@ -1,13 +1,25 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { checkHelperCalls, findPlainYield } from '../../../sim/load/helper_calls.ts';
+import { type Script, sleep } from '../../../sim/world/script.ts';
 import { project } from '../runtimes/node/project.ts';
 
 const helpers = 'function* crash(n) {} const pause = function* (n) {}; function note(n) {}';
 
+const imports = `import { split, plain, far, shadowed as alias, starred, hidden } from './b.js';`;
+const modules = {
+  'b.ts': `export function* split() {} export function plain() {} export function* shadowed() {}
+    export { distant as far } from './c'; export * from './c'; function* hidden() {}`,
+  'c.ts': `export const distant = function* () {}; function* starred() {} export { starred };
+    export function hidden() {} export * from './b.ts';`,
+};
+
 function check(body: string): void {
   const text = `function* (n) {\n${body}\n}`;
-  const file = join(project({ 'a.mjs': `${helpers} export const a = ${text}` }), 'a.mjs');
+  const file = join(
+    project({ ...modules, 'a.mjs': `${imports} ${helpers} export const a = ${text}` }),
+    'a.mjs',
+  );
   // oxlint-disable-next-line typescript/no-implied-eval -- the check reads a function's source
   checkHelperCalls(file, new Function(`return ${text}`)());
 }
@@ -17,14 +29,22 @@ it.each([
   'pause(n, (1 + 2) * 3)',
   'if (n.leader() !== 0) crash(n);',
   'for (;;) { note(n); crash(n, ")"); }',
+  'split(n);',
+  'far(n);',
+  'alias(n);',
+  'starred(n);',
 ])('reports the line of %s', (body) => {
-  expect(() => check(body)).toThrow(/a\.mjs:2: (crash|pause)\(\.\.\.\) does nothing/);
+  expect(() => check(body)).toThrow(/a\.mjs:2: (crash|pause|split|far|alias|starred)\(\.\.\.\) does nothing/);
 });
 
 it.each([
   'yield* crash(n);',
   'yield*\ncrash(n);',
   'note(n);',
+  'plain(n);',
+  'hidden(n);',
+  'shadowed(n);',
+  'yield* split(n);',
   'n.crash(1);',
   'const steps = [\ncrash(n),\npause(n)\n];',
   'const step =\ncrash(n);',
@@ -35,6 +55,16 @@ it.each([
   'yield* n.huntLeaders(1, () => crash(n));',
 ])('accepts %s', (body) => {
   expect(() => check(body)).not.toThrow();
+});
+
+it('reports an imported helper in a script that vitest has compiled', () => {
+  function* script(): Script {
+    yield* sleep(1);
+    sleep(2);
+  }
+  expect(() => checkHelperCalls(import.meta.filename, script)).toThrow(
+    /test\.ts:\d+: sleep\(\.\.\.\) does nothing/,
+  );
 });
 
 it('finds a yield without a star, but not in a comment', () => {

@@ -148,6 +148,18 @@ describe('a script that the fault phase cuts off', () => {
           n.crash(2);
         }
       },
+      *'a fault after a polling loop'(n) {
+        yield* n.bounce(1, 10);
+        while (n.leader() === 0) yield* n.sleep(50);
+        n.crash(2);
+      },
+      *'a fault after a polling loop with braces'(n) {
+        yield* n.bounce(1, 10);
+        while (n.isUp(2)) {
+          yield* n.sleepBetween(10, 50);
+        }
+        n.crash(1);
+      },
       *'a fault after the default nemesis'(n) {
         yield* defaultNemesis({ faults: ['kill'] })(n);
         n.crash(2);
@@ -199,6 +211,15 @@ describe('a script that the fault phase cuts off', () => {
           while (n.isUp(1)) n.kill(1);
           n.restart(1);
         }
+      },
+      *'a loop that idles'(n) {
+        n.kill(1);
+        for (;;) yield* n.sleep(50);
+      },
+      *'a polling loop that ends'(n) {
+        n.kill(1);
+        while (n.isUp(1)) yield* n.sleep(50);
+        yield* n.bounce(2, 5000);
       },
       *'the default nemesis'(n) {
         yield* defaultNemesis({ faults: ['kill'] })(n);
