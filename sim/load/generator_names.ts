@@ -66,7 +66,10 @@ function linksOf(source: string, name: string): Link[] {
   });
 }
 
-/** Returns the file that an import means, if there is one. It may omit the extension, or write `.js` for `.ts`. */
+/**
+ * Returns the file that an import means, if there is one. It may omit the extension, or write `.js` for
+ * `.ts`.
+ */
 function filesOf(path: string): string[] {
   const endings = ['.ts', '.js', '.mts', '.mjs', '/index.ts', '/index.js'];
   const paths = [path, path.replace(/js$/, 'ts'), ...endings.map((ending) => path + ending)];

@@ -23,7 +23,9 @@ export function findPlainYield(file: string): string {
   return findLine(file, plainYield);
 }
 
-/** Throws UsageError if a statement of the script only calls a generator function of `file` or its imports. */
+/**
+ * Throws UsageError if a statement of the script only calls a generator function of `file` or its imports.
+ */
 export function checkHelperCalls(file: string, script: (...args: never[]) => unknown): void {
   const compiled = withoutText(Function.prototype.toString.call(script));
   const code = compiled.replaceAll(compiledImport, '$1$2');

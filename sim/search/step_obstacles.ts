@@ -1,6 +1,7 @@
 /**
  * Compares stored fault steps with the scenario as it is now, without a run. Steps are invalid if they are
- * malformed or name a machine that does not exist. Valid steps have an obstacle if the nemesis rules them out.
+ * malformed or name a machine that does not exist. Valid steps have an obstacle if the nemesis rules them
+ * out.
  */
 import { UsageError } from '../base/input.ts';
 import type { Lane } from '../base/lane.ts';

@@ -31,8 +31,8 @@ export interface SimTestOptions extends RunOverrides {
   readonly from?: number;
   /**
    * Whether a goal that no seed reaches fails the test (default: true if at least 10 seeds run, unless the
-   * test is limited by `timeMs`). Otherwise a missed goal of your own makes the test inconclusive, unless this
-   * is false or `seeds` is 0. A shard and DETCD_SEED check no goals.
+   * test is limited by `timeMs`). Otherwise a missed goal of your own makes the test inconclusive, unless
+   * this is false or `seeds` is 0. A shard and DETCD_SEED check no goals.
    */
   readonly goals?: boolean;
   /**

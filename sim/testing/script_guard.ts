@@ -47,7 +47,9 @@ export class ScriptGuard {
     return this.result?.failing;
   }
 
-  /** Adds the open items that the search has ended to a result, since a results file lacks the search's runs. */
+  /**
+   * Adds the open items that the search has ended to a result, since a results file lacks the search's runs.
+   */
   creditTo<Result extends RunResult>(result: Result): Result {
     const { activity } = result;
     if (activity === undefined || this.passes.length === 0) return result;

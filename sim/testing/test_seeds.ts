@@ -62,7 +62,8 @@ export function seedsOfTest(
 
 /**
  * Returns the seeds of the first `count` single faults of a seed, and of each program's restart. Unless the
- * user has chosen `count`, the restarts take the places of up to half of those. It takes the run without faults.
+ * user has chosen `count`, the restarts take the places of up to half of those. It takes the run without
+ * faults.
  */
 export function singleFaultSeeds(request: RunRequest, count: number, isChosen: boolean): string[] {
   const { sites } = surveyOf(request) ?? {};

@@ -57,7 +57,7 @@ import {
   mayDependOnOutcomes,
 } from '../kept_parts.ts';
 import { isRepair } from '../../faults/classify.ts';
-import { shrinkInput, shrinkInputOfScript, withSimplestInput } from './shrink_input.ts';
+import { doesScriptReadInput, shrinkInput, shrinkInputOfScript, withSimplestInput } from './shrink_input.ts';
 import { type Violation, violationKey } from '../../trace/violation.ts';
 import { type FaultRegistry, faultsOf } from '../../faults/registry.ts';
 import { type AcceptedRemoval, bisect, mapLazily, removeChunks } from './removal.ts';
@@ -234,8 +234,12 @@ function runStages(search: Search, request: RunRequest, kept: readonly KeptPart[
   const keepsTime = kept.includes('time');
   removeWholeFaults(search, request, keepsTime);
   // This comes second, because a stored failure needs few faults for the seed's own input.
-  if (shrinkInputOfScript(search, request, { mayShrink: !keepsTime }))
-    removeWholeFaults(search, request, keepsTime);
+  search.doFaultsFollowInput = doesScriptReadInput(search, request);
+  if (search.doFaultsFollowInput && !(keepsTime && failsWithSimplestInput(search, request))) {
+    search.spendOn('simplifyingInput');
+    search.pass = 'input';
+    if (shrinkInputOfScript(search, request)) removeWholeFaults(search, request, keepsTime);
+  }
   search.spendOn(request.scenario.input === undefined ? 'simplifying' : 'simplifyingInput');
   if (!keepsTime)
     return { didConverge: runPassesAndRoundTimes(search, passesFor(search, request), kept), kept };
@@ -472,10 +476,15 @@ function shrinkWorkloadKeepingTime(
  * the simplest one violates the property even without faults: a smaller input could fail without the bug.
  */
 function shrinkOnlyInput(search: Search, request: RunRequest, kept: readonly KeptPart[]): PassesResult {
-  const simplest = withSimplestInput(search.current, request);
-  if (simplest === null) return { didConverge: true, kept };
-  if (!holdsWithoutFaults(search, simplest)) return { didConverge: true, kept: [...kept, 'input'] };
+  if (withSimplestInput(search.current, request) === null) return { didConverge: true, kept };
+  if (failsWithSimplestInput(search, request)) return { didConverge: true, kept: [...kept, 'input'] };
   return { didConverge: runPasses(search, [inputPassKeepingTime(request)], kept), kept };
+}
+
+/** Whether there is a simpler input, and the simplest one violates the property without faults. */
+function failsWithSimplestInput(search: Search, request: RunRequest): boolean {
+  const simplest = withSimplestInput(search.current, request);
+  return simplest !== null && !holdsWithoutFaults(search, simplest);
 }
 
 /** Returns the pass that simplifies the scenario's input without moving any fault. */

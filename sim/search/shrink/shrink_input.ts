@@ -8,7 +8,8 @@
  *     input    a   b   c         c
  *     fault           ^         ^
  *
- * If the fault script reads the input, a simpler input gets the faults that the script injects for it instead.
+ * If the fault script reads the input, a simpler input gets the faults that the script injects for it
+ * instead.
  */
 import { ScenarioCodeError } from '../../run/machines/process.ts';
 import { DrawnInput, type InputArbitrary } from '../../run/workload/input.ts';
@@ -42,23 +43,22 @@ export function shrinkInput(
   }
 }
 
-/**
- * Sets `search.doFaultsFollowInput`. If they do, and `mayShrink`, it simplifies the input by running the script
- * again. Returns whether that has replaced the current case, whose faults are then not shrunk yet.
- */
-export function shrinkInputOfScript(
-  search: Search,
-  request: RunRequest,
-  { mayShrink }: { mayShrink: boolean },
-): boolean {
-  const { input: arbitrary, nemesis } = request.scenario;
-  const [original] = search.history;
-  if (arbitrary === undefined || typeof nemesis !== 'function' || original === undefined) return false;
+/** Whether the scenario's fault script reads the input of the failing run. That takes a run. */
+export function doesScriptReadInput({ history: [original] }: Search, request: RunRequest): boolean {
+  const { input, nemesis } = request.scenario;
+  if (input === undefined || typeof nemesis !== 'function' || original === undefined) return false;
   // A script that has thrown may have read the input.
-  search.doFaultsFollowInput = playScript(request, original)?.hasReadInput ?? true;
-  if (!search.doFaultsFollowInput || !mayShrink) return false;
-  search.spendOn('simplifyingInput');
-  search.pass = 'input';
+  return playScript(request, original)?.hasReadInput ?? true;
+}
+
+/**
+ * Simplifies an input that the fault script reads, by running the script again. Returns whether that has
+ * replaced the current case, whose faults are then not shrunk yet.
+ */
+export function shrinkInputOfScript(search: Search, request: RunRequest): boolean {
+  const { input: arbitrary } = request.scenario;
+  const [original] = search.history;
+  if (arbitrary === undefined || original === undefined) return false;
   const seedStream = rootStream(worldSeedOf(request));
   function* simplerCases(base: RunCase): Generator<RunCase> {
     const input = DrawnInput.draw(arbitrary as InputArbitrary, seedStream, search.current.inputPath);

@@ -256,7 +256,9 @@ function anchorOfWait({ filter: { kind = [], target, text }, machines }: Wait): 
   };
 }
 
-/** Whether a wait may have matched an anchor's boundary. An anchor has only the start of a path, or one word. */
+/**
+ * Whether a wait may have matched an anchor's boundary. An anchor has only the start of a path, or one word.
+ */
 function resembles({ filter, machines }: Wait, anchor: Anchor): boolean {
   const fits = (pattern: string | RegExp = '', part = ''): boolean =>
     (typeof pattern === 'string' ? part.includes(pattern) : part.search(pattern) >= 0) ||

@@ -64,7 +64,10 @@ export interface FailureReplay {
 export interface FailureReplayOptions {
   /** Whether a run ends the replay. */
   readonly isFailure: (info: RunInfo) => boolean;
-  /** The positions of the first and the last run to try before the search. The stored run has 1 (default: all). */
+  /**
+   * The positions of the first and the last run to try before the search. The stored run has 1 (default:
+   * all).
+   */
   readonly first?: number;
   readonly last?: number;
   /** Whether the search follows (default false). */
@@ -90,8 +93,8 @@ const neighbours: readonly Variation[] = [
 
 /**
  * Runs a stored failure with the scenario and the settings of `base`, until a run fails. If none does, the
- * result says what was tried. Nothing runs if the scenario no longer allows the faults. Throws UsageError if a
- * run rejects a step.
+ * result says what was tried. Nothing runs if the scenario no longer allows the faults. Throws UsageError if
+ * a run rejects a step.
  */
 export function replayFailure(
   base: RunRequest,

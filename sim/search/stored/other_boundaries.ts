@@ -16,7 +16,7 @@ import { type Anchor, targetsPeer } from '../../faults/steps.ts';
 import type { Run } from '../../run/run.ts';
 import { anchorOf } from './anchors.ts';
 
-/** What a search at other boundaries has covered. */
+/** The extent of a search at other boundaries. */
 export interface BoundarySearch {
   /** The first anchor that never fired. */
   readonly trigger: Anchor;
@@ -87,8 +87,8 @@ function distanceBetween(one: Anchor, other: Anchor): number {
 }
 
 /**
- * Yields the moves for the missing anchors that have these candidates. Each candidate of the first anchor gets
- * all rounds. The other anchors have their best candidate in the first round, and then take turns.
+ * Yields the moves for the missing anchors that have these candidates. Each candidate of the first anchor
+ * gets all rounds. The other anchors have their best candidate in the first round, and then take turns.
  */
 export function* movesOf(candidates: readonly (readonly Candidate[])[]): Generator<Move, void> {
   const [ofFirst = []] = candidates;

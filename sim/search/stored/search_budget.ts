@@ -38,7 +38,9 @@ export class SearchBudget {
     return work < overSeedsIfRare.work && runs < wanted;
   }
 
-  /** Returns a function that tells whether a search at other boundaries, which starts now, gets another run. */
+  /**
+   * Returns a function that tells whether a search at other boundaries, which starts now, gets another run.
+   */
   startBoundarySearch(): () => boolean {
     const { runs: runsBefore, work: workBefore } = this;
     const { work, runsMin, runsMax } = atOtherBoundaries;

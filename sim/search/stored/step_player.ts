@@ -46,7 +46,7 @@ export interface Variation {
 /** The stored run has no variation. */
 export const storedRun = null;
 
-/** What the runs of one failure have found out about its anchors. */
+/** The findings of one failure's runs about its anchors. */
 export interface AnchorCoverage {
   /** The anchors that no run has passed, whether or not a step was waiting. */
   readonly unseen: Set<Anchor>;
@@ -81,7 +81,7 @@ const startDelayMsMax = 1000;
 
 /** Runs fault steps as the nemesis of one run. */
 export class StepPlayer {
-  /** What this run has reached so far. */
+  /** The progress of this run so far. */
   readonly progress: PlayProgress = { isExercised: false, hasLandedAll: false, hasLandedAny: false };
   private readonly run: Run;
   private readonly nemesis: Nemesis;
@@ -217,7 +217,10 @@ export class StepPlayer {
     this.settled.clear();
   }
 
-  /** Injects a fault once the test's setup, which it must not disturb, is over. Returns false if it was skipped. */
+  /**
+   * Injects a fault once the test's setup, which it must not disturb, is over. Returns false if it was
+   * skipped.
+   */
   private *playInjection(action: NamedAction): Script<boolean> {
     while (this.run.isSettingUp) yield* sleep(conditionPollMs);
     const countBefore = this.run.faultSchedule.length;
@@ -231,7 +234,10 @@ export class StepPlayer {
     yield* sleep(Math.min(limitMs, stretchedMs(storedMs, percent)));
   }
 
-  /** Waits for the stored occurrence of an anchor, or for a random one near it if it `varies`. Returns whether the anchor fired. */
+  /**
+   * Waits for the stored occurrence of an anchor, or for a random one near it if it `varies`. Returns whether
+   * the anchor fired.
+   */
   private *playUntil(anchor: Anchor, varies: boolean): Script<boolean> {
     const storedNth = anchor.nth ?? 1;
     const nth = varies ? this.nemesis.random.between(1, storedNth + 1) : storedNth;

@@ -27,7 +27,9 @@ export interface UnshrunkFailure {
   readonly input?: string;
 }
 
-/** Throws UsageError, with the fault's place, if a fault is malformed or names a machine that does not exist. */
+/**
+ * Throws UsageError, with the fault's place, if a fault is malformed or names a machine that does not exist.
+ */
 export function checkUnshrunk(base: RunRequest, unshrunk: UnshrunkFailure): void {
   const { lanes } = layoutOf(base.scenario, base);
   const registry = faultsOf(base.scenario);
@@ -40,7 +42,9 @@ export function checkUnshrunk(base: RunRequest, unshrunk: UnshrunkFailure): void
   }
 }
 
-/** Converts the schedule to steps without a run, so that they keep the faults whose triggers no longer fire. */
+/**
+ * Converts the schedule to steps without a run, so that they keep the faults whose triggers no longer fire.
+ */
 export function stepsOfSchedule(base: RunRequest, { machines, faults }: UnshrunkFailure): FaultStep[] {
   const registry = faultsOf(base.scenario);
   const nameOf = (number: number, isClient = false): string =>

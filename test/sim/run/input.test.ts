@@ -100,28 +100,28 @@ it.each([[[1, 2]], [fc.date()]])('anything but an arbitrary of plain data is a u
 
 it('a shrunk input has the faults that a script injects for it', { tags: 'slow' }, () => {
   const killing = scenario({
-      machines: {
-        app: callback(
-          ({ disk, log }) => {
-            if (disk.readText('started') === 'yes') log('restarted');
-            disk.write('started', 'yes');
-            return {};
-          },
-          { count: 3 },
-        ),
-      },
-      input: fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 1 }).filter((all) => !all.includes(1)),
-      durationMs: 2000,
-      recoveryMs: 100,
-      *nemesis(nemesis) {
-        for (const victim of nemesis.input) {
-          yield* nemesis.sleep(50);
-          nemesis.kill(victim);
-          nemesis.restart(victim);
-        }
-      },
-      check: ({ logs }) => logs('restarted').length === 0,
-});
+    machines: {
+      app: callback(
+        ({ disk, log }) => {
+          if (disk.readText('started') === 'yes') log('restarted');
+          disk.write('started', 'yes');
+          return {};
+        },
+        { count: 3 },
+      ),
+    },
+    input: fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 1 }).filter((all) => !all.includes(1)),
+    durationMs: 2000,
+    recoveryMs: 100,
+    *nemesis(nemesis) {
+      for (const victim of nemesis.input) {
+        yield* nemesis.sleep(50);
+        nemesis.kill(victim);
+        nemesis.restart(victim);
+      }
+    },
+    check: ({ logs }) => logs('restarted').length === 0,
+  });
   // The simplest input has no 3, and a replay of these faults with it would kill only that machine.
   const failed = Array.from({ length: 20 }, (_, seed) => run(killing, { seed })).find(({ faultSchedule }) =>
     faultSchedule.every((fault) => fault.kind !== 'kill' || fault.member === 3),

@@ -542,7 +542,7 @@ describe('after the trigger is gone', () => {
     ])(
       'passes with a wait longer than the run, if the program %s',
       { tags: 'slow' },
-      async (_, lines, nth) => {
+      async (_title, lines, nth) => {
         const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
         await run({
           durationMs: 1000,

@@ -1,6 +1,6 @@
 /** A fault script can wait for the I/O of the built-in etcd. */
 import { expect, it } from 'vitest';
-import { findScenario, steadyWrites } from '../../../../scenarios/api.ts';
+import { steadyWrites } from '../../../../scenarios/api.ts';
 import type { BoundaryFilter } from '../../../../sim/faults/nemesis.ts';
 import { completeScenario } from '../../../../sim/load/complete_scenario.ts';
 import { openRun, runScenario } from '../../../../sim/run/run.ts';
@@ -61,16 +61,18 @@ it('a scheduled fault whose `sync` trigger names no file lands at its recorded t
   const complete = completeScenario(crashAt({ kind: 'sync', target: 'wal' }), import.meta.filename);
   const request = { scenario: complete, seed: '1' };
   const [recorded] = runScenario(request).info.faultSchedule;
-  const bare = { ...recorded!, trigger: { machine: recorded!.trigger!.machine, kind: 'sync' } };
+  if (recorded?.trigger === undefined) return expect.unreachable('the crash has no trigger');
+  const bare = { ...recorded, trigger: { machine: recorded.trigger.machine, kind: 'sync' } };
   const [replayed] = runScenario({ ...request, faultSchedule: [bare] }).info.faultSchedule;
   expect(replayed).toEqual(recorded);
   expect(replayed).toMatchObject({ kind: 'crash' });
 });
 
 it('whole-api crashes members during the fsyncs of the WAL and of the database', { tags: 'slow' }, () => {
+  const wholeApi = findScenario('whole-api') ?? expect.unreachable();
   const files = new Set<string>();
   for (let seed = 1; seed <= 30 && files.size < 2; seed++) {
-    const opened = openRun({ scenario: findScenario('whole-api'), seed: `${seed}`, durationMs: 4000 });
+    const opened = openRun({ scenario: scenario, seed: `${seed}`, durationMs: 4000 });
     opened.runUntil(Infinity);
     for (const { kind, trigger } of opened.faultSchedule)
       if (kind === 'crash' && trigger?.kind === 'sync')
