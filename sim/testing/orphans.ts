@@ -8,7 +8,7 @@
  *     vitest, Jest   declare all tests first     the last test fails
  *     node:test      may declare more later      the process fails as it exits
  */
-import { readdirSync, realpathSync } from 'node:fs';
+import { readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { printError } from '../../core/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
@@ -94,6 +94,12 @@ function ownersOf(path: string): string[] {
   );
 }
 
+/** `a.js` may be only the program that `a.test.js` tested. A test file may leave `simTest` to a helper. */
+function isTestFile(path: string): boolean {
+  if (/\.(?:test|spec)\.\w+$/.test(path)) return true;
+  return ignoringErrors(() => readFileSync(path, 'utf8').includes('simTest')) === true;
+}
+
 function describeLostTests(testPath: string, started: ReadonlySet<string>): string[] {
   const path = failuresPathOf(testPath);
   const others = storedNamesIn(path).filter((name) => !started.has(name));
@@ -105,7 +111,7 @@ function describeLostTests(testPath: string, started: ReadonlySet<string>): stri
     .filter((name) => !unevaluated.some(({ fullName }) => fullName.test(name)))
     .map(
       (name) =>
-        `${relative('.', path)}: no test is called ${JSON.stringify(name)}, so its stored failures did not run. Rename the key to ${[...started].map((each) => JSON.stringify(each)).join(' or ')}, or delete it.`,
+        `${relative('.', path)}: no test is called ${JSON.stringify(name)}, so its stored failures did not run. Rename the key to ${[...started].map((each) => JSON.stringify(each)).join(' or ')}, or delete it. If the test is only left out this time, declare it in a skipped suite.`,
     );
 }
 
@@ -115,7 +121,7 @@ function describeLostFiles(testPath: string, started: ReadonlySet<string>): stri
   return filesIn(dirname(own))
     .filter((path) => path !== own && path.endsWith('.seeds.json'))
     .filter((path) => storedNamesIn(path).some((name) => started.has(name)))
-    .filter((path) => ownersOf(path).every((owner) => testCallsIn(owner).length === 0))
+    .filter((path) => !ownersOf(path).some(isTestFile))
     .map(
       (path) =>
         `${relative('.', path)}: no test file has this name, so its stored failures did not run. Move them to ${relative('.', own)}, or delete them.`,

@@ -1,9 +1,13 @@
-/** Finds the calls of `simTest` in a file's source, including those that the test runner never evaluates. */
+/**
+ * Finds the calls in a file's source that may declare a test, including those that the test runner never
+ * evaluates. An alias of `simTest`, a wrapper or `test.skip` may have any name, so each statement counts that
+ * calls a function with a title.
+ */
 import { readFileSync } from 'node:fs';
 import { ignoringErrors } from '../files/leftovers.ts';
 import { babelParser } from '../runtimes/node/loader/babel_parser.ts';
 
-/** A call of `simTest`. */
+/** A call that may declare a test. */
 export interface TestCall {
   /** Matches the names, with those of the suites, that it can declare. A computed part matches any text. */
   readonly fullName: RegExp;
@@ -16,6 +20,7 @@ interface SyntaxNode {
   readonly type: string;
   readonly name?: string;
   readonly value?: unknown;
+  readonly expression?: SyntaxNode;
   readonly callee?: SyntaxNode;
   readonly object?: SyntaxNode;
   readonly property?: SyntaxNode;
@@ -27,7 +32,7 @@ interface SyntaxNode {
 const suiteFunctions = new Set(['describe', 'xdescribe', 'fdescribe', 'suite', 'test', 'it']);
 
 /** Returns none if the file cannot be read or parsed, or does not contain `mention`. */
-export function testCallsIn(path: string, mention = 'simTest'): TestCall[] {
+export function testCallsIn(path: string, mention = ''): TestCall[] {
   const source = ignoringErrors(() => readFileSync(path, 'utf8')) ?? '';
   if (!source.includes(mention)) return [];
   const plugins = [
@@ -43,19 +48,32 @@ export function testCallsIn(path: string, mention = 'simTest'): TestCall[] {
 /** `suites` has the patterns of the enclosing suites' names, and `comments` those of the node's parent. */
 function callsUnder(node: SyntaxNode, suites: readonly string[], comments: readonly string[]): TestCall[] {
   const { callee, arguments: [title] = [] } = node;
-  if (callee !== undefined && (callee.name ?? callee.property?.name) === 'simTest') {
-    // Jest joins the names with spaces. A function that declares tests may be called in further suites.
-    const names = [...suites, patternOf(title)].join(' (?:> )?');
-    return [{ fullName: new RegExp(`(?:^| )${names}$`, 's'), comments }];
-  }
+  if (isSimTest(node)) return [{ fullName: fullNameOf(suites, title), comments }];
   const isSuite = callee !== undefined && suiteFunctions.has(rootNameOf(callee));
   // `describe.each` fills in its placeholders.
   const inner = isSuite ? [...suites, patternOf(title).replaceAll(/%[a-z#]|\\\$[\w]+/g, '.*')] : suites;
   const own = node.leadingComments?.map(({ value }) => value.trim()) ?? [];
-  return Object.values(node)
+  const nested = Object.values(node)
     .flat()
     .filter((value): value is SyntaxNode => typeof Reflect.get(Object(value), 'type') === 'string')
     .flatMap((child) => callsUnder(child, inner, own));
+  const [text] = node.expression?.arguments ?? [];
+  // A call with tests inside is a suite.
+  const hasTitle = node.type === 'ExpressionStatement' && nested.length === 0 && isText(text);
+  return hasTitle ? [{ fullName: fullNameOf(suites, text), comments: own }] : nested;
+}
+
+function isSimTest({ callee }: SyntaxNode): boolean {
+  return (callee?.name ?? callee?.property?.name) === 'simTest';
+}
+
+function isText(node: SyntaxNode | undefined): boolean {
+  return typeof node?.value === 'string' || node?.quasis !== undefined;
+}
+
+/** Jest joins the names with spaces. A function that declares tests may be called in further suites. */
+function fullNameOf(suites: readonly string[], title: SyntaxNode | undefined): RegExp {
+  return new RegExp(`(?:^| )${[...suites, patternOf(title)].join(' (?:> )?')}$`, 's');
 }
 
 /** Returns `describe` for `describe.skipIf(condition)`. */

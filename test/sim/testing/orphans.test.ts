@@ -43,6 +43,11 @@ describe('under a runner that declares all tests first', () => {
     ['x.test.mjs', "if (hasGo()) simTest('go 1', {});", true],
     ['x.test.mjs', 'if (hasGo()) simTest(`go ${version}`, {});', true],
     ['x.spec.ts', "simTest('go 1', {} as Test);", true],
+    ['x.test.mjs', "const check = (name) => simTest(name, {}); if (hasGo()) check('go 1');", true],
+    ['x.test.mjs', "(hasGo() ? simTest : test.skip)('go 1', {});", true],
+    ['x.test.mjs', "import { simTest as sim } from 'detcd'; if (hasGo()) sim('go 1', {});", true],
+    ['x.test.mjs', "describe('go 1', () => { simTest('a', {}); });", false],
+    ['x.test.mjs', "simTest('a', { check() { log('go 1'); } });", false],
     ['x.test.mjs', "// simTest('go 1', {});", false],
     ['y.test.mjs', "simTest('go 1', {});", false],
   ])('a call in %s that was not evaluated may own it: %s', async (file, source, isOwned) => {
@@ -53,7 +58,9 @@ describe('under a runner that declares all tests first', () => {
   it('the entries of a renamed file are an error', async () => {
     const left = { 'testdata/old.seeds.json': storing('s > a') };
     await expect(runFile(left)).rejects.toThrow('old.seeds.json: no test file has this name');
-    await expect(runFile({ ...left, 'old.test.mjs': "simTest('a', {});" })).resolves.toBeUndefined();
+    await expect(runFile({ ...left, 'old.mjs': "log('a');" })).rejects.toThrow('no test file has this name');
+    await expect(runFile({ ...left, 'old.mjs': "simTest('a', {});" })).resolves.toBeUndefined();
+    await expect(runFile({ ...left, 'old.test.mjs': 'declareSharedTests();' })).resolves.toBeUndefined();
   });
 });
 
