@@ -111,7 +111,7 @@ describe('a goal that no seed reaches', { tags: 'slow' }, () => {
   });
 
   it('passes if it is that of a built-in scenario, also in a copy', async () => {
-    const [goal = ''] = Object.keys(findScenario('whole-api').sometimes ?? {});
+    const [goal = ''] = Object.keys(findScenario('whole-api')?.sometimes ?? {});
     const { summary } = await runTest({ ...base, sometimes: { [goal]: () => false } }, { seeds: 3 });
     expect(summary).toContain(`never reached: "${goal}"`);
   });

@@ -1,6 +1,6 @@
 /** A fault script can wait for the I/O of the built-in etcd. */
 import { expect, it } from 'vitest';
-import { steadyWrites } from '../../../../scenarios/api.ts';
+import { findScenario, steadyWrites } from '../../../../scenarios/api.ts';
 import type { BoundaryFilter } from '../../../../sim/faults/nemesis.ts';
 import { completeScenario } from '../../../../sim/load/complete_scenario.ts';
 import { openRun, runScenario } from '../../../../sim/run/run.ts';
@@ -72,7 +72,7 @@ it('whole-api crashes members during the fsyncs of the WAL and of the database',
   const wholeApi = findScenario('whole-api') ?? expect.unreachable();
   const files = new Set<string>();
   for (let seed = 1; seed <= 30 && files.size < 2; seed++) {
-    const opened = openRun({ scenario: scenario, seed: `${seed}`, durationMs: 4000 });
+    const opened = openRun({ scenario: wholeApi, seed: `${seed}`, durationMs: 4000 });
     opened.runUntil(Infinity);
     for (const { kind, trigger } of opened.faultSchedule)
       if (kind === 'crash' && trigger?.kind === 'sync')
