@@ -31,7 +31,7 @@ export interface SeedSearch<Failure> {
   readonly resumed: ReadonlyMap<string, SwarmResult>;
   /** Runs a seed in the test's thread. */
   readonly local: { run(seed: string): SeedOutcome<Failure> };
-  /** The wall time after which the search gives up, because the test runner has (default: no limit). */
+  /** The wall time after which the search only confirms a failure that it has found (default: no limit). */
   readonly timeoutMs?: number;
   /** Called as soon as a seed has passed anywhere, or has failed in the test's thread. */
   readonly onResult: (result: SwarmResult) => void;
@@ -45,7 +45,7 @@ export interface SeedSearchResult<Failure> {
   /** The results of the seeds before the failure, in order. */
   readonly passes: readonly SwarmResult[];
   readonly failure: Failure | undefined;
-  /** Whether `timeoutMs` ended the search before it had a result. */
+  /** Whether `timeoutMs` ended the search early. */
   readonly isTimedOut: boolean;
   /** The names of the code that differed between seeds, which ends the search too. Normally empty. */
   readonly changed: readonly string[];
@@ -145,8 +145,7 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
 
   let isTimedOut = false;
   for (let entry = choose(); entry !== undefined; entry = choose()) {
-    // A test runner that times out only stops waiting for the test.
-    isTimedOut = performance.now() - startMs > timeoutMs;
+    isTimedOut = performance.now() - startMs > timeoutMs && entry.inWorker?.passed !== false;
     if (isTimedOut || (tested.conflicts.length > 0 && !isClosed)) break;
     const isSaved = passed < saved.length;
     if (reference !== undefined && !isClosed) {
@@ -160,7 +159,7 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
     if (outcome.failure !== undefined) isClosed = true;
     else if (entry.inWorker?.passed === false) workers.giveUpAt(entry.inWorker);
     else if (!isSaved) reference ??= outcome.result;
-    // This receives the workers' results, and lets the test runner enforce its timeout.
+    // This receives the workers' results.
     await yieldToEventLoop(); // oxlint-disable-line no-await-in-loop
   }
   isOver = true;
@@ -169,7 +168,9 @@ export async function searchSeeds<Failure>(search: SeedSearch<Failure>): Promise
   if (surplus.length > 0) search.onRetracted?.(new Set(surplus.map(({ seed }) => seed)));
   return {
     passes: entries.slice(0, passed).flatMap((entry) => passOf(entry) ?? []),
-    failure: entries[passed]?.here?.failure,
+    // After a timeout, seeds before the failure may have no result.
+    failure: (isTimedOut ? entries.find(({ here }) => here?.failure !== undefined) : entries[passed])?.here
+      ?.failure,
     isTimedOut,
     changed: tested.conflicts,
   };

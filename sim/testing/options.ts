@@ -47,6 +47,7 @@ export interface SimTestOptions extends RunOverrides {
    * The wall-time limit for the whole test, in milliseconds (default: 10 min, or 10 s per seed and single
    * fault plus 100 s, or `timeMs` plus 10 min). Each stored failure of the file adds 10 min, as does an
    * exported test, and all single faults count as 30 min. It must be at least 1. Infinity means no limit.
+   * It is checked between runs, and a failure that was found is still shrunk and reported.
    */
   readonly timeoutMs?: number;
   /**

@@ -117,7 +117,7 @@ export interface TestContext {
   /** Tells apart the tests of one file that have the same name. */
   readonly occurrence: number;
   readonly onProgress: (progress: string) => void;
-  /** The wall time after which the runner has given up on the test. */
+  /** The wall time after which the search gives up, unless it has found a failure. */
   readonly timeoutMs: number;
   /** The test file as the runner has loaded it (default: as it is now). */
   readonly modules?: TestModules | undefined;

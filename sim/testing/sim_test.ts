@@ -113,12 +113,14 @@ export function simTestOf(
     if (collect !== undefined) return collect(name, options, scenario);
     const noteStart = declared.add();
     const { frame, file } = callerOf(simTest);
-    const limitMs = wantsDebugger() ? neverMs : Math.min(timeoutMsOf(name, options, file), neverMs);
+    const limitMs = wantsDebugger() ? Infinity : timeoutMsOf(name, options, file);
     const occurrence = increment(declarationCounts, JSON.stringify([file, name]));
     const isJestWithoutFile = runner === 'jest' && options.file === undefined;
     // The files may be edited while earlier tests run.
     const modules = readModules === undefined ? readTestModules(file, { isJestWithoutFile }) : undefined;
-    declare(name, limitMs, async (testPath = file, fullName = name) => {
+    // The search enforces `limitMs`. A runner cannot interrupt a run, and its timeout would only replace the
+    // failure that the run has found.
+    declare(name, neverMs, async (testPath = file, fullName = name) => {
       noteStart(testPath, fullName);
       const record = (outcome: TestOutcome): void => {
         if (wantsDebugger()) return;

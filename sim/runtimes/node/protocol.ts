@@ -28,6 +28,9 @@ export type CallbackId<Args extends readonly unknown[] = []> = number & { readon
  */
 export type NamedCall = readonly [name: string, args: readonly unknown[], site?: string | undefined];
 
+/** The CPU time that a turn may use, with that of its system calls in the simulation's thread. */
+export const turnSecondsMax = 10;
+
 /** The settings that a child process or a worker thread inherits, besides its program and environment. */
 export interface ChildSetup {
   readonly cwd: string;

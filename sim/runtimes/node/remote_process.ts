@@ -9,6 +9,7 @@ import { noteSpin } from '../../run/machines/spin.ts';
 import type { Moment, RuntimeWaits } from '../../run/world/snapshot.ts';
 import { hitCollectors } from './breakpoint/hit_collector.ts';
 import type { Executable } from './launch/executable.ts';
+import { PollCounter } from './polling.ts';
 import {
   type CallbackId,
   type ChildSetup,
@@ -33,6 +34,7 @@ export class RemoteProcess implements WorldCalls {
   private readonly id = ++processCount;
   private readonly session: WorkerSession;
   private calls: object = {};
+  private polls: PollCounter | undefined;
 
   constructor(host: ProcessHost) {
     this.host = host;
@@ -88,6 +90,7 @@ export class RemoteProcess implements WorldCalls {
     const { host } = this;
     const clocks = [host.nowNs(), Number(host.wallNs() / BigInt(nsPerMs))] as const;
     const breakpoint = hitCollectors.get(host.world)?.breakpointFor(host.machine.number);
+    this.polls = undefined;
     try {
       this.apply(this.session.turn(this, this.id, clocks, event, breakpoint));
     } catch (error) {
@@ -121,7 +124,12 @@ export class RemoteProcess implements WorldCalls {
   systemCall(batch: readonly NamedCall[], call: NamedCall): unknown {
     this.apply(batch);
     this.host.checkRunning();
-    return this.execute(call);
+    const result = this.execute(call);
+    const polls = (this.polls ??= new PollCounter());
+    const { isPolling } = polls;
+    polls.count(call, result, this.host.world.trace.length);
+    if (polls.isPolling !== isPolling) this.session.setPolling(this.id, polls.isPolling);
+    return result;
   }
 
   private apply(batch: readonly NamedCall[]): void {

@@ -21,12 +21,14 @@ import { Channel } from './channel.ts';
 import { type Coverage, currentCoverage } from './code_coverage/counts.ts';
 import { addInputs, type HostInput, type InputLog, inputsOf } from '../../host/inputs.ts';
 import type { ProgramFiles } from './launch/executable.ts';
-import { spinErrorName, type WorkerCalls, type WorldCalls } from './protocol.ts';
+import { spinErrorName, turnSecondsMax, type WorkerCalls, type WorldCalls } from './protocol.ts';
 
 /** The maximum wall time for starting the worker thread. */
 const startupMsMax = 120_000;
 /** The watchdog normally leaves a thread within milliseconds of finding its spin. */
 const leavingMsMax = 10_000;
+/** The CPU time that a turn may have used when it polls. */
+const pollingSecondsMax = 1;
 
 /** A turn did not end, and its worker thread is gone. */
 export class EndlessTurn extends UsageError {
@@ -173,6 +175,13 @@ class WorkerThread {
     }
   }
 
+  /** Sets the limit of the turn in progress, unless that has none. */
+  limitTurn(seconds: number): void {
+    const { callState } = this;
+    if (callState !== undefined && callState[CallField.limitSeconds] !== 0)
+      callState[CallField.limitSeconds] = seconds;
+  }
+
   /** Ends a session in this thread. Adds its inputs here to `log`, and the code that ran to `coverage`. */
   closeSession(id: number, log: InputLog, coverage: Coverage | undefined): void {
     for (const each of this.call((worker) => worker.closeSession(id))) {
@@ -298,6 +307,11 @@ export class WorkerSession {
       this.thread.call((worker) => worker.awaitDebugger());
     const thread = this.borrowed.get(process) ?? this.thread;
     return thread.call((worker) => worker.turn(...args), served);
+  }
+
+  /** Shortens the limit of a process's turn while it polls (polling.ts). */
+  setPolling(process: number, isPolling: boolean): void {
+    (this.borrowed.get(process) ?? this.thread).limitTurn(isPolling ? pollingSecondsMax : turnSecondsMax);
   }
 
   /** See `WorkerCalls.describeWaits`. A program's worker thread may be blocked, and is not asked. */

@@ -291,7 +291,7 @@ it.skipIf(process.platform === 'win32')('Ctrl+C keeps what `detcd shrink` has ac
   expect(detcdIn(folder, 'replay', 'out/trace.detcd', '--scenario', 'a.test.mjs').out).toContain('identical');
 });
 
-it('a test stops when its runner has given up on it', () => {
+it('a test stops at its timeout', () => {
   const { status, output } = runIn(project({ options: 'seeds: 200, timeoutMs: 500' }), {});
   expect([status, output.includes('PASSED')]).toEqual([1, false]);
 });

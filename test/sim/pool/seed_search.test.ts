@@ -97,6 +97,21 @@ describe('the search for a failing seed', () => {
   });
   const bugs = fc.array(fc.integer({ min: 1, max: 30 }), { maxLength: 5 });
 
+  it('reports a failure that it has found when the time is up, although earlier seeds have no result', async () => {
+    let nowMs = 0;
+    vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
+    const run = (seed: string) => {
+      if (Number(seed) <= 2) return { result: resultAt(seed, false) };
+      nowMs = 2000;
+      return { result: resultAt(seed, true), failure: seed };
+    };
+    const { failure } = await search([], 1, [{ ticks: 0, does: 'hangs' }], {
+      timeoutMs: 1000,
+      local: { run },
+    });
+    expect(failure).toBe('4');
+  });
+
   // Seed N costs N, so ten seeds cost 55.
   it.each([
     [{ work: 55, seedsMin: 1 }, 10],

@@ -34,6 +34,7 @@ const spinAt = (file: string, line: number) => ({
 it.each([
   ['reads the clock', 'for (const end = Date.now() + 5; Date.now() < end; );'],
   ['logs and makes system calls', "while (!require('fs').existsSync('/tmp/a')) console.log(Math.random());"],
+  ['polls for a file', "while (!require('fs').existsSync('/tmp/a'));"],
   ['chains promises', '(async () => { for (;;) await 0; })();'],
   ['chains ticks', '(function again() { process.nextTick(again); })();'],
 ])('a Node program that %s forever fails at its line, and replays', (_, loop) => {
@@ -56,6 +57,14 @@ it('a long computation passes', () => {
   expect(runAndReplay("node('./app.cjs')", { 'app.cjs': app })).toMatchObject({ found: [], differences: [] });
 });
 
+it('a boot with many system calls passes', () => {
+  const app = `const fs = require('node:fs');
+    for (let i = 0; i < 20000; i++) fs.existsSync('/tmp'), fs.existsSync('/tmp/' + i);
+    for (let i = 0; i < 100000; i++) fs.writeSync(1, 'the same line\\n');
+    setInterval(() => console.log('up'), 100);`;
+  expect(runAndReplay("node('./app.cjs')", { 'app.cjs': app })).toMatchObject({ found: [], differences: [] });
+});
+
 it.each(['loop()', 'setTimeout(loop, 5)', 'Promise.resolve().then(loop)', "require('fs').stat('/', loop)"])(
   'a Node program that has ended does not spin, although %s catches every error',
   (start) => {
@@ -72,10 +81,11 @@ const reader = `const fs = require('node:fs');
 const killed = `machines: { app: node('./reader.cjs', { files: { '/data/count': '0;' } }) },
   nemesis: { faults: ['kill'] }, check: ({ logs }) => logs('saved').length > 0`;
 
-it('simTest stores a spin with its fault', () => {
+// The spin alone takes longer than `timeoutMs`.
+it.each([1, 2])('simTest with %i jobs stores a spin with its fault, even after its timeout', (jobs) => {
   const cwd = project({
     'reader.cjs': reader,
-    'a.test.mjs': `import { node, simTest } from 'detcd';\nsimTest('reads', { ${killed}, seeds: 20 });`,
+    'a.test.mjs': `import { node, simTest } from 'detcd';\nsimTest('reads', { ${killed}, seeds: 20, jobs: ${jobs}, timeoutMs: 9000 });`,
   });
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('VITEST')));
   const { status, stdout } = spawnSync(process.execPath, ['a.test.mjs'], { cwd, env, encoding: 'utf8' });

@@ -8,10 +8,8 @@ import { CallField } from '../../../world/open_call.ts';
 import type { Channel } from '../channel.ts';
 import { isForDebugger } from '../debugger.ts';
 import { captureStack, realStackOf } from '../process.ts';
-import { spinErrorName, type WorldCalls } from '../protocol.ts';
+import { spinErrorName, turnSecondsMax, type WorldCalls } from '../protocol.ts';
 
-/** The CPU time that a turn may use, with that of its system calls in the simulation's thread. */
-const turnSecondsMax = 10;
 const framesMax = 100;
 
 /** Starts watching this thread. Returns the heartbeat: see `sendHeartbeat`. */
