@@ -17,7 +17,7 @@ import { CallField, openCall } from '../../world/open_call.ts';
 import { framesOf } from '../world/location.ts';
 import type { World } from '../world/world.ts';
 
-/** Violated by a process whose turn does not end. */
+/** Violated by a process whose turn does not end, or whose goroutine never blocks (runtimes/go/slices.ts). */
 export const noSpin: Property = {
   id: 'process/no-spin',
   scope: 'process',
@@ -121,8 +121,7 @@ function report(world: World, spin: Spin): void {
       `${describePlace(spin)} was ended inside this loop, which catches the error that ends a simulated process, and tries again. Catch only the errors that you expect.`,
     );
   removeEvents(world, spin.firstEvent);
-  const { cause, number } = host.machine;
-  const { group, kind } = world.lanes[number] ?? {};
+  const { cause } = host.machine;
   world.report(
     noSpin,
     about('process:spin').msg(
@@ -132,12 +131,18 @@ function report(world: World, spin: Spin): void {
     ),
     {
       ...(lines[0] && { location: lines[0] }),
-      cause: { service: group ?? kind ?? '' },
+      cause: spinCauseOf(host),
       details: lines.slice(0, framesShown).map((line) => verbatim(`at ${formatFrame(line)}`)),
       evidence: cause < 0 || cause >= world.trace.length ? [] : [cause],
     },
   );
   world.stop();
+}
+
+/** Returns the `cause` of a process's spin. All spins of one service count as one bug. */
+export function spinCauseOf({ world, machine }: TurnTaker): { readonly service: string } {
+  const { group, kind } = world.lanes[machine.number] ?? {};
+  return { service: group ?? kind ?? '' };
 }
 
 /** Removes the events from `first` on, but none before a fault or a violation: the report needs those. */

@@ -51,7 +51,7 @@ export class OpenItemsGoal implements LastingGoal {
         evidence,
         details: [
           ...(count > 0
-            ? [msg('http/also-waiting', 'Later requests that also wait: {count}.', { count })]
+            ? [msg('http/also-waiting', 'Later ones that have not ended either: {count}.', { count })]
             : []),
           ...this.recovery.describeDeadline(),
           ...details,

@@ -25,9 +25,9 @@ import { isInSdk } from './antithesis_sdk.ts';
 import { ownCallSite, requesterOf } from './call_sites.ts';
 import { Goroutines } from './goroutines.ts';
 import { SharedState, uptimeNs } from './shared_state.ts';
+import { pointsPerSlice, Slices } from './slices.ts';
 import type { Site, Symbols } from './symbols.ts';
 import type { Imports, Memory } from './wasm.ts';
-import { about } from '../../trace/subject.ts';
 
 /** The constants of overlay/netpoll.go and overlay/syscall.go. */
 const mustPause = 2;
@@ -37,14 +37,6 @@ const billion = 1_000_000_000n;
 /** Deadlines this close count as the same. Each reading moves Go's clock, so they are never equal. */
 const deadlineSlackNs = 10_000;
 const slotOf = (deadlineNs: number): number => Math.floor(deadlineNs / deadlineSlackNs);
-
-/**
- * After this many preemption points in one turn, computing takes time. Otherwise a goroutine that spins until
- * something happens would keep it from happening. The time doubles for as long as the spinning goes on.
- */
-const pointsPerSlice = 100_000;
-const sliceNsMin = nsPerMs;
-const sliceNsMax = 128 * nsPerMs;
 
 /** The time of a system call. On ext4, a small write takes 6 µs, a new file 12 µs, and a rename 30 µs. */
 const systemCallNs = 20_000;
@@ -89,7 +81,7 @@ export class GoScheduler {
   private callCount: { readonly counter: { readonly value: number }; charged: number } | null = null;
   /** Since a goroutine last waited for its computing. */
   private computedNs = 0;
-  private slice = { ns: 0, endNs: -Infinity };
+  private readonly slices: Slices;
   /** Null unless a recorder captures source lines. */
   private readonly goroutines: Goroutines | null = null;
   private moment: Moment | undefined;
@@ -109,6 +101,7 @@ export class GoScheduler {
     this.symbols = symbols;
     this.runTurn = runTurn;
     this.onStall = onStall;
+    this.slices = new Slices(host);
     host.machine.isPreemptible = true;
     this.nextEvent = host.world.trace.length;
     this.lateness = host.forkRandom().fork('timers');
@@ -271,7 +264,7 @@ export class GoScheduler {
     if (this.goroutines !== null) this.recordPoint(this.goroutines, sp);
     const stallNs = Math.max(
       computedNs,
-      this.shared.points > pointsPerSlice ? this.endSlice(sp) : this.drawStallNs(site),
+      this.shared.points > pointsPerSlice ? this.slices.charge(site) : this.drawStallNs(site),
     );
     if (stallNs <= 0) return false;
     this.block((finish) => this.waitForCpu(stallNs, () => finish(0)));
@@ -374,25 +367,5 @@ export class GoScheduler {
       this.stall = { endNs: nowNs + stallNs, lines: new Set() };
     }
     return stallNs;
-  }
-
-  /** Returns how long the last `pointsPerSlice` points took. Every goroutine of this turn waits that long. */
-  private endSlice(sp: number): number {
-    const { world, name: machine } = this.host;
-    const { nowNs } = world.scheduler;
-    if (nowNs < this.slice.endNs) return this.slice.endNs - nowNs;
-    const ns = nowNs > this.slice.endNs ? sliceNsMin : Math.min(2 * this.slice.ns, sliceNsMax);
-    const site = this.symbols.siteOnStack(sp);
-    if (ns === sliceNsMax && this.slice.ns < ns && site !== null)
-      world.warn(
-        about('go:spinning').msg(
-          'go/spinning',
-          '{machine} computes without ever blocking. If that is a busy loop, it slows the run down.',
-          { machine },
-        ),
-        { location: { file: site.file, line: site.line } },
-      );
-    this.slice = { ns, endNs: nowNs + ns };
-    return ns;
   }
 }

@@ -121,9 +121,20 @@ describe.runIf(hasGo)('preemption', () => {
     );
   });
 
-  it('warns of a goroutine that never stops spinning', () => {
+  it('fails a goroutine that never stops spinning', () => {
     const { info } = simulated({ machines: { app: probe('forever') }, durationMs: 1000 });
-    expect(info.warnings).toMatchObject([{ messageId: 'go/spinning', location: lineOf('the spinning') }]);
+    expect(info.verdict.violations).toMatchObject([
+      { id: 'process/no-spin', location: lineOf('the spinning') },
+    ]);
+  });
+
+  it('passes a busy wait that ends during the recovery', () => {
+    const { info, state } = simulated({
+      machines: { app: probe('busy') },
+      durationMs: 1000,
+      recoveryMs: 100,
+    });
+    expect([info.verdict.passed, state.logs('busy').length]).toEqual([true, 1]);
   });
 
   it('lets time pass for a goroutine that spins', () => {

@@ -26,6 +26,7 @@ var experiments = map[string]func(){
 	"spawn":    spawn,
 	"profiled": profiled,
 	"spin":     spin,
+	"busy":     busy,
 	"forever":  forever,
 	"loop":     loop,
 	"files":    files,
@@ -198,6 +199,13 @@ func spin() {
 	for start := time.Now(); time.Since(start) < 3*time.Millisecond; {
 	}
 	report("spin")
+}
+
+func busy() {
+	for start := time.Now(); time.Since(start) < 3*time.Second; {
+	}
+	report("busy")
+	time.Sleep(time.Hour)
 }
 
 func forever() {
