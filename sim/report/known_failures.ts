@@ -1,11 +1,11 @@
 /** Formats known failures for tests, swarms and the fleet. */
-import type { FailurePattern } from '../trace/known_failure.ts';
+import type { SuggestedEntry } from '../trace/known_failure.ts';
 import { entriesFor } from '../run/verdict/known_failures.ts';
 import type { Verdict } from '../trace/run_info.ts';
 
 /** Formats the entry that marks a failure as known. It is one line, and valid as JSON and as JavaScript. */
-export function formatEntry(pattern: FailurePattern): string {
-  return JSON.stringify({ reason: 'not fixed yet', ...pattern }, null, 1).replaceAll(/\n */g, ' ');
+export function formatEntry(entry: SuggestedEntry): string {
+  return JSON.stringify({ reason: 'not fixed yet', ...entry }, null, 1).replaceAll(/\n */g, ' ');
 }
 
 /** Returns the lines that offer the entries with which a failed run passes. */

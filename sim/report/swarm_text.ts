@@ -107,13 +107,17 @@ function causeLines(collected: CampaignResults, verbose: boolean): string[] {
       const prefix = `  ${grouped(group.runs.length).padStart(width)}x  `;
       const indent = ' '.repeat(prefix.length);
       const below = [...otherMessagesOf(group), ...(verbose ? detailsOf(group) : [])];
-      const { pattern } = group.example;
+      const { pattern, entries = pattern ? [pattern] : [] } = group.example;
       return [
         ...hanging(prefix, formatStatement(group.example, group.example.headline)),
         ...below.flatMap((line) => hanging(indent, line, indent.length + 2)),
-        // These two are for copying, so they are not wrapped.
+        // These are for copying, so they are not wrapped.
         indent + commandFor(group.runs[0], collected),
-        ...(verbose && pattern ? [printable(`${indent}as a known failure: ${formatEntry(pattern)}`)] : []),
+        ...(verbose ? entries : []).map((entry, at) =>
+          printable(
+            `${indent}${at === 0 ? 'as a known failure' : 'and for a further failure of that run'}: ${formatEntry(entry)}`,
+          ),
+        ),
       ];
     }),
     ...(more > 0 ? [`  and ${plural(more, 'more cause')} (--verbose)`] : []),

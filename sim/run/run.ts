@@ -35,12 +35,13 @@ import { checkRun, summarizeBaseline } from './phases/checks.ts';
 import { runFaults, sliceNs, startFaults, startFirstBootFaults, surveySites } from './phases/faults.ts';
 import { awaitRecovery, endFaults, readFinalState } from './phases/recovery.ts';
 import { injectsFaults, type RunRequest } from './phases/request.ts';
+import { describeStoppedRun } from './phases/stopped_run.ts';
 import { withConsole } from './scenario/console.ts';
 import { originOf, type ScenarioOrigin } from './scenario/origin.ts';
 import type { RunState } from './scenario/scenario.ts';
 import type { AnyService } from './scenario/service.ts';
 import { rejectBrokenProperty } from './verdict/broken_properties.ts';
-import { describeStoppedRun, withoutUnsimulated } from './verdict/tested_something.ts';
+import { withoutUnsimulated } from './verdict/tested_something.ts';
 import {
   type Baseline,
   baselineInputsOf,
@@ -152,7 +153,7 @@ export class Run {
   close(): RunFile {
     this.finish();
     const checked = this.guarded(() =>
-      this.world.isStopped ? describeStoppedRun(this.infoSoFar(), this.world) : checkRun(this.parts),
+      this.world.isStopped ? describeStoppedRun(this.parts) : checkRun(this.parts),
     );
     const info = { ...checked, verdict: withoutUnsimulated(checked.verdict) };
     this.dispose();

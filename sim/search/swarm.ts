@@ -12,8 +12,8 @@ import type { Fingerprint } from '../trace/fingerprint.ts';
 import type { RunInfo, RunOptions } from '../trace/run_info.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { createViolation, failureSignature, type Violation } from '../trace/violation.ts';
-import type { FailurePattern } from '../trace/known_failure.ts';
-import { patternOf } from '../run/verdict/known_failures.ts';
+import type { FailurePattern, SuggestedEntry } from '../trace/known_failure.ts';
+import { entriesFor, patternOf } from '../run/verdict/known_failures.ts';
 import { groupBy } from '../base/group_by.ts';
 import { type RunResult, runResultOf } from '../run/verdict/verdict.ts';
 import type { Reason } from '../trace/summary/outcome.ts';
@@ -175,6 +175,8 @@ interface Failure extends Violation {
   readonly signature: string;
   /** The pattern for a known failure. It is made by the run's thread, which can read the source. */
   readonly pattern?: FailurePattern;
+  /** The entries with which the run passes. Only its first failure has them, if it has several violations. */
+  readonly entries?: readonly SuggestedEntry[];
   /** Its headline, which may depend on violations that the result omits. Only a violation can have one. */
   readonly headline?: StructuredMessage;
 }
@@ -277,11 +279,17 @@ function sortedRecord(counts: ReadonlyMap<string, number>): Record<string, numbe
 /** Returns the first few reasons why a run did not pass: its violations, or else its undecided checks. */
 function failuresOf({ scenario, verdict, activity }: RunInfo): Failure[] {
   if (verdict.violations.length > 0)
-    return verdict.violations.slice(0, isSuiteRun(activity) ? Infinity : failuresMax).map((each) => {
+    return verdict.violations.slice(0, isSuiteRun(activity) ? Infinity : failuresMax).map((each, at) => {
       // The pattern lets the user list this violation as a known failure.
       const pattern = patternOf(each);
       const headline = headlineOf(each, verdict.violations);
-      return { ...failureOf(scenario, each), ...(pattern && { pattern }), ...(headline && { headline }) };
+      const entries = at === 0 && pattern && verdict.violations.length > 1 && entriesFor(verdict.violations);
+      return {
+        ...failureOf(scenario, each),
+        ...(pattern && { pattern }),
+        ...(entries && { entries }),
+        ...(headline && { headline }),
+      };
     });
   // A check counts as undecided too if its checker marked it `violated`, but supplied no violation.
   const undecided = verdict.checks.filter(({ status }) => status === 'unknown' || status === 'violated');

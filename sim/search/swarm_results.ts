@@ -21,6 +21,7 @@ import { migrateResult } from './migrate_results.ts';
 import type { Shard, SwarmResult } from './swarm.ts';
 import {
   failurePatternSchema,
+  suggestedEntrySchema,
   type KnownFailure,
   knownFailureCountsSchema,
   knownFailuresSchema,
@@ -162,6 +163,7 @@ const runSchema = z.object({
     violationSchema.extend({
       signature: z.string(),
       pattern: failurePatternSchema.optional(),
+      entries: arrayOf(suggestedEntrySchema).optional(),
       headline: messageSchema.optional(),
     }),
   ),

@@ -47,6 +47,9 @@ export interface KnownFailure extends FailurePattern {
   readonly consequences?: readonly string[];
 }
 
+/** An entry without its reason. */
+export type SuggestedEntry = Omit<KnownFailure, 'reason'>;
+
 /** A known failure, with the number of runs that had it. For a single run that is 0 or 1. */
 export interface KnownFailureCount {
   /** The entry, as it was given. */
@@ -70,10 +73,14 @@ export const failurePatternSchema = z.strictObject({
   fields: z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), z.null()])).optional(),
 } satisfies Record<keyof FailurePattern, z.ZodType>);
 
-const knownFailureSchema = failurePatternSchema
+/** Validates a `SuggestedEntry`. */
+export const suggestedEntrySchema = failurePatternSchema.extend({
+  consequences: z.array(z.string()).optional(),
+});
+
+const knownFailureSchema = suggestedEntrySchema
   .extend({
     reason: z.string().regex(/\S/, 'a text that says why the failure is tolerated'),
-    consequences: z.array(z.string()).optional(),
   })
   .refine(({ id, cause = {} }) => id !== '*' || Object.keys(cause).length > 0, {
     path: ['id'],

@@ -24,7 +24,12 @@
  */
 import { matchesWildcards } from '../../base/wildcards.ts';
 import { type MessageField, msg, renderField, verbatimText } from '../../base/message.ts';
-import { entriesBesides, type FailurePattern, type KnownFailure } from '../../trace/known_failure.ts';
+import {
+  entriesBesides,
+  type FailurePattern,
+  type KnownFailure,
+  type SuggestedEntry,
+} from '../../trace/known_failure.ts';
 import { redactText } from '../../trace/redaction/redact.ts';
 import type { Verdict } from '../../trace/run_info.ts';
 import {
@@ -36,6 +41,7 @@ import {
   violationKey,
 } from '../../trace/violation.ts';
 import { fullySimulated, noFailure as noCrashProperty } from '../machines/process.ts';
+import { noSpin } from '../machines/spin.ts';
 import { readSourceLines } from '../world/location.ts';
 import { isProcessDown } from './known_outage.ts';
 
@@ -254,9 +260,6 @@ function withConsequenceHint(violation: Violation, matches: readonly Match[]): V
   return { ...violation, details: [hintDetail(hint), ...violation.details] };
 }
 
-/** An entry without its reason. */
-export type SuggestedEntry = Omit<KnownFailure, 'reason'>;
-
 /**
  * Returns the entries that together tolerate all of a run's violations, starting with that of the first. A
  * later violation becomes one of an entry's `consequences` if it can, and so still fails every run that lacks
@@ -290,7 +293,8 @@ export function patternOf(violation: Violation): FailurePattern | undefined {
   // A history checker describes one bug as a stale read in one seed, and as a lost write in the next. So
   // only its property and its `cause`, which are stable, go into the pattern.
   const isFromHistoryChecker = operations.length > 0 && location === undefined;
-  if (isFromHistoryChecker) return { id, ...(cause && { cause }) };
+  // The line of a spin comes from samples of the stack, so it may differ even for the same seed.
+  if (isFromHistoryChecker || id === noSpin.id) return { id, ...(cause && { cause }) };
   const lines = sourceLinesOf(location);
   const code = quotableCodeOf(lines);
   const functions = lines.map(functionNameAt);

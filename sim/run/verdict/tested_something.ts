@@ -16,15 +16,13 @@
 import { groupBy } from '../../base/group_by.ts';
 import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
 import type { Activity, KindOutcomes, PropertyRead } from '../../trace/activity.ts';
-import type { RunInfo, Verdict } from '../../trace/run_info.ts';
+import type { Verdict } from '../../trace/run_info.ts';
 import type { CheckResult, Property, SourceLine } from '../../trace/violation.ts';
 import { findUnusedData, usesData } from '../activity/exercised.ts';
 import { exemptionOf } from '../activity/operation_kinds.ts';
 import type { RunFacts } from '../../trace/summary/notes.ts';
 import { fullySimulated } from '../machines/process.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
-import type { World } from '../world/world.ts';
-import { rootCauseFirst } from './root_cause.ts';
 import type { CheckReport } from '../scenario/service.ts';
 
 /** A reason why a test without violations is inconclusive. */
@@ -351,30 +349,4 @@ function findMissingFaults(runs: readonly Activity[]): InconclusiveReason[] {
           { runs: runs.length },
         );
   return [{ id: 'scenario/fault-phase', ...reason }];
-}
-
-/** Completes the description of a run that has stopped early. Only its violations so far are decided. */
-export function describeStoppedRun(soFar: RunInfo, world: World): RunInfo {
-  const violations = rootCauseFirst(world, soFar.verdict.violations);
-  const violated = [...world.properties.values()]
-    .filter(({ id }) => violations.some((violation) => violation.id === id))
-    .map((property): CheckResult => ({ ...property, status: 'violated' }));
-  const fields = { atNs: world.scheduler.nowNs, eventsMax: world.eventsMax };
-  const completes: CheckResult = {
-    id: 'scenario/completes',
-    scope: 'scenario',
-    guarantee: 'The run reaches its final checks.',
-    status: 'unknown',
-    detail: world.isOverBudget
-      ? msg(
-          'scenario/over-budget',
-          'the run had used its budget of {eventsMax} events at {atNs}: look for a loop without a delay, lower the load, or raise `eventsMax`',
-          fields,
-        )
-      : msg('scenario/stopped', 'the run stopped at a violation'),
-  };
-  return {
-    ...soFar,
-    verdict: { ...soFar.verdict, passed: false, violations, checks: [...violated, completes] },
-  };
 }

@@ -1,6 +1,6 @@
 /** A program that spins is a violation. The first spin of each scenario uses its whole limit of CPU time. */
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { detcdIn } from '../../cli/run_here.ts';
@@ -93,6 +93,28 @@ it.each([1, 2])('simTest with %i jobs stores a spin with its fault, even after i
   const { reads } = JSON.parse(readFileSync(join(cwd, 'testdata/a.seeds.json'), 'utf8'));
   const kill = { inject: { kind: 'kill', member: 'app' } };
   expect(reads).toMatchObject([{ violation: 'process/no-spin', steps: expect.arrayContaining([kill]) }]);
+});
+
+it('the printed entry makes a seed that spins pass, but not a swarm in which all do', () => {
+  const folder = project({
+    'app.cjs': `const fs = require('node:fs');
+      while (fs.existsSync('/data/lock'));
+      fs.writeFileSync('/data/lock', '');
+      setInterval(() => {}, 1000);`,
+    'spins.mjs': `import { node } from 'detcd';
+      export default { machines: { app: node('./app.cjs') },
+        *nemesis(nemesis) { yield* nemesis.sleep(1000); nemesis.kill('app'); } };`,
+  });
+  const swarm = (...flags: string[]) =>
+    detcdIn(folder, 'swarm', './spins.mjs', '--seeds=2', '--jobs=1', ...flags);
+  const entry = /as a known failure: (.*)/.exec(swarm('--verbose').out)?.[1];
+  writeFileSync(join(folder, 'known.json'), `[${entry}]`);
+  const known = '--known-failures=known.json';
+  expect(detcdIn(folder, 'run', './spins.mjs', '--seed=1', known).code).toBe(0);
+  expect(swarm(known)).toMatchObject({
+    code: 3,
+    out: expect.stringContaining('known failure in 2 of 2 runs'),
+  });
 });
 
 it.each([

@@ -72,6 +72,19 @@ it('a test reports the second bug once the first is known, and then counts both'
   expect(swarm).toMatchObject({ code: 3, out: expect.stringContaining('known failure in 4 of 4 runs') });
 });
 
+it("a swarm's entry has the consequences that its seed needs", () => {
+  const folder = project({
+    ...files,
+    'checked.mjs': `import app from './app.mjs';
+export default { ...app, check: ({ logs }) => logs('started').length === logs('ready').length };`,
+    'app.cjs': `console.log('started');\n${files['app.cjs']}\nconsole.log('ready');`,
+  });
+  const { out } = detcdIn(folder, 'swarm', './checked.mjs', '--seeds=1', '--jobs=1', '--verbose');
+  expect(JSON.parse(entryIn(out))).toMatchObject({ consequences: ['scenario/check'] });
+  writeFileSync(join(folder, 'known.json'), `[${entryIn(out)}]`);
+  expect(detcdIn(folder, 'run', './checked.mjs', '--seed=1', '--known-failures=known.json').code).toBe(0);
+});
+
 it('a swarm counts known failures across shards, and prints commands that apply them', () => {
   const folder = project(files);
   const swarm = (...flags: string[]) =>
