@@ -121,6 +121,9 @@ export const scenarioSchema: z.ZodObject = z
     model,
     consistency: z.enum(['linearizable', 'sequential']),
     operationKind: plainFunction,
+    mayStayOpen: z.array(
+      z.string().regex(/^[A-Z-]+ \/[^\s?]*$/, "a method and a path, such as 'GET /updates'"),
+    ),
     nemesis: z.union([script, nemesisOptionsSchema]),
     always: z.record(z.string(), plainFunction),
     eventually: z.record(

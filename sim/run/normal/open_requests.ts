@@ -2,10 +2,12 @@
  * Keeps the workload's HTTP requests on the run's list of open items, from when a server reads one until it
  * ends it (machines/request_tap.ts). It is the same for every workload.
  *
- * A request may stay open if the scenario's `operationKind` returns null for it. That function gets the input
- * of the operation that has sent the request, and `{ method, url }` if the input is not the request itself.
+ * A request may stay open if the scenario's `mayStayOpen` names its route. It also may if `operationKind`
+ * returns null for it, unless it is held although its route is prompt (prompt_routes.ts). That function gets
+ * the input of the operation that has sent the request, and `{ method, url }` if that is not the request.
  */
 import { nsPerSecond } from '../../../core/limits.ts';
+import { literal } from '../../base/literal.ts';
 import { msg, verbatim } from '../../base/message.ts';
 import { about } from '../../trace/subject.ts';
 import { hintDetail, type Property } from '../../trace/violation.ts';
@@ -22,6 +24,7 @@ import type { Scenario } from '../scenario/scenario.ts';
 import type { Attempt } from '../workload/attempt.ts';
 import type { StartedItem } from '../world/open_items.ts';
 import type { World } from '../world/world.ts';
+import { findPromptRoutes, heldNs, type PromptRoutes, type TimedRequest } from './prompt_routes.ts';
 
 const noHang: Property = {
   id: 'http/no-hang',
@@ -30,16 +33,18 @@ const noHang: Property = {
     'Once all faults have ended, the server responds to every request that reached it, or closes its connection (liveness).',
 };
 
-/** The way in which a scenario names the kinds of operation. */
-interface KindNaming extends Pick<Scenario, 'operationKind'> {
-  /** Returns the classifier of the baseline, if the run is compared with one. */
-  readonly findClassifier: () => KindClassifier | undefined;
+/** What the scenario and its baseline say about requests. */
+interface Expectations extends Pick<Scenario, 'operationKind' | 'mayStayOpen'> {
+  /** Returns undefined unless the run is compared with a baseline. */
+  readonly findBaseline: () =>
+    { readonly classify: KindClassifier; readonly isPrompt: PromptRoutes } | undefined;
 }
 
 /** The operations of the clients. */
 interface Attempts {
   readonly ended: readonly Attempt[];
   readonly pending: ReadonlySet<Attempt>;
+  readonly stoppedNs: number;
 }
 
 /** A request that a server has not ended. */
@@ -55,7 +60,7 @@ interface OpenRequest {
 interface Sender {
   /** The operation whose input is the request, if there is one. */
   readonly attempt: Attempt | undefined;
-  /** Null if the request may stay open. */
+  /** Null if the request need not succeed. */
   readonly kind: string | null;
 }
 
@@ -66,29 +71,38 @@ function isInputOf({ method, target }: ReceivedRequest, input: unknown): boolean
   return own.method === method && typeof own.url === 'string' && parseHttpUrl(own.url)?.path === target;
 }
 
-/** Starts to list the requests of a run's clients. */
-export function listRequests(world: World, attempts: Attempts, naming: KindNaming): void {
-  const requests = new OpenRequests(world, attempts, naming);
-  observeRequests(world, (request) => requests.add(request));
+/** Whether an entry of `mayStayOpen` names a request. */
+function matches(route: string, { method, target }: ReceivedRequest): boolean {
+  const [expected, found] = [route.split('/'), `${method} ${target.split('?', 1)[0]}`.split('/')];
+  return expected.length === found.length && expected.every((each, i) => each === '*' || each === found[i]);
 }
 
-class OpenRequests {
+/** Lists the requests of a run's clients, from its creation on. */
+export class OpenRequests {
   private readonly world: World;
   private readonly attempts: Attempts;
-  private readonly naming: KindNaming;
+  private readonly expectations: Expectations;
+  /** The requests until the first fault. */
+  private readonly timed: TimedRequest[] = [];
   private classify: KindClassifier | undefined;
   /** The routes that have had a complete response. */
   private readonly responsive = new Set<string>();
   /** The exempt operations that have already excused a request. */
   private readonly used = new Set<Attempt>();
 
-  constructor(world: World, attempts: Attempts, naming: KindNaming) {
+  constructor(world: World, attempts: Attempts, expectations: Expectations) {
     this.world = world;
     this.attempts = attempts;
-    this.naming = naming;
+    this.expectations = expectations;
+    observeRequests(world, (request) => this.add(request));
   }
 
-  add(request: ReceivedRequest): (hasResponse: boolean) => void {
+  /** Call it when a baseline has ended. */
+  findPromptRoutes(): PromptRoutes {
+    return findPromptRoutes(this.timed, this.world);
+  }
+
+  private add(request: ReceivedRequest): (hasResponse: boolean) => void {
     const { world } = this;
     const own: OpenRequest = { request, readNs: world.scheduler.nowNs, event: world.trace.length - 1 };
     const item: StartedItem = {
@@ -99,16 +113,29 @@ class OpenRequests {
       isAwaited: () => this.isAwaited(own),
       describe: () => this.describe(own),
     };
+    const timed = { method: request.method, target: request.target, latencyNs: Infinity };
+    if (!world.hasHadFault) this.timed.push(timed);
     world.declare(noHang);
     world.openItems.add(item);
     return (hasResponse) => {
       world.openItems.end(item);
-      if (hasResponse) this.responsive.add(item.key);
+      if (!hasResponse) return;
+      this.responsive.add(item.key);
+      timed.latencyNs = world.scheduler.nowNs - own.readNs;
     };
   }
 
   private isAwaited(own: OpenRequest): boolean {
-    return own.request.awaitsServer() && this.senderOf(own).kind !== null;
+    const { request, readNs } = own;
+    const { mayStayOpen = [] } = this.expectations;
+    if (!request.awaitsServer() || mayStayOpen.some((route) => matches(route, request))) return false;
+    if (this.senderOf(own).kind !== null) return true;
+    // Even a busy long poll stays open once the workload has stopped, because nothing is left to report.
+    return this.isPrompt(request) && this.attempts.stoppedNs - readNs >= 2 * heldNs;
+  }
+
+  private isPrompt(request: ReceivedRequest): boolean {
+    return this.expectations.findBaseline()?.isPrompt(request) === true;
   }
 
   private senderOf(own: OpenRequest): Sender {
@@ -136,14 +163,14 @@ class OpenRequests {
 
   /** Here a test's request has a kind too, because it must end whichever outcome is right. */
   private kindOf({ input, route }: Pick<Attempt, 'input'> & Partial<Attempt>): string | null {
-    const { world, attempts, naming } = this;
+    const { world, attempts, expectations } = this;
     this.classify ??=
-      naming.findClassifier() ??
+      expectations.findBaseline()?.classify ??
       createKindClassifier(
         [...attempts.ended, ...attempts.pending].filter(({ isScripted }) => isScripted),
         world,
       );
-    return kindOf({ input, route }, this.classify, naming.operationKind);
+    return kindOf({ input, route }, this.classify, expectations.operationKind);
   }
 
   private kindOfRequest(request: ReceivedRequest): string | null {
@@ -194,13 +221,18 @@ class OpenRequests {
           '{machine} had not responded to {request}, which {clients} sent at {sentNs}, {seconds} s into the recovery phase',
           fields,
         );
+    // A route that is held without faults too may never succeed, which only `operationKind` allows.
+    const line =
+      kind === null || this.isPrompt(request)
+        ? `mayStayOpen: [${literal(routeNameOf(request))}]`
+        : exemptionOf(kind);
     return {
       ...message,
       cause: this.causeOf(own),
       evidence: [attempt?.event ?? own.event],
       details: [
         hintDetail(msg('http/may-stay-open', 'If it is meant to stay open, as a long poll is, add:')),
-        hintDetail(verbatim(`  ${exemptionOf(kind as string)}`)),
+        hintDetail(verbatim(`  ${line}`)),
       ],
     };
   }

@@ -110,6 +110,8 @@ export function checkRun(run: RunParts): RunInfo {
   };
 }
 
+const noRoutes = (): boolean => false;
+
 /** Returns what a run without faults shows about normal service. `sites` has surveyed it from the start. */
 export function summarizeBaseline(run: RunParts, sites: SiteSurvey): Baseline {
   const { world, clients } = run;
@@ -129,6 +131,7 @@ export function summarizeBaseline(run: RunParts, sites: SiteSurvey): Baseline {
     exits: findNormalExits(world),
     traffic: findNormalTraffic(world, run.loadedTraffic),
     classify,
+    isPrompt: run.requests?.findPromptRoutes() ?? noRoutes,
     outcomes: new Map([...kinds].map(([kind, own]) => [kind, findNormalOutcomes(own)])),
     operations,
     tests: run.program?.activity?.().tests ?? [],

@@ -31,7 +31,7 @@ import { type CheckReport, instanceSchema, type ServiceInstance } from '../scena
 import { KnownFailures } from '../verdict/known_failures.ts';
 import { reportDeclared, watchInvariant } from '../verdict/properties_hold.ts';
 import type { Baseline } from '../verdict/works_without_faults.ts';
-import { listRequests } from '../normal/open_requests.ts';
+import { OpenRequests } from '../normal/open_requests.ts';
 import { type ClientPool, ScriptClients } from '../workload/clients.ts';
 import { DrawnInput } from '../workload/input.ts';
 import { WorkloadPhases } from '../workload/workload_phases.ts';
@@ -84,6 +84,8 @@ export class RunParts {
   loadedTraffic: TrafficSample | undefined;
   /** The coverage goals that have a predicate. */
   readonly goals: readonly { readonly goal: string; holds(this: void, state: RunState): unknown }[];
+  /** Undefined if a service provides the clients. */
+  readonly requests: OpenRequests | undefined;
   private readonly findBaseline: BaselineFinder;
   private knownBaseline: Baseline | undefined;
 
@@ -158,11 +160,12 @@ export class RunParts {
     this.clients =
       this.services.find(({ providesClients }) => providesClients)?.instance.clients ??
       new ScriptClients(world, primary.members, scenario.consistency === 'sequential');
-    const { operationKind } = scenario;
+    const { operationKind, mayStayOpen } = scenario;
     if (this.clients instanceof ScriptClients)
-      listRequests(world, this.clients, {
+      this.requests = new OpenRequests(world, this.clients, {
         ...(operationKind && { operationKind }),
-        findClassifier: () => (world.hasHadFault ? this.baseline?.classify : undefined),
+        ...(mayStayOpen && { mayStayOpen }),
+        findBaseline: () => (world.hasHadFault ? this.baseline : undefined),
       });
     const settings = {
       durationMs: scenario.durationMs,

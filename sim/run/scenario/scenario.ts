@@ -151,13 +151,18 @@ export interface Scenario<
   readonly consistency?: 'linearizable' | 'sequential';
   /**
    * Names the kind of an operation. Each kind must succeed at least once, and must do as well after the
-   * faults as without them. Return null for an operation that need not, or for a request that may stay open,
-   * such as a long poll. `kind` is the default, which goes by
+   * faults as without them. Return null for an operation that need not. Its requests must still end,
+   * unless the run without faults holds them too, as for a long poll. `kind` is the default, which goes by
    * the HTTP method and route, a field such as `op` or `type`, the first word, or else the names of the
    * fields.
    */
   // oxlint-disable-next-line typescript/no-explicit-any
   operationKind?(this: void, input: any, kind: string): string | null;
+  /**
+   * The routes whose requests need not end, such as `['GET /rooms/*']` (default: none). `*` stands for one
+   * segment of the path.
+   */
+  readonly mayStayOpen?: readonly string[];
 
   /**
    * A fault script, or options for the default nemesis (default: random faults). `{ faults: [] }` turns

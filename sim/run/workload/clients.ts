@@ -194,6 +194,8 @@ interface ClientState {
 
 /** The default client pool. */
 export class ScriptClients implements ClientPool<Client> {
+  /** When the workload was stopped. */
+  stoppedNs = Infinity;
   readonly machines: readonly ProcessMachine[];
   readonly ended: Attempt[] = [];
   /** The operations in progress, oldest first. */
@@ -269,6 +271,7 @@ export class ScriptClients implements ClientPool<Client> {
     const areFinished = (): boolean => states.every(({ isFinished }) => isFinished);
     if (this.isOver && !areFinished()) world.run(world.scheduler.nowNs + windDownMs * nsPerMs, areFinished);
     const hasWoundDown = this.isOver && areFinished();
+    this.stoppedNs = world.scheduler.nowNs;
     for (const [i, { program }] of states.entries())
       if (program === null) this.machines[i]?.shutDown();
       else program.stop();

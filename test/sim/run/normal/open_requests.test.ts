@@ -86,6 +86,14 @@ describe.each(Object.entries(workloads))('under %s', { tags: 'slow' }, (_, creat
     expect(violationsOf('', { workload: create(), ...declaration })).toEqual([]);
   });
 
+  it('a route that may keep failing still must not hang', () => {
+    const fields = { workload: create(), operationKind: () => null };
+    const found = hangsOf(violationsOf('', { ...fields, durationMs: 6000 }));
+    expect(found).toMatchObject(hang);
+    expect(found[0]?.details.at(-1)?.message).toBe("  mayStayOpen: ['GET /items']");
+    expect(violationsOf('', { ...fields, durationMs: 6000, mayStayOpen: ['GET /*'] })).toEqual([]);
+  });
+
   it('a body that never ends fails', () => {
     expect(hangsOf(violationsOf("response.write('[')", { workload: create() }))).toMatchObject(unfinished);
   });
@@ -170,11 +178,6 @@ describe('a workload program', { tags: 'slow' }, () => {
     expect(violationsOf("request.resume().on('end', () => response.end())", { workload })).toEqual([]);
   });
 
-  it('declares a request by its own operation', () => {
-    const operationKind = ({ op }: { op: string }) => (op.startsWith('list') ? null : op);
-    expect(violationsOf('', { workload: workloads.nodeWorkload(), operationKind })).toEqual([]);
-  });
-
   it('declares nothing with an `operationKind` that throws on the request', () => {
     const operationKind = ({ op }: { op: string }) => op.toUpperCase();
     expect(violationsOf('', { workload: workloads.nodeWorkload(), operationKind })).toMatchObject(hang);
@@ -185,6 +188,43 @@ describe('a workload program', { tags: 'slow' }, () => {
       https.get('https://api:80/items', { signal }, (body) => resolve(!body.resume())).on('error', reject)))`);
     expect(violationsOf('', { workload }, 'https')).toMatchObject(hang);
     expect(violationsOf('setTimeout(() => response.end(), 3000)', { workload }, 'https')).toEqual([]);
+  });
+});
+
+describe('a long poll for which `operationKind` returns null', { tags: 'slow' }, () => {
+  const api = `const waiting = [];
+    require('http').createServer(({ method }, response) => {
+      if (method === 'GET') return waiting.push(response);
+      for (const each of [response, ...waiting.splice(0)]) each.end();
+    }).listen(80);`;
+  const violationsWith = (fields: Scenario) => {
+    const scenario = scenarioOf({ 'api.cjs': api }, (node) => ({
+      machines: { api: node('api.cjs', { ready: { port: 80 } }) },
+      clients: 2,
+      durationMs: 4000,
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(100);
+        nemesis.clockStep('api', 1e6);
+      },
+      ...fields,
+    }));
+    const seeds = ['1', '2', '3'];
+    return seeds.flatMap((seed) => runScenario({ scenario, seed }).info.verdict.violations);
+  };
+
+  it.each([100, 1500, 60_000])('passes with an update every %i ms', (pauseMs) => {
+    function* workload(client: Client) {
+      for (; client.number === 1; yield* client.sleep(pauseMs))
+        yield* client.fetch('http://api/items', { method: 'POST' });
+      for (; ; yield* client.sleep(90)) yield* client.fetch('http://api/updates', { timeoutMs: 5000 });
+    }
+    const operationKind = (_: unknown, kind: string) => (kind === 'GET /updates' ? null : kind);
+    expect(violationsWith({ workload, operationKind })).toEqual([]);
+  });
+
+  it("may be named by a program's own operation", () => {
+    const operationKind = ({ op }: { op: string }) => (op.startsWith('list') ? null : op);
+    expect(violationsWith({ workload: workloads.nodeWorkload(), operationKind })).toEqual([]);
   });
 });
 
