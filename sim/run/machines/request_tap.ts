@@ -19,14 +19,18 @@ import type { World } from '../world/world.ts';
 import { isInterim } from './http_tap.ts';
 import type { ProcessHost } from './process.ts';
 
-/** A request whose headers a server has read. */
-export interface ReceivedRequest {
+/** What a request is for. */
+export interface RequestLine {
   readonly method: string;
   /** The value of its Host header. */
   readonly authority: string;
   /** The path with its query. */
   readonly target: string;
-  /** The numbers of the two machines. */
+}
+
+/** A request whose headers a server has read. */
+export interface ReceivedRequest extends RequestLine {
+  /** The numbers of the two machines. They are equal if a client runs the server itself, as a test may. */
   readonly client: number;
   readonly server: number;
   /** Whether the server has sent the headers of the response. */
@@ -37,6 +41,12 @@ export interface ReceivedRequest {
 
 /** Is given each request, and returns the function to call when it ends. */
 export type RequestObserver = (request: ReceivedRequest) => (hasResponse: boolean) => void;
+
+/** A request whose end only its runtime can see. */
+export interface FollowedRequest {
+  setAwaited(isAwaited: boolean): void;
+  end(hasResponse: boolean): void;
+}
 
 interface Exchange {
   readonly request: ReceivedRequest;
@@ -54,10 +64,29 @@ export function observeRequests(world: World, observer: RequestObserver): void {
 }
 
 /** Returns the tap of a connection that a program has accepted, unless it does not come from a client. */
-export function tapRequests({ world, machine }: ProcessHost, socket: TcpSocket): RequestTap | undefined {
-  const observer = observers.get(world);
-  const isFromClient = !machine.isClient && world.lanes[socket.remote.machine]?.kind === 'client';
-  return observer !== undefined && isFromClient ? new RequestTap(socket, observer) : undefined;
+export function tapRequests(host: ProcessHost, socket: TcpSocket): RequestTap | undefined {
+  const observer = observerOf(host, socket.remote.machine);
+  return observer && new RequestTap(socket, observer);
+}
+
+/** Lists a request that is not HTTP/1, unless it does not come from a client. At first it is not awaited. */
+export function followRequest(
+  host: ProcessHost,
+  line: RequestLine,
+  client: number,
+): FollowedRequest | undefined {
+  const request = { ...line, client, server: host.machine.number, hasHead: false, awaitsServer: () => false };
+  const end = observerOf(host, client)?.(request);
+  return end && handOver(request, end);
+}
+
+function observerOf({ world, machine }: ProcessHost, client: number): RequestObserver | undefined {
+  const isFromClient = machine.isClient ? client === machine.number : world.lanes[client]?.kind === 'client';
+  return isFromClient ? observers.get(world) : undefined;
+}
+
+function handOver(request: ReceivedRequest, end: FollowedRequest['end']): FollowedRequest {
+  return { end, setAwaited: (isAwaited) => void (request.awaitsServer = () => isAwaited) };
 }
 
 function namesOnlyEvents({ headers }: Pick<HttpHead, 'headers'>, name: 'accept' | 'content-type'): boolean {
@@ -136,15 +165,17 @@ export class RequestTap implements ConnectionTap {
 
   /**
    * Lets the request that is being served outlive the connection, if its client has sent all of it and has
-   * then left. Returns the function that ends it.
+   * then left.
    */
-  keepOpen(): (() => void) | undefined {
+  keepOpen(): FollowedRequest | undefined {
     const { socket, open } = this;
     const [oldest] = open;
     if (oldest?.isRead !== true || (socket.isEstablished && !socket.hasPeerEnded)) return undefined;
     open.shift();
     this.onClose();
-    return () => oldest.onEnd(false);
+    // Even the headers of an event stream may wait for the first event.
+    if (!oldest.acceptsOnlyEvents || oldest.request.hasHead) return handOver(oldest.request, oldest.onEnd);
+    return void oldest.onEnd(false);
   }
 
   private begin(head: HttpHead): void {
@@ -168,7 +199,7 @@ export class RequestTap implements ConnectionTap {
     const { socket } = this;
     // Even the headers of an event stream may wait for the first event.
     if (acceptsOnlyEvents && !request.hasHead) return false;
-    if (this.isOver || !socket.isEstablished) return true;
+    if (!socket.isEstablished) return true;
     // Linux wakes a blocked writer only when a third of the buffer is free.
     return (isRead || socket.isReadable) && 3 * socket.writableBytes >= tcpBufferBytes;
   }

@@ -5,8 +5,10 @@
  * A request may stay open if the scenario's `mayStayOpen` names its route. It also may if `operationKind`
  * returns null for it, unless it is held although its route is prompt (prompt_routes.ts). That function gets
  * the input of the operation that has sent the request, and `{ method, url }` if that is not the request.
+ *
+ * A server in a test's own process may be a stub that is meant to hang, so only its prompt routes count.
  */
-import { nsPerSecond } from '../../../core/limits.ts';
+import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { literal } from '../../base/literal.ts';
 import { msg, verbatim } from '../../base/message.ts';
 import { about } from '../../trace/subject.ts';
@@ -53,6 +55,8 @@ interface OpenRequest {
   /** When the server read it, and the trace event of that. */
   readonly readNs: number;
   readonly event: number;
+  /** Whether its test has waited in vain until the deadline. The end of that process then ends nothing. */
+  isOverdue?: true;
   /** It is looked up only for a request that is still open after the workload. */
   sender?: Sender;
 }
@@ -65,6 +69,8 @@ interface Sender {
 }
 
 const routeNameOf = ({ method, target }: ReceivedRequest): string => `${method} ${routeOf(target) ?? target}`;
+
+const isLocal = ({ client, server }: ReceivedRequest): boolean => client === server;
 
 function isInputOf({ method, target }: ReceivedRequest, input: unknown): boolean {
   const own = Object(input) as { readonly method?: unknown; readonly url?: unknown };
@@ -84,6 +90,8 @@ export class OpenRequests {
   private readonly expectations: Expectations;
   /** The requests until the first fault. */
   private readonly timed: TimedRequest[] = [];
+  /** The open requests that clients serve themselves. */
+  private readonly local = new Set<OpenRequest>();
   private classify: KindClassifier | undefined;
   /** The routes that have had a complete response. */
   private readonly responsive = new Set<string>();
@@ -102,6 +110,18 @@ export class OpenRequests {
     return findPromptRoutes(this.timed, this.world);
   }
 
+  /**
+   * Whether a client's machine has yet to end a request that it has sent to itself. Its test must then wait,
+   * because the end of its process would hide a hang. It gives up after `deadlineMs`.
+   */
+  isServing(client: number, deadlineMs: number): boolean {
+    const { healedNs, scheduler } = this.world;
+    const awaited = [...this.local].filter((own) => own.request.server === client && this.isAwaited(own));
+    for (const own of awaited)
+      if (scheduler.nowNs >= Math.max(healedNs, own.readNs) + deadlineMs * nsPerMs) own.isOverdue = true;
+    return awaited.some(({ isOverdue }) => isOverdue !== true);
+  }
+
   private add(request: ReceivedRequest): (hasResponse: boolean) => void {
     const { world } = this;
     const own: OpenRequest = { request, readNs: world.scheduler.nowNs, event: world.trace.length - 1 };
@@ -113,11 +133,15 @@ export class OpenRequests {
       isAwaited: () => this.isAwaited(own),
       describe: () => this.describe(own),
     };
-    const timed = { method: request.method, target: request.target, latencyNs: Infinity };
+    const { method, authority, target } = request;
+    const timed = { method, authority, target, latencyNs: Infinity };
     if (!world.hasHadFault) this.timed.push(timed);
-    world.declare(noHang);
+    if (isLocal(request)) this.local.add(own);
+    if (!isLocal(request) || world.hasHadFault) world.declare(noHang);
     world.openItems.add(item);
     return (hasResponse) => {
+      this.local.delete(own);
+      if (own.isOverdue) return;
       world.openItems.end(item);
       if (!hasResponse) return;
       this.responsive.add(item.key);
@@ -128,6 +152,8 @@ export class OpenRequests {
   private isAwaited(own: OpenRequest): boolean {
     const { request, readNs } = own;
     const { mayStayOpen = [] } = this.expectations;
+    if (own.isOverdue) return true;
+    if (isLocal(request) && !this.isPrompt(request)) return false;
     if (!request.awaitsServer() || mayStayOpen.some((route) => matches(route, request))) return false;
     if (this.senderOf(own).kind !== null) return true;
     // Even a busy long poll stays open once the workload has stopped, because nothing is left to report.
@@ -195,7 +221,7 @@ export class OpenRequests {
       name === undefined
         ? this.responsive.has(routeNameOf(request))
         : this.attempts.ended.some(({ route, status }) => route?.name === name && status !== undefined);
-    if (!hasResponded) return { route: name ?? routeNameOf(request) };
+    if (!hasResponded || isLocal(request)) return { route: name ?? routeNameOf(request) };
     return { service: world.lanes[request.server]?.group ?? world.nameOf(request.server) };
   }
 

@@ -9,10 +9,8 @@
  */
 import { nsPerSecond } from '../../../core/limits.ts';
 import { createKindClassifier } from '../activity/operation_kinds.ts';
-import type { ReceivedRequest } from '../machines/request_tap.ts';
+import type { RequestLine } from '../machines/request_tap.ts';
 import type { World } from '../world/world.ts';
-
-type RequestLine = Pick<ReceivedRequest, 'method' | 'target'>;
 
 /** Returns whether the baseline has responded promptly to every request of this one's route. */
 export type PromptRoutes = (request: RequestLine) => boolean;

@@ -175,7 +175,17 @@ export class RunParts {
     const { onTestOutput } = request;
     const seed = baseSeedOf(request.seed);
     const { recovery } = this;
-    const context = { world, seed, recovery, settings, onTestOutput, baseline: () => this.baseline };
+    const isServing = (client: number): boolean =>
+      this.requests?.isServing(client, recovery.deadlineMs) === true;
+    const context = {
+      world,
+      seed,
+      recovery,
+      settings,
+      onTestOutput,
+      isServing,
+      baseline: () => this.baseline,
+    };
     const program = typeof scenario.workload === 'object' ? scenario.workload.create(context) : undefined;
     this.program = program;
     this.workloadPhases = new WorkloadPhases(world, this.clients, {

@@ -46,6 +46,8 @@ export interface TestRunner {
 
 /** Receives the progress of one file. Tests may overlap. */
 export interface TestListener {
+  /** Whether the process must wait, because a server in it has yet to end a request. */
+  isServing(): boolean;
   onTestStart(name: string): void;
   /** The test waits for its turn, and then starts again. */
   onTestPause(name: string): void;

@@ -73,6 +73,8 @@ export interface WorkloadContext {
     readonly injectsFaults: boolean;
     readonly operationKind?: ((input: unknown, kind: string) => string | null) | undefined;
   };
+  /** See `OpenRequests.isServing`. The code of a process may call it only after a call of `baseline`. */
+  readonly isServing: (client: number) => boolean;
   /** Returns the baseline, unless this run is the baseline. Do not call it from the code of a process. */
   readonly baseline: () => { readonly passed: boolean; readonly tests: Activity['tests'] } | undefined;
 }

@@ -1,5 +1,10 @@
 /** The network system calls of a Node process. They run in the simulation's thread. */
-import { RequestTap } from '../../run/machines/request_tap.ts';
+import {
+  type FollowedRequest,
+  followRequest,
+  type RequestLine,
+  RequestTap,
+} from '../../run/machines/request_tap.ts';
 import { UdpSocket } from '../../run/machines/udp.ts';
 import type { Lookup } from '../../world/dns.ts';
 import type { BindOptions, SocketAddress } from '../../world/ports.ts';
@@ -26,6 +31,9 @@ export interface SocketInfo extends Pick<TcpSocket, 'local' | 'remote'> {
   readonly id: number;
 }
 
+/** Names a request whose handler is followed: by its socket's id for HTTP/1, and else by a string. */
+export type RequestKey = number | string;
+
 /** Creates the calls for DNS, TCP and UDP. */
 export function networkCalls(process: RemoteProcess) {
   const { world, machine } = process.host;
@@ -50,9 +58,8 @@ function tcpCalls(process: RemoteProcess) {
   const subscribers = new Map<number, CallbackId<SocketEvent>>();
   /** By the id of their callback. */
   const listeners = new Map<number, TcpListener>();
-  /** The functions that end the requests which have outlived their connections, by the socket's id. */
-  const keptRequests = new Map<number, () => void>();
-  process.host.onEnd(() => keptRequests.forEach((end) => end()));
+  const requests = new Map<RequestKey, FollowedRequest>();
+  process.host.onEnd(() => requests.forEach((request) => request.end(false)));
   let lastId = 0;
   const register = (socket: TcpSocket, listener?: TcpListener): SocketInfo => {
     const id = ++lastId;
@@ -118,12 +125,20 @@ function tcpCalls(process: RemoteProcess) {
     /** See abandoned_requests.ts. */
     keepRequestOpen(id: number): void {
       const tap = streams.get(id)?.socket.tap;
-      const end = tap instanceof RequestTap ? tap.keepOpen() : undefined;
-      if (end !== undefined) keptRequests.set(id, end);
+      const request = tap instanceof RequestTap ? tap.keepOpen() : undefined;
+      if (request !== undefined) requests.set(id, request);
     },
-    endKeptRequest(id: number): void {
-      keptRequests.get(id)?.();
-      keptRequests.delete(id);
+    /** See http2_requests.ts. */
+    followRequest(key: RequestKey, line: RequestLine, peerIp: string): void {
+      const { host } = process;
+      const [client = 0] = peerIp.startsWith('127.') ? [host.machine.number] : host.world.dns.resolve(peerIp);
+      const request = followRequest(host, line, client);
+      if (request !== undefined) requests.set(key, request);
+    },
+    awaitRequest: (key: RequestKey, isAwaited: boolean): void => requests.get(key)?.setAwaited(isAwaited),
+    endFollowedRequest(key: RequestKey, hasResponse: boolean): void {
+      requests.get(key)?.end(hasResponse);
+      requests.delete(key);
     },
     shutDown: (id: number): void => streams.get(id)?.shutDown(),
     close(id: number, how: 'close' | 'reset'): void {

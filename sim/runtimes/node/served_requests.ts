@@ -10,6 +10,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe } from 'node:diagnostics_channel';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { followGrpcServer } from './http2_requests.ts';
 import { type Callback, current, type NodeProcess, replace } from './process.ts';
 
 /** The requests of one process. A request is known by a key, and 0 stands for none. */
@@ -77,6 +78,8 @@ export function followLibrary(process: NodeProcess, filename: string, module: { 
   if (filename.endsWith('/pg/lib/query.js'))
     module.exports = followQueries(process, module.exports as DriverClass);
   else if (filename.endsWith('/pg-pool/index.js')) followPool(process, module.exports as DriverClass);
+  else if (filename.endsWith('/@grpc/grpc-js/build/src/server.js'))
+    followGrpcServer(module.exports as { Server: DriverClass });
   else if (filename.endsWith('/light-my-request/index.js'))
     module.exports = followInjections(process, module.exports as Callback);
 }

@@ -5,7 +5,7 @@ import type { ProcessHost } from '../../run/machines/process.ts';
 import { lastResponsesOf } from '../../run/machines/thrown.ts';
 import type { PendingOperation } from '../../run/workload/clients.ts';
 import type { FileRequest, TestFailure, TestRunner } from '../../run/workload/test_runner.ts';
-import type { ProgramClient } from '../../run/workload/workload_program.ts';
+import type { ProgramClient, WorkloadContext } from '../../run/workload/workload_program.ts';
 import { Traffic } from './traffic.ts';
 
 /** The name under which a file's imports, its hooks and its exit have a result, like a test. */
@@ -100,7 +100,7 @@ export class Execution {
   }
 
   /** Starts the process. `onEnd` is called after the last `onResult`. */
-  start(runner: TestRunner, onEnd: () => void): void {
+  start(runner: TestRunner, isServing: WorkloadContext['isServing'], onEnd: () => void): void {
     const { host, traffic, step } = this;
     const { world, machine } = host;
     let exitCode: number | undefined;
@@ -122,6 +122,7 @@ export class Execution {
     );
     const watch = (): void => {
       if (child.host.hasEnded) return;
+      if (isServing(machine.number)) this.progressNs = world.scheduler.nowNs;
       const limitNs = world.hasHadFault ? (step.patienceNs?.() ?? hangNs) : hangNs;
       if (world.scheduler.nowNs - this.progressNs < limitNs) return world.after(nsPerSecond, watch);
       const waits = runner.describeHang?.(child.host);
@@ -133,6 +134,7 @@ export class Execution {
     };
     if (runner.hasTimeout !== true) watch();
     const listener = {
+      isServing: () => isServing(machine.number),
       onTestStart: this.onTestStart.bind(this),
       onTestPause: (name: string) => this.onTestPause(name),
       onTestEnd: this.onTestEnd.bind(this),

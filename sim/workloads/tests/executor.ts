@@ -87,6 +87,8 @@ export class Executor {
       .map(({ host, client }) => new Execution(host, client, step, isRepetition));
     // A script may have crashed every client.
     if (first === undefined) return world.after(pollNs, () => this.execute(step));
+    // `isServing` needs it, but a process cannot compute it.
+    if (this.context.settings.injectsFaults) this.context.baseline();
     for (const execution of [first, ...others]) {
       this.running.add(execution);
       forwardLocalhost(execution.host, this.executions.length);
@@ -95,7 +97,7 @@ export class Executor {
         this.running.delete(execution);
         if (this.running.size === 0) this.advance(this.plan.next([first, ...others]));
       };
-      execution.start(this.runner, onEnd);
+      execution.start(this.runner, this.context.isServing, onEnd);
     }
   }
 }

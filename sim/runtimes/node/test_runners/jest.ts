@@ -166,6 +166,7 @@ async function onEvent(
   else if (event.name === 'test_done') {
     const { errors } = event.test;
     listener.onTestEnd(nameOf(event.test), errors.length === 0 ? 'passed' : failureOf(test, errors[0]));
+    await test.awaitRequests();
   } else if (event.name === 'run_finish')
     for (const error of state.unhandledErrors) listener.onFileFailure(failureOf(test, error));
 }

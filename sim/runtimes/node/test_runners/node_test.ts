@@ -75,6 +75,7 @@ class NodeTest {
     while (this.root?.subtests.some(({ finished }) => !finished) === true)
       await new Promise<void>((resolve) => (this.onTaskEnd = resolve));
     await this.lastHooks;
+    await this.test.awaitRequests();
     if (this.root !== undefined) this.report(this.root);
   }
 
@@ -117,6 +118,7 @@ class NodeTest {
     if (task === this.root) return (this.lastHooks = run());
     if (task.hookType === undefined && this.test.settings.finished.includes(nameOf(task)))
       Object.assign(task, { skipped: true, fn: () => undefined });
+    if (task.hookType?.startsWith('after') === true && this.test.isServing) await this.test.awaitRequests();
     if (parent === null || task.hookType !== undefined || task.skipped) return run();
     if (this.mayPauseIn(parent)) {
       // The test keeps its slot, so that the next one does not start meanwhile.

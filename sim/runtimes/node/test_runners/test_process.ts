@@ -15,6 +15,8 @@ export interface TestCalls extends TestListener {
   onCrash(error: ThrownError): void;
 }
 
+const pollNs = 100 * nsPerMs;
+
 /** Returns the state of a process that runs a test file. Use it through `process.own`. */
 export const testProcessOf = (process: NodeProcess): TestProcess => new TestProcess(process);
 
@@ -41,9 +43,20 @@ export class TestProcess {
 
   /** Waits between two tests. Fake timers do not affect it. */
   async pause(): Promise<void> {
+    if (this.isServing) await this.awaitRequests();
     if (this.hasStarted)
       await new Promise<void>((resolve) => this.process.later(resolve, this.settings.pauseMs * nsPerMs));
     this.hasStarted = true;
+  }
+
+  /** Whether a server in this process has yet to end a request, after a fault. */
+  get isServing(): boolean {
+    return this.process.remote<TestCalls>().call.isServing();
+  }
+
+  /** Waits for those requests. A hook that closes the server, or the exit, would hide a hang. */
+  async awaitRequests(): Promise<void> {
+    while (this.isServing) await new Promise<void>((resolve) => this.process.later(resolve, pollNs));
   }
 
   /** Imports a module. The caller states its type. */

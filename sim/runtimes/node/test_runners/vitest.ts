@@ -161,10 +161,11 @@ async function createRunner(test: TestProcess, vitest: Vitest, config: object): 
     running.add(task);
     listener.onTestStart(nameOf(task));
   });
-  before('onAfterRunTask', (task) => {
+  before('onAfterRunTask', async (task) => {
     running.delete(task);
     const outcome = task.result?.state === 'pass' ? 'passed' : 'skipped';
     listener.onTestEnd(nameOf(task), failureOf(test, task) ?? outcome);
+    await test.awaitRequests();
   });
   // The runner's own method would only save the snapshots.
   return Object.assign(runner, {

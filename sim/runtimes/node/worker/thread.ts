@@ -8,6 +8,7 @@ import { workerData } from 'node:worker_threads';
 import { getOrInsert } from '../../../../core/base/maps.ts';
 import { installCalls } from '../calls.ts';
 import { installAbandonedRequests } from '../abandoned_requests.ts';
+import { installHttp2Requests } from '../http2_requests.ts';
 import { installServedRequests } from '../served_requests.ts';
 import { awaitDebugger, detachDebugger } from '../debugger.ts';
 import { installDeterministicApis } from '../determinism/apis.ts';
@@ -226,6 +227,7 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   installCalls();
   installServedRequests();
   installAbandonedRequests();
+  installHttp2Requests();
   installOperationCalls();
   installChildProcesses();
   installWorkerThreads();
