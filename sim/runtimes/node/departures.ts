@@ -72,9 +72,14 @@ export class Departure {
   /** Watches a request and its response, before they emit `close`. */
   watchExchange(request: EventEmitter, response: EventEmitter): void {
     watchMember(response, 'statusCode', () => this.statusReads++);
+    // The package compression adds `flush`, and a listener that only frees its own buffers.
+    const cleanups = response
+      .listeners('close')
+      .filter(({ name }) => name === 'onResponseClose' && 'flush' in response);
+    const ignored = [...response.listeners('finish'), ...cleanups.slice(0, 1)];
     for (const each of [request, response]) {
       this.watch(each);
-      this.watchListeners(each, response.listeners('finish'));
+      this.watchListeners(each, ignored);
     }
     this.watchWrites(response);
   }
@@ -98,14 +103,14 @@ export class Departure {
     this.process.system.send.awaitRequest(this.key, !hasTested);
   }
 
-  private watchListeners(emitter: EventEmitter, onFinish: readonly unknown[]): void {
+  private watchListeners(emitter: EventEmitter, ignored: readonly unknown[]): void {
     replace(emitter, 'on', (on) => (...args: unknown[]) => {
       if (!this.isMuted && transferEvents.has(args[0])) this.end();
       return on.apply(emitter, args);
     });
     replace(emitter, 'emit', (emit) => (...args: unknown[]) => {
       const listeners = args[0] === 'close' ? emitter.listeners('close') : [];
-      const others = listeners.filter((listener) => !onFinish.includes(listener));
+      const others = listeners.filter((listener) => !ignored.includes(listener));
       // Only a call of each by itself shows which of them reads the status.
       if (others.length === 0) return this.notify(() => emit.apply(emitter, args));
       for (const [i, listener] of emitter.rawListeners('close').entries()) {

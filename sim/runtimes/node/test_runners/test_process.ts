@@ -26,7 +26,7 @@ export class TestProcess {
   readonly loader: Loader;
   /** Its `config` is a simulated path. */
   readonly settings: TestSettings;
-  readonly listener: TestCalls;
+  readonly listener: Omit<TestCalls, 'isServing'>;
   /** See `TestFailure.ignoredOption`. */
   ignoredOption: string | undefined;
   private hasStarted = false;

@@ -134,6 +134,7 @@ describe('after its client has left, a Node handler', { tags: 'slow' }, () => {
       hang,
     ],
     ['only logs the status', "response.once('close', () => console.log(response.statusCode))", hang],
+    ['is compressed', "response.flush = () => {}; response.on('close', function onResponseClose() {})", hang],
     ['gets a logger late', "setTimeout(() => response.on('close', () => {}), 3000)", hang],
     ["reads its client's address", 'setTimeout(() => request.socket.remoteAddress, 3000)', hang],
     [
