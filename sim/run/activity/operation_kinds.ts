@@ -78,9 +78,11 @@ export function kindOf(
   return operationKind === undefined ? kind : checkKind(operationKind(input, kind));
 }
 
-/** Returns the line of a scenario that exempts one kind. */
-export function exemptionOf(kind: string): string {
-  return `operationKind: (_, kind) => (kind === ${literal(kind)} ? null : kind)`;
+/** Returns the line of a scenario that exempts these kinds. */
+export function exemptionOf(...kinds: string[]): string {
+  const list = kinds.map((kind) => literal(kind)).join(', ');
+  const test = kinds.length === 1 ? `kind === ${list}` : `[${list}].includes(kind)`;
+  return `operationKind: (_, kind) => (${test} ? null : kind)`;
 }
 
 /** Counts the successes of each kind. For a kind without any, it adds the reason. */

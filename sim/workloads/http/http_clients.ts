@@ -175,7 +175,7 @@ export class HttpClients implements WorkloadRuntime {
   private *tryRoutes(caller: Caller, random: RandomStream, startNs: number): Steps {
     const { routes, session } = this;
     const generated = random.shuffle(routes.filter((route) => !isFixed(route))).slice(0, setupRoutesMax);
-    let locked: Route | undefined;
+    const locked = new Set<Route>();
     let hasCredentials = false;
     for (const route of [...routes.filter(isFixed), ...inOrder(generated)]) {
       if (this.nowNs > startNs + (this.hasResponse ? setupNsMax : firstResponseNs)) break;
@@ -184,10 +184,13 @@ export class HttpClients implements WorkloadRuntime {
       if (isFixed(route) || session.rejections.has(route)) continue;
       // Those in `headers` work, even if some route is for other users.
       if (status < 300 && (route.schemes?.length ?? 0) > 0) hasCredentials = true;
-      if (status === 401 && !this.isExempt(route)) locked ??= route;
+      if (status === 401 && !this.isExempt(route)) locked.add(route);
     }
     if (!this.hasResponse) return;
-    this.verdict.noteLogin(hasCredentials || session.isLoggedIn ? undefined : locked, session.rejections);
+    // Another seed tries other routes, and the advice must cover those too.
+    const untried = routes.filter((route) => !generated.includes(route) && (route.schemes?.length ?? 0) > 0);
+    const isLocked = locked.size > 0 && !hasCredentials && !session.isLoggedIn;
+    this.verdict.noteLogin(isLocked ? [...locked, ...untried] : [], session.rejections);
   }
 
   /** Whether the scenario declares that the route of the last request need not succeed. */

@@ -22,19 +22,19 @@ export class HttpVerdict {
   }
 
   /**
-   * Notes the outcome of the login. `locked` is a route that no credentials have opened. If every run has
-   * one, the test is inconclusive. `rejections` are the responses to the attempts to get credentials.
+   * Notes the outcome of the login. `locked` are the routes that no credentials have opened. If every run
+   * has some, the test is inconclusive. `rejections` are the responses to the attempts to get credentials.
    */
-  noteLogin(locked: Route | undefined, rejections: ReadonlyMap<Route, Outcome>): void {
+  noteLogin(locked: readonly Route[], rejections: ReadonlyMap<Route, Outcome>): void {
     const { openItems, scheduler } = this.world;
     const item: StartedItem = {
       mustEnd: 'in some run',
       key: 'the login of httpWorkload',
       startNs: scheduler.nowNs,
-      describe: () => describeNoLogin(locked as Route, rejections),
+      describe: () => describeNoLogin(locked, rejections),
     };
     openItems.add(item);
-    if (locked === undefined) openItems.end(item);
+    if (locked.length === 0) openItems.end(item);
   }
 
   /** Reports that the server returned no usable document. */
@@ -72,7 +72,7 @@ export class HttpVerdict {
   }
 }
 
-function describeNoLogin(route: Route, [first]: ReadonlyMap<Route, Outcome>): StructuredMessage {
+function describeNoLogin(locked: readonly Route[], [first]: ReadonlyMap<Route, Outcome>): StructuredMessage {
   const reason =
     first === undefined
       ? msg('http/no-login-route', 'no operation returned a token, a key or a cookie')
@@ -82,8 +82,8 @@ function describeNoLogin(route: Route, [first]: ReadonlyMap<Route, Outcome>): St
         });
   return msg(
     'http/no-login',
-    "httpWorkload: {route} needs credentials, and the login failed: {reason}. Pass `headers` with credentials, or add the account of the login's example in the `setup` of the database. To leave the route untested, add {line}",
-    { route: nameOf(route), reason, line: exemptionOf(nameOf(route)) },
+    "httpWorkload: {route} needs credentials, and the login failed: {reason}. Pass `headers` with credentials, or add the account of the login's example in the `setup` of the database. To leave such routes untested, add {line}",
+    { route: nameOf(locked[0] as Route), reason, line: exemptionOf(...locked.map(nameOf)) },
   );
 }
 
