@@ -138,7 +138,7 @@ export function reportHandlerCrash(host: ProcessHost, crash: GoCrash): void {
   const { text, context } = describeCrash(host, crash);
   const recovered = msg(
     'go/handler-recovered',
-    'The process recovered from the panic, but the handler did not finish its request.',
+    'The process recovered from the panic, but a runtime error in a handler counts as a crash.',
   );
   host.world.report(
     noFailure,
