@@ -20,11 +20,10 @@
  * A dry run cannot get past `while (!isReady) yield* sleep(100)`, because the condition stays false. Such a
  * loop is a wait without a timeout, so the script is unfinished if the fault phase ends in it.
  */
+import { getOrInsert } from '../../../core/base/maps.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { AnyAction } from '../../faults/fault.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
-import type { FaultRegistry } from '../../faults/registry.ts';
-import { type FaultAction, isAnnotation } from '../../faults/schedule.ts';
 import type { Boundary } from '../../world/boundaries.ts';
 import {
   isBoundaryWait,
@@ -76,8 +75,8 @@ export class ScriptProgress implements ScriptObserver {
   private readonly nemesis: Nemesis;
   /** The calls that have injected a fault, or whose script has returned, in that order. */
   private readonly done: ScriptCall[] = [];
-  /** The lines of the calls that have left `done`. Finding a line is expensive, so it is put off. */
-  private readonly doneLines = new Set<string>();
+  /** By line: the names of the calls that have left `done`. Finding a line is expensive, so it is put off. */
+  private readonly doneLines = new Map<string, Set<string>>();
   /** Outermost first. */
   private readonly open: OpenCall[] = [];
   /** By name: the last result of a script. The dry run gets it again. */
@@ -88,16 +87,22 @@ export class ScriptProgress implements ScriptObserver {
   private dryRun: DryRun | null = null;
   private hasPollingLoop = false;
 
-  constructor(world: World, faults: FaultRegistry, nemesis: Nemesis, start: (nemesis: Nemesis) => Script) {
+  /** `isFault` tells the faults from repairs and notes. */
+  constructor(
+    world: World,
+    isFault: (action: AnyAction) => boolean,
+    nemesis: Nemesis,
+    start: (nemesis: Nemesis) => Script,
+  ) {
     this.world = world;
     this.nemesis = nemesis;
     nemesis.intercept = (action: AnyAction, apply) => {
-      const isFault = !isAnnotation(action) && !faults.isRepair(action as FaultAction);
-      if (isFault) this.faultCount++;
+      const isHarmful = isFault(action);
+      if (isHarmful) this.faultCount++;
       if (this.dryRun !== null) return true;
       const hasActed = apply();
       // Inside `ifPossible`, the origin is another one, and the user has allowed a fault to be skipped.
-      if (isFault && nemesis.origin === 'named') this.effects.push(hasActed);
+      if (isHarmful && nemesis.origin === 'named') this.effects.push(hasActed);
       return hasActed;
     };
     observeScript(nemesis, this);
@@ -289,14 +294,14 @@ export class ScriptProgress implements ScriptObserver {
     return name === 'untilLeader' ? this.nemesis.members[0] : true;
   }
 
-  /** Whether a call from the same line was completed during the run. */
-  private hasRun({ site }: ScriptCall): boolean {
+  /** Whether a call of this name from the same line was completed during the run. No name means any. */
+  private hasRun({ name, site }: ScriptCall): boolean {
     const { done, doneLines } = this;
     const line = keyOf(callSiteOf(site));
-    while (!doneLines.has(line)) {
+    while (name === '' ? !doneLines.has(line) : doneLines.get(line)?.has(name) !== true) {
       const latest = done.pop();
       if (latest === undefined) return false;
-      doneLines.add(keyOf(callSiteOf(latest.site)));
+      getOrInsert(doneLines, keyOf(callSiteOf(latest.site)), () => new Set()).add(latest.name);
     }
     return true;
   }
@@ -317,9 +322,11 @@ export class ScriptProgress implements ScriptObserver {
             'the nemesis script never reached {place}: the faults ended at {endNs}, during `{name}`',
             { ...fields, place: `${next.file}:${next.line}` },
           );
-    const hasNearest = cut.wait !== undefined && isBoundaryWait(cut.wait) && !this.hasRun(cut);
+    const { wait } = cut;
+    const hasNearest =
+      wait !== undefined && isBoundaryWait(wait) && wait.nearest !== undefined && !this.hasRun(cut);
     const advice = hasNearest
-      ? this.describeNearest(cut.wait)
+      ? this.describeNearest(wait)
       : left === cut && !isWork(cut)
         ? this.describeNearest(undefined)
         : msg('script/increase-duration', 'Increase `durationMs`, or shorten the script');

@@ -1,6 +1,9 @@
 /** The fault phase: the nemesis or a single fault, the workload, and the scenario's invariants. */
 import { nsPerMs } from '../../../core/limits.ts';
 import { singleFaultOf } from '../../base/seed.ts';
+import { isFault } from '../../faults/classify.ts';
+import type { AnyAction } from '../../faults/fault.ts';
+import type { ScheduledFault } from '../../faults/schedule.ts';
 import {
   firstBootStrategy,
   type NemesisOptions,
@@ -17,6 +20,7 @@ import {
 } from '../../faults/strategies/single_faults.ts';
 import { checkStrategies } from '../../faults/strategy.ts';
 import { resetAtWriteStrategy } from '../../faults/strategies/write_faults.ts';
+import { defaultLinks } from '../../world/network.ts';
 import type { Script } from '../../world/script.ts';
 import { ScriptProgress } from '../activity/script_progress.ts';
 import { dataAccessOf } from '../machines/data_access.ts';
@@ -115,7 +119,9 @@ function startScript(run: RunParts, start: (nemesis: Nemesis) => Script): Script
   const nemesis = injector.createNemesis(primary.name, 'nemesis', 'named');
   input?.giveToNemesis(nemesis);
   if (run.request.scenario.rejectsVacuousPass !== true) return start(nemesis);
-  run.scriptProgress = new ScriptProgress(world, injector.faults, nemesis, start);
+  const links = { ...defaultLinks, ...run.request.scenario.links };
+  const isHarmful = (action: AnyAction): boolean => isFault(action as ScheduledFault, injector.faults, links);
+  run.scriptProgress = new ScriptProgress(world, isHarmful, nemesis, start);
   return run.scriptProgress.script;
 }
 

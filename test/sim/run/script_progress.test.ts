@@ -164,6 +164,13 @@ describe('a script that the fault phase cuts off', () => {
         yield* defaultNemesis({ faults: ['kill'] })(n);
         n.crash(2);
       },
+      // prettier-ignore
+      *'a late fault on the line of an early one'(n) { n.kill(1); yield* n.sleep(5000); n.crash(2); },
+      *'slower links too late'(n) {
+        n.kill(1);
+        yield* n.sleep(5000);
+        n.links({ delayMinMs: 200 });
+      },
       'a fault in a wrapped helper': (nemesis) =>
         script(function* (n: Nemesis) {
           yield* n.sleep(5000);
@@ -172,6 +179,14 @@ describe('a script that the fault phase cuts off', () => {
     } satisfies Record<string, FaultScript>),
   )('is inconclusive with %s', (_, nemesis) => {
     expect(undecided(nemesis)).toEqual(leftOpen(/never (reached \S+:\d+|finished): the faults ended/));
+  });
+
+  it("does not claim a lack of I/O during the default nemesis's own wait", () => {
+    const reasons = undecided(function* (n) {
+      yield* defaultNemesis({ faults: ['pause'] })(n);
+      n.crash(2);
+    });
+    expect(reasons).toEqual(leftOpen(/never reached .* shorten the script/));
   });
 
   it('is inconclusive in the middle of a rollout', () => {
@@ -188,6 +203,11 @@ describe('a script that the fault phase cuts off', () => {
         n.restart(2);
         n.note('done');
         yield* n.untilLeader();
+      },
+      *'only the usual links left to restore'(n) {
+        n.links({ delayMinMs: 200 });
+        yield* n.sleep(5000);
+        n.links({});
       },
       'a machine that is still down': (n) => n.bounce(1, 5000),
       *"a loop's last wait open"(n) {
