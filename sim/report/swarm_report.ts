@@ -138,7 +138,7 @@ export function collect(
     singleFaults,
     verdict: verdictOf(
       variants.length > 0 ? allowingControls(counted.results) : counted.results,
-      checkGoals ? 'test' : 'part',
+      checkGoals ? 'test' : 'sample',
       searchReasons,
     ),
     searchReasons,

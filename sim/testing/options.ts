@@ -30,9 +30,8 @@ export interface SimTestOptions extends RunOverrides {
   /** The first new seed (default 1). */
   readonly from?: number;
   /**
-   * Whether a goal that no seed reaches fails the test (default: true if at least 10 seeds run, unless the
-   * test is limited by `timeMs`). Otherwise a missed goal of your own makes the test inconclusive, unless
-   * this is false or `seeds` is 0. A shard and DETCD_SEED check no goals.
+   * Whether each goal must be reached by some seed (default: true if at least 10 seeds run, unless the
+   * test is limited by `timeMs`).
    */
   readonly goals?: boolean;
   /**

@@ -16,7 +16,6 @@ import type { SimTestOptions } from './options.ts';
 import { type FailedSeed, LocalRunner } from '../pool/local_runner.ts';
 import type { LoadedRequest, LoadedScenario, ScenarioLoader } from '../load/loader.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
-import { isBuiltInGoal } from '../run/scenario/origin.ts';
 import { fullySimulated } from '../run/machines/process.ts';
 import { replacementOf } from '../run/run.ts';
 import type { ShrinkOptions } from '../search/shrink/shrink.ts';
@@ -93,7 +92,7 @@ function errorWith(outcome: TestOutcome, message: string): SimTestError {
   return error;
 }
 
-/** With fewer seeds, a missed goal is inconclusive by default, instead of a failure. */
+/** With fewer seeds, goals are not checked by default. The seeds are fixed, so this check is never flaky. */
 const goalSeedsMin = 10;
 
 /** By test runner: the command that runs one test of a file. Both are quoted for a shell. */
@@ -542,19 +541,6 @@ class RunningTest {
     };
   }
 
-  /** Returns a reason for each of the user's own goals that too few seeds have missed to fail the test. */
-  private findUndecidedGoals(missed: readonly string[], seedCount: number): StructuredMessage[] {
-    const { goals, seeds, finds } = this.options;
-    if (goals === false || seeds === 0 || finds !== undefined) return [];
-    return missed
-      .filter((goal) => !isBuiltInGoal(goal))
-      .map((goal) =>
-        verbatim(
-          `the goal "${goal}" was not reached in ${plural(seedCount, 'seed')}: run more seeds, or set \`goals: false\``,
-        ),
-      );
-  }
-
   /**
    * Prints and returns the summary of a test in which no seed failed. Throws unless it has passed. `gaps`
    * has the reasons why its search ended early.
@@ -577,12 +563,10 @@ class RunningTest {
     ]);
     const missed = [...goals].filter((goal) => !reached.has(goal) && !optional.has(goal));
     const hasGoals = options.goals ?? (this.hasGoals && !isOutOfTime && seedCount >= goalSeedsMin);
-    const ofGoals = isWhole && !hasGoals ? this.findUndecidedGoals(missed, seedCount) : [];
-    const wholeScope = options.seeds !== 0 || options.singleFaults ? 'test' : 'sample';
     const verdict = verdictOf(
       [...results, ...this.script.passes],
-      isWhole ? wholeScope : 'part',
-      [...gaps, ...this.stored.findUntried(), ...ofGoals].map((gap) => ({ ...gap, outcome: 'inconclusive' })),
+      isWhole && (options.seeds !== 0 || options.singleFaults) ? 'test' : 'sample',
+      [...gaps, ...this.stored.findUntried()].map((gap) => ({ ...gap, outcome: 'inconclusive' })),
     );
     const nameRun = ({ seed }: RunName): string => `seed ${seed}`;
     const notes = noteLines(verdict, false, nameRun);

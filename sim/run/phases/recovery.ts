@@ -77,7 +77,7 @@ export function readFinalState(run: RunParts, normal: ReturnToNormal | undefined
 function giveUpAtKnownOutage(run: RunParts): void {
   const { world, knownFailures, recovery } = run;
   if (knownFailures.isEmpty || !world.hasHadFault) return;
-  // If a process fails without faults too, the system must recover in spite of that, or no run would check it.
+  // If a process fails without faults too, the system must still recover, or no run would check it.
   const exits = run.baseline?.exits;
   if (exits === undefined || [...exits.values()].includes('fails')) return;
   watchForKnownOutage(world, programMachinesOf(run), (known) => {

@@ -37,16 +37,11 @@ export interface BaselineCache {
   get<Result>(key: string, simulate: () => { result: Result; world: object }, user?: object): Result;
 }
 
-/** A modified copy of a built-in scenario has no origin, so only their names identify its goals. */
-const builtInGoals = new Set<string>();
-
 /** Returns a copy of the scenario that has this origin. */
 export function withOrigin<Given extends CompleteScenario, Origin extends ScenarioOrigin>(
   scenario: Given,
   origin: Origin,
 ): Given & { readonly origin: Origin } {
-  if (origin.source === undefined)
-    for (const goal of Object.keys(scenario.sometimes ?? {})) builtInGoals.add(goal);
   return Object.defineProperty({ ...scenario }, 'origin', { value: origin }) as Given & { origin: Origin };
 }
 
@@ -60,9 +55,4 @@ export function originOf(scenario: unknown): ScenarioOrigin | undefined {
 export function isBuiltIn(scenario: unknown): scenario is CompleteScenario {
   const origin = originOf(scenario);
   return origin !== undefined && origin.source === undefined;
-}
-
-/** Whether a built-in scenario has a `sometimes` goal of this name. */
-export function isBuiltInGoal(goal: string): boolean {
-  return builtInGoals.has(goal);
 }

@@ -31,14 +31,8 @@ export interface InconclusiveReason extends StructuredMessage {
   readonly id: string;
 }
 
-/**
- * The runs that a verdict is about:
- *
- * - `test`: all seeds of a test or a swarm.
- * - `sample`: a few runs that get no other verdict, such as that of `detcd run`.
- * - `part`: a shard or one seed of a test. Its other seeds may end the items that these leave open.
- */
-export type Scope = 'test' | 'sample' | 'part';
+/** `test`: all seeds of a test or a swarm. `sample`: some of them, such as one that is being reproduced. */
+export type Scope = 'test' | 'sample';
 
 /** The property that a kind of operation without a success leaves undecided. */
 export const operationsSucceed: Property = {
@@ -86,11 +80,11 @@ export function inconclusiveReasons(runs: readonly RunFacts[], scope: Scope): In
   // Failing operations come first, because they are a likely cause of missing data.
   const failed = findFailedKinds(activities);
   // Faults may keep a few seeds from the data.
-  const mayLackData = failed.length > 0 || (scope !== 'test' && activities.some(hasFaults));
+  const mayLackData = failed.length > 0 || (scope === 'sample' && activities.some(hasFaults));
   return [
     ...findStaleBuild(runs),
     ...lostSubject(runs),
-    ...(scope === 'part' ? [] : findNeverEnded(activities)),
+    ...findNeverEnded(activities),
     ...failed,
     ...(mayLackData ? [] : findUnusedData(activities)),
     ...(scope === 'test' || activities.every(hasReadNothing) ? findEmptyReads(activities) : []),
@@ -101,7 +95,7 @@ export function inconclusiveReasons(runs: readonly RunFacts[], scope: Scope): In
 }
 
 /** Returns a reason for each item that some run left open, unless one with its key ended in any run. */
-export function findNeverEnded(runs: readonly Activity[]): InconclusiveReason[] {
+function findNeverEnded(runs: readonly Activity[]): InconclusiveReason[] {
   const endedKeys = new Set(runs.flatMap(({ ended = [] }) => ended));
   const items = runs.flatMap(({ open = [] }) => open).filter(({ key }) => !endedKeys.has(key));
   return [...groupBy(items, ({ key }) => key).values()].map(([item]) => ({

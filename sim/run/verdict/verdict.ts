@@ -1,6 +1,6 @@
 /**
  * The one function that turns the results of runs into a verdict, for every command, test and page. The scope
- * says whether the runs are all seeds of a test (`test`), or only some (see `Scope`).
+ * says whether the runs are all seeds of a test (`test`), or only some (`sample`).
  *
  * Five rules decide, each in the module of its name. docs/reference/verdicts.md states them for users:
  *
@@ -13,12 +13,12 @@
  * The only excuses are the user's own: see known_failures.ts.
  */
 import { groupBy } from '../../base/group_by.ts';
-import { messageOf, msg } from '../../base/message.ts';
+import { msg } from '../../base/message.ts';
 import type { RunFile } from '../../trace/codec.ts';
 import { factsOf, notesOf, type RunFacts, sumNotes, type VerdictNotes } from '../../trace/summary/notes.ts';
 import { type Outcome, outcomeOf, precedence, type Reason } from '../../trace/summary/outcome.ts';
 import { type RunInfo, verdictNameOf } from '../../trace/run_info.ts';
-import { findNeverEnded, inconclusiveReasons, markVacuousChecks, type Scope } from './tested_something.ts';
+import { inconclusiveReasons, markVacuousChecks, type Scope } from './tested_something.ts';
 import { hasKnownFailure } from '../../trace/known_failure.ts';
 
 /** The result of one run. */
@@ -66,23 +66,7 @@ export function verdictOf(
   const reasons = [...ofRuns, ...ofSearch, ...ofTestingTooLittle];
   // The reason that decides the outcome comes first.
   reasons.sort((a, b) => precedence.indexOf(a.outcome) - precedence.indexOf(b.outcome));
-  return {
-    outcome: outcomeOf(reasons),
-    reasons,
-    ...collectNotes(scope === 'part' ? withOpenItemNotes(runs) : runs),
-  };
-}
-
-/** Adds a warning for each item that a part of a test leaves to the other seeds. */
-function withOpenItemNotes(runs: readonly RunResult[]): RunResult[] {
-  return [...groupBy(runs, ({ scenario }) => scenario).values()].flatMap((own) => {
-    const notes = findNeverEnded(own.flatMap(({ activity }) => activity ?? [])).map((reason) =>
-      msg('verdict/left-to-others', 'the whole test is inconclusive if this holds in all seeds: {reason}', {
-        reason: messageOf(reason),
-      }),
-    );
-    return own.map((run) => ({ ...run, warnings: [...(run.warnings ?? []), ...notes] }));
-  });
+  return { outcome: outcomeOf(reasons), reasons, ...collectNotes(runs) };
 }
 
 /**

@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { loader } from '../../../cli/shared/run_selection.ts';
-import { findScenario } from '../../../scenarios/api.ts';
 import { callback, type Scenario } from '../../../sim/api/library.ts';
 import { readResults } from '../../../sim/files/results_files.ts';
 import { collect } from '../../../sim/report/swarm_report.ts';
@@ -15,14 +14,12 @@ import { hideFailureNotices } from './quiet_notices.ts';
 hideFailureNotices();
 
 let folder = '';
-let output = '';
 const testPath = (): string => join(folder, `${basename(folder)}.test.ts`);
 const resultsFolder = (): string => join(runsDirectory, basename(testPath()));
 
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'detcd-running-'));
-  output = '';
-  vi.spyOn(process.stdout, 'write').mockImplementation((text) => ((output += String(text)), true));
+  vi.spyOn(process.stdout, 'write').mockReturnValue(true);
 });
 afterEach(() => {
   for (const each of [folder, resultsFolder()]) rmSync(each, { recursive: true, force: true });
@@ -44,16 +41,16 @@ const runTest = (given: Scenario, options: SimTestOptions, name = 'parts') =>
 describe('a wait that only other seeds match', { tags: 'slow' }, () => {
   /** Each of the two shards has one seed, and the script of shard I waits for the Ith text. */
   async function runShards(texts: readonly string[], name?: string) {
+    const shards = [];
     for (const [index, text] of texts.entries()) {
       vi.stubEnv('DETCD_SHARD', `${index + 1}/2`);
-      await runTest(waitingFor(text), { seeds: 2 }, name);
+      shards.push(await runTest(waitingFor(text), { seeds: 2 }, name).then(({ status }) => status, String));
     }
     const files = readdirSync(resultsFolder(), { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('.jsonl'))
       .map((path) => readResults(join(resultsFolder(), path)));
     expect(files).toHaveLength(2);
-    for (const file of files) expect(collect([file], { checkGoals: false }).verdict.outcome).toBe('passed');
-    return collect(files, { allShards: true }).verdict;
+    return { shards, ...collect(files, { allShards: true }).verdict };
   }
 
   const waitingFor = (text: string): Scenario => ({
@@ -64,9 +61,11 @@ describe('a wait that only other seeds match', { tags: 'slow' }, () => {
     },
   });
 
-  it('passes each shard, and all shards together', async () => {
-    expect(await runShards(['rare', 'common'])).toMatchObject({ outcome: 'passed' });
-    expect(output.replaceAll(/\s+/g, ' ')).toMatch(/holds in all seeds: `untilLog` never matched/);
+  it('makes its own shard inconclusive, but not all shards together', async () => {
+    expect(await runShards(['rare', 'common'])).toMatchObject({
+      shards: [expect.stringMatching(/inconclusive.*never matched/s), 'passed'],
+      outcome: 'passed',
+    });
   });
 
   it('makes all shards together inconclusive if none matches', async () => {
@@ -81,38 +80,9 @@ describe('a wait that only other seeds match', { tags: 'slow' }, () => {
     expect(verdict).toMatchObject({ outcome: 'passed' });
   });
 
-  it('passes one reproduced seed, but not a test of one seed', async () => {
+  it('makes one reproduced seed inconclusive, like a test of one seed', async () => {
     await expect(runTest(waitingFor('rare'), { seeds: 1 })).rejects.toThrow(/inconclusive.*never matched/s);
     vi.stubEnv('DETCD_SEED', '1');
-    await expect(runTest(waitingFor('rare'), { seeds: 5 })).resolves.toMatchObject({ status: 'passed' });
-  });
-});
-
-describe('a goal that no seed reaches', { tags: 'slow' }, () => {
-  const missing: Scenario = { ...base, sometimes: { 'it rains': () => false, 'it runs': () => true } };
-
-  it.each([{ seeds: 3 }, { timeMs: 1 }])('is inconclusive with %j', async (options) => {
-    await expect(runTest(missing, options)).rejects.toThrow(
-      /^inconclusive .*\n +the goal "it rains" was not reached in \d+ seeds?: run more seeds, or set `goals: false`$/,
-    );
-  });
-
-  it.each([{ seeds: 10 }, { seeds: 3, goals: true }])('fails with %j', async (options) => {
-    await expect(runTest(missing, options)).rejects.toThrow('reached this goal: it rains');
-  });
-
-  it.each<[SimTestOptions, string?, string?]>([
-    [{ seeds: 3, goals: false }],
-    [{ seeds: 3 }, 'DETCD_SEED', '2'],
-    [{ seeds: 3 }, 'DETCD_SHARD', '1/2'],
-  ])('passes with %j %s', async (options, variable, value) => {
-    if (variable !== undefined) vi.stubEnv(variable, value);
-    expect((await runTest(missing, options)).summary).toContain('never reached: "it rains"');
-  });
-
-  it('passes if it is that of a built-in scenario, also in a copy', async () => {
-    const [goal = ''] = Object.keys(findScenario('whole-api')?.sometimes ?? {});
-    const { summary } = await runTest({ ...base, sometimes: { [goal]: () => false } }, { seeds: 3 });
-    expect(summary).toContain(`never reached: "${goal}"`);
+    await expect(runTest(waitingFor('rare'), { seeds: 5 })).rejects.toThrow(/inconclusive.*never matched/s);
   });
 });
