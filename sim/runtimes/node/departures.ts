@@ -69,14 +69,14 @@ export class Departure {
       if (name in holder) watchMember(holder, name, () => this.isMuted || this.setTested(true));
   }
 
-  /** Watches a request and its response, before they emit `close`. */
-  watchExchange(request: EventEmitter, response: EventEmitter): void {
+  /** Watches a request and its response, before they emit `close`. `builtIn` are Node's own listeners. */
+  watchExchange(request: EventEmitter, response: EventEmitter, builtIn: readonly unknown[] = []): void {
     watchMember(response, 'statusCode', () => this.statusReads++);
     // The package compression adds `flush`, and a listener that only frees its own buffers.
     const cleanups = response
       .listeners('close')
       .filter(({ name }) => name === 'onResponseClose' && 'flush' in response);
-    const ignored = [...response.listeners('finish'), ...cleanups.slice(0, 1)];
+    const ignored = [...builtIn, ...response.listeners('finish'), ...cleanups.slice(0, 1)];
     for (const each of [request, response]) {
       this.watch(each);
       this.watchListeners(each, ignored);

@@ -19,8 +19,8 @@ interface UnaryCall extends EventEmitter {
 
 const countOf = (): { requests: number } => ({ requests: 0 });
 const servers = new WeakSet<object>();
-/** The objects of Node's compatibility API, by their stream. */
-const exchanges = new WeakMap<object, readonly [EventEmitter, EventEmitter]>();
+/** The objects of Node's compatibility API and its own listeners for `close`, by their stream. */
+const exchanges = new WeakMap<object, readonly [EventEmitter, EventEmitter, unknown[]]>();
 
 /** Lists a request of the client at `peer`, and returns its key. */
 function begin(line: RequestLine, peer: string): string {
@@ -39,8 +39,10 @@ export function installHttp2Requests(): void {
     replace(server, 'emit', (emit) => (...args: unknown[]) => {
       const [name, first, second] = args;
       if (name === 'stream') followStream(first as ServerHttp2Stream, second as IncomingHttpHeaders);
-      else if (name === 'request' && 'stream' in (first as object))
-        exchanges.set((first as Http2ServerRequest).stream, [first as EventEmitter, second as EventEmitter]);
+      else if (name === 'request' && 'stream' in (first as object)) {
+        const request = first as Http2ServerRequest;
+        exchanges.set(request.stream, [request, second as EventEmitter, request.listeners('close')]);
+      }
       return emit.apply(server, args);
     });
   });
