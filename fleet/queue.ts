@@ -429,8 +429,9 @@ async function recordFailure(
   const {
     seed,
     outcome = 'failed',
-    failures: [failure = { signature: '', id: '', message: '', pattern: undefined }],
+    failures: [failure = { signature: '', id: '', message: '' }],
   } = failed[0] as Result;
+  const entries = failure.entries ?? (failure.pattern && [failure.pattern]);
   const cause = [range.package, storable(failure.signature), range.build, failed.length];
   const countSighting = (id: number): Promise<unknown> =>
     sql(
@@ -451,7 +452,7 @@ async function recordFailure(
     storable(formatViolation(failure)),
     range.id,
     Number(seed),
-    failure.pattern === undefined ? null : formatEntry(failure.pattern),
+    entries?.map(formatEntry).join(', ') ?? null,
     outcome,
   );
   await countSighting(id);
