@@ -462,7 +462,9 @@ class RunningTest {
     // A mistake in the test, such as a missing package, is not a regression to guard against. Every test
     // starts with its baseline anyway, and the user waits for that failure in order to edit the test.
     const isBaseline = file !== null && replacementOf(request) !== undefined;
-    const isStored = !('isUsageError' in failure) && !isBaseline;
+    // An inconclusive run has no failure that could recur.
+    const isInconclusive = problem === null && verdictNameOf(file.info.verdict) === 'inconclusive';
+    const isStored = !('isUsageError' in failure) && !isBaseline && !isInconclusive;
     if (isStored) stored.addUnshrunk(seed, request, file);
     const storedPath = relative('.', stored.path);
     const recurrence = this.script.hasFailed
@@ -483,7 +485,12 @@ class RunningTest {
       errorWith(
         { status, summary: `Seed ${seed}: ${sentence}` },
         // The first line is not wrapped, because reporters and `toThrow` take it as the message.
-        [printable(`seed ${seed}: ${sentence}`), ...body, ...rows, ...footer].join('\n'),
+        [
+          printable(`${isInconclusive ? 'inconclusive at ' : ''}seed ${seed}: ${sentence}`),
+          ...body,
+          ...rows,
+          ...footer,
+        ].join('\n'),
       );
     if (problem !== null) return errorOf('failed', problemText(problem), [formatRow('reproduce', reproduce)]);
     const directory = directoryFor(this.testPath, name, seed);
@@ -499,7 +506,7 @@ class RunningTest {
       },
     });
     const { shrunk } = reported;
-    if (shrunk !== undefined && this.options.shrinkAttempts !== 0) {
+    if (isStored && shrunk !== undefined && this.options.shrinkAttempts !== 0) {
       this.progress.update(`storing the failure of seed ${seed}`);
       stored.addSteps(seed, request, shrunk);
     }

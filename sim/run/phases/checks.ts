@@ -151,7 +151,7 @@ function checkIdleness(run: RunParts): void {
           )
         : msg(
             'workload/no-operation',
-            'no client performed an operation: put each call inside client.operation()',
+            'no client performed an operation: put each call inside client.operation(), and check that the workload gets there',
           ),
   );
 }

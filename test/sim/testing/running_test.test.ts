@@ -86,3 +86,8 @@ describe('a wait that only other seeds match', { tags: 'slow' }, () => {
     await expect(runTest(waitingFor('rare'), { seeds: 5 })).rejects.toThrow(/inconclusive.*never matched/s);
   });
 });
+
+it('stores no inconclusive run, and says that it is one', { tags: 'slow' }, async () => {
+  await expect(runTest({ ...base, eventsMax: 5 }, { seeds: 1 })).rejects.toThrow(/^inconclusive at seed 1: /);
+  expect(readdirSync(folder)).toEqual([]);
+});
