@@ -301,14 +301,14 @@ export class GoProcess implements Process, Kernel {
   }
 
   /** Handles a report of overlay/recover.go. */
-  private onHandledPanic(value: string, stack: string, isExiting: boolean): void {
+  private onHandledPanic(value: string, stack: string, isExiting: boolean, isString: boolean): void {
     const [[text = ''], lines] = [value.split('\n', 1), stack.split('\n')];
     const crash = parseCrash(this.start.build, [`panic: ${text}`, ...lines]);
     this.recovered = { text, crash };
     // A deferred call of `os.Exit` ends the process before Go can print the panic.
     if (isExiting) this.start.onError(crash, true);
     const calls = this.panicCalls.splice(0);
-    if (!hasCrashedHandler(calls) || (isForwarded(calls) && this.handlerErrors.has(text))) return;
+    if (!hasCrashedHandler(calls, isString) || (isForwarded(calls) && this.handlerErrors.has(text))) return;
     this.handlerErrors.add(text);
     const isUnsupported =
       this.start.observer === undefined && this.unsupportedCalls.explain(crashCode, crash);
@@ -372,8 +372,20 @@ export class GoProcess implements Process, Kernel {
           host.world.recorder?.takeSnapshot(noFailure.id);
         this.crashReport ??= this.fatalError === null ? [] : [this.fatalError];
       },
-      handled_panic: (at: number, length: number, stackAt: number, stackLength: number, isExiting: number) =>
-        this.onHandledPanic(memory.text(at, length), memory.text(stackAt, stackLength), isExiting !== 0),
+      handled_panic: (
+        at: number,
+        length: number,
+        stackAt: number,
+        stackLength: number,
+        isExiting: number,
+        isString: number,
+      ) =>
+        this.onHandledPanic(
+          memory.text(at, length),
+          memory.text(stackAt, stackLength),
+          isExiting !== 0,
+          isString !== 0,
+        ),
       panic_call: (at: number, length: number, pathAt: number, pathLength: number, isRecovering: number) =>
         void this.panicCalls.push({
           name: memory.text(at, length),

@@ -2,6 +2,8 @@
  * Decides whether a runtime error that a program recovers from has crashed a handler. Go's servers recover
  * from every panic, so a nil dereference that would end any other goroutine only ends its request.
  *
+ * The same goes for a string with which the standard library rejects a call, such as `WriteHeader(0)`.
+ *
  * overlay/recover.go reports the stack at the call of `recover`. It has three parts:
  *
  *     main.(*cart).total             unwound     the calls that the error has ended
@@ -36,14 +38,21 @@ const grpcStub = /\._\w+_Handler(?:\.func\d+)?$/;
 /** Loggers call these on nil pointers, and print `<nil>` as fmt does. */
 const formatter = /\.(?:String|GoString|Error|Format|MarshalLog)$/;
 
+/** The functions of the standard library that panic with a value which is the program's. */
+const relay = /^(?:log\.|net\/http\.\(\*timeoutHandler\)\.)|\bOnce(?:Func|Values?)\b/;
+
 /** Returns whose code a path in a stack trace is. */
 export function ownerOf(build: GoBuild, path: string): PanicCall['owner'] {
   if (isStandardFile(build, path)) return 'standard';
   return withoutVersion(path) === path ? 'program' : 'dependency';
 }
 
-/** Whether a runtime error has crashed a handler. `calls` is the stack at `recover`, innermost first. */
-export function hasCrashedHandler(calls: readonly PanicCall[]): boolean {
+/**
+ * Whether a panic has crashed a handler. `calls` is the stack at `recover`, innermost first. The panic's value
+ * is a string, or else a runtime error.
+ */
+export function hasCrashedHandler(calls: readonly PanicCall[], isString: boolean): boolean {
+  if (isString && !startsInStandardLibrary(calls)) return false;
   const at = calls.findIndex(({ isRecovering }) => isRecovering);
   const [recovering, caller] = [calls[at], calls[at + 1]];
   if (recovering === undefined || !calls.some(isDispatcher)) return false;
@@ -60,7 +69,13 @@ export function hasCrashedHandler(calls: readonly PanicCall[]): boolean {
 
 /** Whether the error has come from another goroutine, as `http.TimeoutHandler` passes on its handler's. */
 export function isForwarded(calls: readonly PanicCall[]): boolean {
-  return !/^(?:runtime\.|internal\/runtime\/)/.test(unwoundOf(calls)[0]?.name ?? '');
+  return !startsInStandardLibrary(calls);
+}
+
+/** Whether the runtime or another standard package has made the panic's value. */
+function startsInStandardLibrary(calls: readonly PanicCall[]): boolean {
+  const [origin] = unwoundOf(calls);
+  return origin?.owner === 'standard' && !relay.test(origin.name);
 }
 
 /** Returns the calls that the error has ended. Those above its first panic belong to deferred functions. */

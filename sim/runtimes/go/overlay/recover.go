@@ -9,9 +9,9 @@ import (
 
 //go:wasmimport detcd handled_panic
 //go:noescape
-func simHandledPanic(text string, stack unsafe.Pointer, length uint32, isExiting bool)
+func simHandledPanic(text string, stack unsafe.Pointer, length uint32, isExiting, isString bool)
 
-// simPanicCall reports one call on the stack of a runtime error. isRecovering marks the one that goes on.
+// simPanicCall reports one call on the stack of a panic. isRecovering marks the one that goes on.
 //
 //go:wasmimport detcd panic_call
 func simPanicCall(name, file string, isRecovering bool)
@@ -25,10 +25,13 @@ func simReportPanic(isExiting bool) {
 	if p == nil || p.goexit {
 		return
 	}
-	text := ""
+	text, isString := "", false
 	switch value := p.arg.(type) {
 	case string:
-		text = value
+		text, isString = value, true
+		if !isExiting && text != "" {
+			simReportCalls(p)
+		}
 	case error:
 		switch toRType(efaceOf(&p.arg)._type).string() {
 		case "*errors.errorString", "*fmt.wrapError", "*net.OpError", "*url.Error", "*fs.PathError":
@@ -42,7 +45,7 @@ func simReportPanic(isExiting bool) {
 		}
 	}
 	if text != "" {
-		simHandledPanic(text, unsafe.Pointer(&simStack), uint32(Stack(simStack[:], false)), isExiting)
+		simHandledPanic(text, unsafe.Pointer(&simStack), uint32(Stack(simStack[:], false)), isExiting, isString)
 	}
 }
 

@@ -31,9 +31,20 @@ describe.runIf(hasGo)('a panic in a handler', () => {
     expect(simulated(serving('itself')).violations).toMatchObject([crashAt('nil map')]);
   });
 
-  it.each(['abort', 'explicit'])('is no crash if the program calls `panic`: %s', (route) => {
-    expect(outputOf(serving(route))).toEqual(['aborted']);
+  it.each([
+    ['status', 'status'],
+    ['timeout-status', 'status'],
+    ['counter', 'counter'],
+  ])('is a crash if the standard library rejects a call: %s', (route, comment) => {
+    expect(simulated(serving(route)).violations).toMatchObject([crashAt(comment)]);
   });
+
+  it.each(['abort', 'explicit', 'timeout-explicit', 'log', 'once'])(
+    'is no crash if the program calls `panic`: %s',
+    (route) => {
+      expect(outputOf(serving(route))).toEqual(['aborted']);
+    },
+  );
 
   it.each(['fmt', 'template', 'helper', 'parser', 'logger'])(
     'is no crash if %s guards against it',

@@ -7,7 +7,7 @@ const callOf = (name: string): PanicCall => ({
   owner: name.includes('runtime.') ? 'standard' : name.includes('/') ? 'dependency' : 'program',
   isRecovering: name.startsWith('>'),
 });
-const crashes = (...names: string[]) => hasCrashedHandler(['runtime.gopanic', ...names].map(callOf));
+const crashes = (...names: string[]) => hasCrashedHandler(['runtime.gopanic', ...names].map(callOf), false);
 const server = 'google.golang.org/grpc.(*Server).handleStream';
 const stub = 'shop._Shop_Buy_Handler';
 

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"sync"
 	"text/template"
 	"time"
 
@@ -61,7 +62,23 @@ func routes() http.Handler {
 		counts["a"]++ // nil map
 	})
 	route("interceptor", func() { library.Intercept(func() { log.Print(missing.Total()) }) })
+	badStatus := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(0) // status
+	})
+	mux.Handle("/status", badStatus)
+	mux.Handle("/timeout-status", http.TimeoutHandler(badStatus, time.Second, ""))
+	route("counter", func() {
+		new(sync.WaitGroup).Done() // counter
+	})
 
+	explicit := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("the store is down") })
+	mux.Handle("/timeout-explicit", http.TimeoutHandler(explicit, time.Second, ""))
+	route("log", func() { log.Panic("the store is down") })
+	route("once", func() {
+		connect := sync.OnceFunc(func() { panic("the store is down") })
+		recoverer(func(http.ResponseWriter, *http.Request) { connect() })(nil, nil)
+		connect()
+	})
 	route("abort", func() { panic(http.ErrAbortHandler) })
 	route("explicit", func() { panic("the store is down") })
 	route("fmt", func() { log.Print(fmt.Sprint(missing)) })
