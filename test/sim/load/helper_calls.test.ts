@@ -38,6 +38,19 @@ it.each([
 });
 
 it.each([
+  ["['a'].forEach(function* (m) { yield* n.bounce(m, 1); });", 'forEach never runs'],
+  ['n.kill(1); n.followers().forEach(function* (m) { yield* n.bounce(m, 1); });', 'forEach never runs'],
+  ["n.kill(1); defaultNemesis({ faults: ['kill'] });", 'defaultNemesis(...) does nothing by itself'],
+])('reports the line of %s', (body, problem) => {
+  expect(() => check(body)).toThrow(`a.mjs:2: ${problem}`);
+});
+
+it.each([
+  'n.members.forEach(function (m) { n.kill(m); });',
+  'yield* pool(n).forEach(function* (m) { yield* n.bounce(m, 1); });',
+  'yield* defaultNemesis()(n);',
+  'const chaos = defaultNemesis(); yield* chaos(n);',
+  'const defaultNemesis = () => n.kill(1); defaultNemesis();',
   'yield* crash(n);',
   'yield*\ncrash(n);',
   'note(n);',
