@@ -45,7 +45,7 @@ export class FailureStore {
   readonly path: string;
   private readonly test: string;
   private readonly entries: readonly FailureEntry[];
-  private readonly replays = new Map<FailureEntry, FailureReplay>();
+  private readonly replays = new Map<FailureEntry, EntryReplay>();
   private readonly withKnownFailure = new Set<FailureEntry>();
 
   /** `test` includes the names of the test's suites. Throws UsageError if the file is invalid. */
@@ -185,19 +185,27 @@ function withPlace<Result>(place: string, entry: FailureEntry, act: () => Result
   }
 }
 
+interface EntryReplay extends FailureReplay {
+  /** Set if the entry is only a seed, of a scenario with faults. */
+  readonly hasUnknownFaults?: true;
+}
+
 function replayEntry(
   seeded: RunRequest,
   entry: FailureEntry,
   isFailure: (info: RunInfo) => boolean,
-): FailureReplay {
+): EntryReplay {
   if (hasSteps(entry)) return replayFailure(seeded, entry, { isFailure, searches: true });
   if (typeof entry !== 'string') return replayUnshrunk(seeded, entry, isFailure);
   // The seed has just run. It was a race if the scenario has no faults, and otherwise its faults are unknown.
-  if (injectsFaults(seeded.scenario)) return { runs: 1, exercisedRuns: 0 };
+  if (injectsFaults(seeded.scenario)) return { runs: 1, exercisedRuns: 0, hasUnknownFaults: true };
   return replayFailure(seeded, { violation: '', seed: entry, steps: [] }, { isFailure, searches: true });
 }
 
-function describeTried(entry: FailureEntry, { runs, exercisedRuns, search }: FailureReplay): string {
+function describeTried(entry: FailureEntry, replay: EntryReplay): string {
+  const { runs, exercisedRuns, search, hasUnknownFaults } = replay;
+  if (hasUnknownFaults)
+    return `its faults are unknown, because only the seed is stored. It was tried in ${plural(runs, 'run')}`;
   if (exercisedRuns > 0) return `exercised in ${plural(exercisedRuns, 'run')}`;
   if (search !== undefined) return describeSearch(search, runs);
   const hasFaults = typeof entry !== 'string' && (hasSteps(entry) ? entry.steps : entry.faults).length > 0;

@@ -604,3 +604,10 @@ describe.each([{ violation: 'scenario/check', seed: '40', steps: [] }, '40'])(
     });
   },
 );
+
+it('says that the faults of a bare seed are unknown, in a test with faults', async () => {
+  store('1');
+  const output = await outputOf(billing({ isFixed: true }));
+  expect(output).toMatch(/its faults are unknown/);
+  expect(output).not.toMatch(/no\s+faults\s+to\s+repeat/);
+});
