@@ -218,6 +218,11 @@ export class Nemesis implements VerbHost {
    * @internal
    */
   intercept: ((action: AnyAction, apply: () => boolean) => boolean) | null = null;
+  /**
+   * The time that a dry run of the script has added to `nowNs`.
+   * @internal
+   */
+  skippedNs = 0;
   private readonly host: NemesisHost;
   private readonly group: GroupView;
 
@@ -377,7 +382,7 @@ export class Nemesis implements VerbHost {
 
   /** The virtual time in nanoseconds. */
   get nowNs(): number {
-    return this.host.nowNs;
+    return this.host.nowNs + this.skippedNs;
   }
 
   /** The size of the smallest majority. */

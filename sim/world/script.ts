@@ -180,7 +180,8 @@ const unstartedWaitsMax = 100;
  * Registers a newly created generator, so that a missing `yield*` can be detected. It is set only while a
  * user's script is running.
  */
-let trackScript: ((name: string, created: Script<unknown>) => Script<unknown>) | null = null;
+let trackScript: ScriptTracker | null = null;
+type ScriptTracker = (name: string, args: readonly unknown[], created: Script<unknown>) => Script<unknown>;
 
 /**
  * Wraps a generator function so that calling it without `yield*` in a scenario is reported with the source
@@ -192,7 +193,7 @@ export function script<Make extends (...args: never[]) => unknown>(
 ): Make {
   return function (this: unknown, ...args: never[]): unknown {
     const created = make.apply(this, args);
-    return trackScript !== null && isScript(created) ? trackScript(name, created) : created;
+    return trackScript !== null && isScript(created) ? trackScript(name, args, created) : created;
   } as Make;
 }
 
@@ -239,14 +240,14 @@ export function watchCalls<Holder extends object>(
 export interface ScriptCall {
   /** The name of the function or method. */
   readonly name: string;
+  /** The arguments, if the call has created a script. */
+  readonly args?: readonly unknown[];
   /** Its stack trace leads to the user's line. Reading `stack` is expensive. */
   readonly site: Error;
 }
 
 /** Stands between a user's script and its subject. */
 export interface ScriptObserver {
-  /** Called first, with the user's function. */
-  begin(script: (...args: never[]) => unknown): void;
   /** Called for each method of the subject. `invoke` makes the call. */
   call(name: string, invoke: () => unknown): unknown;
   /** Called when the script starts another one with `yield*`. Returns the script to run for it. */
@@ -273,9 +274,14 @@ class UnstartedScripts {
     return [...this.calls.keys()].at(-1)?.site;
   }
 
-  track(name: string, created: Script<unknown>, observer?: ScriptObserver): Script<unknown> {
+  track(
+    name: string,
+    args: readonly unknown[],
+    created: Script<unknown>,
+    observer?: ScriptObserver,
+  ): Script<unknown> {
     if (this.calls.size >= unstartedMax) throw this.lastError;
-    const call = { name, site: new ScriptError(`${name}(...) does nothing without yield* before it`) };
+    const call = { name, args, site: new ScriptError(`${name}(...) does nothing without yield* before it`) };
     this.calls.set(call, this.waits);
     return this.start(call, created, observer);
   }
@@ -324,11 +330,9 @@ export function* runUserScript<Subject extends object>(
   explain: (error: Error) => unknown = (error) => error,
 ): Script {
   const observer = observers.get(subject);
-  observer?.begin(start);
   const unstarted = new UnstartedScripts(explain);
   unstartedScripts.set(subject, unstarted);
-  const track = (name: string, created: Script<unknown>): Script<unknown> =>
-    unstarted.track(name, created, observer);
+  const track: ScriptTracker = (name, args, created) => unstarted.track(name, args, created, observer);
   const withTracking = <Result>(act: () => Result): Result => {
     const before = trackScript;
     trackScript = track;

@@ -1,7 +1,8 @@
 /**
  * Follows a user's fault script, and puts what it leaves undone on the run's list of open items:
  *
- * - Each wait without a timeout, by its line, until it matches.
+ * - Each wait without a timeout, by its place and its filter (script_calls.ts), until it matches.
+ * - A wait that has always timed out, until the script injects a fault.
  * - Each call that injects a fault, by its line, until one of its faults has something to act on.
  * - The rest of the script, if the fault phase ends before one of its faults.
  *
@@ -17,13 +18,15 @@
  * A fault is left if its line has never run, and it comes before the first line that has, or after the last
  * one. In between, it is in a branch of a loop that the run happened not to take.
  *
- * A dry run cannot get past `while (!isReady) yield* sleep(100)`, because the condition stays false. Such a
- * loop is a wait without a timeout, so the script is unfinished if the fault phase ends in it.
+ * A dry run that goes on for long skips time, and so gets past `while (nowNs < endNs) yield* sleep(100)`. It
+ * cannot get past a loop that polls anything else, which it takes for an endless one.
  */
 import { getOrInsert } from '../../../core/base/maps.ts';
+import { nsPerMs } from '../../../core/limits.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { AnyAction } from '../../faults/fault.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
+import type { Activity } from '../../trace/activity.ts';
 import type { Boundary } from '../../world/boundaries.ts';
 import {
   isBoundaryWait,
@@ -37,26 +40,30 @@ import {
   watchUnstarted,
 } from '../../world/script.ts';
 import { withConsole } from '../scenario/console.ts';
-import { type CallSite, lineOf, parseCallSite } from '../world/location.ts';
+import { type CallSite, lineOf } from '../world/location.ts';
 import type { StartedItem } from '../world/open_items.ts';
 import type { World } from '../world/world.ts';
+import { callSiteOf, placeOf, type WaitKeys, WaitNames } from './script_calls.ts';
 
 /** The key of the item that ends if the script has no fault left. */
 export const wholeScriptKey = 'nemesis script';
+/** The key of the item that ends if the script injects a fault. */
+const anyFaultKey = 'nemesis script injects';
 
+/** After a dry run has started this many scripts, each further one skips a day. */
+const dryStartsBeforeSkips = 100;
+const dayNs = 24 * 3600 * 1000 * nsPerMs;
 /** A dry run that starts more scripts than this is taken to be in an endless loop. */
-const dryStartsMax = 100;
+const dryStartsMax = 120;
 /** Ends a dry run that loops without a wait, because it expects one of its faults to have an effect. */
 const dryCallsMax = 10_000;
 /** The steps that still have machines to visit if they are cut off. */
 const rollouts: ReadonlySet<string> = new Set(['rollingRestart', 'rollingUpgrade']);
 const textLengthMax = 80;
-/** Matches a `while` loop that has a condition, and whose body only sleeps. */
-const pollingLoop =
-  /\bwhile\s*\((?!\s*(?:true|1|!0)\s*\)).*\)\s*(?:yield\s*\*[^;]*sleep[^;]*;|\{\s*yield\s*\*[^;\n]*sleep[^;\n]*;?\s*\})/;
 
 /** A call that has started a script, which has not returned. */
 interface OpenCall extends ScriptCall {
+  readonly startNs: number;
   wait?: ScriptWait;
 }
 
@@ -65,6 +72,13 @@ interface DryRun {
   readonly calls: ScriptCall[];
   starts: number;
   callCount: number;
+  /** The script has returned, thrown or reached a limit of the dry run. */
+  end: 'return' | 'error' | 'limit';
+}
+
+/** Whether a run has played a user's fault script, and was not cut off in a wait that never matched. */
+export function hasFollowedScript({ open = [], ended = [] }: Activity): boolean {
+  return ended.includes(wholeScriptKey) || open.some(({ key }) => key === wholeScriptKey);
 }
 
 /** The progress of one run's fault script. */
@@ -75,7 +89,7 @@ export class ScriptProgress implements ScriptObserver {
   private readonly nemesis: Nemesis;
   /** The calls that have injected a fault, or whose script has returned, in that order. */
   private readonly done: ScriptCall[] = [];
-  /** By line: the names of the calls that have left `done`. Finding a line is expensive, so it is put off. */
+  /** By line: the names and columns of the calls that have left `done`. Finding a line is expensive, so it is put off. */
   private readonly doneLines = new Map<string, Set<string>>();
   /** Outermost first. */
   private readonly open: OpenCall[] = [];
@@ -85,7 +99,11 @@ export class ScriptProgress implements ScriptObserver {
   /** For each fault that `addFaults` has not yet taken: whether it had something to act on. */
   private readonly effects: boolean[] = [];
   private dryRun: DryRun | null = null;
-  private hasPollingLoop = false;
+  private readonly waitNames = new WaitNames();
+  /** The keys of the waits without a timeout that have matched. */
+  private readonly matchedKeys = new Set<string>();
+  /** By filter key, until the first fault: a wait's first timeout, or null once it has matched. */
+  private readonly timeouts = new Map<string, OpenCall | null>();
 
   /** `isFault` tells the faults from repairs and notes. */
   constructor(
@@ -109,10 +127,6 @@ export class ScriptProgress implements ScriptObserver {
     this.script = start(nemesis);
   }
 
-  begin(script: (...args: never[]) => unknown): void {
-    this.hasPollingLoop = pollingLoop.test(Function.prototype.toString.call(script));
-  }
-
   call(name: string, invoke: () => unknown): unknown {
     const { dryRun, faultCount } = this;
     if (dryRun !== null && ++dryRun.callCount > dryCallsMax) throw new ScriptError('the dry run is over');
@@ -130,9 +144,10 @@ export class ScriptProgress implements ScriptObserver {
       this.dryRun.calls.push(started);
       // Nothing resumes a dry run that waits.
       if (++this.dryRun.starts > dryStartsMax) yield { kind: 'sleep', ns: 0 };
+      if (this.dryRun.starts > dryStartsBeforeSkips) this.nemesis.skippedNs += dayNs;
       return this.assumedResultOf(started);
     }
-    const call: OpenCall = { ...started };
+    const call: OpenCall = { ...started, startNs: this.world.scheduler.nowNs };
     const { open } = this;
     open.push(call);
     const advance = (resume: () => IteratorResult<ScriptWait>): IteratorResult<ScriptWait> => {
@@ -146,7 +161,6 @@ export class ScriptProgress implements ScriptObserver {
       while (step.done !== true) {
         const isInnermost = open.at(-1) === call;
         call.wait = step.value;
-        const item = isInnermost && hasNoTimeout(step.value) ? this.addWait(call) : undefined;
         let result: unknown;
         try {
           result = yield step.value;
@@ -155,7 +169,7 @@ export class ScriptProgress implements ScriptObserver {
           continue;
         }
         if (this.dryRun !== null && isInnermost) return this.assumedResultOf(call);
-        if (item !== undefined) this.world.openItems.end(item);
+        if (isInnermost) this.onResumed(call, step.value, result);
         step = advance(() => created.next(result));
       }
       if (this.dryRun === null) {
@@ -170,13 +184,15 @@ export class ScriptProgress implements ScriptObserver {
 
   /** Call it after the run's checks. Throws UsageError if the script has forgotten a `yield*`. */
   close(): void {
+    this.addTimeout();
     const rejectUnstarted = watchUnstarted(this.nemesis);
     const cut = this.open.at(-1);
-    const left = cut && this.findLeftWork(cut);
+    const dryRun = cut && this.makeDryRun();
     rejectUnstarted();
-    const { openItems, faultsEndNs } = this.world;
     // A wait that is open in this run already says why the script has not gone on.
-    if (cut?.wait !== undefined && hasNoTimeout(cut.wait) && !this.hasRun(cut)) return;
+    if (cut && dryRun && this.addOpenWait(cut, dryRun)) return;
+    const left = cut && dryRun && this.findLeftWork(cut, dryRun);
+    const { openItems, faultsEndNs } = this.world;
     const item: StartedItem = {
       mustEnd: 'in some run',
       key: wholeScriptKey,
@@ -197,7 +213,7 @@ export class ScriptProgress implements ScriptObserver {
     const [callSite, startNs] = [callSiteOf(site), scheduler.nowNs];
     const item: StartedItem = {
       mustEnd: 'in some run',
-      key: `${name} acts ${keyOf(callSite)}`,
+      key: `${name} acts ${placeOf(site).lines}`,
       startNs,
       describe: () =>
         at(
@@ -213,34 +229,96 @@ export class ScriptProgress implements ScriptObserver {
     if (effects.includes(true)) openItems.end(item);
   }
 
-  // --- Waits without a timeout
+  // --- Waits that never match
 
-  private addWait({ name, site, wait }: OpenCall): StartedItem {
-    const { nowNs: startNs } = this.world.scheduler;
-    const callSite = callSiteOf(site);
-    const item: StartedItem = {
-      mustEnd: 'in some run',
-      key: `${name} ${keyOf(callSite)}`,
-      startNs,
-      describe: () => {
-        const fields = { name, startNs, nearest: this.describeNearest(wait) };
-        return at(
-          callSite,
-          msg(
-            'script/never-matched',
-            '`{name}` never matched, so the script never got past it. It waited from {startNs} until the faults ended. {nearest}',
-            fields,
-          ),
-        );
-      },
-    };
-    this.world.openItems.add(item);
-    return item;
+  /** `result` is that of the call's wait, which is null or false after a timeout. */
+  private onResumed(call: OpenCall, wait: ScriptWait, result: unknown): void {
+    if (hasNoTimeout(wait)) {
+      for (const key of Object.values(this.waitNames.keysOf(call)) as string[]) {
+        this.matchedKeys.add(key);
+        this.world.openItems.endKey(key);
+      }
+    } else if (call.name.startsWith('until') && !this.hasInjected) {
+      const { filter } = this.waitNames.keysOf(call);
+      if (result !== null && result !== false) this.timeouts.set(filter, null);
+      else if (!this.timeouts.has(filter)) this.timeouts.set(filter, call);
+    }
   }
 
-  private describeNearest(wait: ScriptWait | undefined): StructuredMessage {
-    if (wait === undefined || !isBoundaryWait(wait))
-      return msg('script/never-held', 'Correct the condition, or increase `durationMs`');
+  /** The default nemesis has a `Nemesis` of its own, so `faultCount` lacks its faults. */
+  private get hasInjected(): boolean {
+    return this.faultCount > 0 || this.world.hasHadFault;
+  }
+
+  /** Adds the first wait that has always timed out, if the script has injected nothing. */
+  private addTimeout(): void {
+    if (this.hasInjected) return this.world.openItems.endKey(anyFaultKey);
+    const call = [...this.timeouts.values()].find((each) => each !== null);
+    if (call === undefined) return;
+    const { name, site, wait, startNs } = call;
+    const describe = (): ReturnType<StartedItem['describe']> =>
+      at(
+        callSiteOf(site),
+        msg(
+          'script/timed-out',
+          'the nemesis script injected no fault, and `{name}` never matched: it waited from {startNs} until its timeout. {nearest}',
+          {
+            name,
+            startNs,
+            nearest: this.describeNearest(
+              wait,
+              msg('script/never-held-in-time', 'Correct the condition, or increase the timeout'),
+            ),
+          },
+        ),
+      );
+    this.world.openItems.add({ mustEnd: 'in some run', key: anyFaultKey, startNs, describe });
+  }
+
+  /** Adds the wait that was cut off, if it has no timeout and has not matched before. Returns whether it did. */
+  private addOpenWait(cut: OpenCall, dryRun: DryRun): boolean {
+    const { name, site, wait, startNs } = cut;
+    if (wait === undefined || !hasNoTimeout(wait)) return false;
+    const keys = this.waitNames.keysOf(cut);
+    if (this.matchedKeys.has(keys.filter)) return false;
+    const key = this.mayHaveEndlessFilters(keys, dryRun) ? keys.site : keys.filter;
+    if (this.matchedKeys.has(key)) return false;
+    const describe = (): ReturnType<StartedItem['describe']> =>
+      at(
+        callSiteOf(site),
+        msg(
+          'script/never-matched',
+          '`{name}` never matched, so the script never got past it. It waited from {startNs} until the faults ended. {nearest}',
+          {
+            name,
+            startNs,
+            nearest: this.describeNearest(
+              wait,
+              msg('script/never-held', 'Correct the condition, or increase `durationMs`'),
+            ),
+          },
+        ),
+      );
+    this.world.openItems.add({ mustEnd: 'in some run', key, startNs, describe });
+    return true;
+  }
+
+  /**
+   * Whether a wait may be in an endless loop that computes its filters, whose last one has to stay open. A loop
+   * over a list either ends in the dry run, or comes back to this filter after another one.
+   */
+  private mayHaveEndlessFilters({ site, filter }: WaitKeys, { calls, end }: DryRun): boolean {
+    if (end !== 'limit') return end === 'error';
+    const keys = calls.map((call) => this.waitNames.keysOf(call));
+    const isRepeatedToEnd = keys.findLastIndex((each) => each.site === site) >= keys.length / 2;
+    const filters = keys.filter((each) => each.site === site).map((each) => each.filter);
+    const other = filters.findIndex((each) => each !== filter);
+    return isRepeatedToEnd && (other < 0 || !filters.includes(filter, other));
+  }
+
+  /** `advice` is for a wait on a condition, which has no events. */
+  private describeNearest(wait: ScriptWait | undefined, advice: StructuredMessage): StructuredMessage {
+    if (wait === undefined || !isBoundaryWait(wait)) return advice;
     const events = (wait.nearest?.() ?? []).map((each) => this.formatBoundary(each));
     return events.length === 0
       ? msg('script/no-events', 'No process did any I/O in that time')
@@ -257,35 +335,30 @@ export class ScriptProgress implements ScriptObserver {
 
   // --- The rest of a script that was cut off
 
-  /** Makes the dry run, and returns the first call with a fault that is left. */
-  private findLeftWork(cut: OpenCall): ScriptCall | undefined {
-    const dryRun: DryRun = { calls: [], starts: 0, callCount: 0 };
+  private makeDryRun(): DryRun {
+    const dryRun: DryRun = { calls: [], starts: 0, callCount: 0, end: 'limit' };
     this.dryRun = dryRun;
-    let hasEnded = false;
     try {
-      hasEnded = withConsole(undefined, () => this.script.next().done === true);
+      if (withConsole(undefined, () => this.script.next().done === true)) dryRun.end = 'return';
     } catch (error) {
+      if (dryRun.callCount > dryCallsMax) return dryRun;
+      dryRun.end = 'error';
       // The code needs a true result of a wait, so it is not known to be harmless.
-      if (error instanceof Error && dryRun.callCount <= dryCallsMax)
-        dryRun.calls.push({ name: '', site: error });
+      if (error instanceof Error) dryRun.calls.push({ name: '', site: error });
     }
-    const { calls } = dryRun;
-    if (dryRun.starts > dryStartsMax && this.isPolling(cut, calls)) return cut;
+    return dryRun;
+  }
+
+  /** Returns the first call with a fault that is left. */
+  private findLeftWork(cut: OpenCall, { calls, end }: DryRun): ScriptCall | undefined {
     if (!this.hasRun(cut)) {
       if (rollouts.has(cut.name)) return cut;
       const first = calls.find((call) => isWork(call) || this.hasRun(call));
       if (first !== undefined && !this.hasRun(first)) return first;
     }
-    return hasEnded
+    return end === 'return'
       ? calls.slice(calls.findLastIndex((call) => this.hasRun(call)) + 1).find(isWork)
       : undefined;
-  }
-
-  /** Whether the dry run has only repeated the sleep that was cut off, in a script with a polling loop. */
-  private isPolling(cut: OpenCall, calls: readonly ScriptCall[]): boolean {
-    if (!this.hasPollingLoop || isWork(cut)) return false;
-    const line = keyOf(callSiteOf(cut.site));
-    return calls.every(({ site }) => keyOf(callSiteOf(site)) === line);
   }
 
   /** A wait that has never returned is assumed to succeed. */
@@ -294,14 +367,15 @@ export class ScriptProgress implements ScriptObserver {
     return name === 'untilLeader' ? this.nemesis.members[0] : true;
   }
 
-  /** Whether a call of this name from the same line was completed during the run. No name means any. */
+  /** Whether a call of this name from the same place was completed during the run. No name means any on its line. */
   private hasRun({ name, site }: ScriptCall): boolean {
     const { done, doneLines } = this;
-    const line = keyOf(callSiteOf(site));
-    while (name === '' ? !doneLines.has(line) : doneLines.get(line)?.has(name) !== true) {
+    const { lines, columns } = placeOf(site);
+    while (name === '' ? !doneLines.has(lines) : doneLines.get(lines)?.has(`${name} ${columns}`) !== true) {
       const latest = done.pop();
       if (latest === undefined) return false;
-      getOrInsert(doneLines, keyOf(callSiteOf(latest.site)), () => new Set()).add(latest.name);
+      const place = placeOf(latest.site);
+      getOrInsert(doneLines, place.lines, () => new Set()).add(`${latest.name} ${place.columns}`);
     }
     return true;
   }
@@ -325,11 +399,8 @@ export class ScriptProgress implements ScriptObserver {
     const { wait } = cut;
     const hasNearest =
       wait !== undefined && isBoundaryWait(wait) && wait.nearest !== undefined && !this.hasRun(cut);
-    const advice = hasNearest
-      ? this.describeNearest(wait)
-      : left === cut && !isWork(cut)
-        ? this.describeNearest(undefined)
-        : msg('script/increase-duration', 'Increase `durationMs`, or shorten the script');
+    const lengthen = msg('script/increase-duration', 'Increase `durationMs`, or shorten the script');
+    const advice = this.describeNearest(hasNearest ? wait : undefined, lengthen);
     return at(waiting, msg('script/with-advice', '{reason}. {advice}', { reason, advice }));
   }
 }
@@ -341,16 +412,6 @@ function hasNoTimeout(wait: ScriptWait): boolean {
 /** Whether a call does more than wait. */
 function isWork({ name }: ScriptCall): boolean {
   return !name.startsWith('sleep') && !name.startsWith('until');
-}
-
-function callSiteOf({ stack = '' }: Error): CallSite | undefined {
-  return parseCallSite(stack);
-}
-
-/** Includes the callers, because a helper that is called from two lines makes two different waits. */
-function keyOf(site: CallSite | undefined): string {
-  const frames = site === undefined ? [] : (site.stack ?? [site]);
-  return [...new Set(frames.map(({ file, line }) => `${file}:${line}`))].join(' ');
 }
 
 function at(site: CallSite | undefined, message: StructuredMessage): ReturnType<StartedItem['describe']> {

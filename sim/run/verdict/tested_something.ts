@@ -20,6 +20,7 @@ import type { Verdict } from '../../trace/run_info.ts';
 import type { CheckResult, Property, SourceLine } from '../../trace/violation.ts';
 import { findUnusedData, usesData } from '../activity/exercised.ts';
 import { exemptionOf } from '../activity/operation_kinds.ts';
+import { hasFollowedScript } from '../activity/script_progress.ts';
 import type { RunFacts } from '../../trace/summary/notes.ts';
 import { fullySimulated } from '../machines/process.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
@@ -66,8 +67,8 @@ export function lostSubject(runs: readonly RunFacts[]): InconclusiveReason[] {
 }
 
 /**
- * The number of runs needed before a lack of faults is inconclusive. One short run may end before its first
- * fault, but several in a row rarely do.
+ * The number of runs needed before the default nemesis's lack of faults is inconclusive. One short run may end
+ * before its first fault, but several in a row rarely do.
  */
 const faultlessRunsMin = 3;
 const sourcesShown = 5;
@@ -325,11 +326,16 @@ export function hasFaults({ faults }: Activity): boolean {
 
 /** Returns a reason if a test expects faults, but no fault had an effect in any of its runs. */
 function findMissingFaults(runs: readonly Activity[]): InconclusiveReason[] {
-  // A few short runs may all end before their first fault.
-  if (runs.length < faultlessRunsMin) return [];
+  const isScripted = runs.some(hasFollowedScript);
+  if (!isScripted && runs.length < faultlessRunsMin) return [];
   if (runs.some((run) => !run.expectsFaults || hasFaults(run))) return [];
   // An idle fault was injected, but no I/O met it. That needs another fix than having no fault at all.
   const families = [...new Set(runs.flatMap(({ idleFaults = [] }) => idleFaults))];
+  if (isScripted) {
+    // An open item has the line at which the script got stuck.
+    if (families.length === 0 && findNeverEnded(runs).length > 0) return [];
+    return [{ id: 'scenario/fault-phase', ...describeFaultlessScript(families) }];
+  }
   const reason =
     families.length > 0
       ? msg(
@@ -343,4 +349,17 @@ function findMissingFaults(runs: readonly Activity[]): InconclusiveReason[] {
           { runs: runs.length },
         );
   return [{ id: 'scenario/fault-phase', ...reason }];
+}
+
+function describeFaultlessScript(families: readonly string[]): StructuredMessage {
+  return families.length > 0
+    ? msg(
+        'earned/idle-script',
+        'the nemesis injected no fault that reached anything in any run: no I/O met the faults of its script ({families}). Choose other faults or machines, or let the programs do more',
+        { families },
+      )
+    : msg(
+        'earned/faultless-script',
+        'the nemesis injected no fault in any run. Check the conditions in its script, or add seeds. If none is wanted, replace the script by `nemesis.faults` set to []',
+      );
 }

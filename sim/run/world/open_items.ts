@@ -40,6 +40,11 @@ export class OpenItems implements Iterable<StartedItem> {
     if (this.items.delete(item) && item.mustEnd === 'in some run') this.endedKeys.add(item.key);
   }
 
+  /** Records that an item which must end in some run has ended, without listing it first. */
+  endKey(key: string): void {
+    this.endedKeys.add(key);
+  }
+
   has(item: StartedItem): boolean {
     return this.items.has(item);
   }

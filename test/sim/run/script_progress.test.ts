@@ -88,7 +88,8 @@ describe('a wait without a timeout', () => {
     [
       'a wait',
       function* (n) {
-        yield* n.untilBoundary({ target: n.random.pick(['journal', 'snapshot']) });
+        yield* n.sleep(n.random.pick([10, 950]));
+        yield* n.until(() => n.nowNs < 500e6, Infinity);
       },
     ],
     [
@@ -114,6 +115,92 @@ describe('a wait without a timeout', () => {
     const open = runs.filter(({ activity }) => activity?.open !== undefined);
     expect(verdictOf(open, 'sample').outcome).toBe('inconclusive');
     expect(verdictOf(runs, 'sample').outcome).toBe('passed');
+  });
+});
+
+describe('waits that share a line', () => {
+  it.each<[string, FaultScript]>(
+    Object.entries({
+      *'a list'(n) {
+        for (const target of ['journal', 'jornal']) yield* n.untilBoundary({ target });
+      },
+      *'a list before an endless loop'(n) {
+        for (const target of [/journal/, /jornal/, /journal/]) yield* n.untilBoundary({ target });
+        for (;;) yield* n.sleep(100);
+      },
+      *'a list in an endless loop'(n) {
+        for (;;) for (const target of ['journal', 'jornal']) yield* n.untilBoundary({ target });
+      },
+      // prettier-ignore
+      *'two calls'(n) { yield* n.until(() => true, Infinity); yield* n.until(() => false, Infinity); },
+    } satisfies Record<string, FaultScript>),
+  )('must each match: %s', (_, nemesis) => {
+    expect(undecided(nemesis)).toEqual(leftOpen(/never matched/));
+  });
+
+  it.each<[string, number, (round: number) => string]>([
+    ['a counter', Infinity, (round) => `tick ${round}`],
+    ['a counter, in a loop that ends', 50, (round) => `tick ${round}`],
+    ['a new word', Infinity, (round) => `tick ${'x'.repeat(round)}`],
+  ])('may leave the last one open if the filter has %s', (_, rounds, lineOf) => {
+    const app = callback(({ log, after }) => {
+      for (let round = 1; round < 5; round++) after(100 * round, () => log(lineOf(round)));
+      return {};
+    });
+    let round = 0;
+    function* nemesis(n: Nemesis): Script {
+      for (round = 1; round < rounds; round++) yield* n.untilLog(lineOf(round));
+    }
+    expect(undecided(nemesis, { machines: { app }, check: () => round === 5 })).toEqual([]);
+  });
+});
+
+describe('a script without a fault', () => {
+  function resultsOf(nemesis: FaultScript, seeds: readonly number[] = [1]) {
+    const scenario = completeScenario(scenarioWith(nemesis), import.meta.filename);
+    return seeds.map((seed) => runResultOf(runScenario({ scenario, seed: `${seed}` }).info));
+  }
+  const killAt = (target: string) =>
+    function* (n: Nemesis): Script {
+      if (yield* n.untilBoundary({ target }, 500)) n.kill(1);
+    };
+
+  it('is reported at the wait that has always timed out, once', () => {
+    expect(undecided(killAt('jornal'))).toEqual(leftOpen(/until its timeout.* target: "journal"/));
+    expect(verdictOf(resultsOf(killAt('jornal')), 'test').reasons).toMatchObject([
+      { id: 'scenario/started-work-ends' },
+    ]);
+    expect(verdictOf(resultsOf(killAt('journal')), 'test').outcome).toBe('passed');
+  });
+
+  it('passes if another run has a fault', () => {
+    const runs = resultsOf((n) => killAt(n.random.pick(['journal', 'jornal']))(n), [1, 2, 3, 4, 5, 6]);
+    expect(runs.some(({ activity }) => activity?.open !== undefined)).toBe(true);
+    expect(verdictOf(runs, 'test').outcome).toBe('passed');
+  });
+
+  it('is not one whose wait times out before a fault', () => {
+    const runs = resultsOf(function* (n) {
+      if ((yield* n.untilLog('panic', 100)) === null) n.kill(1);
+    });
+    expect(verdictOf(runs, 'test').outcome).toBe('passed');
+  });
+
+  it.each<[string, FaultScript]>(
+    Object.entries({
+      *'skips it by chance'(n) {
+        yield* n.untilBoundary({ target: 'journal' }, 500);
+        if (n.random.below(1_000_000) === 0) n.kill(1);
+      },
+      *'polls in vain'(n) {
+        while (n.isUp(2)) yield* n.sleep(50);
+        n.kill(1);
+      },
+    } satisfies Record<string, FaultScript>),
+  )('passes as a single run, but not as a test of one seed, if it %s', (_, nemesis) => {
+    const runs = resultsOf(nemesis);
+    expect(verdictOf(runs, 'sample').outcome).toBe('passed');
+    expect(verdictOf(runs, 'test').reasons).toMatchObject([{ id: 'scenario/fault-phase' }]);
   });
 });
 
@@ -148,18 +235,13 @@ describe('a script that the fault phase cuts off', () => {
           n.crash(2);
         }
       },
-      *'a fault after a polling loop'(n) {
-        yield* n.bounce(1, 10);
-        while (n.leader() === 0) yield* n.sleep(50);
+      *'a fault after a loop that waits for a time'(n) {
+        n.pause(1);
+        while (n.nowNs < 60e9) yield* n.sleep(100);
         n.crash(2);
       },
-      *'a fault after a polling loop with braces'(n) {
-        yield* n.bounce(1, 10);
-        while (n.isUp(2)) {
-          yield* n.sleepBetween(10, 50);
-        }
-        n.crash(1);
-      },
+      // prettier-ignore
+      *'the same kind of fault twice on one line'(n) { n.kill(1); yield* n.sleep(5000); n.kill(2); },
       *'a fault after the default nemesis'(n) {
         yield* defaultNemesis({ faults: ['kill'] })(n);
         n.crash(2);
@@ -231,6 +313,11 @@ describe('a script that the fault phase cuts off', () => {
           while (n.isUp(1)) n.kill(1);
           n.restart(1);
         }
+      },
+      *'a repair after a loop that waits for a time'(n) {
+        n.pause(1);
+        while (n.nowNs < 60e9) yield* n.sleep(100);
+        n.resume(1);
       },
       *'a loop that idles'(n) {
         n.kill(1);
