@@ -48,7 +48,7 @@ import { callSiteOf, placeOf, type WaitKeys, WaitNames } from './script_calls.ts
 /** The key of the item that ends if the script has no fault left. */
 export const wholeScriptKey = 'nemesis script';
 /** The key of the item that ends if the script injects a fault. */
-const anyFaultKey = 'nemesis script injects';
+export const anyFaultKey = 'nemesis script injects';
 
 /** After a dry run has started this many scripts, each further one skips a day. */
 const dryStartsBeforeSkips = 100;
@@ -252,7 +252,8 @@ export class ScriptProgress implements ScriptObserver {
 
   /** Adds the first wait that has always timed out, if the script has injected nothing. */
   private addTimeout(): void {
-    if (this.hasInjected) return this.world.openItems.endKey(anyFaultKey);
+    if (this.world.hasHadFault) this.world.openItems.endKey(anyFaultKey);
+    if (this.hasInjected) return;
     const call = [...this.timeouts.values()].find((each) => each !== null);
     if (call === undefined) return;
     const { name, site, wait, startNs } = call;

@@ -20,7 +20,7 @@ import type { Verdict } from '../../trace/run_info.ts';
 import type { CheckResult, Property, SourceLine } from '../../trace/violation.ts';
 import { findUnusedData, usesData } from '../activity/exercised.ts';
 import { exemptionOf } from '../activity/operation_kinds.ts';
-import { hasFollowedScript } from '../activity/script_progress.ts';
+import { anyFaultKey, hasFollowedScript } from '../activity/script_progress.ts';
 import type { RunFacts } from '../../trace/summary/notes.ts';
 import { fullySimulated } from '../machines/process.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
@@ -332,8 +332,10 @@ function findMissingFaults(runs: readonly Activity[]): InconclusiveReason[] {
   // An idle fault was injected, but no I/O met it. That needs another fix than having no fault at all.
   const families = [...new Set(runs.flatMap(({ idleFaults = [] }) => idleFaults))];
   if (isScripted) {
+    // A results file has only the ended items of the runs in which a search has moved the script's waits.
+    const hasInjected = runs.some(({ ended = [] }) => ended.includes(anyFaultKey));
     // An open item has the line at which the script got stuck.
-    if (families.length === 0 && findNeverEnded(runs).length > 0) return [];
+    if (families.length === 0 && (hasInjected || findNeverEnded(runs).length > 0)) return [];
     return [{ id: 'scenario/fault-phase', ...describeFaultlessScript(families) }];
   }
   const reason =

@@ -39,12 +39,14 @@ const runTest = (given: Scenario, options: SimTestOptions, name = 'parts') =>
   runSimTest(loader, name, { jobs: 1, ...options }, given, testPath());
 
 describe('a wait that only other seeds match', { tags: 'slow' }, () => {
-  /** Each of the two shards has one seed, and the script of shard I waits for the Ith text. */
+  /** Each of the two shards has one seed, and the program of shard I logs the Ith text. The script waits for `rare`. */
   async function runShards(texts: readonly string[], name?: string) {
     const shards = [];
     for (const [index, text] of texts.entries()) {
       vi.stubEnv('DETCD_SHARD', `${index + 1}/2`);
-      shards.push(await runTest(waitingFor(text), { seeds: 2 }, name).then(({ status }) => status, String));
+      const app = callback(({ log, after }) => (after(100, () => log(text)), {}), { count: 1 });
+      const scenario = { ...waitingFor('rare'), machines: { app } };
+      shards.push(await runTest(scenario, { seeds: 2 }, name).then(({ status }) => status, String));
     }
     const files = readdirSync(resultsFolder(), { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('.jsonl'))
@@ -62,21 +64,21 @@ describe('a wait that only other seeds match', { tags: 'slow' }, () => {
   });
 
   it('makes its own shard inconclusive, but not all shards together', async () => {
-    expect(await runShards(['rare', 'common'])).toMatchObject({
+    expect(await runShards(['common', 'rare'])).toMatchObject({
       shards: [expect.stringMatching(/inconclusive.*never matched/s), 'passed'],
       outcome: 'passed',
     });
   });
 
   it('makes all shards together inconclusive if none matches', async () => {
-    expect(await runShards(['rare', 'rare'])).toMatchObject({
+    expect(await runShards(['common', 'common'])).toMatchObject({
       outcome: 'inconclusive',
       reasons: [{ id: 'scenario/started-work-ends' }],
     });
   });
 
   it('passes all shards of an exported test together, if they have moved it', async () => {
-    const verdict = await runShards(['rare', 'rare'], 'parts, with the faults of seed 1');
+    const verdict = await runShards(['common', 'common'], 'parts, with the faults of seed 1');
     expect(verdict).toMatchObject({ outcome: 'passed' });
   });
 
