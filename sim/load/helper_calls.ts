@@ -36,8 +36,8 @@ export function findPlainYield(file: string): string {
 }
 
 /**
- * Throws UsageError if a statement of the script drops a script unstarted: it only calls `defaultNemesis` or a
- * generator function of `file` or its imports, or it passes a generator function to `forEach`.
+ * Throws UsageError if a statement of the script drops a script unstarted: it only calls `defaultNemesis` or
+ * a generator function of `file` or its imports, or it passes a generator function to `forEach`.
  */
 export function checkHelperCalls(file: string, script: (...args: never[]) => unknown): void {
   const compiled = withoutText(Function.prototype.toString.call(script));

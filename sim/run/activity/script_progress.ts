@@ -89,7 +89,7 @@ export class ScriptProgress implements ScriptObserver {
   private readonly nemesis: Nemesis;
   /** The calls that have injected a fault, or whose script has returned, in that order. */
   private readonly done: ScriptCall[] = [];
-  /** By line: the names and columns of the calls that have left `done`. Finding a line is expensive, so it is put off. */
+  /** By line: the names and columns of the calls that have left `done`. Finding a line is expensive. */
   private readonly doneLines = new Map<string, Set<string>>();
   /** Outermost first. */
   private readonly open: OpenCall[] = [];
@@ -276,7 +276,7 @@ export class ScriptProgress implements ScriptObserver {
     this.world.openItems.add({ mustEnd: 'in some run', key: anyFaultKey, startNs, describe });
   }
 
-  /** Adds the wait that was cut off, if it has no timeout and has not matched before. Returns whether it did. */
+  /** Adds the wait that was cut off, if it has no timeout and has never matched. Returns whether it did. */
   private addOpenWait(cut: OpenCall, dryRun: DryRun): boolean {
     const { name, site, wait, startNs } = cut;
     if (wait === undefined || !hasNoTimeout(wait)) return false;
@@ -305,8 +305,8 @@ export class ScriptProgress implements ScriptObserver {
   }
 
   /**
-   * Whether a wait may be in an endless loop that computes its filters, whose last one has to stay open. A loop
-   * over a list either ends in the dry run, or comes back to this filter after another one.
+   * Whether a wait may be in an endless loop that computes its filters, whose last one has to stay open. A
+   * loop over a list either ends in the dry run, or comes back to this filter after another one.
    */
   private mayHaveEndlessFilters({ site, filter }: WaitKeys, { calls, end }: DryRun): boolean {
     if (end !== 'limit') return end === 'error';
@@ -368,7 +368,7 @@ export class ScriptProgress implements ScriptObserver {
     return name === 'untilLeader' ? this.nemesis.members[0] : true;
   }
 
-  /** Whether a call of this name from the same place was completed during the run. No name means any on its line. */
+  /** Whether the run has completed a call with this name and place. No name means any call on its line. */
   private hasRun({ name, site }: ScriptCall): boolean {
     const { done, doneLines } = this;
     const { lines, columns } = placeOf(site);

@@ -67,8 +67,8 @@ export function lostSubject(runs: readonly RunFacts[]): InconclusiveReason[] {
 }
 
 /**
- * The number of runs needed before the default nemesis's lack of faults is inconclusive. One short run may end
- * before its first fault, but several in a row rarely do.
+ * The number of runs needed before the default nemesis's lack of faults is inconclusive. One short run may
+ * end before its first fault, but several in a row rarely do.
  */
 const faultlessRunsMin = 3;
 const sourcesShown = 5;

@@ -48,8 +48,8 @@ export function ownerOf(build: GoBuild, path: string): PanicCall['owner'] {
 }
 
 /**
- * Whether a panic has crashed a handler. `calls` is the stack at `recover`, innermost first. The panic's value
- * is a string, or else a runtime error.
+ * Whether a panic has crashed a handler. `calls` is the stack at `recover`, innermost first. The panic's
+ * value is a string, or else a runtime error.
  */
 export function hasCrashedHandler(calls: readonly PanicCall[], isString: boolean): boolean {
   if (isString && !startsInStandardLibrary(calls)) return false;
