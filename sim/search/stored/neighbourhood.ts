@@ -10,7 +10,8 @@
  *
  *     no steps                other seeds, because the failure is a race that needs no fault
  *     an anchor never fired   the same faults at the other boundaries of its machine (other_boundaries.ts)
- *     all anchors fired       a few of both, because an edit may have moved the bug away from its anchor
+ *     all anchors fired       a few of both, because an edit may have moved the bug away from its anchor, and
+ *                             the stored run with longer faults, because it may have raised a timeout
  *
  * A run exercises the failure if each of its anchors (for the user, a trigger) fires, and its faults land.
  */
@@ -31,6 +32,7 @@ import {
   StepPlayer,
   storedRun,
   type Variation,
+  withStretchedFaults,
 } from './step_player.ts';
 
 /** A failure as fault steps. It runs with the scenario's own machines, workload and duration. */
@@ -90,6 +92,12 @@ const neighbours: readonly Variation[] = [
   { seedOffset: 6, repeats: true, startsAsStored: false },
   { seedOffset: 7, repeats: true, startsAsStored: false },
 ];
+
+/**
+ * A stored fault may only just outlast a timeout. A neighbour that draws a longer one also starts at another
+ * time, and so rarely meets the bug. These factors change the length alone.
+ */
+const longerFaultPercents = [150, 300];
 
 /**
  * Runs a stored failure with the scenario and the settings of `base`, until a run fails. If none does, the
@@ -183,7 +191,10 @@ class Replay {
     }
   }
 
-  /** Tries other boundaries for the first fault, and a further neighbour in every fourth run. */
+  /**
+   * Tries other boundaries for the first fault, and a further neighbour in every fourth run. Then it tries the
+   * stored run with longer faults.
+   */
   private *searchAround(): Generator<Attempt, void> {
     const { steps } = this.stored;
     const beforeFaults = steps.slice(
@@ -195,6 +206,10 @@ class Replay {
     const moved = this.moved(isScripted ? [] : anchorsOf(beforeFaults).slice(-1));
     while (this.budget.allowsNeighbour())
       yield (this.runs % 4 === 0 ? undefined : moved.next().value) ?? this.furtherNeighbour();
+    for (const percent of isScripted ? [] : longerFaultPercents) {
+      const longer = withStretchedFaults(steps, percent);
+      if (longer !== null) yield { steps: longer, variation: storedRun };
+    }
   }
 
   private furtherNeighbour(): Attempt {

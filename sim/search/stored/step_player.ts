@@ -176,9 +176,7 @@ export class StepPlayer {
 
   /** Plays the steps once. Under the default nemesis, it varies their waits two times out of three. */
   private *playVaried(steps: readonly FaultStep[]): Script {
-    // An outage that extends the fault phase is meant to outlast a timeout, so its length must stay.
-    const hasLongOutage = steps.some((step) => 'inject' in step && step.inject.kind === 'extendFaults');
-    const mayVary = this.scenarioNemesis !== 'script' && !hasLongOutage;
+    const mayVary = this.scenarioNemesis !== 'script' && !hasLongOutage(steps);
     yield* this.play(steps, { variesWaits: mayVary && this.nemesis.random.chance(2, 3) });
   }
 
@@ -423,6 +421,25 @@ export function splitInitialSleep(steps: readonly FaultStep[]): {
   const [first] = steps;
   const sleepMs = first !== undefined && 'sleepMs' in first ? first.sleepMs : 0;
   return { sleepMs, rest: sleepMs > 0 ? steps.slice(1) : steps };
+}
+
+/**
+ * Returns the steps with each sleep after the first fault scaled to `percent`, or null if no sleep may change.
+ */
+export function withStretchedFaults(steps: readonly FaultStep[], percent: number): FaultStep[] | null {
+  if (hasLongOutage(steps)) return null;
+  const firstFault = steps.findIndex((step) => 'inject' in step);
+  const stretched = steps.map((step, index) => {
+    if (index < firstFault || !('sleepMs' in step)) return step;
+    const sleepMs = stretchedMs(step.sleepMs, percent);
+    return sleepMs === step.sleepMs ? step : { sleepMs };
+  });
+  return stretched.some((step, index) => step !== steps[index]) ? stretched : null;
+}
+
+/** An outage that extends the fault phase is meant to outlast a timeout, so its length must stay. */
+function hasLongOutage(steps: readonly FaultStep[]): boolean {
+  return steps.some((step) => 'inject' in step && step.inject.kind === 'extendFaults');
 }
 
 /** Scales a sleep, but does not lengthen it beyond the longest ordinary outage of the default nemesis. */
