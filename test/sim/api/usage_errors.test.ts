@@ -126,7 +126,7 @@ it(
         machines: { etcd: etcd({ members: 1 }) },
         clients: 1,
         durationMs: 5000,
-        nemesis: (nemesis) => nemesis.sleep(1),
+        nemesis: { faults: [] },
         *workload(client) {
           const session = yield* api.openSession(client.etcd, 5, 4000);
           if (session.status !== 'ok') throw new Error('no session');
