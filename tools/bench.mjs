@@ -19,11 +19,15 @@ const compiled = ['modules', 'program', 'viewer'];
  */
 const benchmarks = {
   sim: { purpose: 'speed and memory of the simulator', ...suite },
-  checkers: { purpose: 'speed of the history checkers, including porcupine and elle', ...suite },
-  porcupine: { purpose: 'the linearizability checker against Porcupine', ...suite },
+  checkers: { purpose: 'speed of the history checkers, including elle', ...suite },
   elle: { purpose: 'speed of the transaction checker', ...suite },
   sizes: { purpose: 'sizes of the package and the viewer', ...suite },
   suites: { purpose: 'all of the above, or the ones that you name', ...suite, takesName: false },
+  porcupine: {
+    purpose: '`detcd check` against Porcupine on the same files',
+    targets: ['modules', 'program'],
+    entry: 'dist/bench/speed/porcupine/main.js',
+  },
   real: {
     purpose: '`detcd etcd serve` against a real etcd',
     targets: compiled,

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import type { EtcdOperation } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { writeJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
 import type { KvOperation } from '../../sim/checkers/history/registers.ts';
@@ -207,7 +207,7 @@ export function* benchTransactions(): Generator<Figure> {
   }
 }
 
-// --- comparison with other checkers
+// --- comparison with Elle
 
 function skip(peer: string, why: string): null {
   process.stdout.write(`SKIPPED   comparison with ${peer}: ${why}\n`);
@@ -251,77 +251,12 @@ function elleMs(jar: string, text: string): { readonly verdict: string; readonly
   }
 }
 
-const compared: readonly (readonly [string, HistoryShape])[] = [
-  ['10k operations, 3 clients, 100 keys', { ...shape(10_000, 100, 3, 0), deletes: 0, revisions: false }],
-  ['100k operations, 5 clients, 100 keys', { ...shape(100_000, 100, 5, 0), deletes: 0, revisions: false }],
-  ['10k operations, 20 clients, 1 key', { ...shape(10_000, 1, 20, 0), deletes: 0, revisions: false }],
-  ['10k operations, 50 clients, 1 key', { ...shape(10_000, 1, 50, 0), deletes: 0, revisions: false }],
-  [
-    '10k operations, 50 clients, 1 key, 20 repeating values',
-    { ...shape(10_000, 1, 50, 0), values: 20, deletes: 0, revisions: false },
-  ],
-];
-
-/** Enough repeats for the JIT to warm up. */
-const peerRepeats = 10;
-
-/**
- * Compares with Porcupine on the same histories, back to back, so that machine load affects both. Porcupine
- * times out after 5 s.
- */
-export function* benchPorcupine(): Generator<Figure> {
-  const folder = mkdtempSync(join(tmpdir(), 'detcd-peer-'));
-  try {
-    const program = join(folder, 'peer');
-    const built = spawnSync('go', ['build', '-o', program, '.'], {
-      cwd: resolve('bench/speed/peer'),
-      encoding: 'utf8',
-    });
-    if (built.status !== 0) {
-      skip('Porcupine', built.error === undefined ? built.stderr.trim() : 'Go is not installed');
-      return;
-    }
-    for (const [name, each] of compared) {
-      const history = realHistory(each, drawFrom(1));
-      const file = join(folder, 'history');
-      writeFileSync(file, history.map(peerLine).join('\n'));
-      const ours = milliseconds(
-        () => checkLinearizability(history, { stepsMax }).verdict,
-        'linearizable',
-        peerRepeats,
-      );
-      const [verdict, micros] = spawnSync(program, [file], { encoding: 'utf8' }).stdout.trim().split(' ');
-      const theirs = Number(micros) / 1000;
-      yield { name: `registers: ${name}`, unit: 'ms', value: ours };
-      const decided = verdict === 'Ok' ? '' : ', which did not decide it';
-      yield ratio(`Porcupine's time${decided}`, ours, theirs);
-    }
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
-}
-
-/** Formats an operation for bench/speed/peer/main.go. */
-function peerLine({ input, outcome, process: client, callSequence, returnSequence }: KvOperation): string {
-  const number = (value: string | null): number => (value === null ? -1 : Number(value.slice(1)));
-  const output = outcome.status === 'ok' ? outcome.output : null;
-  const times = [input.key.slice(1), client, callSequence, returnSequence];
-  if (input.kind === 'get')
-    return [...times, 0, 0, 0, output?.kind === 'get' ? number(output.value) : 0].join(' ');
-  if (input.kind === 'put') return [...times, 1, 0, number(input.value), 0].join(' ');
-  if (input.kind !== 'compareAndSwap' || !('value' in input.expected))
-    throw new Error(`no ${input.kind} for the peer`);
-  const succeeded = Number(output?.kind === 'compareAndSwap' && output.succeeded);
-  return [...times, 2, number(input.expected.value), number(input.value), succeeded].join(' ');
-}
-
 /**
  * Runs all checker benchmarks. Each time is for a whole check, best of three. Some take seconds, so each
  * result is yielded as soon as it is ready.
  */
 export function* benchCheckers(): Generator<Figure> {
   yield* benchRegisters();
-  yield* benchPorcupine();
   yield* benchStore();
   yield* benchStoreGrowth();
   yield* benchWatches();

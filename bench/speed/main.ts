@@ -3,7 +3,7 @@ import { cpus } from 'node:os';
 import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
 import { version } from '../../core/version.ts';
-import { benchCheckers, benchPorcupine, benchTransactions } from './checkers.ts';
+import { benchCheckers, benchTransactions } from './checkers.ts';
 import { type Figure, isMet } from './measure.ts';
 import { benchSim } from './sim.ts';
 import { benchSizes } from './sizes.ts';
@@ -17,10 +17,10 @@ const suites: Benches = {
 };
 
 /**
- * The benchmarks that can be named on the command line. `porcupine` and `elle` are parts of `checkers` that
- * can also be run on their own. tools/bench.mjs lists each of them.
+ * The benchmarks that can be named on the command line. `elle` is a part of `checkers` that can also
+ * be run on their own. tools/bench.mjs lists each of them.
  */
-const benches: Benches = { ...suites, porcupine: benchPorcupine, elle: benchTransactions };
+const benches: Benches = { ...suites, elle: benchTransactions };
 
 const usage = `usage: npm run bench -- SUITE... [--out FILE]
 

@@ -22,6 +22,7 @@ it('npm run bench -- --help lists every benchmark, without building', { tags: 's
   const suites = readFileSync(join(root, 'bench/speed/main.ts'), 'utf8').match(/\w+(?=: bench[A-Z])/g) ?? [];
   const others = [
     'suites',
+    'porcupine',
     'real',
     'cluster',
     'page',

@@ -1,4 +1,4 @@
-module peer
+module bench
 
 go 1.21
 
