@@ -2,7 +2,6 @@
  * `detcd check`: checks history files (sim/files/history_file.ts). With `--determinism` it runs a scenario
  * twice in this process and once in a new one, and compares the digests.
  */
-import { constants } from 'node:buffer';
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -13,7 +12,6 @@ import { packageRoot } from '../../core/host/package_root.ts';
 import { printError } from '../../core/host/printing.ts';
 import { HistoryFormatError } from '../../sim/checkers/history/file_reading.ts';
 import type { EtcdOperation, WatchRecord } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
-import { isJsonLines, parseJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
 import {
   joinClients,
   parseRobustnessOperations,
@@ -22,7 +20,6 @@ import {
 import {
   HistoryCheckError,
   type HistoryCheckResult,
-  type HistoryCheckOptions,
   checkParsedHistory,
   modelNames,
   parseRecorded,
@@ -54,6 +51,9 @@ import { describeInputError, failureReason } from '../../sim/files/errors.ts';
 import { formatVerdict } from '../../sim/report/verdict.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { readOpened, standardInput } from '../../sim/files/opened_file.ts';
+import { streamHistory } from '../../sim/files/history_stream.ts';
+import { HistoryDecoder } from '../../sim/files/history_text.ts';
+import { StepProgress } from '../shared/step_progress.ts';
 import { execute } from './run.ts';
 import { reportPage } from '../../sim/files/run_files.ts';
 
@@ -85,7 +85,7 @@ export function defineCheck(command: CliCommand): void {
         "for transactions on registers, the order to assume per key: Elle's :linearizable-keys?, :sequential-keys?, :wfr-keys? (writes follow reads), or none",
       ).choices(keyOrders),
     )
-    .addOption(sharedOption('time', 'for each file, which is then inconclusive; default: 10s'))
+    .addOption(sharedOption('time', "for each file's search, which is then inconclusive; default: 10s"))
     .option('--memory <MB>', 'approximate memory limit of a search', integer(1, 1_000_000), 1000)
     .addOption(new Option('--explain', 'show why no order explains each violation').conflicts('json'))
     .addOption(sharedOption('html', 'with a timeline for each history'))
@@ -108,13 +108,21 @@ const timeDefaultMs = 10_000;
 /** Approximate memory for each state that a search has visited, including the link to its predecessor. */
 const bytesPerEntry = 100;
 
-/** Returns the time and memory budget for one file. The time starts now. */
-function budgetOf(flags: CheckFlags): Budget {
-  const endMs = performance.now() + (flags.time ?? timeDefaultMs);
+/**
+ * Returns the time and memory budget for one file. The time starts when a search first polls it, so reading
+ * and converting the history use none.
+ */
+function budgetOf(flags: CheckFlags, onPoll: () => void): Budget {
+  let endMs: number | undefined;
   return {
     stepsMax: Number.MAX_SAFE_INTEGER,
     entriesMax: Math.floor((flags.memory * 1e6) / bytesPerEntry),
-    isOver: () => performance.now() > endMs,
+    isOver: () => {
+      onPoll();
+      const nowMs = performance.now();
+      endMs ??= nowMs + (flags.time ?? timeDefaultMs);
+      return nowMs > endMs;
+    },
   };
 }
 
@@ -125,15 +133,13 @@ function checkFiles(files: readonly string[], flags: CheckFlags): number {
       `detcd check: ${first} is a scenario, not a history. Add --determinism, or use \`detcd run\`.`,
     );
   }
-  const { model, keys } = flags;
-  const requested = { ...(model === undefined ? {} : { model }), ...(keys === undefined ? {} : { keys }) };
   const style = styleFor(process.stdout);
   const json = flags.json === true;
   const page = flags.html;
   const checked: CheckedFile[] = [];
   const refused: InvalidFile[] = [];
   const results = files.map((file) => {
-    const each = checkFile(file, { ...budgetOf(flags), ...requested });
+    const each = checkFile(file, flags);
     if ('error' in each) {
       printError(`${each.error}\n`);
       refused.push(each);
@@ -224,10 +230,23 @@ interface InvalidFile {
 }
 
 /** Reads and checks a file, `-` (standard input), or a report folder of etcd's robustness suite. */
-function checkFile(path: string, options: HistoryCheckOptions): CheckedHistory | InvalidFile {
+function checkFile(path: string, flags: CheckFlags): CheckedHistory | InvalidFile {
+  const { model, keys } = flags;
+  const requested = { ...(model === undefined ? {} : { model }), ...(keys === undefined ? {} : { keys }) };
+  const progress = new StepProgress('check');
+  const onLine = (line: number): void => {
+    requireHeapSpace(line);
+    progress.show(`${path}: reading line ${grouped(line)}`);
+  };
+  const showChecking = (): void =>
+    progress.show(`${path}: checking, ${Math.floor(progress.elapsedMs / 1000)} s`);
   try {
-    const recorded = isFolder(path) ? readReports(path) : readOpened(path, parseHistory);
-    return { file: path, recorded, result: checkParsedHistory(recorded, options) };
+    const recorded = isFolder(path)
+      ? readReports(path)
+      : streamHistory(path, (chunks) => parseRecorded(chunks, onLine));
+    showChecking();
+    const result = checkParsedHistory(recorded, { ...budgetOf(flags, showChecking), ...requested });
+    return { file: path, recorded, result };
   } catch (error) {
     if (error instanceof HistoryCheckError || error instanceof HistoryFormatError)
       return { file: path, error: `${path}: ${error.message}` };
@@ -235,29 +254,8 @@ function checkFile(path: string, options: HistoryCheckOptions): CheckedHistory |
     const message = describeInputError(error as Error);
     if (message === null) throw error;
     return { file: path, error: message };
-  }
-}
-
-/** The size of the chunks in which JSON lines are decoded. It is small enough to stay in the CPU cache. */
-const chunkBytes = 1 << 16;
-
-/**
- * Parses a history. detcd's JSON lines are decoded in chunks, which halves the peak memory. A file longer
- * than V8's maximum string length is rejected, whatever its format.
- */
-function parseHistory(bytes: Buffer): ParsedHistory {
-  // A file that starts with a byte order mark (first byte 0xef) goes to the general parser, because the mark
-  // is not valid JSON.
-  const isOurs = bytes[0] !== 0xef && isJsonLines(bytes.toString('utf8', 0, chunkBytes));
-  if (!isOurs || bytes.length > constants.MAX_STRING_LENGTH)
-    return parseRecorded(bytes.toString('utf8'), requireHeapSpace);
-  return { form: 'detcd JSON lines', history: parseJsonLines(chunksOf(bytes), requireHeapSpace) };
-}
-
-function* chunksOf(bytes: Buffer): Generator<string> {
-  for (let start = 0, end = 0; start < bytes.length; start = end) {
-    end = bytes.indexOf('\n', start + chunkBytes) + 1 || bytes.length;
-    yield bytes.toString('utf8', start, end);
+  } finally {
+    progress.clear();
   }
 }
 
@@ -307,11 +305,13 @@ function readReports(path: string): ParsedHistory {
     const [operationsFile, watchFile] = [join(folder, 'operations.json'), join(folder, 'watch.json')];
     if (existsSync(operationsFile)) {
       operations.push(
-        readOpened(operationsFile, (bytes) => parseRobustnessOperations(bytes.toString('utf8'))),
+        readOpened(operationsFile, (bytes) => parseRobustnessOperations(new HistoryDecoder().decode(bytes))),
       );
     }
     if (existsSync(watchFile)) {
-      watches.push(readOpened(watchFile, (bytes) => parseRobustnessWatches(bytes.toString('utf8'), name)));
+      watches.push(
+        readOpened(watchFile, (bytes) => parseRobustnessWatches(new HistoryDecoder().decode(bytes), name)),
+      );
     }
   }
   if (operations.length === 0 && watches.length === 0) {

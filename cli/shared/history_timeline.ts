@@ -22,8 +22,8 @@ interface DescribedOperation {
   readonly response: string;
 }
 
-/** A Jepsen history's times are line numbers, so each line is drawn as one millisecond. */
-const nsPerLine = 1_000_000;
+/** A Jepsen history's times are positions in the order of its events. Each is drawn as one millisecond. */
+const nsPerPosition = 1_000_000;
 
 /** Returns the run file, or null if the history has no operations to draw (recipes, or only watches). */
 export function historyTimeline(
@@ -41,7 +41,7 @@ export function historyTimeline(
     ...clients.map((client, at) => ({ id: at + 1, kind: 'client', name: client }) as const),
   ];
   const firstNs = described.reduce((least, { operation }) => Math.min(least, operation.callNs), Infinity);
-  const scale = 'jepsen' in recorded ? nsPerLine : 1;
+  const scale = 'jepsen' in recorded ? nsPerPosition : 1;
   const at = (ns: number): number => Math.round((ns - firstNs) * scale);
   const trace = new Trace();
   const rows = new Map<number, number>();

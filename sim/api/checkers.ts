@@ -9,7 +9,7 @@
  * This file is in sim/api/ because it awaits streams, which simulation code must not do. It must not import
  * from Node, because browsers load it.
  */
-import { HistoryFormatError } from '../checkers/history/file_reading.ts';
+import { countLineBreaks, HistoryFormatError } from '../checkers/history/file_reading.ts';
 import type { Operation } from '../checkers/history/operation.ts';
 import {
   checkParsedHistory,
@@ -17,6 +17,7 @@ import {
   type HistoryCheckResult,
   parseRecorded,
 } from '../files/history_file.ts';
+import { HistoryDecoder } from '../files/history_text.ts';
 
 export { HistoryFormatError };
 export type {
@@ -134,7 +135,7 @@ const defaultCharactersMax = 500_000_000;
 /**
  * Like `checkRecording`, for a stream of strings or UTF-8 bytes that may be split anywhere. The whole history
  * is buffered and then checked. If it exceeds `charactersMax` (default 500,000,000), this closes the stream
- * and rejects with HistoryFormatError.
+ * and rejects with HistoryFormatError, as it does for bytes that are not UTF-8.
  *
  * @example
  * import { createReadStream } from 'node:fs';
@@ -148,17 +149,16 @@ export async function checkStream(
   options: Partial<HistoryCheckOptions> & { readonly charactersMax?: number } = {},
 ): Promise<HistoryCheckResult> {
   const { charactersMax = defaultCharactersMax, ...rest } = options;
-  const decoder = new TextDecoder();
+  const decoder = new HistoryDecoder();
   let text = '';
   for await (const chunk of itemsOf(chunks)) {
-    const more = typeof chunk === 'string' ? chunk : decoder.decode(chunk, { stream: true });
+    const more = typeof chunk === 'string' ? chunk : decoder.decode(chunk, true);
     text += more.slice(0, charactersMax + 1 - text.length);
     if (text.length <= charactersMax) continue;
-    let line = 1;
-    for (let at = 0; at < charactersMax; at++) if (text[at] === '\n') line++;
+    const line = 1 + countLineBreaks(text.slice(0, charactersMax));
     throw new HistoryFormatError(line, `an end within ${charactersMax} characters`, 'more');
   }
-  return checkRecording(text + decoder.decode(), rest);
+  return checkRecording(text + decoder.decode(new Uint8Array()), rest);
 }
 
 /** One operation that a client performed. Times can be in any unit, but must come from one clock. */

@@ -5,7 +5,13 @@
 import { checkEtcd } from '../services/etcd/checkers/etcd_checks.ts';
 import type { EtcdHistory, EtcdOperation } from '../services/etcd/checkers/history/etcd_history.ts';
 import { mapsIn } from '../checkers/history/edn.ts';
-import { excerpt, HistoryFormatError } from '../checkers/history/file_reading.ts';
+import {
+  chunksIn,
+  excerpt,
+  HistoryFormatError,
+  type HistoryText,
+  type OnProgress,
+} from '../checkers/history/file_reading.ts';
 import {
   initialValuesOf,
   callsOf,
@@ -23,8 +29,6 @@ import {
   textsOf,
   transactionsOf,
   withInitialValues,
-  withFinalReads,
-  type OnProgress,
 } from '../checkers/history/jepsen.ts';
 import { isJsonLines, parseJsonLines } from '../services/etcd/checkers/history/json_lines.ts';
 import type { ObjectOperation, Transaction } from '../checkers/history/operation.ts';
@@ -35,7 +39,7 @@ import {
 } from '../checkers/linearizability/check.ts';
 import { checkLinearizability } from '../checkers/linearizability/keys.ts';
 import type { Budget, SearchVerdict } from '../checkers/linearizability/model.ts';
-import { type HistoryCheck, lineOfLog } from '../checkers/linearizability/report.ts';
+import { type HistoryCheck, lineOfLog, type TimeText } from '../checkers/linearizability/report.ts';
 import { checkTextStore } from '../checkers/linearizability/texts.ts';
 import { ModelError, type ObjectChecker, objects } from '../checkers/objects/models.ts';
 import { describeMalformed } from '../services/etcd/checkers/store/malformed.ts';
@@ -46,6 +50,7 @@ import type { Violation } from '../trace/violation.ts';
 import { countText } from '../checkers/history/messages.ts';
 import { toKvOperation } from '../services/etcd/checkers/register_conversion.ts';
 import { violationMessageOf } from '../trace/subject.ts';
+import { traceDescription, traceStart } from './history_text.ts';
 import { refuseRecipeHistory } from './recipe_history.ts';
 
 /**
@@ -71,26 +76,45 @@ export type ParsedHistory =
   | { readonly form: "Jepsen's log" | "Jepsen's EDN" | "Jepsen's JSON"; readonly jepsen: JepsenHistory };
 
 /** Parses a history, detecting its format from the first line. Throws HistoryFormatError. */
-export function parseRecorded(recorded: string, onProgress?: OnProgress): ParsedHistory {
-  // Strip a byte order mark.
-  const text = recorded.replace(/^\uFEFF/, '');
-  const [first = ''] = /\S[^\n]*/.exec(text) ?? [];
-  if (isJsonLines(first)) return { form: 'detcd JSON lines', history: parseJsonLines(text) };
+export function parseRecorded(recorded: HistoryText, onProgress?: OnProgress): ParsedHistory {
+  const { head, text } = peek(recorded);
+  const [first = ''] = /\S[^\n]*/.exec(head) ?? [];
+  if (isJsonLines(first)) return { form: 'detcd JSON lines', history: parseJsonLines(text, onProgress) };
   refuseRecipeHistory(first);
   if (isJepsenLog(first)) return { form: "Jepsen's log", jepsen: readJepsenLog(text, onProgress) };
-  const maps = mapsIn(text);
+  const maps = mapsIn(head);
   if (maps === 'EDN') return { form: "Jepsen's EDN", jepsen: readJepsenMaps(text, false, onProgress) };
   // Distinguish Jepsen's JSON from other JSON by the `type` field of its events.
-  if (maps === 'JSON' && /"type"\s*:\s*"(?:invoke|ok|fail|info)"/.test(text.slice(0, 10_000)))
+  if (maps === 'JSON' && /"type"\s*:\s*"(?:invoke|ok|fail|info)"/.test(head))
     return { form: "Jepsen's JSON", jepsen: readJepsenMaps(text, true, onProgress) };
   const forms = "detcd's JSON lines, or a Jepsen log, EDN maps or JSON";
   throw new HistoryFormatError(1, forms, describeOtherFile(first));
 }
 
+/** The number of characters that reveal a format, not counting chunks of only blank lines and comments. */
+const headLength = 10_000;
+
+/** Returns the first lines of a text, and the whole text. Both are without a byte order mark. */
+function peek(recorded: HistoryText): { readonly head: string; readonly text: Iterable<string> } {
+  const chunks = chunksIn(recorded)[Symbol.iterator]();
+  let head = '';
+  for (let length = 0; length < headLength;) {
+    const next = chunks.next();
+    if (next.done === true) break;
+    head += head === '' ? next.value.replace(/^\uFEFF/, '') : next.value;
+    if (/^[^\S\n]*[^\s;]/m.test(next.value)) length += next.value.length;
+  }
+  function* all(): Generator<string> {
+    yield head;
+    yield* { [Symbol.iterator]: () => chunks };
+  }
+  return { head, text: all() };
+}
+
 /** Describes a file that is not a history, based on its first line. */
 function describeOtherFile(first: string): string {
   if (first === '') return 'an empty file';
-  if (first.startsWith('detcdtrc')) return "a run's trace (`detcd run --history FILE` writes histories)";
+  if (first.startsWith(traceStart)) return traceDescription;
   if (/^\{"(?:ClientI[dD]|Input|Request|Responses)":/.test(first))
     return "one file of an etcd robustness report (check the report's directory, which has all clients' operations)";
   return excerpt(first);
@@ -246,32 +270,48 @@ function checkJepsen(
   const strictest = jepsen.hasTime ? 'strict-serializable' : 'strong-session-serializable';
   const model = options.model ?? (own === isolation ? strictest : (own as string));
   const count = jepsen.operations.length;
-  const budget = { ...options, time: lineOfLog, isTimeless: !jepsen.hasTime };
+  const time: TimeText = (ns) => lineOfLog(jepsen.lineAt(ns));
+  const budget = { ...options, time, isTimeless: !jepsen.hasTime };
   if (levels.includes(model))
     return checkIsolationLevel(
       form,
       transactionsOf(jepsen),
       levelNames[levels.indexOf(model)] as string,
+      time,
       options.keys,
     );
   rejectKeysOption(options.keys);
   if (model === 'texts') return byKeys(form, model, count, checkTextStore(textsOf(jepsen), budget));
   if (model === 'registers') return byKeys(form, model, count, checkJepsenRegisters(jepsen, budget));
-  const checkCalls = (calls: readonly ObjectOperation[]): LinearizabilityReport => {
+  const checkCalls = (history: readonly ObjectOperation[]): LinearizabilityReport => {
     try {
-      return (objects[model] as ObjectChecker)(calls, { ...budget, describe: formatCall });
+      return (objects[model] as ObjectChecker)(history, { ...budget, describe: formatCall });
     } catch (error) {
       throw error instanceof ModelError ? new HistoryCheckError(error.message) : error;
     }
   };
-  if (model !== 'multi-register') {
-    const reported = model === 'eventual-counter' ? withFinalReads(jepsen) : jepsen;
-    return byKeys(form, model, count, checkCalls(callsOf(reported, model)));
-  }
-  const [first, other] = withInitialValues(callsOf(jepsen, model)) as [ObjectOperation[], ObjectOperation[]];
+  const calls = callsOf(jepsen, model);
+  if (model === 'linearizable-set')
+    return byKeys(form, model, count, requireReadElement(calls, checkCalls(calls)));
+  if (model !== 'multi-register') return byKeys(form, model, count, checkCalls(calls));
+  const [first, other] = withInitialValues(calls, jepsen.lineAt) as [ObjectOperation[], ObjectOperation[]];
   const report = checkCalls(first);
   const better = report.verdict === 'violation' && other !== first ? checkCalls(other) : report;
   return byKeys(form, model, count, better.verdict === 'violation' ? report : better);
+}
+
+/**
+ * Makes the pass of a grow-only set undecided if no read shows that an element stayed, as Jepsen's `set-full`
+ * does with and without `:linearizable?`.
+ */
+function requireReadElement(
+  calls: readonly ObjectOperation[],
+  report: LinearizabilityReport,
+): LinearizabilityReport {
+  const isGrowOnly = calls.every(({ input }) => input.f === 'add' || input.f === 'read');
+  if (report.verdict !== 'linearizable' || !isGrowOnly) return report;
+  const tallied = (objects['set'] as ObjectChecker)(calls, { stepsMax: 0 });
+  return tallied.verdict === 'unknown' ? tallied : report;
 }
 
 /**
@@ -299,6 +339,7 @@ function checkIsolationLevel(
   form: ParsedHistory['form'],
   transactions: readonly Transaction[],
   level: string,
+  time: TimeText,
   keys: KeyOrder | undefined,
 ): ModelResult {
   if (
@@ -306,7 +347,7 @@ function checkIsolationLevel(
     transactions.some(({ input }) => input.steps.some(({ kind }) => kind === 'append'))
   )
     rejectKeysOption(keys);
-  const { check, violations } = checkLevel(transactions, level, lineOfLog, keys);
+  const { check, violations } = checkLevel(transactions, level, time, keys);
   const verdict = violations.length > 0 ? 'violation' : 'linearizable';
   const reported = violations.map((each) => ({ id: check.id, ...each }));
   return {

@@ -7,7 +7,7 @@ import { lowerBound } from '../../../core/base/binary_search.ts';
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { nestingMax } from '../../../core/limits.ts';
 import { endOfString } from '../../trace/untrusted_input.ts';
-import { excerpt, HistoryFormatError } from './file_reading.ts';
+import { chunksIn, countLineBreaks, excerpt, HistoryFormatError, type HistoryText } from './file_reading.ts';
 
 /**
  * An EDN value. Keywords (with their colon), symbols and unsafe integers are JavaScript strings. EDN strings
@@ -72,16 +72,27 @@ export function parseEdnStart(line: number, text: string): { readonly value: Edn
  * Calls `visitor` with each top-level value and its starting line. If one vector or list encloses the whole
  * file, visits its items instead.
  */
-export function visitEdn(text: string, visitor: (value: Edn, line: number) => void, isJson = false): void {
-  const reader = new EdnReader(1, text, 'the end of the file', isJson);
-  const isInOne = reader.open();
-  while (!reader.isAtEnd()) {
-    if (isInOne && reader.close()) return reader.end();
+export function visitEdn(
+  text: HistoryText,
+  visitor: (value: Edn, line: number) => void,
+  isJson = false,
+): void {
+  const reader = new EdnReader(1, '', 'the end of the file', isJson);
+  const chunks = chunksIn(text)[Symbol.iterator]();
+  const isInOne = reader.reachValue(chunks) && reader.open();
+  while (reader.reachValue(chunks)) {
+    if (isInOne && reader.close()) {
+      reader.reachValue(chunks);
+      return reader.end();
+    }
     const { line } = reader;
-    visitor(reader.value(), line);
+    visitor(reader.readAcross(chunks, readValue), line);
   }
   if (isInOne) reader.fail('the end of the vector');
 }
+
+const readValue = (reader: EdnReader): Edn => reader.value();
+const isAtEnd = (reader: EdnReader): boolean => reader.isAtEnd();
 
 /**
  * Detects whether a file of maps is EDN or JSON, skipping comments and an enclosing list. Returns null if the
@@ -159,11 +170,13 @@ const keptWords = Array.from({ length: wordsKept }, () => '');
 class EdnReader {
   /** The line of the next value, once leading whitespace has been skipped. */
   line: number;
-  private readonly text: string;
+  private text: string;
   private readonly endOfText: string;
   private readonly isJson: boolean;
   private at = 0;
   private depth = 0;
+  /** Whether the last error came from reaching the end of `text`. */
+  private isCut = false;
   /** Cached lists, keyed by the item before them, such as the key 5 in `[:r 5 [1 2 3]]`. */
   private grown: Map<Edn, GrownList> | null = null;
 
@@ -174,7 +187,44 @@ class EdnReader {
     this.isJson = isJson;
   }
 
-  fail(expected: string): never {
+  /** Skips to the next value, taking chunks as needed. Returns false at the end of the last chunk. */
+  reachValue(chunks: Iterator<string>): boolean {
+    while (this.readAcross(chunks, isAtEnd)) if (!this.extend(chunks)) return false;
+    return true;
+  }
+
+  /**
+   * Calls `read`, and again with more text while it fails for lack of text. Chunks end with a line, so they
+   * never split an atom or a comment.
+   */
+  readAcross<Result>(chunks: Iterator<string>, read: (reader: EdnReader) => Result): Result {
+    for (;;) {
+      const { at, line } = this;
+      try {
+        return read(this);
+      } catch (error) {
+        if (!this.isCut) throw error;
+        [this.at, this.line, this.depth, this.isCut] = [at, line, 0, false];
+        if (!this.extend(chunks)) throw error;
+      }
+    }
+  }
+
+  /** Drops the consumed text, and at least doubles the rest, so that retries take linear time in total. */
+  private extend(chunks: Iterator<string>): boolean {
+    const rest = this.rest();
+    let more = '';
+    while (more.length <= rest.length) {
+      const next = chunks.next();
+      if (next.done === true) break;
+      more += next.value;
+    }
+    [this.text, this.at] = [rest + more, 0];
+    return more !== '';
+  }
+
+  fail(expected: string, isCut = this.at >= this.text.length): never {
+    this.isCut = isCut;
     const rest = this.text.slice(this.at, this.at + 200);
     throw new HistoryFormatError(this.line, expected, rest === '' ? this.endOfText : excerpt(rest));
   }
@@ -195,7 +245,7 @@ class EdnReader {
     for (;;) {
       const skipped = this.match(this.isJson ? jsonSpace : space);
       if (skipped !== null) {
-        for (let at = skipped.indexOf('\n'); at >= 0; at = skipped.indexOf('\n', at + 1)) this.line++;
+        this.line += countLineBreaks(skipped);
         continue;
       }
       if (!this.text.startsWith('#_', this.at))
@@ -382,7 +432,7 @@ class EdnReader {
 
   private string(isPattern = false): { text: string } {
     const end = endOfString(this.text, this.at);
-    if (end === this.text.length) this.fail('the end of a string');
+    if (end === this.text.length) this.fail('the end of a string', true);
     const found = this.text.slice(this.at, end + 1);
     if (!isPattern && !/[^ -[\]-\uFFFF]/.test(found)) {
       this.at = end + 1;

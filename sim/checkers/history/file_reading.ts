@@ -2,6 +2,7 @@
  * Helpers shared by the history file readers: errors with line numbers, typed access to JSON fields, and
  * pairing of calls with responses.
  */
+import { getOrInsert } from '../../../core/base/maps.ts';
 import { endOfString, parseUntrustedJson } from '../../trace/untrusted_input.ts';
 import type { Operation, OperationOutcome } from './operation.ts';
 
@@ -37,6 +38,43 @@ function shortened(text: string): string {
   return text.length > excerptLength ? `${text.slice(0, excerptLength)}...` : text;
 }
 
+/** A history's text: whole, or in chunks of whole lines. */
+export type HistoryText = string | Iterable<string>;
+
+/** Called periodically with the current line while a history is read. Throw from it to abort. */
+export type OnProgress = (line: number) => void;
+
+export function chunksIn(text: HistoryText): Iterable<string> {
+  return typeof text === 'string' ? [text] : text;
+}
+
+export function countLineBreaks(text: string): number {
+  let count = 0;
+  for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) count++;
+  return count;
+}
+
+const linesPerProgress = 1024;
+
+/** Calls `visitor` with each line that is not blank, and its number. */
+export function visitLines(
+  text: HistoryText,
+  visitor: (content: string, line: number) => void,
+  onProgress?: OnProgress,
+): void {
+  let line = 1;
+  for (const chunk of chunksIn(text)) {
+    for (let at = 0; at < chunk.length; line++) {
+      if (line % linesPerProgress === 0) onProgress?.(line);
+      const next = chunk.indexOf('\n', at);
+      const end = next < 0 ? chunk.length : next;
+      const content = chunk.slice(at, end);
+      at = end + 1;
+      if (content.trim() !== '') visitor(content, line);
+    }
+  }
+}
+
 interface PendingCall<Input> {
   readonly id: number;
   readonly input: Input;
@@ -51,13 +89,15 @@ interface PendingCall<Input> {
 const withinLine = 1 / (1 << 24);
 
 /**
- * Pairs calls with responses in a log that has no timestamps. The 1-based line number serves as an event's
- * time and sequence, plus a fraction if a line holds several events. A call without a response has an unknown
- * outcome.
+ * Pairs calls with responses. An event's time and sequence are the `position` that the caller passes. The
+ * default is its line, plus a fraction if a line holds several events. A call without a response has an
+ * unknown outcome.
  */
 export class LogPairing<Input extends { readonly kind: string }, Output> {
   private readonly open = new Map<number, PendingCall<Input>>();
   private readonly operations: Operation<Input, Output>[] = [];
+  /** The display name of each process, which all its operations share. */
+  private readonly clients = new Map<number, string>();
   private calls = 0;
   private time = 0;
 
@@ -66,7 +106,7 @@ export class LogPairing<Input extends { readonly kind: string }, Output> {
     return this.time;
   }
 
-  call(line: number, process: number, input: Input): void {
+  call(line: number, process: number, input: Input, position = this.timeIn(line)): void {
     const other = this.open.get(process);
     if (other !== undefined) {
       throw new HistoryFormatError(
@@ -75,10 +115,16 @@ export class LogPairing<Input extends { readonly kind: string }, Output> {
         `another call, ${input.kind}`,
       );
     }
-    this.open.set(process, { id: ++this.calls, input, line, time: this.timeIn(line) });
+    this.open.set(process, { id: ++this.calls, input, line, time: position });
   }
 
-  respond(line: number, process: number, kind: string, outcome: OperationOutcome<Output>): void {
+  respond(
+    line: number,
+    process: number,
+    kind: string,
+    outcome: OperationOutcome<Output>,
+    position = this.timeIn(line),
+  ): void {
     const called = this.open.get(process);
     if (called?.input.kind !== kind) {
       const expected = `a call of ${kind} by process ${process} before its response`;
@@ -89,7 +135,7 @@ export class LogPairing<Input extends { readonly kind: string }, Output> {
       );
     }
     this.open.delete(process);
-    this.add(process, called, this.timeIn(line), outcome);
+    this.add(process, called, position, outcome);
   }
 
   private add(
@@ -101,7 +147,7 @@ export class LogPairing<Input extends { readonly kind: string }, Output> {
     this.operations.push({
       id: called.id,
       process,
-      client: `process ${process}`,
+      client: getOrInsert(this.clients, process, () => `process ${process}`),
       input: called.input,
       callNs: called.time,
       callSequence: called.time,
@@ -115,7 +161,7 @@ export class LogPairing<Input extends { readonly kind: string }, Output> {
   finish(): Operation<Input, Output>[] {
     for (const [process, called] of this.open) this.add(process, called, null, { status: 'unknown' });
     this.open.clear();
-    return this.operations.sort((a, b) => a.id - b.id);
+    return this.operations.sort((a, b) => a.callNs - b.callNs);
   }
 }
 
@@ -156,7 +202,8 @@ export class Fields {
   }
 
   has(name: string): boolean {
-    return this.object[name] !== undefined && this.object[name] !== null;
+    const value = this.object[name];
+    return value !== undefined && value !== null;
   }
 
   /** Returns a field's JSON type, for a field that allows several. */
@@ -169,12 +216,12 @@ export class Fields {
   }
 
   /** Rejects unknown fields, so that a typo is not mistaken for an omitted field. */
-  refuseOthers(names: readonly string[]): void {
+  refuseOthers(names: readonly string[], more?: readonly string[]): void {
     for (const name in this.object) {
-      if (!names.includes(name)) {
+      if (!names.includes(name) && more?.includes(name) !== true) {
         throw new HistoryFormatError(
           this.line,
-          `no field ${this.name(name)} (known: ${names.join(', ')})`,
+          `no field ${this.name(name)} (known: ${[...names, ...(more ?? [])].join(', ')})`,
           'one',
         );
       }

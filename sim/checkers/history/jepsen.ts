@@ -12,7 +12,15 @@
  */
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { asWritten, type Edn, identityOf, isSet, isVector, parseEdnStart, textOf, visitEdn } from './edn.ts';
-import { excerpt, HistoryFormatError, LogPairing } from './file_reading.ts';
+import { orderEvents, type StampedEvent } from './event_order.ts';
+import {
+  excerpt,
+  HistoryFormatError,
+  type HistoryText,
+  LogPairing,
+  type OnProgress,
+  visitLines,
+} from './file_reading.ts';
 import {
   type ObjectCall,
   type ObjectOperation,
@@ -51,14 +59,16 @@ export interface JepsenHistory {
   readonly hasCalls: boolean;
   /** False if each process numbers its events separately, so that there is no order across processes. */
   readonly hasTime: boolean;
+  readonly lineAt: LineAt;
 }
+
+/** Returns the line of the event at a time. Times are positions in the order of events (event_order.ts). */
+type LineAt = (ns: number) => number;
 
 // --- file formats
 
 const types = ['invoke', 'ok', 'fail', 'info'];
 
-/** Called periodically with the current line while a history is read. Throw from it to abort. */
-export type OnProgress = (line: number) => void;
 const eventsPerProgress = 4096;
 
 /** The first number assigned to named processes. Larger than any real process number. */
@@ -72,15 +82,15 @@ class Events {
   private readonly named = new Map<string, number>();
   private processes = 0;
   private hasCalls = false;
-  private count = 0;
-  private readonly onProgress: OnProgress | undefined;
 
-  constructor(onProgress: OnProgress | undefined) {
-    this.onProgress = onProgress;
-  }
-
-  add(line: number, process: Edn, type: string, request: JepsenRequest, reason: string): void {
-    if (++this.count % eventsPerProgress === 0) this.onProgress?.(line);
+  add(
+    line: number,
+    process: Edn,
+    type: string,
+    request: JepsenRequest,
+    reason: string,
+    position?: number,
+  ): void {
     const { kind, value } = request;
     const isCall = type === 'invoke';
     if (isCall) this.hasCalls = true;
@@ -88,7 +98,8 @@ class Events {
     if (processNumber === null) return;
     // Hand-written transaction histories may contain only responses. Create the call for such a response
     // here.
-    if (isCall || (!this.hasCalls && kind === 'txn')) this.pairing.call(line, processNumber, request);
+    if (isCall || (!this.hasCalls && kind === 'txn'))
+      this.pairing.call(line, processNumber, request, position);
     if (isCall) return;
     const outcome: OperationOutcome<Edn> =
       type === 'ok' ? { status: 'ok', output: value } : { status: type === 'fail' ? 'fail' : 'unknown' };
@@ -100,6 +111,7 @@ class Events {
       processNumber,
       kind,
       isSeen ? { status: 'ok', output: watchWentBack } : outcome,
+      position,
     );
   }
 
@@ -126,13 +138,13 @@ class Events {
     return process;
   }
 
-  finish(hasTime: boolean): JepsenHistory {
+  finish(hasTime = true, lineAt: LineAt = Math.floor): JepsenHistory {
     const names = [...this.named.keys()];
     const operations = this.pairing.finish().map((each) => {
       const name = each.process < firstNamed ? undefined : names[each.process - firstNamed];
       return name === undefined ? each : { ...each, client: `process ${name}` };
     });
-    return { operations: withKeysApart(operations), hasCalls: this.hasCalls, hasTime };
+    return { operations: withKeysApart(operations, lineAt), hasCalls: this.hasCalls, hasTime, lineAt };
   }
 }
 
@@ -140,7 +152,7 @@ class Events {
  * Moves the key out of the value for transactions that run on one of several independent groups of registers.
  * In `[7 [[:r :x nil]]]`, the key is 7.
  */
-function withKeysApart(operations: JepsenOperation[]): JepsenOperation[] {
+function withKeysApart(operations: JepsenOperation[], lineAt: LineAt): JepsenOperation[] {
   const partsOf = (value: Edn): readonly [Edn, Edn] => value as unknown as readonly [Edn, Edn];
   const isKeyed = ({ input }: JepsenOperation): boolean =>
     isTuple(input) && !isVector(partsOf(input.value)[0]);
@@ -149,7 +161,7 @@ function withKeysApart(operations: JepsenOperation[]): JepsenOperation[] {
   if (!operations.every(isKeyed) || !operations.some(hasSteps)) return operations;
   return operations.map((operation) => {
     const { input, outcome } = operation;
-    requireSameKey(operation);
+    requireSameKey(operation, lineAt);
     const [key, value] = partsOf(input.value);
     const keyed = { ...operation, input: { ...input, key, value } };
     if (outcome.status !== 'ok' || !isVector(outcome.output)) return keyed;
@@ -181,12 +193,10 @@ export function isJepsenLog(line: string): boolean {
 }
 
 /** Reads a test log with one event per line, skipping other log messages. Throws HistoryFormatError. */
-export function readJepsenLog(text: string, onProgress?: OnProgress): JepsenHistory {
-  const events = new Events(onProgress);
+export function readJepsenLog(text: HistoryText, onProgress?: OnProgress): JepsenHistory {
+  const events = new Events();
   let isOthers = false;
-  text.split('\n').forEach((content, index) => {
-    if (content.trim() === '') return;
-    const line = index + 1;
+  const read = (content: string, line: number): void => {
     const body = content.replace(head, '');
     const match = eventLine.exec(body);
     if (match === null) {
@@ -209,8 +219,9 @@ export function readJepsenLog(text: string, onProgress?: OnProgress): JepsenHist
       throw new HistoryFormatError(line, 'the end of the line', excerpt(rest));
     isOthers = rest !== '';
     events.add(line, Number(process), type, { kind: kindOf(kind), key: undefined, value }, rest);
-  });
-  return events.finish(true);
+  };
+  visitLines(text, read, onProgress);
+  return events.finish();
 }
 
 /** Returns the name of an EDN keyword, or of the string that represents it in JSON. */
@@ -227,18 +238,23 @@ function kindOf(fn: string): string {
   return fn === 'broadcast' ? 'add' : fn === 'final-read' ? 'read' : fn;
 }
 
+interface MapEvent extends StampedEvent {
+  readonly request: JepsenRequest;
+  readonly reason: string;
+}
+
 /** Reads event maps in EDN or JSON, skipping nemesis events. Throws HistoryFormatError. */
-export function readJepsenMaps(text: string, isJson: boolean, onProgress?: OnProgress): JepsenHistory {
-  const events = new Events(onProgress);
-  const indexes = new Set<Edn>();
-  let isRepeated = false;
+export function readJepsenMaps(text: HistoryText, isJson: boolean, onProgress?: OnProgress): JepsenHistory {
+  const events = new Events();
+  /** The events from the first with an index or a time on. They are paired once their order is known. */
+  const stamped: MapEvent[] = [];
+  let unstampedLine: number | null = null;
+  let count = 0;
   const read = (found: Edn, line: number): void => {
+    if (++count % eventsPerProgress === 0) onProgress?.(line);
     const map: ReadonlyMap<string, Edn> = found instanceof Map ? found : new Map<string, Edn>();
-    const [process = null, type, index] = [
-      map.get(':process'),
-      keywordOf(map.get(':type')),
-      map.get(':index'),
-    ];
+    const process = map.get(':process') ?? null;
+    const type = keywordOf(map.get(':type'));
     if (keywordOf(process) === 'nemesis') return;
     // Elle's examples omit `:f :txn`.
     const kind = kindOf(keywordOf(map.get(':f')) ?? 'txn');
@@ -248,19 +264,28 @@ export function readJepsenMaps(text: string, isJson: boolean, onProgress?: OnPro
         ':process N, :type :invoke, :ok, :fail or :info, and :f',
         excerpt(asWritten(found)),
       );
-    if (type === 'invoke' && index !== undefined) isRepeated ||= indexes.size === indexes.add(index).size;
-    const request = { kind, key: map.get(':key'), value: map.get(':value') ?? null };
+    const call = { kind, key: map.get(':key'), value: map.get(':value') ?? null };
+    const request = map.get(':final?') === true ? { ...call, isFinal: true } : call;
     const reason = asWritten(map.get(':error') ?? '');
-    events.add(
-      line,
-      process,
-      type,
-      map.get(':final?') === true ? { ...request, isFinal: true } : request,
-      reason,
-    );
+    const index = map.get(':index') ?? null;
+    const time = map.get(':time') ?? null;
+    if (stamped.length > 0 || index !== null || time !== null) {
+      stamped.push({ line, process, type, index, time, request, reason });
+      return;
+    }
+    unstampedLine ??= line;
+    events.add(line, process, type, request, reason);
   };
   visitEdn(text, read, isJson);
-  return events.finish(!isRepeated);
+  const { events: ordered, positions, hasTime } = orderEvents(stamped.splice(0), unstampedLine);
+  const lines = new Uint32Array(positions === null ? 0 : ordered.length + 1);
+  for (const [at, { line, process, type, request, reason }] of ordered.entries()) {
+    if (at % eventsPerProgress === 0) onProgress?.(line);
+    const position = positions?.[at];
+    if (position !== undefined) lines[position] = line;
+    events.add(line, process, type, request, reason, position);
+  }
+  return events.finish(hasTime, positions === null ? Math.floor : (ns) => lines[ns] ?? 0);
 }
 
 // --- workload detection
@@ -393,16 +418,15 @@ function isFinal({ input }: JepsenOperation): boolean {
 }
 
 /**
- * Keeps only the final reads of a history that does not mark them, as test logs do not. A read counts as
- * final if it is the last operation of its process. A history with marked final reads is returned unchanged.
+ * Drops the reads that are not final. If the history marks none, as test logs do not, a read counts as final
+ * if it is the last operation of its process.
  */
-export function withFinalReads(history: JepsenHistory): JepsenHistory {
-  if (history.operations.some(isFinal)) return history;
-  const last = new Map(history.operations.map((each) => [each.process, each]));
-  const operations = history.operations.filter(
-    (each) => each.input.kind !== 'read' || last.get(each.process) === each,
+function withFinalReads(operations: readonly JepsenOperation[]): JepsenOperation[] {
+  const isMarked = operations.some(isFinal);
+  const last = new Map(operations.map((each) => [each.process, each]));
+  return operations.filter(
+    (each) => each.input.kind !== 'read' || (isMarked ? isFinal(each) : last.get(each.process) === each),
   );
-  return { ...history, operations };
 }
 
 /** Distinguishes a counter, which is read as a number, from a set, which is read as a collection. */
@@ -420,7 +444,7 @@ function isCounted(operations: readonly JepsenOperation[]): boolean {
 }
 
 /** Returns the models that can check a history, default first. Throws HistoryFormatError if there is none. */
-export function modelsOf({ operations }: JepsenHistory): readonly string[] {
+export function modelsOf({ operations, lineAt }: JepsenHistory): readonly string[] {
   const functions = new Set(operations.map(({ input }) => input.kind));
   const own = workloads.find(
     (each) =>
@@ -433,11 +457,7 @@ export function modelsOf({ operations }: JepsenHistory): readonly string[] {
   const expected = known.has(odd.input.kind)
     ? 'operations of one workload'
     : `:f of a known workload (${[...known].join(', ')})`;
-  throw new HistoryFormatError(
-    Math.floor(odd.callNs),
-    expected,
-    [...functions].map((fn) => `:${fn}`).join(', '),
-  );
+  throw new HistoryFormatError(lineAt(odd.callNs), expected, [...functions].map((fn) => `:${fn}`).join(', '));
 }
 
 // --- conversion to operations
@@ -464,7 +484,7 @@ function isTuple({ kind, key, value }: JepsenRequest): boolean {
  *
  * Throws HistoryFormatError.
  */
-export function registersOf({ operations }: JepsenHistory): KvOperation[] {
+export function registersOf({ operations, lineAt }: JepsenHistory): KvOperation[] {
   const isKeyed = operations.every(({ input }) => isTuple(input));
   const own = (value: Edn): Edn => (isKeyed && isVector(value) ? (value[1] ?? null) : value);
   const mayHaveVersions = !operations.some(({ input }) => {
@@ -476,10 +496,10 @@ export function registersOf({ operations }: JepsenHistory): KvOperation[] {
     const name = isKeyed ? (input.value as readonly Edn[])[0] : input.key;
     const key = name === undefined ? jepsenRegister : identityOf(name);
     const inputOf = (ns: number, value: Edn): KvInput =>
-      registerInput(Math.floor(ns), input.kind, key, value, mayHaveVersions);
+      registerInput(lineAt(ns), input.kind, key, value, mayHaveVersions);
     if (outcome.status !== 'ok')
       return changed(operation, inputOf(operation.callNs, own(input.value)), outcome);
-    if (isKeyed) requireSameKey(operation);
+    if (isKeyed) requireSameKey(operation, lineAt);
     const [called, response] = [own(input.value), own(outcome.output)];
     const isReported = reportsValue(
       called,
@@ -513,13 +533,13 @@ function reportsValue(called: Edn, response: Edn): boolean {
 }
 
 /** Throws HistoryFormatError if the response to a [key value] request names another key. */
-function requireSameKey(operation: JepsenOperation): void {
+function requireSameKey(operation: JepsenOperation, lineAt: LineAt): void {
   const { input, outcome } = operation;
   const [name = null] = input.value as readonly Edn[];
   if (outcome.status !== 'ok' || name === null || !isVector(outcome.output)) return;
   const key = identityOf(name);
   if (identityOf(outcome.output[0] ?? null) === key) return;
-  const line = Math.floor(endOf(operation));
+  const line = lineAt(endOf(operation));
   throw new HistoryFormatError(line, `a response for key ${key}`, excerpt(asWritten(outcome.output)));
 }
 
@@ -682,11 +702,14 @@ export function setupWrites(beginnings: ReadonlyMap<string, readonly boolean[]>)
     );
 }
 
-function stepsGiven({ callNs }: ObjectOperation, value: unknown): readonly (readonly unknown[])[] {
+function stepsGiven(
+  { callNs, input: { value } }: ObjectOperation,
+  lineAt: LineAt,
+): readonly (readonly unknown[])[] {
   const isRight = Array.isArray(value) && value.every((step) => Array.isArray(step) && step.length > 1);
   if (isRight) return value as readonly (readonly unknown[])[];
   const expected = ':value [[:read KEY nil] [:write KEY VALUE] ...]';
-  throw new HistoryFormatError(Math.floor(callNs), expected, excerpt(asWritten(ednOf(value))));
+  throw new HistoryFormatError(lineAt(callNs), expected, excerpt(asWritten(ednOf(value))));
 }
 
 /**
@@ -702,11 +725,14 @@ function withSteps(call: ObjectOperation): ObjectOperation {
  * Returns the history once per candidate initial state of its registers, most likely first. Throws
  * HistoryFormatError.
  */
-export function withInitialValues(request: readonly ObjectOperation[]): (readonly ObjectOperation[])[] {
+export function withInitialValues(
+  request: readonly ObjectOperation[],
+  lineAt: LineAt,
+): (readonly ObjectOperation[])[] {
   const beginnings = new InitialValues();
   const calls = request.map(withSteps);
   for (const call of calls) {
-    const steps = stepsGiven(call, call.input.value);
+    const steps = stepsGiven(call, lineAt);
     /** The last value that this transaction read or wrote for each register. */
     const own = new Map<string, unknown>();
     for (const [fn, name, value = null] of steps) {
@@ -748,7 +774,7 @@ export function formatRegisterCall(input: KvInput, output: KvOutput | undefined)
 /**
  * Converts a history to operations on appendable strings, as in Porcupine's logs. Throws HistoryFormatError.
  */
-export function textsOf({ operations }: JepsenHistory): TextOperation[] {
+export function textsOf({ operations, lineAt }: JepsenHistory): TextOperation[] {
   // If all keys are strings, they are unambiguous without quotes.
   const areTexts = operations.every(({ input: { key } }) => key instanceof Object && 'text' in key);
   return operations.map((operation) => {
@@ -756,7 +782,7 @@ export function textsOf({ operations }: JepsenHistory): TextOperation[] {
     const kind = input.kind as TextInput['kind'];
     const key = (areTexts ? textOf : identityOf)(input.key ?? jepsenRegister);
     if (kind !== 'get' && input.value === null)
-      throw new HistoryFormatError(Math.floor(operation.callNs), `a string to ${kind}`, 'nil');
+      throw new HistoryFormatError(lineAt(operation.callNs), `a string to ${kind}`, 'nil');
     const request = { kind, key, value: kind === 'get' ? '' : textOf(input.value) };
     if (outcome.status !== 'ok') return { ...operation, input: request, outcome };
     const output = kind === 'get' ? (outcome.output === null ? '' : textOf(outcome.output)) : null;
@@ -780,19 +806,20 @@ function stepKindOf(fn: Edn | undefined): TransactionStep['kind'] | undefined {
  * Converts a history to transactions on lists (`:append` and `:r` steps) or on registers (`:w` and `:r`
  * steps). Throws HistoryFormatError.
  */
-export function transactionsOf({ operations, hasCalls }: JepsenHistory): Transaction[] {
-  return operations.map((operation) => {
+export function transactionsOf({ operations, hasCalls, lineAt }: JepsenHistory): Transaction[] {
+  const convert = (operation: JepsenOperation): Transaction => {
     const { input, outcome, callNs, returnNs } = operation;
-    const request = { kind: 'txn', steps: stepsOf(Math.floor(callNs), input.value, input.key) } as const;
+    const request = { kind: 'txn', steps: stepsOf(lineAt(callNs), input.value, input.key) } as const;
     const timed = hasCalls ? operation : { ...operation, returnNs: null, returnSequence: null };
     if (outcome.status !== 'ok')
       return changed<typeof request, readonly TransactionStep[]>(timed, request, outcome);
-    const line = Math.floor(returnNs ?? callNs);
+    const line = lineAt(returnNs ?? callNs);
     const output = hasCalls ? stepsOf(line, outcome.output, input.key) : request.steps;
     if (output.length < request.steps.length)
       throw new HistoryFormatError(line, 'every step of its call', excerpt(asWritten(outcome.output)));
     return changed(timed, request, { status: 'ok', output });
-  });
+  };
+  return operations.map((each) => Object.assign(convert(each), { line: lineAt(each.callNs) }));
 }
 
 function stepsOf(line: number, value: Edn, group: Edn | undefined): TransactionStep[] {
@@ -858,10 +885,9 @@ function puts(fn: string, model: string): boolean {
  * Converts a history to generic object operations. If all requests and responses are [key value] tuples, each
  * key is a separate object. Throws HistoryFormatError.
  */
-export function callsOf(history: JepsenHistory, model: string): ObjectOperation[] {
-  const operations = history.operations.some(isFinal)
-    ? history.operations.filter((each) => each.input.kind !== 'read' || isFinal(each))
-    : history.operations;
+export function callsOf({ operations: all, lineAt }: JepsenHistory, model: string): ObjectOperation[] {
+  // Maelstrom's counters are the only workload whose checker ignores the earlier reads.
+  const operations = model === 'eventual-counter' ? withFinalReads(all) : all;
   const isKeyed =
     operations.every(
       ({ input, outcome }) =>
@@ -872,7 +898,7 @@ export function callsOf(history: JepsenHistory, model: string): ObjectOperation[
     isKeyed ? (value as unknown as [Edn, Edn]) : [undefined, value];
   return operations.map((operation) => {
     const { input, outcome, client = '' } = operation;
-    if (isKeyed) requireSameKey(operation);
+    if (isKeyed) requireSameKey(operation, lineAt);
     const [tuple, called] = parted(input.value);
     const response = outcome.status === 'ok' ? parted(outcome.output)[1] : null;
     const isPut = puts(input.kind, model);

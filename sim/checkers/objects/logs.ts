@@ -288,7 +288,11 @@ const watchTally: Tally = {
       watchers.set(process, { ...own, operation });
     }
     if (watchers.size === 0) return msg('log/no-watchers', 'the history has no watchers');
-    return differences([...watchers.values()]);
+    const found = differences([...watchers.values()]);
+    const revisions = new Set([...watchers.values()].map(({ revision }) => revision));
+    // A watcher that stopped early may have been about to miss an event. Jepsen's checker says unknown.
+    if (found.length > 0 || revisions.size === 1) return found;
+    return msg('log/watchers-behind', 'the watchers ended at different revisions');
   },
 };
 
@@ -333,6 +337,13 @@ const longForkTally: Tally = {
   guarantee:
     'If each key is written once, all readers observe the writes in the same order (snapshot isolation).',
   findViolations: (history) => {
+    const written = new Set<string>();
+    const writes = history.flatMap(stepsOf).filter(([fn]) => fn.startsWith('w'));
+    const again = writes
+      .map(([, key]) => dataText(key))
+      .find((key) => written.size === written.add(key).size);
+    if (again !== undefined)
+      return msg('object/written-again', 'the key {key} is written more than once', { key: again });
     const groups = new Map<
       string,
       { readonly operation: ObjectOperation; readonly seen: ReadonlySet<string> }[]

@@ -109,7 +109,7 @@ const setTally: Tally = {
       return !left.has(value) && (isBefore(add) || seen.has(value));
     });
     const foreign = [...left].filter((value) => !requested.has(value));
-    return [
+    const violations = [
       ...lost.map((add): TallyViolation => ({
         text: (context) =>
           about('lostElement').msg(
@@ -135,6 +135,9 @@ const setTally: Tally = {
         })),
       ),
     ];
+    // An empty last read that lost nothing shows no add either. Jepsen's `set-full` calls that unknown.
+    if (violations.length > 0 || left.size > 0) return violations;
+    return msg('object/no-element-read', 'no read of the set follows a successful add');
   },
 };
 

@@ -148,9 +148,9 @@ describe.each(Object.entries(streams))('%s', (_name, streamOf) => {
 });
 
 it('imports only checkers, so that browsers can load it', () => {
-  const imports = sources(/^sim\/api\/(?:checkers|history_file)\.ts$/).flatMap(importsOf);
+  const imports = sources(/^sim\/(?:api\/checkers|files\/history_text)\.ts$/).flatMap(importsOf);
   const allowed =
-    /^sim\/(?:(?:services\/etcd\/)?checkers\/|files\/history_file\.ts$|base\/message\.ts$|trace\/violation\.ts$)/;
+    /^sim\/(?:(?:services\/etcd\/)?checkers\/|files\/history_(?:file|text)\.ts$|base\/message\.ts$|trace\/violation\.ts$)/;
   expect(imports).not.toEqual([]);
   expect(imports.filter((path) => !allowed.test(path))).toEqual([]);
 });

@@ -246,10 +246,10 @@ describe('detcd check of unusual files', () => {
     expect(out.replace(/\s+/g, ' ')).toContain('A history has to begin with an empty store');
   });
 
-  it('reports the maximum file size', () => {
+  it('rejects a huge binary file by its start', () => {
     writeFileSync(file('huge'), '');
     truncateSync(file('huge'), 3 * 2 ** 30);
-    expect(detcdHere('check', file('huge')).err).toContain('expected a file of less than 2 GiB, found more');
+    expect(detcdHere('check', file('huge')).err).toContain('The file is not UTF-8');
   });
 
   it('reports where a history outgrows the heap', { tags: 'long' }, () => {
@@ -258,7 +258,7 @@ describe('detcd check of unusual files', () => {
     const args = ['--max-old-space-size=100', bin, 'check', file('long.txt')];
     const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
     expect(stderr).toMatch(
-      /^\S+long.txt: line \d+: expected a history that fits into a heap of 100 MiB.*\n$/,
+      /(?:^|\n)\S+long.txt: line \d+: expected a history that fits into a heap of 100 MiB.*\n$/,
     );
     expect(status).toBe(2);
   });

@@ -17,8 +17,16 @@ import type {
   PersistedEntry,
   WatchRecord,
 } from './etcd_history.ts';
-import { type Fields, HistoryFormatError, parseLine } from '../../../../checkers/history/file_reading.ts';
+import {
+  type Fields,
+  HistoryFormatError,
+  type HistoryText,
+  type OnProgress,
+  parseLine,
+  visitLines,
+} from '../../../../checkers/history/file_reading.ts';
 import type { OperationOutcome } from '../../../../checkers/history/operation.ts';
+import { parseUntrustedJson } from '../../../../trace/untrusted_input.ts';
 import { findVersionProblem, storedFormats } from '../../../../base/stored_formats.ts';
 
 /** Serializes a history as JSON lines: a header line, then the operations in order. */
@@ -67,17 +75,20 @@ export function writeJsonLines(history: EtcdHistory): string {
 
 /** Whether a file starts like a history in this format. */
 export function isJsonLines(text: string): boolean {
-  return /^\s*\{\s*"type"\s*:\s*"(?:history|operation|watch|persisted)"/.test(text);
+  const [first = ''] = /\S[^\n]*/.exec(text) ?? [];
+  if (!first.startsWith('{') || !/"type"\s*:\s*"(?:history|operation|watch|persisted)"/.test(first))
+    return false;
+  try {
+    const { type } = parseUntrustedJson(first) as { readonly type?: unknown };
+    return lineTypes.some((each) => each === type);
+  } catch {
+    // The parser says what is wrong with the line.
+    return true;
+  }
 }
 
-/**
- * Parses a history from JSON lines, given whole or in chunks of whole lines. `onProgress` receives the line
- * number before each chunk. Throws HistoryFormatError, which names the line and the field.
- */
-export function parseJsonLines(
-  whole: string | Iterable<string>,
-  onProgress?: (line: number) => void,
-): EtcdHistory {
+/** Parses a history from JSON lines. Throws HistoryFormatError, which names the line and the field. */
+export function parseJsonLines(text: HistoryText, onProgress?: OnProgress): EtcdHistory {
   const operations: EtcdOperation[] = [];
   const watches: WatchRecord[] = [];
   const persisted: PersistedEntry[] = [];
@@ -85,8 +96,7 @@ export function parseJsonLines(
   const seen: number[] = [];
   let clocks: ClockBound | null = null;
   let isFirst = true;
-  let line = 1;
-  const add = (operation: EtcdOperation): void => {
+  const add = (operation: EtcdOperation, line: number): void => {
     const other = seen[operation.id];
     if (other !== undefined)
       throw new HistoryFormatError(
@@ -97,7 +107,7 @@ export function parseJsonLines(
     seen[operation.id] = line;
     operations.push(operation);
   };
-  const read = (content: string): void => {
+  const read = (content: string, line: number): void => {
     const fields = parseLine(line, content);
     const type = fields.oneOf('type', lineTypes);
     if (type === 'history') {
@@ -109,26 +119,15 @@ export function parseJsonLines(
           'one after other lines',
         );
       }
-    } else if (type === 'operation') add(readOperation(fields));
+    } else if (type === 'operation') add(readOperation(fields), line);
     else if (type === 'watch') watches.push(readWatch(fields));
     else {
       fields.refuseOthers(['type', 'revision', 'request']);
       persisted.push({ request: readRequest(fields.child('request')), ...fields.maybeInteger('revision') });
     }
+    isFirst = false;
   };
-  // Scan line by line instead of splitting, to avoid an array of a million strings.
-  for (const text of typeof whole === 'string' ? [whole] : whole) {
-    onProgress?.(line);
-    for (let at = 0; at < text.length; line++) {
-      const next = text.indexOf('\n', at);
-      const end = next < 0 ? text.length : next;
-      const content = text.slice(at, end);
-      at = end + 1;
-      if (content.trim() === '') continue;
-      read(content);
-      isFirst = false;
-    }
-  }
+  visitLines(text, read, onProgress);
   return {
     operations,
     watches,

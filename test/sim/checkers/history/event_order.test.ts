@@ -1,0 +1,87 @@
+import { describe, expect, it } from 'vitest';
+import { checkRecording } from '../../../../sim/api/checkers.ts';
+
+type Stamp = number | string;
+
+/** The two events of an operation, with a value of `field` each. */
+const operation = (field: string, process: number, f: string, value: string, ...stamps: Stamp[]): string[] =>
+  ['invoke', 'ok'].map(
+    (type, at) => `{:process ${process}, :type :${type}, :f :${f}, :value ${value}, :${field} ${stamps[at]}}`,
+  );
+
+/** The log of a reader, followed by that of a client that writes 7. `stamps` are those of the write first. */
+const joined = (field: string, read: string, stamps: Stamp[]): string =>
+  [
+    ...operation(field, 0, 'read', read, ...stamps.slice(2)),
+    ...operation(field, 1, 'write', '7', ...stamps.slice(0, 2)),
+  ].join('\n');
+
+const verdictOf = (text: string | string[]): string => checkRecording([text].flat().join('\n')).verdict;
+
+describe('logs that are joined per client', () => {
+  it.each([
+    ['index', [0, 1, 2, 3]],
+    ['time', [9, 10, 11, 100]],
+    ['time', [0.1, 0.2, 0.25, 1]],
+    ['time', [1, 2, 3, 4].map((ns) => `170000000000000000${ns}`)],
+    ['time', [1, 2, 3, 4].map((ns) => `"170000000000000000${ns}"`)],
+    [
+      'time',
+      [
+        '2024-03-01T00:59:59+01:00',
+        '2024-02-29T23:59:59.5Z',
+        '2024-02-29T23:59:59.51Z',
+        '2024-03-01T00:00:00Z',
+      ].map((date) => `#inst "${date}"`),
+    ],
+  ])('are ordered by :%s %j', (field, stamps) => {
+    expect(verdictOf(joined(field, '7', stamps))).toBe('passed');
+    expect(verdictOf(joined(field, 'nil', stamps))).toBe('failed');
+  });
+
+  it('are ordered by unique indexes rather than by times, and by times rather than by repeated indexes', () => {
+    const stale = (...stamps: string[]): string => joined('index', 'nil', stamps);
+    expect(verdictOf(stale('0 :time 3', '1 :time 4', '2 :time 1', '3 :time 2'))).toBe('failed');
+    expect(verdictOf(stale('0 :time 3', '1 :time 4', '0 :time 1', '1 :time 2'))).toBe('passed');
+    expect(verdictOf(stale('0 :time 1', '1 :time 2', '0 :time 3', '1 :time 4'))).toBe('failed');
+  });
+
+  it('are explained and rejected with the lines of the file', () => {
+    const [violation] = checkRecording(joined('time', 'nil', [1, 2, 3, 4])).violations;
+    expect(violation?.details.map(({ message }) => message).join('\n')).toContain(
+      ':write 7 by process 1, from line 3 to line 4',
+    );
+    expect(() => checkRecording(joined('time', '7', [1, 2, 3, 4]).replaceAll(':write', ':fly'))).toThrow(
+      'line 3: expected :f of a known workload',
+    );
+  });
+
+  it('are rejected if a time is missing or unreadable', () => {
+    expect(() => verdictOf(joined('time', '7', [1, 'nil', 3, 4]))).toThrow('line 4: expected :time in every');
+    expect(() => verdictOf(joined('time', '7', [1, 2, 'nil', 4]))).toThrow('line 1: expected :time in every');
+    expect(() => verdictOf(joined('time', '7', [1, '"noon"', 3, 4]))).toThrow('line 4: expected :time to be');
+    // The times that are present agree with the lines.
+    expect(verdictOf(joined('time', 'nil', [3, 'nil', 1, 2]))).toBe('passed');
+  });
+});
+
+describe('a call at the time of a response', () => {
+  const write = operation('time', 0, 'write', '7', 1, 2);
+
+  it('is concurrent with the operation of another process', () => {
+    expect(verdictOf([...write, ...operation('time', 1, 'read', 'nil', 2, 3)])).toBe('passed');
+  });
+
+  it('follows the operation of its own process', () => {
+    expect(verdictOf([...write, ...operation('time', 0, 'read', 'nil', 2, 3)])).toBe('failed');
+  });
+
+  it('is concurrent if both processes call again', () => {
+    const own = (process: number, other: number): string[] => [
+      ...operation('time', process, 'write', `[${process} 7]`, 1, 2),
+      ...operation('time', process, 'read', `[${other} ${process === 0 ? 7 : 'nil'}]`, 2, 3),
+    ];
+    expect(verdictOf([...own(0, 1), ...own(1, 0)])).toBe('passed');
+    expect(verdictOf([...own(1, 0), ...own(0, 1)])).toBe('passed');
+  });
+});
