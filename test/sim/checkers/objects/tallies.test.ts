@@ -77,6 +77,8 @@ const promises: Readonly<Record<string, GuaranteeDefinition>> = {
     shows: (written) => [...written],
     holds: (adds, reads) => {
       const last = reads.at(-1) as Row;
+      // An empty last read has lost an element, or leaves the history undecided.
+      if (last.shown.length === 0) return false;
       const seen = reads.filter((read) => isBefore(read, last)).flatMap(({ shown }) => shown);
       const owed = adds.filter((add) => isBefore(add, last) || seen.includes(add.value));
       if (reads.some(({ shown }) => new Set(shown).size < shown.length)) return false;
