@@ -216,12 +216,12 @@ export class Fields {
   }
 
   /** Rejects unknown fields, so that a typo is not mistaken for an omitted field. */
-  refuseOthers(names: readonly string[], more?: readonly string[]): void {
+  refuseOthers(names: readonly string[]): void {
     for (const name in this.object) {
-      if (!names.includes(name) && more?.includes(name) !== true) {
+      if (!names.includes(name)) {
         throw new HistoryFormatError(
           this.line,
-          `no field ${this.name(name)} (known: ${[...names, ...(more ?? [])].join(', ')})`,
+          `no field ${this.name(name)} (known: ${names.join(', ')})`,
           'one',
         );
       }

@@ -288,7 +288,7 @@ export function readResponse(fields: Fields, request: EtcdRequest | undefined): 
 
 /** Reads a message from an object that has only its fields and `others`. */
 function readObject(fields: Fields, layout: Layout, others: readonly string[], request?: RawMessage): Json {
-  fields.refuseOthers(others, layout.names);
+  fields.refuseOthers([...others, ...layout.names]);
   return read(fields, layout, request);
 }
 
