@@ -48,11 +48,12 @@ export function requireTextStart(bytes: Uint8Array): void {
 
 /** Counts the lines before the first invalid one. The chunk may start and end within a character. */
 function validLinesIn(bytes: Uint8Array): number {
+  const decoder = new TextDecoder('utf-8', { fatal: true });
   let start = bytes.findIndex((byte) => byte >> 6 !== 0b10);
   for (let count = 0; start >= 0 && start < bytes.length; count++) {
     const end = bytes.indexOf(newline, start) + 1 || bytes.length;
     try {
-      new TextDecoder('utf-8', { fatal: true }).decode(bytes.subarray(start, end), { stream: true });
+      decoder.decode(bytes.subarray(start, end), { stream: true });
     } catch {
       return count;
     }
