@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../core/host/package_root.ts';
 import { describeValue } from '../base/input.ts';
 import { type FieldPath, UsageError } from '../base/usage_error.ts';
+import { UntracedCallError } from '../world/script.ts';
 import { ScenarioCodeError } from '../run/machines/process.ts';
 
 /** Returns the text of one of the user's modules, or the empty string if there is no such file. */
@@ -86,7 +87,8 @@ export function withUserLine(path: string, error: unknown): unknown {
       : `${normalize(frame.file) === resolve(path) ? path : relative('.', frame.file)}:${frame.position}`;
   if (isMisuse(error)) {
     const located = new UsageError(`${place}: ${message}`, error instanceof UsageError ? error.path : []);
-    return Object.assign(located, { stack });
+    // The runner replays the run to find the line of such a call.
+    return Object.assign(located, { stack }, error instanceof UntracedCallError && { cause: error });
   }
   // A recipe throws a TypeError far from where it was given the wrong argument.
   if (frame === undefined || (frame !== frames[0] && name !== 'TypeError')) return error;

@@ -15,6 +15,7 @@
  * forking all rest on that.
  */
 import { baseSeedOf, singleFaultOf } from '../base/seed.ts';
+import { UsageError } from '../base/usage_error.ts';
 import type { Operation } from '../checkers/history/operation.ts';
 import type { ImpossibleFault } from '../faults/fault.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
@@ -24,7 +25,13 @@ import type { RunInfo } from '../trace/run_info.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { VirtualDisk } from '../world/disk/disk.ts';
 import { deterministic, withoutGuard } from '../world/guard.ts';
-import { type Script, ScriptRunner, wakeDelayNs } from '../world/script.ts';
+import {
+  type Script,
+  ScriptRunner,
+  UntracedCallError,
+  wakeDelayNs,
+  withTracedCalls,
+} from '../world/script.ts';
 import { describeSoFar } from './phases/description.ts';
 import type { FaultInjector } from './machines/fault_injector.ts';
 import type { VirtualMachine } from './machines/machine.ts';
@@ -55,11 +62,14 @@ import { RunStopped, type World } from './world/world.ts';
 export { injectsFaults, type RunRequest, worldSeedOf } from './phases/request.ts';
 
 /** Runs a scenario to its end. `onProgress` is called now and then with the virtual time. */
-export function runScenario(
-  request: RunRequest,
-  onProgress?: (nowNs: number, endNs: number) => void,
-): RunFile {
-  const run = openRun(request);
+export function runScenario(request: RunRequest, onProgress?: ProgressListener): RunFile {
+  return runToEnd(openRun(request), request, onProgress);
+}
+
+type ProgressListener = (nowNs: number, endNs: number) => void;
+
+/** Like `runScenario`, for a caller that has opened the run of `request` and will inspect it afterwards. */
+export function runToEnd(run: Run, request: RunRequest, onProgress?: ProgressListener): RunFile {
   if (onProgress !== undefined)
     while (run.nowNs < run.world.faultsEndNs)
       onProgress(run.runUntil(run.nowNs + sliceNs), run.world.faultsEndNs);
@@ -86,6 +96,9 @@ export function openRun(request: RunRequest): Run {
   return run;
 }
 
+/** Starts a run again, with some fields of its request replaced. */
+type Restart = (edits: Partial<RunRequest>) => Run;
+
 /** A run that can be advanced and inspected. Create it with `openRun`. */
 export class Run {
   readonly world: World;
@@ -96,22 +109,27 @@ export class Run {
   private readonly origin: ScenarioOrigin;
   /** See `numberOf`. */
   private readonly scenarioNumber: number;
+  private readonly restart: Restart;
+  /** Whether a caller has changed the faults, so that the request alone does not repeat the run. */
+  private isSteered = false;
 
   constructor(
     request: RunRequest,
     origin: ScenarioOrigin,
     baselineFor: BaselineFinder,
     scenarioNumber: number,
+    restart: Restart,
   ) {
     const parts = new RunParts(request, origin, baselineFor);
     this.parts = parts;
     this.origin = origin;
     this.scenarioNumber = scenarioNumber;
+    this.restart = restart;
     this.world = parts.world;
     this.injector = parts.injector;
     this.services = parts.services;
     this.state = parts.state;
-    if (request.faultSchedule !== undefined) this.scheduleFaults(request.faultSchedule);
+    if (request.faultSchedule !== undefined) this.injector.schedule(request.faultSchedule);
     const start = new ScriptRunner(this.start());
     const resume = (): void => {
       const wait = start.wake(this.nowNs);
@@ -203,7 +221,18 @@ export class Run {
       return withConsole(this.parts.request.console, () => deterministic(work));
     } catch (error) {
       this.dispose();
+      if (error instanceof UsageError && error.cause instanceof UntracedCallError) this.throwWithLine();
       throw error;
+    }
+  }
+
+  /** Replays a run that lacks a `yield*`, and throws that error with its line. Returns if it does not recur. */
+  private throwWithLine(): void {
+    const faults = this.isSteered && { faultSchedule: this.faultSchedule };
+    try {
+      withTracedCalls(() => this.restart({ console: undefined, onTestOutput: undefined, ...faults }).close());
+    } catch (error) {
+      if (error instanceof UsageError) throw error;
     }
   }
 
@@ -267,11 +296,13 @@ export class Run {
 
   /** From now on, only the faults that are scheduled later apply. */
   stopNemesis(): void {
+    this.isSteered = true;
     this.world.stopNemesis();
   }
 
   /** See `FaultInjector.schedule`. */
   scheduleFaults(schedule: readonly ScheduledFault[], onImpossible?: (error: ImpossibleFault) => void): void {
+    this.isSteered = true;
     this.injector.schedule(schedule, onImpossible);
   }
 
@@ -295,8 +326,9 @@ function startRun(request: RunRequest, baselineFor: BaselineFinder, changes?: ob
   // The top level of the scenario's file has already printed when it was loaded.
   const own = withConsole(undefined, () => origin.reload?.()) ?? request.scenario;
   const scenario = changes === undefined ? own : { ...own, ...changes };
+  const restart: Restart = (edits) => startRun({ ...request, ...edits }, baselineFor, changes);
   const create = (): Run =>
-    new Run({ ...request, scenario }, origin, baselineFor, numberOf(request.scenario));
+    new Run({ ...request, scenario }, origin, baselineFor, numberOf(request.scenario), restart);
   return withConsole(request.console, () => deterministic(create));
 }
 

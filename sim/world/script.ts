@@ -69,6 +69,9 @@ export class ScriptError extends Error {
 /** Thrown when a script has `yield` for `yield*`, and no call of detcd shows the line. */
 export class PlainYieldError extends ScriptError {}
 
+/** Thrown for a missing `yield*` before a call that has no stack trace. See `withTracedCalls`. */
+export class UntracedCallError extends ScriptError {}
+
 /** A script that is resumed this many times without virtual time passing is reported as a livelock. */
 const resumesWithoutDelayMax = 100_000;
 
@@ -177,6 +180,24 @@ const unstartedMax = 10;
 const unstartedWaitsMax = 100;
 
 /**
+ * A stack trace costs more than the rest of a client's call, so a script takes one only for its first calls.
+ * Those include the one-time steps that a replay may skip, if a closure remembers that they are done.
+ */
+const tracedCallsMax = 20;
+let tracesAllCalls = false;
+
+/** Runs `work` with a stack trace for each call of a user's script, so that it throws no UntracedCallError. */
+export function withTracedCalls(work: () => void): void {
+  const before = tracesAllCalls;
+  tracesAllCalls = true;
+  try {
+    work();
+  } finally {
+    tracesAllCalls = before;
+  }
+}
+
+/**
  * Registers a newly created generator, so that a missing `yield*` can be detected. It is set only while a
  * user's script is running.
  */
@@ -218,20 +239,28 @@ export function watchCalls<Holder extends object>(
   observer?: ScriptObserver,
   prefix = '',
 ): Holder {
+  const wrap = (key: string | symbol, member: unknown): unknown => {
+    const call = prefix + String(key);
+    if (typeof member !== 'function' || key === 'constructor')
+      return rules.nested?.includes(call) === true
+        ? watchCalls(member as object, rules, observer, `${call}.`)
+        : member;
+    return script((...args: unknown[]): unknown => {
+      const problem = rules.checkArguments?.(call, args) ?? null;
+      if (problem !== null) throw new ScriptError(`${call}(...): ${problem}`);
+      if (observer === undefined) return member.apply(holder, args);
+      return observer.call(call, () => member.apply(holder, args));
+    }, String(key));
+  };
+  const wrapped = new Map<string | symbol, { readonly member: unknown; readonly wrapper: unknown }>();
   return new Proxy(holder, {
     get(target, key) {
       const member: unknown = Reflect.get(target, key);
-      const call = prefix + String(key);
-      if (typeof member !== 'function' || key === 'constructor')
-        return rules.nested?.includes(call) === true
-          ? watchCalls(member as object, rules, observer, `${call}.`)
-          : member;
-      return script((...args: unknown[]): unknown => {
-        const problem = rules.checkArguments?.(call, args) ?? null;
-        if (problem !== null) throw new ScriptError(`${call}(...): ${problem}`);
-        if (observer === undefined) return member.apply(target, args);
-        return observer.call(call, () => member.apply(target, args));
-      }, String(key));
+      const known = wrapped.get(key);
+      if (known !== undefined && known.member === member) return known.wrapper;
+      const wrapper = wrap(key, member);
+      if (wrapper !== member) wrapped.set(key, { member, wrapper });
+      return wrapper;
     },
   });
 }
@@ -254,16 +283,27 @@ export interface ScriptObserver {
   start(call: ScriptCall, created: Script<unknown>): Script<unknown>;
 }
 
+/** A call that has created a script. It has a `site` only if it was traced. */
+type TrackedCall = ScriptCall | { readonly name: string; readonly site?: undefined };
+
+const missingYieldMessage = (name: string): string => `${name}(...) does nothing without yield* before it`;
+
+/** Returns the error to throw for a call whose script has not been started. */
+function errorOf({ name, site }: TrackedCall): Error {
+  return site ?? new UntracedCallError(missingYieldMessage(name));
+}
+
 /** The scripts that one user's script has created and not yet started. */
 class UnstartedScripts {
   /** The number of times that the user's script has waited. */
   waits = 0;
-  /** The value is `waits` at the time of the call. The call's `site` is the error to throw for it. */
-  readonly calls = new Map<ScriptCall, number>();
+  /** The value is `waits` at the time of the call. */
+  readonly calls = new Map<TrackedCall, number>();
   /** The names of the calls that the script has kept across a wait, and then started. */
   readonly deferredNames = new Set<string>();
   /** Turns an error into the one that the user sees. */
   readonly explain: (error: Error) => unknown;
+  private callCount = 0;
 
   constructor(explain: (error: Error) => unknown) {
     this.explain = explain;
@@ -271,7 +311,8 @@ class UnstartedScripts {
 
   /** The error for the latest call, if there is one. */
   get lastError(): Error | undefined {
-    return [...this.calls.keys()].at(-1)?.site;
+    const last = [...this.calls.keys()].at(-1);
+    return last && errorOf(last);
   }
 
   track(
@@ -281,15 +322,16 @@ class UnstartedScripts {
     observer?: ScriptObserver,
   ): Script<unknown> {
     if (this.calls.size >= unstartedMax) throw this.lastError;
-    const call = { name, args, site: new ScriptError(`${name}(...) does nothing without yield* before it`) };
+    const isTraced = ++this.callCount <= tracedCallsMax || tracesAllCalls || observer !== undefined;
+    const call = isTraced ? { name, args, site: new ScriptError(missingYieldMessage(name)) } : { name };
     this.calls.set(call, this.waits);
     return this.start(call, created, observer);
   }
 
-  private *start(call: ScriptCall, created: Script<unknown>, observer?: ScriptObserver): Script<unknown> {
+  private *start(call: TrackedCall, created: Script<unknown>, observer?: ScriptObserver): Script<unknown> {
     if (this.calls.get(call) !== this.waits) this.deferredNames.add(call.name);
     this.calls.delete(call);
-    return yield* observer?.start(call, created) ?? created;
+    return yield* (call.site && observer?.start(call, created)) ?? created;
   }
 }
 
@@ -314,7 +356,7 @@ export function watchUnstarted(subject: object): () => void {
   return () => {
     for (const call of calls)
       if (unstarted?.calls.has(call) === true && !unstarted.deferredNames.has(call.name))
-        throw unstarted.explain(call.site);
+        throw unstarted.explain(errorOf(call));
   };
 }
 
@@ -351,8 +393,8 @@ export function* runUserScript<Subject extends object>(
         unstarted.lastError ??
         new PlainYieldError('write yield* before a call that waits, and no yield before any other')
       );
-    for (const [{ site }, since] of unstarted.calls)
-      if (unstarted.waits - since >= unstartedWaitsMax) throw site;
+    for (const [call, since] of unstarted.calls)
+      if (unstarted.waits - since >= unstartedWaitsMax) throw errorOf(call);
     unstarted.waits++;
     let result: unknown;
     try {
