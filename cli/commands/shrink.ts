@@ -62,7 +62,7 @@ export function defineShrink(command: CliCommand): void {
     .argument('[RUN]', `${runHelp}, or a scenario or a Go package with the flags of \`detcd run\``)
     .option(
       '--attempts <N>',
-      `try at most N candidate runs, then write the best result so far (default: ${attemptsDefault})`,
+      `try at most N candidate runs, then write the best result so far (default: ${attemptsDefault}, or fewer once they gain little)`,
       integer(0, Number.MAX_SAFE_INTEGER),
     )
     .addOption(sharedOption('jobs', 'it does not change the result; default: 1, and all cores after 3 s'))
@@ -111,6 +111,7 @@ function shrinkRun(run: string | undefined, flags: ShrinkFlags): number {
         return new ShrinkThreads(threads, request, search);
       },
       attempts,
+      stopsEarly: flags.attempts === undefined,
       isExplained: true,
       onStart(file) {
         progress.clear();

@@ -36,6 +36,8 @@ const unitsFor = {
 
 /** The smallest unit, so that a cheap failure gets more runs. */
 const unitMin = 100_000;
+/** See `patienceFor`: this many times the work of the failing run, or more if that is cheap. */
+const patience = { runs: 40, workMin: 4 * unitMin };
 /** The unit counts only this many of the run's events, so that an event storm gets fewer runs. */
 const unitEventsMax = 170_000;
 
@@ -61,6 +63,17 @@ export function workOf({ info, trace }: RunFile, costOf = shrinkCosts): number {
 
 /** Returns the work that a failing run may get for one purpose. */
 export function budgetFor(purpose: keyof typeof unitsFor, failing: RunFile): number {
-  const countedShare = Math.min(1, unitEventsMax / eventsOf(failing.info));
-  return unitsFor[purpose] * Math.max(unitMin, countedShare * workOf(failing));
+  return unitsFor[purpose] * Math.max(unitMin, countedWorkOf(failing));
+}
+
+/**
+ * Returns the work after which a search that stops early gives up, counted from its last gain. Candidates get
+ * cheaper as a run shrinks, so a run that shrinks well is simplified to the end.
+ */
+export function patienceFor(failing: RunFile): number {
+  return Math.max(patience.workMin, patience.runs * countedWorkOf(failing));
+}
+
+function countedWorkOf(failing: RunFile): number {
+  return Math.min(1, unitEventsMax / eventsOf(failing.info)) * workOf(failing);
 }

@@ -20,9 +20,10 @@ import { assert } from '../../../core/base/assert.ts';
 import { isAnnotation, withoutRecovery } from '../../faults/schedule.ts';
 import type { RunFile } from '../../trace/codec.ts';
 import type { ClientLoad } from '../../trace/run_info.ts';
+import { eventsOfKind } from '../../trace/trace.ts';
 import { type Violation, violationKey } from '../../trace/violation.ts';
 import { verbatimText } from '../../base/message.ts';
-import { budgetFor, workOf } from '../budget.ts';
+import { budgetFor, patienceFor, workOf } from '../budget.ts';
 import { bisect } from './removal.ts';
 import { caseOf, caseKey, type Outcome, type Replay, type Replays, type RunCase } from '../replays.ts';
 import { selectFailure, selectorOf, withFailure } from '../../trace/failure.ts';
@@ -121,6 +122,11 @@ export interface SearchOptions {
    * whose runs are very long ends sooner.
    */
   readonly attempts?: number | undefined;
+  /**
+   * Whether to stop simplifying before `attempts` are used up, once that gains little (default false). The
+   * removal of whole faults and the shrinking of an `input` never stop early.
+   */
+  readonly stopsEarly?: boolean;
   /** Whether an explanation follows. The runs that it can reuse are then recorded (default false). */
   readonly isExplained?: boolean;
   /** Called with each verified run, which is the smallest so far. */
@@ -160,6 +166,28 @@ interface FailingCase {
   readonly file: RunFile;
 }
 
+/** A gain in duration or operations leaves at most this share of them. */
+const gainShareMax = 2 / 3;
+
+/** Whether a failing case is so much smaller than an earlier one that a reader would notice. */
+function isGain(now: FailingCase, earlier: FailingCase): boolean {
+  const countsOf = ({ case: each }: FailingCase): number[] => [
+    each.faultSchedule.length,
+    each.members,
+    activeClients(each).length,
+    Object.keys(each.knobs).length,
+  ];
+  const amountsOf = ({ case: each, file }: FailingCase): number[] => [
+    each.durationMs,
+    eventsOfKind(file.trace, 'invoke').length,
+  ];
+  const [counts, amounts] = [countsOf(earlier), amountsOf(earlier)];
+  return (
+    countsOf(now).some((count, i) => count < (counts[i] as number)) ||
+    amountsOf(now).some((amount, i) => amount < gainShareMax * (amounts[i] as number))
+  );
+}
+
 /**
  * Drafts are verified once they have cost this many full runs, so that an interrupted search has a result.
  */
@@ -192,6 +220,8 @@ export class Search {
   private workMax: number;
   /** The last verified case, and the value of `work` at that time. */
   private verified: FailingCase & { readonly work: number };
+  /** The case of the last gain, and the value of `work` at which to give up. Set while it may stop early. */
+  private lastGain: (FailingCase & { readonly workMax: number }) | undefined;
   /** The key of each rejected candidate. */
   private readonly rejected = new Set<string>();
   private readonly original: { readonly case: RunCase; readonly violation: Violation };
@@ -219,13 +249,22 @@ export class Search {
   }
 
   get isOutOfBudget(): boolean {
-    return this.tried >= this.attempts || this.work >= this.workMax;
+    return (
+      this.tried >= this.attempts || this.work >= Math.min(this.workMax, this.lastGain?.workMax ?? Infinity)
+    );
   }
 
   /** Starts to spend one share of the budget, unless the caller has set the number of attempts. */
   spendOn(purpose: Parameters<typeof budgetFor>[0]): void {
     if (this.options.attempts === undefined)
       this.workMax = this.work + budgetFor(purpose, this.replays.original);
+    this.lastGain = undefined;
+    if (this.options.stopsEarly === true && purpose === 'simplifying') this.markGain();
+  }
+
+  private markGain(): void {
+    const workMax = this.work + patienceFor(this.replays.original);
+    this.lastGain = { case: this.current, file: this.file, workMax };
   }
 
   /** Whether the current case has the violation as a draft. This is not an attempt. */
@@ -419,6 +458,7 @@ export class Search {
     this.moveTo({ case: candidate, file });
     this.history.push(this.current);
     this.accepted++;
+    if (this.lastGain !== undefined && isGain({ case: this.current, file }, this.lastGain)) this.markGain();
     if (this.isDrafting) return;
     this.verified = { case: this.current, file, work: this.work };
     this.options.onShrunk?.(this.best);
