@@ -7,7 +7,7 @@ import { singleFaultOf } from '../../sim/base/seed.ts';
 import { runSeed } from '../../sim/search/seed_run.ts';
 import { wholeHistoryOf } from '../../sim/services/etcd/cluster/history_checks.ts';
 import { withVacuityCheck } from '../../sim/run/verdict/verdict.ts';
-import { baselineOf, openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
+import { baselineOf, openRun, type RunRequest, runScenario, runToEnd } from '../../sim/run/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { dirname } from 'node:path';
 import { Option } from 'commander';
@@ -35,7 +35,8 @@ import { runExitCode } from '../../sim/report/verdict.ts';
 import { clusters } from '../../sim/services/etcd/cluster/instance.ts';
 import { shellQuote } from '../../core/host/printing.ts';
 import { recordLastFailure } from '../../sim/files/run_records.ts';
-import { detailed, explained, redacted } from '../../sim/report/explained_run.ts';
+import type { Capture } from '../../sim/explain/action.ts';
+import { detailed, explained, redacted, withRecorderIfCheap } from '../../sim/report/explained_run.ts';
 import { redactedInfo } from '../../sim/report/redaction.ts';
 import { saveAtOnce } from '../../sim/report/failure_notice.ts';
 import { StepProgress, withExplainProgress, withProgress } from '../shared/step_progress.ts';
@@ -99,7 +100,9 @@ export function finishRun(seeded: RunRequest, flags: SingleRunFlags, labels: Run
   const json = flags.json === true;
   const { isGoTest = false } = labels;
   const onTestOutput = isGoTest && !json ? print : undefined;
-  const { file: executed, wallMs } = execute({ ...request, onTestOutput }, !json && !isGoTest);
+  const recorded = flags.out === false ? request : withRecorderIfCheap(request);
+  const timed = execute({ ...recorded, onTestOutput }, !json && !isGoTest);
+  const { file: executed, wallMs } = timed;
   const { scenario, seed, options } = executed.info;
   const name = [...labels.folder, scenario, seed, ...options.bugs];
   const durationMs =
@@ -115,7 +118,7 @@ export function finishRun(seeded: RunRequest, flags: SingleRunFlags, labels: Run
   if (!isGoTest) saveAtOnce(request, executed, () => directoryOfRun(executed, flags, name, labels.scenario));
   const file = isGoTest
     ? redacted(request, withVacuityCheck(executed))
-    : examine(request, executed, flags, reproduce);
+    : examine(request, timed, flags, reproduce);
   const { verbose } = flags;
   const footer = formatFooter(file.info.verdict.passed && verbose !== true ? null : reproduce, null);
   // The summary comes first, because writing the files can be slow, or can fail.
@@ -147,13 +150,20 @@ export function finishRun(seeded: RunRequest, flags: SingleRunFlags, labels: Run
 }
 
 /** Adds what only replays show: leaks, source lines, and the explanation of a failure. */
-function examine(request: RunRequest, executed: RunFile, { out }: OutputFlags, reproduce: string): RunFile {
+function examine(
+  request: RunRequest,
+  { file: executed, capture }: TimedRun,
+  { out }: OutputFlags,
+  reproduce: string,
+): RunFile {
   const earned = withVacuityCheck(
     withProgress('check', 'looking for leaks', () => withLeakWarnings(request, executed)),
   );
   const checked = withProgress('check', 'repeating the run', () => explainModuleState(request, earned));
   const complete = out === false ? explained : detailed;
-  return withExplainProgress((explaining) => complete(request, checked, { ...explaining, reproduce }));
+  return withExplainProgress((explaining) =>
+    complete(request, checked, { ...explaining, reproduce }, capture),
+  );
 }
 
 /** Runs the scenario once under a debugger, and writes no file. */
@@ -175,6 +185,8 @@ interface TimedRun {
   readonly file: RunFile;
   /** The time of the run itself. */
   readonly wallMs: number;
+  /** Set if the request has asked for a recorder. */
+  readonly capture: Capture | undefined;
 }
 
 /** Runs a scenario with progress on stderr, and measures the wall time. */
@@ -182,12 +194,17 @@ export function execute(request: RunRequest, showProgress: boolean): TimedRun {
   prepareRuns([request.scenario], request.etcd);
   const progress = new StepProgress(request.scenario.name);
   const startMs = performance.now();
-  const file = runScenario(withOutput(request), (nowNs, endNs) => {
+  const printing = withOutput(request);
+  const run = openRun(printing);
+  const file = runToEnd(run, printing, (nowNs, endNs) => {
     if (showProgress)
       progress.show(nowNs < endNs ? `${seconds(nowNs)} of ${seconds(endNs)} virtual` : 'recovery');
   });
   progress.clear();
-  return { file, wallMs: performance.now() - startMs };
+  const { services, world } = run;
+  const capture =
+    world.recorder === null ? undefined : { ...file, services, world, recorder: world.recorder };
+  return { file, wallMs: performance.now() - startMs, capture };
 }
 
 /** Writes the clients' history as JSON lines. A run file does not contain it, so this repeats the run. */

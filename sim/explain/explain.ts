@@ -114,16 +114,23 @@ export function divergenceOf(info: RunInfo): StructuredMessage | undefined {
   return wasReplayed && info.explanation === undefined ? info.verdict.violations[0]?.details[0] : undefined;
 }
 
-/** Returns a run that needs no explanation with its `detail`, unless it has millions of events. */
+/**
+ * Returns a run that needs no explanation with its `detail`, unless it has millions of events. It replays the
+ * run, unless `recorded` is what a recorder has captured of it.
+ */
 export function withDetail(
   request: RunRequest,
   file: RunFile,
   readSource: ExplainOptions['readSource'],
+  recorded?: Capture,
 ): RunFile {
   if (eventsOf(file.info) > explainedEventsMax) return file;
-  const recording = new ReplayBudget(new Replays(request, file), file, {}).recordFailing();
+  const recording =
+    recorded === undefined
+      ? new ReplayBudget(new Replays(request, file), file, {}).recordFailing()
+      : { capture: recorded };
   if ('divergence' in recording) return withDivergence(file, recording.divergence);
-  const run = new RunActions(recording.capture);
+  const run = new RunActions(recording.capture, detailedEventsMax);
   const detail = detailOf(run, 0, codeReaderOf(run.all, readSource));
   return { ...file, info: { ...file.info, detail } };
 }

@@ -33,17 +33,28 @@ import { bodyLengthMax, boundedPayload, Deliveries, requestSummaryMax, responseS
 import { sortByPreference } from './lists.ts';
 import { tcpMessages } from './tcp_messages.ts';
 
-/** Returns all messages of a run, in no particular order. */
-export function messagesOf(capture: Capture): Action[] {
+/**
+ * Returns the messages of a run, in no particular order. Once the clients have made `callsMax` remote calls
+ * after time 0, it leaves out the operations that have no source line.
+ */
+export function messagesOf(capture: Capture, callsMax = Infinity): Action[] {
   const deliveries = new Deliveries(capture);
   const overTcp = tcpMessages(capture, deliveries);
   // An operation that is a call on a connection has an action already, whose first event is its `invoke`.
   const invokesOverTcp = new Set(overTcp.map(({ events }) => events[0]));
   const invokes = eventsOfKind(capture.trace, 'invoke').filter((invoke) => !invokesOverTcp.has(invoke));
-  // An operation is remote if it sent a request, and otherwise local.
-  const operations = operationsOf(capture, invokes).map(
-    (operation) => remoteAction(capture, deliveries, operation) ?? localAction(capture, operation),
-  );
+  const operationAt = operationReaderOf(capture);
+  const operations: Action[] = [];
+  let calls = 0;
+  for (const invoke of invokes) {
+    if (calls >= callsMax && !capture.recorder.sources.has(invoke)) continue;
+    const operation = operationAt(invoke);
+    // An operation is remote if it sent a request, and otherwise local.
+    const remote = remoteAction(capture, deliveries, operation);
+    operations.push(remote ?? localAction(capture, operation));
+    if (remote !== undefined && remote.atNs > 0 && capture.info.lanes[remote.lane]?.kind === 'client')
+      calls++;
+  }
   return [...overTcp, ...datagramActions(capture, deliveries), ...operations];
 }
 
@@ -177,8 +188,8 @@ const packetKinds = [
   'requestDrop',
 ] as const;
 
-/** Gathers the events of the operations that start with these `invoke` events. */
-function operationsOf({ trace, recorder }: Capture, invokes: readonly number[]): Operation[] {
+/** Returns a function that gathers the events of the operation that starts with an `invoke` event. */
+function operationReaderOf({ trace, recorder }: Capture): (invoke: number) => Operation {
   const packets = packetKinds.flatMap((kind) => eventsOfKind(trace, kind));
   // All kinds of packet event store the operation's id in the same argument as `requestSend`.
   const packetsById = groupBy(packets, (event) => trace.arg(event, argument('requestSend', 'operation')));
@@ -186,13 +197,13 @@ function operationsOf({ trace, recorder }: Capture, invokes: readonly number[]):
     eventsOfKind(trace, 'return').map((event) => [trace.arg(event, argument('return', 'operation')), event]),
   );
   const sqlByInvoke = new Map(recorder.calls.map(({ event, facts }) => [event, facts.sql]));
-  return invokes.map((invoke) => {
+  return (invoke) => {
     const id = trace.arg(invoke, argument('invoke', 'operation'));
     const call = formatCall(JSON.parse(trace.text(invoke, argument('invoke', 'text'))) as Invocation);
     const returned = returnsById.get(id);
     const result = returned === undefined ? undefined : resultOf(trace, returned, call);
     return { id, invoke, call, result, packets: packetsById.get(id) ?? [], sql: sqlByInvoke.get(invoke) };
-  });
+  };
 }
 
 /** Formats an operation by its description, or else as one on a register: `cas x = 2, if it is 1`. */

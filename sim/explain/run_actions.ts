@@ -51,12 +51,13 @@ export class RunActions {
   private readonly byInput = new Map<string, Action[]>();
   private children: Map<Action | undefined, Action[]> | undefined;
 
-  constructor(capture: Capture) {
+  /** `callsMax` is for a caller that shows only the start of the run: see `messagesOf` (default: no limit). */
+  constructor(capture: Capture, callsMax = Infinity) {
     this.capture = capture;
     const collapsed = capture.services.filter(({ service }) => service.collapsed);
     this.internalLanes = new Set(collapsed.flatMap(({ machines }) => machines));
     const actions = [
-      ...messagesOf(capture),
+      ...messagesOf(capture, callsMax),
       ...logActions(capture),
       ...fileActions(capture, this.internalLanes),
       ...processActions(capture),

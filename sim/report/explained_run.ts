@@ -1,8 +1,10 @@
 /** Explains a failing run for its report, with excerpts from the user's files and without credentials. */
 import { dirname, sep } from 'node:path';
+import type { Capture } from '../explain/action.ts';
 import { explainRun, type ExplainOptions, withDetail } from '../explain/explain.ts';
 import type { RunRequest } from '../run/run.ts';
 import { readProjectFile } from '../host/project_paths.ts';
+import { originOf } from '../run/scenario/origin.ts';
 import type { ShrinkResult } from '../search/shrink/shrink.ts';
 import { groupsOf } from '../search/shrink/shrink_faults.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -30,12 +32,34 @@ export function explained(request: RunRequest, file: RunFile, options: ReportedR
   return redacted(request, { ...rest, info: { ...info, ...(explanation && { explanation }) } });
 }
 
-/** Like `explained`, but a run of the user's code gets its source lines and bodies even if it passes. */
-export function detailed(request: RunRequest, file: RunFile, options: ReportedRunOptions = {}): RunFile {
+/**
+ * Returns the request with a recorder, if that saves `detailed` a replay. That is so if only etcd and scripts
+ * run. A program's source lines cost too much to take in a run that may fail, and be replayed anyway.
+ */
+export function withRecorderIfCheap(request: RunRequest): RunRequest {
+  const { scenario } = request;
+  const isEtcdAlone =
+    typeof scenario.workload !== 'object' &&
+    Object.values(scenario.machines).every(({ kind }) => kind === 'etcd');
+  return isEtcdAlone && originOf(scenario)?.source !== undefined
+    ? { ...request, capture: 'messages' }
+    : request;
+}
+
+/**
+ * Like `explained`, but a run of the user's code gets its source lines and bodies even if it passes.
+ * `capture` is what the recorder of `withRecorderIfCheap` has kept (default: the run is replayed).
+ */
+export function detailed(
+  request: RunRequest,
+  file: RunFile,
+  options: ReportedRunOptions = {},
+  capture?: Capture,
+): RunFile {
   const { verdict, options: recorded } = file.info;
   if (verdict.violations.length > 0 || recorded.source === undefined)
     return explained(request, file, options);
-  return redacted(request, withDetail(request, file, readProjectFile));
+  return redacted(request, withDetail(request, file, readProjectFile, capture));
 }
 
 /** The working directory with a final separator, or '' if that is the root, which every path starts with. */

@@ -2,8 +2,8 @@
  * Captures what a run's trace leaves out: source lines, the bytes on each TCP connection, the contents of
  * datagrams and files, the services' own events, and what a failing property read. sim/explain interprets it.
  *
- * A world has a recorder only in a replay that asks for one. The recorder is passive. It adds nothing to the
- * trace, schedules nothing and draws no random number, so the replay has the digest of the original run.
+ * A world has a recorder only in a run that asks for one. The recorder is passive. It adds nothing to the
+ * trace, schedules nothing and draws no random number, so the run has the same digest without it.
  */
 import { type ByteString, fromBytes } from '../../../core/base/bytes.ts';
 import { getOrInsert } from '../../../core/base/maps.ts';
