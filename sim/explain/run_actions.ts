@@ -51,7 +51,7 @@ export class RunActions {
   private readonly byInput = new Map<string, Action[]>();
   private children: Map<Action | undefined, Action[]> | undefined;
 
-  /** `callsMax` is for a caller that shows only the start of the run: see `messagesOf` (default: no limit). */
+  /** `callsMax` suits a caller that shows only the start of a run: see `messagesOf`. */
   constructor(capture: Capture, callsMax = Infinity) {
     this.capture = capture;
     const collapsed = capture.services.filter(({ service }) => service.collapsed);

@@ -226,7 +226,7 @@ export class Run {
     }
   }
 
-  /** Replays a run that lacks a `yield*`, and throws that error with its line. Returns if it does not recur. */
+  /** Replays a run that lacks a `yield*`, and throws that error with its line if it recurs. */
   private throwWithLine(): void {
     const faults = this.isSteered && { faultSchedule: this.faultSchedule };
     try {

@@ -186,7 +186,7 @@ const unstartedWaitsMax = 100;
 const tracedCallsMax = 20;
 let tracesAllCalls = false;
 
-/** Runs `work` with a stack trace for each call of a user's script, so that it throws no UntracedCallError. */
+/** Runs `work` with a stack trace for each call of a script, so no UntracedCallError is thrown. */
 export function withTracedCalls(work: () => void): void {
   const before = tracesAllCalls;
   tracesAllCalls = true;
