@@ -187,10 +187,11 @@ export class ScriptProgress implements ScriptObserver {
     this.addTimeout();
     const rejectUnstarted = watchUnstarted(this.nemesis);
     const cut = this.open.at(-1);
-    const dryRun = cut && this.makeDryRun();
+    // The code after a wait that never matched must not run. It may record that the event has occurred.
+    const dryRun = cut && !this.isAtUnmatchedWait(cut) ? this.makeDryRun() : undefined;
     rejectUnstarted();
     // A wait that is open in this run already says why the script has not gone on.
-    if (cut && dryRun && this.addOpenWait(cut, dryRun)) return;
+    if (cut && this.addOpenWait(cut, dryRun)) return;
     const left = cut && dryRun && this.findLeftWork(cut, dryRun);
     const { openItems, faultsEndNs } = this.world;
     const item: StartedItem = {
@@ -276,13 +277,19 @@ export class ScriptProgress implements ScriptObserver {
     this.world.openItems.add({ mustEnd: 'in some run', key: anyFaultKey, startNs, describe });
   }
 
+  /** Whether the call is a wait without a timeout, at a place where none has matched in this run. */
+  private isAtUnmatchedWait(cut: OpenCall): boolean {
+    const { wait } = cut;
+    return wait !== undefined && hasNoTimeout(wait) && !this.matchedKeys.has(this.waitNames.keysOf(cut).site);
+  }
+
   /** Adds the wait that was cut off, if it has no timeout and has never matched. Returns whether it did. */
-  private addOpenWait(cut: OpenCall, dryRun: DryRun): boolean {
+  private addOpenWait(cut: OpenCall, dryRun: DryRun | undefined): boolean {
     const { name, site, wait, startNs } = cut;
     if (wait === undefined || !hasNoTimeout(wait)) return false;
     const keys = this.waitNames.keysOf(cut);
     if (this.matchedKeys.has(keys.filter)) return false;
-    const key = this.mayHaveEndlessFilters(keys, dryRun) ? keys.site : keys.filter;
+    const key = dryRun === undefined || this.mayHaveEndlessFilters(keys, dryRun) ? keys.site : keys.filter;
     if (this.matchedKeys.has(key)) return false;
     const describe = (): ReturnType<StartedItem['describe']> =>
       at(
