@@ -194,6 +194,8 @@ class WorkerThread {
 
   /** Returns whether the thread can take a new run. See `WorkerCalls.refresh`. */
   refresh(needsCoverage: boolean): boolean {
+    // A thread that has died between two runs is no failure of the next one.
+    if (this.hasDied()) return false;
     return (this.hasCoverage || !needsCoverage) && this.call((worker) => worker.refresh());
   }
 
