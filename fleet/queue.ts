@@ -429,7 +429,7 @@ async function recordFailure(
   const {
     seed,
     outcome = 'failed',
-    failures: [failure = { signature: '', id: '', message: '' }],
+    failures: [failure = { signature: '', id: '', message: '', pattern: undefined, entries: undefined }],
   } = failed[0] as Result;
   const entries = failure.entries ?? (failure.pattern && [failure.pattern]);
   const cause = [range.package, storable(failure.signature), range.build, failed.length];

@@ -8,11 +8,12 @@
  *     vitest, Jest   declare all tests first     the last test fails
  *     node:test      may declare more later      the process fails as it exits
  */
-import { readdirSync, readFileSync, realpathSync } from 'node:fs';
+import { readdirSync, realpathSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { printError } from '../../core/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
+import { readOpened } from '../files/opened_file.ts';
 import { exitCodes } from '../report/exit_codes.ts';
 import { failuresPathOf, readFailures } from './failures_file.ts';
 import type { RunnerName } from './running_test.ts';
@@ -97,7 +98,7 @@ function ownersOf(path: string): string[] {
 /** `a.js` may be only the program that `a.test.js` tested. A test file may leave `simTest` to a helper. */
 function isTestFile(path: string): boolean {
   if (/\.(?:test|spec)\.\w+$/.test(path)) return true;
-  return ignoringErrors(() => readFileSync(path, 'utf8').includes('simTest')) === true;
+  return ignoringErrors(() => readOpened(path, (bytes) => bytes.includes('simTest'))) === true;
 }
 
 function describeLostTests(testPath: string, started: ReadonlySet<string>): string[] {

@@ -19,7 +19,7 @@ import type { World } from '../world/world.ts';
 import { isInterim } from './http_tap.ts';
 import type { ProcessHost } from './process.ts';
 
-/** What a request is for. */
+/** The method and the address of a request. */
 export interface RequestLine {
   readonly method: string;
   /** The value of its Host header. */

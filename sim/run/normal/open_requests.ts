@@ -35,7 +35,7 @@ const noHang: Property = {
     'Once all faults have ended, the server responds to every request that reached it, or closes its connection (liveness).',
 };
 
-/** What the scenario and its baseline say about requests. */
+/** The expectations of the scenario and its baseline about requests. */
 interface Expectations extends Pick<Scenario, 'operationKind' | 'mayStayOpen'> {
   /** Returns undefined unless the run is compared with a baseline. */
   readonly findBaseline: () =>

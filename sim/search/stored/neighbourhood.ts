@@ -192,8 +192,8 @@ class Replay {
   }
 
   /**
-   * Tries other boundaries for the first fault, and a further neighbour in every fourth run. Then it tries the
-   * stored run with longer faults.
+   * Tries other boundaries for the first fault, and a further neighbour in every fourth run. Then it tries
+   * the stored run with longer faults.
    */
   private *searchAround(): Generator<Attempt, void> {
     const { steps } = this.stored;

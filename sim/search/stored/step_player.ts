@@ -424,7 +424,7 @@ export function splitInitialSleep(steps: readonly FaultStep[]): {
 }
 
 /**
- * Returns the steps with each sleep after the first fault scaled to `percent`, or null if no sleep may change.
+ * Returns the steps with each sleep after the first fault scaled to `percent`, or null if none may change.
  */
 export function withStretchedFaults(steps: readonly FaultStep[], percent: number): FaultStep[] | null {
   if (hasLongOutage(steps)) return null;
