@@ -2,7 +2,7 @@
 import { Console } from 'node:console';
 import { Writable } from 'node:stream';
 import { printOut } from '../../core/host/printing.ts';
-import { redactorOf } from '../report/redaction.ts';
+import { outputRedactorOf } from '../report/redaction.ts';
 import type { RunRequest } from '../run/run.ts';
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 
@@ -27,7 +27,7 @@ export function withOutput<Request extends RunRequest>(request: Request): Reques
 
 /** Returns a console that prints to `target`, without credentials. */
 function redactingConsole(scenario: CompleteScenario, target: Record<'log' | 'error', Write>): Console {
-  const redact = redactorOf(scenario);
+  const redact = outputRedactorOf(scenario);
   const streamTo = (write: Write): Writable =>
     new Writable({
       write(chunk: Buffer, _encoding, done) {

@@ -2,7 +2,9 @@
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import type { AnyService } from '../run/scenario/service.ts';
 import type { RunFile } from '../trace/codec.ts';
+import { keyFilter } from '../trace/redaction/private_keys.ts';
 import { Redactor } from '../trace/redaction/redact.ts';
+import { redactedMark } from '../trace/replay_match.ts';
 import type { RunInfo } from '../trace/run_info.ts';
 import { differenceLines } from './events_text.ts';
 
@@ -20,6 +22,12 @@ export function redactorOf(scenario: CompleteScenario, ...files: RunFile[]): <Da
     redactor ??= files.reduce((known, file) => known.learnFrom(file), new Redactor(settingsOf(scenario)));
     return redactor.redact(data);
   };
+}
+
+/** Like `redactorOf`, for successive lines of output. A private key may span several calls. */
+export function outputRedactorOf(scenario: CompleteScenario): (text: string) => string {
+  const [redact, withoutKeys] = [redactorOf(scenario), keyFilter(redactedMark)];
+  return (text) => (process.env['DETCD_REDACT'] === '0' ? text : redact(withoutKeys(text)));
 }
 
 /** Returns a run's description without credentials. It is free for a passing run that quotes no program. */

@@ -17,12 +17,15 @@
  */
 import type { ScheduledFault } from '../../faults/schedule.ts';
 import type { RunFile } from '../codec.ts';
-import { Kind } from '../kinds.ts';
+import { argument, Kind } from '../kinds.ts';
 import { KnownSecrets, secretLengthMin } from './known_secrets.ts';
+import { findKeyParts, privateKeyPattern } from './private_keys.ts';
+import { isLogLine } from '../replay_match.ts';
 import type { RunInfo } from '../run_info.ts';
 import { replaceLiterals } from './sql_literals.ts';
-import { withStrings } from '../trace.ts';
+import { type Trace, withStrings } from '../trace.ts';
 import { parseExactJson } from '../literals.ts';
+import { getOrInsert } from '../../../core/base/maps.ts';
 import { isMessage } from '../../base/message.ts';
 
 const placeholder = '[redacted]';
@@ -40,21 +43,21 @@ const descriptiveName =
   /(?:user|name|login|mail|id|type|kind|host|url|uri|path|scope|role|owner|holder|region|at)s?$/i;
 /** Rules out most strings with one search. Every pattern needs one of these parts. */
 const mayHaveSecret = new RegExp(
-  String.raw`pass|pwd|secret|token|${keyNames}|-----|cred|auth|cookie|session|sig|setuser|bearer|basic|crypt|jwt|hmac|otp|csrf|assertion|identified|@|eyJ|k_|gh._|_pat_|xox|AKIA|AIza|hooks[./]|sk-|/bot|^[\w+/]{64}$`,
+  String.raw`pass|pwd|secret|token|${keyNames}|----|cred|auth|cookie|session|sig|setuser|bearer|basic|crypt|jwt|hmac|otp|csrf|assertion|identified|@|eyJ|k_|gh._|_pat_|xox|AKIA|AIza|hooks[./]|sk-|/bot|^[\w+/]{64}$`,
   'i',
 );
 
 /** In each pattern, the first group is kept and the second is the credential. */
 function compilePatterns() {
   const source = [
-    /()(-----BEGIN [A-Z ]*PRIVATE KEY-----[^]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$))/g,
+    new RegExp(`()(${privateKeyPattern})`, 'g'),
     /()(?<![\w-])(eyJ[\w-]{8,}\.[\w-]*(?:\.[\w-]*)?)/g,
     /()\b((?:[sr]k_(?:live|test)|gh[pousr]|github_pat)_\w{12,}|xox[abprs]-[\w-]{10,}|AKIA[A-Z\d]{16}|AIza[\w-]{35})/g,
     /(hooks\.slack\.com\/services\/)([\w/]+)/g,
     /(\/api\/webhooks\/\d+\/)([\w-]{20,})/g,
     /(\/bot)(\d{1,16}:[\w-]{20,})/g,
     /()(?<![\w-])(sk-[\w-]{20,})/g,
-    // Logs and source excerpts split a PEM key into lines. A path such as tmp/TestAdd1/001 can look like one.
+    // An excerpt may have a PEM key's line without its BEGIN. A path such as tmp/TestAdd1/001 looks like one.
     /()(^(?!\/?[a-z]{3,}\/)(?=.*[a-z])(?=.*[A-Z])[A-Za-z\d+/]{64}$)/g,
     // DSNs: a URL with a password or with only a key, Go's MySQL driver, and Oracle.
     /(:\/\/[^\s/:@"']*:)([^\s/"']+)(?=@)/g,
@@ -118,6 +121,8 @@ interface Place {
 /** Redacts strings and data. It remembers the credentials that it finds, and replaces their later copies. */
 export class Redactor {
   private readonly known = new KnownSecrets();
+  /** The texts that were between the BEGIN and the END of a private key. */
+  private readonly keyLines = new Set<string>();
   /** Set while credentials are only collected. A replaced copy would hide the context of the next. */
   private isLearning = false;
   private isLearningSettings = false;
@@ -132,6 +137,7 @@ export class Redactor {
   /** Collects the credentials of a run. */
   learnFrom({ info, trace }: RunFile): this {
     this.learn(() => {
+      for (const lines of linesByLane(trace)) this.learnKeys(lines);
       this.info(info);
       for (const text of trace.strings) this.text(text);
     });
@@ -174,6 +180,9 @@ export class Redactor {
 
   /** Redacts a string. If it is JSON, it stays JSON. */
   text(text: string, depth = 0, isSource = false): string {
+    if (this.isLearning) this.learnKeys([text]);
+    // The client's name marks a note as a log line.
+    else if (this.keyLines.has(text)) return (/^c\d+ /.exec(text)?.[0] ?? '') + placeholder;
     // Known values go first, because a pattern may match only the first word of one.
     const rest = this.isLearning ? text : this.known.replaceIn(text, placeholder);
     if (rest === text && !mayHaveSecret.test(text)) return text;
@@ -195,6 +204,26 @@ export class Redactor {
         ),
       this.subtrees(withoutSql, patterns.subtree, isSource),
     );
+  }
+
+  /** Redacts the keys and values of a store. Each part of a key's path is a name for its value. */
+  pairs(pairs: readonly (readonly [key: string, value: string])[]): [key: string, value: string][] {
+    const redact = (): [string, string][] =>
+      pairs.map(([key, value]) => {
+        const parts = key.split(/[/:.]/);
+        const under = parts.find((part) => secretName.test(part));
+        const place = { name: parts.at(-1) ?? '', under, isOwn: false, depth: 0 };
+        return [this.text(key), this.value(value, place) as string];
+      });
+    this.learn(redact);
+    return redact();
+  }
+
+  private learnKeys(texts: readonly string[]): void {
+    if (!texts.some((text) => text.includes('PRIVATE'))) return;
+    const { lines, fragments } = findKeyParts(texts);
+    for (const line of lines) this.keyLines.add(line);
+    for (const fragment of fragments) if (fragment.length >= secretLengthMin) this.known.add(fragment);
   }
 
   private learn(visit: () => unknown): void {
@@ -238,6 +267,7 @@ export class Redactor {
       return this.secret(under, `${value}`) === placeholder ? placeholder : value;
     if (typeof value !== 'object' || value === null) return value;
     if (Array.isArray(value)) {
+      if (this.isLearning) this.learnKeys(value.filter((each) => typeof each === 'string'));
       // A header is a pair of a name and a value.
       const isPair = value.length === 2 && typeof value[0] === 'string' && /^(?:headers|fields)$/.test(name);
       const items = value.map((each, at) =>
@@ -296,6 +326,19 @@ export class Redactor {
     for (const part of parts) if (part.length >= secretLengthMin && !isPlain(part)) this.known.add(part);
     return placeholder;
   }
+}
+
+/** Returns the log lines of each lane, in order. Returns none if no string has a private key. */
+function linesByLane(trace: Trace): Iterable<string[]> {
+  if (!trace.strings.some((text) => text.includes('PRIVATE'))) return [];
+  const lanes = new Map<number | undefined, string[]>();
+  for (let event = 0; event < trace.length; event++) {
+    const kind = trace.kinds[event];
+    if (kind !== Kind.log && !isLogLine(trace, event)) continue;
+    const position = kind === Kind.log ? argument('log', 'text') : argument('note', 'text');
+    getOrInsert(lanes, trace.lanes[event], () => []).push(trace.text(event, position));
+  }
+  return lanes.values();
 }
 
 const ownNameLengthMax = 64;
