@@ -2,6 +2,7 @@
  * `detcd run`, and the steps shared by all commands that run a scenario once: run it with a progress line,
  * print the verdict, and write the files.
  */
+import { redactedHistory } from '../../sim/report/redacted_history.ts';
 import { writeJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
 import { singleFaultOf } from '../../sim/base/seed.ts';
 import { runSeed } from '../../sim/search/seed_run.ts';
@@ -37,7 +38,7 @@ import { shellQuote } from '../../core/host/printing.ts';
 import { recordLastFailure } from '../../sim/files/run_records.ts';
 import type { Capture } from '../../sim/explain/action.ts';
 import { detailed, explained, redacted, withRecorderIfCheap } from '../../sim/report/explained_run.ts';
-import { redactedInfo } from '../../sim/report/redaction.ts';
+import { redactedInfo, settingsOf } from '../../sim/report/redaction.ts';
 import { saveAtOnce } from '../../sim/report/failure_notice.ts';
 import { StepProgress, withExplainProgress, withProgress } from '../shared/step_progress.ts';
 import { defaultSizes } from '../../sim/run/scenario/layout.ts';
@@ -126,7 +127,7 @@ export function finishRun(seeded: RunRequest, flags: SingleRunFlags, labels: Run
   const written = saveRun(file, flags, name, labels.scenario);
   const hasFailed = file.info.verdict.violations.length > 0;
   if (isGoTest && hasFailed && written !== null) recordLastFailure(dirname(written.trace), request.scenario);
-  if (flags.history !== undefined) writeHistory(flags.history, request);
+  if (flags.history !== undefined) writeHistory(flags.history, request, executed);
   if (json)
     printJson({
       ...labels.json,
@@ -207,8 +208,11 @@ export function execute(request: RunRequest, showProgress: boolean): TimedRun {
   return { file, wallMs: performance.now() - startMs, capture };
 }
 
-/** Writes the clients' history as JSON lines. A run file does not contain it, so this repeats the run. */
-export function writeHistory(path: string, request: RunRequest): void {
+/**
+ * Writes the clients' history as JSON lines, without credentials. `file` is the run before its redaction. It
+ * does not contain the history, so this repeats the run.
+ */
+export function writeHistory(path: string, request: RunRequest, file: RunFile): void {
   const run = openRun(request);
   const cluster = clusters.get(run.world);
   if (cluster === undefined) {
@@ -219,5 +223,6 @@ export function writeHistory(path: string, request: RunRequest): void {
   }
   run.finish();
   run.dispose();
-  writeOutput('--history', path, writeJsonLines(wholeHistoryOf(cluster)));
+  const history = redactedHistory(wholeHistoryOf(cluster), settingsOf(request.scenario), file);
+  writeOutput('--history', path, writeJsonLines(history));
 }

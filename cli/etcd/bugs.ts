@@ -142,7 +142,7 @@ function runBug(name: string, flags: SingleRunFlags & { readonly open?: true }):
     flags.out === false ? null : saveRun(explained(request, file, { reproduce }), flags, ['bug', bug.id]);
   if (written !== null && file.info.verdict.violations.length > 0)
     recordLastFailure(dirname(written.trace), script.scenario);
-  if (flags.history !== undefined) writeHistory(flags.history, request);
+  if (flags.history !== undefined) writeHistory(flags.history, request, file);
   const caught = file.info.verdict.checks.some(
     (check) => check.id === bug.check && check.status === 'violated',
   );
