@@ -71,6 +71,7 @@ const bundled = [
   'seedrandom',
   '@ioredis/commands',
   'shell-quote',
+  'dotenv',
   'sorted-btree',
   '@bcoe/v8-coverage',
   // As a package, it is about 100 modules, and loading them takes a fifth of the time of importing detcd.

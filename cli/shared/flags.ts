@@ -28,6 +28,7 @@ import { readOpened } from '../../sim/files/opened_file.ts';
 import { type KnownFailure, knownFailuresSchema } from '../../sim/trace/known_failure.ts';
 import { jobsMax } from '../../sim/testing/test_seeds.ts';
 import type { RunMoment } from '../../sim/trace/queries/listings.ts';
+import { decodeText } from '../../sim/host/text_file.ts';
 
 /** Returns a parser for whole numbers in an inclusive range. */
 export function integer(low: number, high = Number.MAX_SAFE_INTEGER): (text: string) => number {
@@ -186,7 +187,7 @@ export function knownFailuresOption(): Option {
 }
 
 function readKnownFailures(path: string): KnownFailuresFile {
-  const text = readOpened(path, String);
+  const text = readOpened(path, (bytes) => decodeText(bytes, path));
   let entries: KnownFailure[];
   try {
     entries = JSON.parse(text) as KnownFailure[];

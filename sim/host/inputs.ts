@@ -74,13 +74,11 @@ const uptime = thread.uptime.bind(thread);
 const digestOf = hash;
 const { timeOrigin } = performance;
 
-const hashOf = (data: string | Uint8Array): string => digestOf('sha256', data);
+const hashOf = (data: Uint8Array): string => digestOf('sha256', data);
 
 const readBytes = (path: string): Uint8Array => real.readFileSync(path);
 
-/** Equals the hash of the file's bytes, which only invalid UTF-8 makes necessary to read. */
-const hashOfText = (text: string, path: string): string =>
-  hashOf(text.includes('\uFFFD') ? readBytes(path) : text);
+const lenientUtf8 = new TextDecoder();
 
 function statOf(path: string): real.Stats | undefined {
   try {
@@ -96,7 +94,7 @@ const describeEntry = (stats: real.Stats | undefined): string =>
 const readers = new Map<HostInput['kind'], (subject: string) => string>([
   ['entry', (path) => describeEntry(statOf(path))],
   ['names', (path) => stringify(real.readdirSync(path))],
-  ['content', (path) => hashOfText(real.readFileSync(path, 'utf8'), path)],
+  ['content', (path) => hashOf(readBytes(path))],
   ['link', (path) => real.realpathSync(path)],
 ]);
 
@@ -117,7 +115,7 @@ export function currentInput(kind: HostInput['kind'], subject: string): HostInpu
 function tracked<Result>(
   kind: HostInput['kind'],
   read: (path: string) => Result,
-  valueOf: (result: Result, path: string) => string,
+  valueOf: (result: Result) => string,
 ): (path: string) => Result {
   return (subject) => {
     const { log } = recording;
@@ -127,7 +125,7 @@ function tracked<Result>(
     let input: HostInput = { kind, subject, value: 'missing' };
     try {
       const result = read(subject);
-      input = { kind, subject, value: valueOf(result, subject) };
+      input = { kind, subject, value: valueOf(result) };
       return result;
     } finally {
       log.add(input);
@@ -154,7 +152,8 @@ export const hostFiles = {
     (path) => real.readdirSync(path),
     (names) => stringify(names),
   ),
-  text: tracked('content', (path) => real.readFileSync(path, 'utf8'), hashOfText),
+  /** Reads source code, in which Node accepts invalid UTF-8. For other files, use `readText`. */
+  text: (path: string): string => lenientUtf8.decode(readAndHash(path)),
   realPath: tracked('link', (path) => real.realpathSync(path), String),
   bytes(this: void, path: string): Uint8Array {
     const last = lastReads.get(path);

@@ -1,7 +1,7 @@
 /** Turns `EtcdOptions.configFile` into flags, because the etcd service itself reads no files. */
-import { UsageError } from '../base/usage_error.ts';
+import { isUsageError, UsageError } from '../base/usage_error.ts';
 import { findProgram } from '../host/host_paths.ts';
-import { hostFiles } from '../host/inputs.ts';
+import { readText } from '../host/text_file.ts';
 import type { EtcdOptions } from '../services/etcd/service.ts';
 import { flagRules, plainName } from '../services/etcd/state/flag_table.ts';
 import { argumentsOf } from '../services/etcd/state/flags.ts';
@@ -15,8 +15,9 @@ export function withConfigFile(options: EtcdOptions, stack: string | undefined):
   const path = findProgram('etcd', configFile, stack);
   let args: string[];
   try {
-    args = argumentsIn(hostFiles.text(path));
+    args = argumentsIn(readText(path));
   } catch (error) {
+    if (isUsageError(error)) throw error;
     throw new UsageError(`etcd(): cannot read ${configFile}: ${(error as Error).message}`);
   }
   if (args.length === 0)

@@ -19,6 +19,7 @@ import { findVersionProblem, storedFormats } from '../base/stored_formats.ts';
 import { stepSchema } from '../faults/steps.ts';
 import { writeError } from '../files/errors.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
+import { decodeText } from '../host/text_file.ts';
 import type { StoredFailure } from '../search/stored/neighbourhood.ts';
 import type { UnshrunkFailure } from '../search/stored/unshrunk_failure.ts';
 
@@ -59,8 +60,9 @@ export function readFailures(
   let text = '';
   let value: unknown;
   try {
-    value = JSON.parse((text = readFileSync(path, 'utf8')));
+    value = JSON.parse((text = decodeText(readFileSync(path), path)));
   } catch (error) {
+    if (error instanceof UsageError) throw error;
     const [, position] = /at position (\d+)/.exec(String(error)) ?? [];
     const line = position === undefined ? '' : `:${text.slice(0, Number(position)).split('\n').length}`;
     throw new UsageError(`${path}${line}: expected JSON: ${String(error)}`);

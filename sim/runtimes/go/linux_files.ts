@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { getOrInsert } from '../../../core/base/maps.ts';
 import { withBodies, withMappingsKeyedByStart, withoutConstraint } from './declarations.ts';
 import { overlayFile } from './overlay.ts';
+import { decodeText } from '../../host/text_file.ts';
 
 /** The part of `go list -json` that describes a package. */
 export interface GoPackage {
@@ -87,7 +88,8 @@ interface Choice {
   readonly variant: number;
 }
 
-const read = ({ Dir = '' }: GoPackage, name: string): string => readFileSync(join(Dir, name), 'utf8');
+const read = ({ Dir = '' }: GoPackage, name: string): string =>
+  decodeText(readFileSync(join(Dir, name)), join(Dir, name));
 /** An empty assembly file only allows functions without a body. */
 const assemblyOf = (each: GoPackage): string[] =>
   (each.SFiles ?? []).filter((name) => /^\s*TEXT\b/m.test(read(each, name)));
@@ -231,7 +233,7 @@ function changesOf({ package: chosen, variant }: Choice, native: GoPackage): Pac
     const isNative = native.GoFiles?.includes(name) === true;
     if (isNative && !isUnix && !hasStubs) kept.push(name);
     else {
-      const source = withoutConstraint(edit(read(chosen, name).replace(/^\uFEFF/, '')));
+      const source = withoutConstraint(edit(read(chosen, name)));
       // A constraint in a name ends at its first dot. A test must keep its suffix.
       added.set(name.replace(/_test\.go$|\./, '_detcd$&'), `//line ${folder}/${name}:1:1\n${source}`);
     }

@@ -9,7 +9,8 @@ import { EventEmitter } from 'node:events';
 import type * as NodeFs from 'node:fs';
 import thread, { nextTick } from 'node:process';
 import { Readable, Writable } from 'node:stream';
-import { formatWithOptions, parseEnv } from 'node:util';
+import { formatWithOptions } from 'node:util';
+import dotenv from 'dotenv';
 import type { LogLevel } from '../../../core/ports.ts';
 import { hasFlag, valuesOf } from '../flags.ts';
 import { builtinOf, defineBuiltin, isBuiltin } from './builtins.ts';
@@ -29,6 +30,7 @@ import {
   replaceMembers,
 } from './process.ts';
 import type { ProgramOptions } from './launch/executable.ts';
+import { decodeText } from '../../host/text_file.ts';
 
 const { codes } = requireInternal('internal/errors') as {
   readonly codes: Record<
@@ -265,8 +267,8 @@ function addMethods(process: NodeProcess, variables: Record<string, string>): vo
     rss: () => rssBytes,
     _rawDebug: (text: string) => process.system.send.log('error', text),
     loadEnvFile(path = '.env'): void {
-      const text = (builtinOf(process, 'fs') as typeof NodeFs).readFileSync(path, 'utf8');
-      Object.assign(variables, parseEnv(text), { ...variables });
+      const text = decodeText((builtinOf(process, 'fs') as typeof NodeFs).readFileSync(path), path);
+      Object.assign(variables, dotenv.parse(text), { ...variables });
     },
   };
   const { wrapProcessMethods, hrtime, assert } = instantiateBuiltin('internal/process/per_thread', {

@@ -18,6 +18,7 @@ import { migrate, type PreparedImage } from './migration.ts';
 import { PrivateServer, StartError } from './private_server.ts';
 import { binDirectory, failureIn, firstDataDirectory, type ServerOptions } from './server.ts';
 import { quoteLiteral, quoteName, type ScriptStatement, splitScript, withoutRollback } from './sql_text.ts';
+import { decodeText } from '../../host/text_file.ts';
 
 /** SQL that is given as text. */
 export interface InlineSql {
@@ -198,7 +199,7 @@ function readScript(path: string): Script {
     throw new UsageError(
       `postgres(): \`setup\` reads ${name} as SQL. To run a program, pass node('${name}').`,
     );
-  const text = hostFiles.text(path).replace(/^\uFEFF/, '');
+  const text = decodeText(hostFiles.bytes(path), name);
   if (text.includes('\0'))
     throw new UsageError(`${name} is not SQL in UTF-8. For a dump, use pg_dump --format=plain.`);
   return { name, text: withoutRollback(text) };

@@ -4,6 +4,7 @@ import { UsageError } from '../../base/input.ts';
 import { parseJson } from '../../base/parse_json.ts';
 import { hostFiles } from '../../host/inputs.ts';
 import { libraries } from './libraries.ts';
+import { decodeText, readText } from '../../host/text_file.ts';
 
 /** An object of the document. Real documents often break the specification, so no field has a type. */
 export type Fields = Readonly<Record<string, unknown>>;
@@ -57,9 +58,7 @@ export class OpenApiDocument {
   /** Reads its files again, which adds them to the current inputs. Returns whether all are unchanged. */
   isCurrent(servedText?: string): boolean {
     if (servedText !== undefined) return servedText === this.servedText;
-    return [...this.files].every(
-      ([path, { text }]) => hostFiles.entry(path) && hostFiles.text(path) === text,
-    );
+    return [...this.files].every(([path, { text }]) => hostFiles.entry(path) && readText(path) === text);
   }
 
   /** Returns the object that a value stands for. A reference to a URL stands for an empty one. */
@@ -96,11 +95,12 @@ export class OpenApiDocument {
   private read(path: string): unknown {
     const known = this.files.get(path);
     if (known !== undefined) return known.content;
-    const text = this.servedText ?? hostFiles.text(path);
+    const text =
+      this.servedText === undefined ? readText(path) : decodeText(Buffer.from(this.servedText), path);
     let content: unknown;
     try {
       content = path.endsWith('.json')
-        ? JSON.parse(text.replace(/^\uFEFF/, ''))
+        ? JSON.parse(text)
         : (parseJson(text) ??
           embeddedDocument(text) ??
           libraries().parseYaml(text, {

@@ -1,6 +1,7 @@
 /** Finds what a script names in the real project. All reads are inputs of the run (sim/host/inputs.ts). */
 import { basename, dirname, join, resolve } from 'node:path';
 import { hostFiles, isFile } from '../../../host/inputs.ts';
+import { readText } from '../../../host/text_file.ts';
 
 /** A package.json. Its fields may have any type. */
 export type Manifest = Readonly<Record<string, unknown>>;
@@ -13,11 +14,12 @@ export function stringsOf(value: unknown): Record<string, string> {
   return Object.fromEntries(entries.filter(([, each]) => typeof each === 'string'));
 }
 
-/** Reads a JSON file, or returns undefined if there is none. Throws a SyntaxError that names the file. */
+/** Reads a JSON file, or returns undefined if there is none. Throws an error that names the file. */
 export function readJson(path: string): Manifest | undefined {
   if (!isFile(path)) return undefined;
+  const text = readText(path);
   try {
-    return Object(JSON.parse(hostFiles.text(path).replace(/^\uFEFF/, ''))) as Manifest;
+    return Object(JSON.parse(text)) as Manifest;
   } catch (error) {
     throw new SyntaxError(`${path} is not valid JSON: ${(error as Error).message}`, { cause: error });
   }

@@ -12,12 +12,13 @@
  */
 import { isBuiltin } from 'node:module';
 import { join, posix, relative, resolve, sep } from 'node:path';
-import { parseEnv } from 'node:util';
+import dotenv from 'dotenv';
 import { hintFor } from '../../../base/near_name.ts';
 import { Mounts, packageOf } from '../../../host/mounts.ts';
 import { type Flag, hasFlag, splitFlags, valuesOf } from '../../flags.ts';
 import { placeOfPackage } from './workspace.ts';
 import { hostFiles, isDirectory, isFile } from '../../../host/inputs.ts';
+import { readText } from '../../../host/text_file.ts';
 import { hostNameMark, type Launch } from './executable.ts';
 import {
   envFileFlags,
@@ -143,7 +144,7 @@ class Planner implements Translator {
     this.attempt(scope, () => {
       for (const file of envFile) {
         if (!isFile(file)) throw new Rejection(`The env file ${file} does not exist.`);
-        Object.assign(this.fromEnvFiles, this.parse(hostFiles.text(file)));
+        Object.assign(this.fromEnvFiles, this.parse(readText(file)));
       }
       // A bare `$` may be part of a password.
       for (const [name, value] of Object.entries(this.fromEnvFiles))
@@ -219,7 +220,7 @@ class Planner implements Translator {
   /** Returns the variables of an env file that the script names. */
   readEnvFile(scope: Scope, name: string, isRequired: boolean): Variables {
     const path = this.realPath(scope, name);
-    const text = this.givenText(path) ?? (isFile(path) ? hostFiles.text(path) : undefined);
+    const text = this.givenText(path) ?? (isFile(path) ? readText(path) : undefined);
     // A checkout usually has only the example, which `envFile` then supplies.
     if (text === undefined && isRequired && (this.options.envFile ?? []).length === 0)
       throw new Rejection(
@@ -229,7 +230,7 @@ class Planner implements Translator {
   }
 
   private parse(text: string): Variables {
-    const variables = parseEnv(text) as Variables;
+    const variables = dotenv.parse(text);
     this.envFiles.push(variables);
     return variables;
   }

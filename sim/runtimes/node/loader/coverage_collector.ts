@@ -98,7 +98,8 @@ export class CoverageCollector {
 /** A `require` hook, or a file on the virtual disk, can give a module another text. */
 function hasText(path: string, text: string): boolean {
   try {
-    return readFileSync(path, 'utf8').replace(/^\uFEFF/, '') === text.replace(/^\uFEFF/, '');
+    const utf8 = new TextDecoder();
+    return utf8.decode(readFileSync(path)) === utf8.decode(Buffer.from(text));
   } catch {
     return false;
   }

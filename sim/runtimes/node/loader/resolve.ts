@@ -75,12 +75,11 @@ const realDisk: FileView = {
       const entry = hostFiles.entry(path);
       return entry === null ? null : entry.isDirectory ? 'directory' : 'file';
     }),
-  read: (path) => realTexts.get(path, () => withoutBom(hostFiles.text(path))),
+  read: (path) => realTexts.get(path, () => hostFiles.text(path)),
   join,
 };
 
 const followLinks = (path: string): string => realPaths.get(path, () => hostFiles.realPath(path));
-const withoutBom = (text: string): string => (text.startsWith('\uFEFF') ? text.slice(1) : text);
 const isInstalled = (path: string): boolean => /[\\/]node_modules[\\/]/.test(path);
 const existsInstalled = (path: string): boolean => isInstalled(path) && realDisk.kindOf(path) !== null;
 const isRelative = (request: string): boolean => /^\.\.?(?:\/|$)/.test(request);

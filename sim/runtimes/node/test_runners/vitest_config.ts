@@ -3,7 +3,7 @@
  * out: the usual ones compile TypeScript and apply tsconfig's `paths`, as the loader does.
  */
 import { posix } from 'node:path';
-import { parseEnv } from 'node:util';
+import dotenv from 'dotenv';
 import type { Callback } from '../process.ts';
 import type { TestProcess } from './test_process.ts';
 
@@ -83,7 +83,7 @@ function createHelpers({ loader }: TestProcess): object {
       const fromFiles = ['', '.local', `.${mode}`, `.${mode}.local`]
         .map((suffix) => loader.absolute(posix.join(folder, `.env${suffix}`)))
         .filter((path) => loader.resolver.kindOf(path) === 'file')
-        .map((path) => parseEnv(loader.resolver.read(path)));
+        .map((path) => dotenv.parse(loader.resolver.read(path)));
       const all = Object.entries(Object.assign({}, ...fromFiles, loader.process.api.env) as object);
       return Object.fromEntries(
         all.filter(([name]) => [prefixes].flat().some((each) => name.startsWith(each))),

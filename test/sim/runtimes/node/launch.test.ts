@@ -195,6 +195,32 @@ it('redacts the secrets of env files', () => {
   expect(redact('k7Qw81zzTx m3Rt55yyPq /app/deep/er')).toMatch(/^(\S+) \1 \/app\/deep\/er$/);
 });
 
+describe('an env file', () => {
+  const readFrom = (bytes: Buffer): unknown => {
+    const folder = project(withScripts({ start: 'node say.js $A $B' }));
+    writeFileSync(join(folder, '.env'), bytes);
+    const machines = { a: node(folder, { restart: 'never', envFile: join(folder, '.env') }) };
+    return runScenario({ scenario: scenarioOf({}, { machines, durationMs: 1000 }), seed: '1' }).trace.strings;
+  };
+
+  it.for([
+    '\uFEFFA=1\nB=é\n',
+    'A=1\n  # a comment\nB=é',
+    'A=1\n  \nB=é\n',
+    'export A = 1\rB=é # a comment',
+    'A=1\r\n\r\nB="é"\r\n',
+  ])('is read as %j', (text) => {
+    expect(readFrom(Buffer.from(text))).toContain('1,é');
+  });
+
+  it.for([Buffer.from('\uFEFFA=1', 'utf16le'), Buffer.from('A=é\n', 'latin1')])(
+    'is rejected if it is not UTF-8 (%#)',
+    (bytes) => {
+      expect(() => readFrom(bytes)).toThrow('.env: the file is not UTF-8');
+    },
+  );
+});
+
 it('reads package.json and env files again for each run, and fingerprints them', () => {
   const folder = realpathSync(project(withScripts({ start: 'node say.js $A' }, { '.env': 'A=1' })));
   const scenario = scenarioOf({}, { machines: { a: node(folder, { envFile: join(folder, '.env') }) } });
