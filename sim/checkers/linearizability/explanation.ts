@@ -271,7 +271,7 @@ function positionLines(positions: readonly ExcludedPosition[], orders: number | 
  * The maximum number of operations in a contradiction for which the real-time `edges` are computed. Thousands
  * of operations would yield millions of edges.
  */
-const drawnMax = 200;
+export const drawnMax = 200;
 
 function edgesWithin<Input, Output>(
   held: readonly Operation<Input, Output>[],

@@ -1,13 +1,15 @@
 /**
- * Checks keys with get, put and append, as in Porcupine's key-value logs. This is the smallest checker, so
- * copy it to start a new one.
+ * Checks keys with get, put and append, as in Porcupine's key-value logs.
  *
  *     client 1   append(x, "a") |---|
  *     client 2                         get(x) = "" |---|      <- violation: the append had returned
  */
+import { assert } from '../../../core/base/assert.ts';
 import type { TextInput, TextOperation, TextOutput } from '../history/operation.ts';
 import { type CheckOptions, checkAgainstModel, type LinearizabilityReport } from './check.ts';
-import { impossible, type Model } from './model.ts';
+import { type Budget, impossible, type Model, type SearchResult } from './model.ts';
+import { checkRegister } from './register_search.ts';
+import { registerOfTexts } from './unique_appends.ts';
 import { msg } from '../../base/message.ts';
 
 /** Checks a history of gets, puts and appends, key by key. */
@@ -27,6 +29,7 @@ export const textModel: Model<string, TextInput, TextOutput> = {
     return kind === 'put' ? value : state + value;
   },
   key: (state) => state,
+  fast: fastCheckText,
   writes: ({ kind }) => kind !== 'get',
   describe: ({ kind, key, value }, output) =>
     kind === 'get'
@@ -34,3 +37,20 @@ export const textModel: Model<string, TextInput, TextOutput> = {
       : `${kind}(${key}, ${JSON.stringify(value)})`,
   describeState: (state) => msg('state/text', 'the text is {text}', { text: JSON.stringify(state) }),
 };
+
+/** Checks one key as a register. Returns null if its texts do not reveal the order of the appends. */
+function fastCheckText(operations: readonly TextOperation[], budget: Budget): SearchResult | null {
+  const register = registerOfTexts(operations);
+  if (register === null) return null;
+  if (register === 'violation') return { verdict: 'violation', order: [], steps: operations.length };
+  const result = checkRegister(register, budget);
+  // `checkRegister` has verified the order against real time. The model verifies the translation.
+  let text = textModel.initial;
+  for (const at of result.order) {
+    const { id, input, outcome } = operations[at] as TextOperation;
+    const next = textModel.step(text, input, outcome.status === 'ok' ? outcome.output : undefined);
+    assert(typeof next === 'string', `the register's order does not explain operation ${id}`);
+    text = next;
+  }
+  return result;
+}

@@ -1,6 +1,6 @@
 /**
  * The generic linearizability search. It handles every object that is not a plain register, such as the whole
- * store without revisions, the v2 store, membership and appendable strings.
+ * store without revisions, the v2 store, membership and strings with repeated appends.
  *
  * The algorithm is Wing and Gong's depth-first search (1993). It picks an operation that no other must
  * precede, steps the model, and backtracks at a dead end. Lowe (Testing for linearizability, 2017) added a
@@ -20,6 +20,7 @@ import {
   type Model,
   type SearchResult,
 } from './model.ts';
+import { InternedBitSet, SearchMemo, WindowedBitSet } from './search_memo.ts';
 
 const none = -1;
 
@@ -55,14 +56,10 @@ class Search<State, Input, Output> {
   private readonly previous: Int32Array;
   /** The operations without a response, in the order of their calls. */
   private readonly open: number[] = [];
-  /**
-   * Each operation's bit in the `linearized` set. Completed operations come first, then those without a
-   * response, each in call order.
-   */
+  /** Each operation's bit in its set of linearized operations. The bits of each set are in call order. */
   private readonly bit: Int32Array;
-  private readonly linearized: Int32Array;
-  private readonly closedWords: number;
-  private fullWords = 0;
+  private readonly linearizedClosed: WindowedBitSet;
+  private readonly linearizedOpen: InternedBitSet;
   private closedLeft = 0;
 
   private readonly order: number[] = [];
@@ -73,6 +70,7 @@ class Search<State, Input, Output> {
   /** Caches the last `idOf` lookup. */
   private lastState: State;
   private lastId = none;
+  /** The visited configurations: (state, linearized operations). */
   private readonly memo = new SearchMemo();
 
   constructor(
@@ -92,7 +90,7 @@ class Search<State, Input, Output> {
     for (let rank = 0; rank < ranks; rank++) {
       const event = events[rank] as number;
       if (event >= 0 && candidates[event]?.open === true) {
-        this.open.push(event);
+        this.bit[event] = this.open.push(event) - 1;
         continue;
       }
       if (event >= 0) this.bit[event] = this.closedLeft++;
@@ -100,9 +98,8 @@ class Search<State, Input, Output> {
       last = rank;
     }
     this.link(last, ranks);
-    this.closedWords = (this.closedLeft + 31) >>> 5;
-    this.open.forEach((operation, i) => (this.bit[operation] = this.closedWords * 32 + i));
-    this.linearized = new Int32Array(this.closedWords + ((this.open.length + 31) >>> 5));
+    this.linearizedClosed = new WindowedBitSet(this.closedLeft);
+    this.linearizedOpen = new InternedBitSet(this.open.length);
   }
 
   private link(rank: number, following: number): void {
@@ -136,10 +133,10 @@ class Search<State, Input, Output> {
           this.unlinearize(undone);
           const wasOpen = candidates[undone]?.open === true;
           at = wasOpen ? this.firstReturn() : (this.next[timeline.callRank[undone] as number] as number);
-          openAt = wasOpen ? (this.bit[undone] as number) - this.closedWords * 32 + 1 : none;
+          openAt = wasOpen ? (this.bit[undone] as number) + 1 : none;
           continue;
         }
-        openAt = (this.bit[operation] as number) - this.closedWords * 32 + 1;
+        openAt = (this.bit[operation] as number) + 1;
       }
       const { input, output } = candidates[operation] as Candidate<Input, Output>;
       const stepped = model.step(state, input, output);
@@ -179,8 +176,7 @@ class Search<State, Input, Output> {
     for (let i = from; i < this.open.length; i++) {
       const operation = this.open[i] as number;
       if ((this.timeline.callRank[operation] as number) > beforeRank) return none;
-      const bit = this.bit[operation] as number;
-      if ((((this.linearized[bit >>> 5] as number) >>> (bit & 31)) & 1) === 0) return operation;
+      if (!this.linearizedOpen.has(i)) return operation;
     }
     return none;
   }
@@ -199,16 +195,10 @@ class Search<State, Input, Output> {
    * Marks the operation as linearized and unlinks it. Returns false if the configuration was already visited.
    */
   private linearize(operation: number, state: State): boolean {
-    const bit = this.bit[operation] as number;
-    const set = this.linearized;
-    set[bit >>> 5] = (set[bit >>> 5] as number) | (1 << (bit & 31));
-    const fullBefore = this.fullWords;
-    while (this.fullWords < this.closedWords && set[this.fullWords] === -1) this.fullWords++;
-    let to = set.length;
-    while (to > this.fullWords && set[to - 1] === 0) to--;
-    if (!this.memo.add(this.idOf(state), set, this.fullWords, to)) {
-      set[bit >>> 5] = (set[bit >>> 5] as number) & ~(1 << (bit & 31));
-      this.fullWords = fullBefore;
+    this.toggle(operation);
+    const { words, from, to } = this.linearizedClosed;
+    if (!this.memo.add(this.idOf(state), this.linearizedOpen.id, words, from, to)) {
+      this.toggle(operation);
       return false;
     }
     if (this.candidates[operation]?.open !== true) {
@@ -245,10 +235,14 @@ class Search<State, Input, Output> {
     this.link(this.previous[rank] as number, this.next[rank] as number);
   }
 
-  private unlinearize(operation: number): void {
+  private toggle(operation: number): void {
     const bit = this.bit[operation] as number;
-    this.linearized[bit >>> 5] = (this.linearized[bit >>> 5] as number) & ~(1 << (bit & 31));
-    if (bit >>> 5 < this.fullWords) this.fullWords = bit >>> 5;
+    if (this.candidates[operation]?.open === true) this.linearizedOpen.toggle(bit);
+    else this.linearizedClosed.toggle(bit);
+  }
+
+  private unlinearize(operation: number): void {
+    this.toggle(operation);
     if (this.candidates[operation]?.open === true) return;
     this.lower(this.timeline.returnRank[operation] as number);
     this.lower(this.timeline.callRank[operation] as number);
@@ -278,81 +272,4 @@ export function searchByModel<State, Input, Output>(
     }));
     return new Search(full, candidates, timelineOf(operations, isOpen)).run(budget);
   };
-}
-
-const initialWords = 1 << 12;
-const initialBuckets = 1 << 10;
-
-/**
- * The visited configurations: (set of linearized operations, state). A set is stored as the length of its
- * all-ones prefix plus the remaining words, so its size depends on the concurrency and not on the history's
- * length.
- */
-class SearchMemo {
-  private arena = new Int32Array(initialWords);
-  private used = 1;
-  private buckets = new Int32Array(initialBuckets);
-  entries = 0;
-
-  /**
-   * Records a configuration, and returns false if it was already recorded. Its set of linearized operations
-   * is `from` words of all ones, followed by the words of `set` in [from, to).
-   */
-  add(state: number, set: Int32Array, from: number, to: number): boolean {
-    let hash = Math.imul(state ^ Math.imul(from, 0x9e3779b1), 0x85ebca6b);
-    for (let i = from; i < to; i++) hash = Math.imul(hash ^ (hash >>> 15) ^ (set[i] as number), 0xc2b2ae35);
-    hash ^= hash >>> 16;
-    const bucket = hash & (this.buckets.length - 1);
-    for (let at = this.buckets[bucket] as number; at !== 0; at = this.arena[at] as number) {
-      if (this.same(at, hash, state, set, from, to)) return false;
-    }
-    this.append(bucket, hash, state, set, from, to);
-    return true;
-  }
-
-  private same(at: number, hash: number, state: number, set: Int32Array, from: number, to: number): boolean {
-    const { arena } = this;
-    if (arena[at + 1] !== hash || arena[at + 2] !== state) return false;
-    if (arena[at + 3] !== from || arena[at + 4] !== to) return false;
-    for (let i = from; i < to; i++) if (arena[at + 5 + i - from] !== set[i]) return false;
-    return true;
-  }
-
-  private append(
-    bucket: number,
-    hash: number,
-    state: number,
-    set: Int32Array,
-    from: number,
-    to: number,
-  ): void {
-    const size = 5 + to - from;
-    if (this.used + size > this.arena.length) {
-      const grown = new Int32Array(Math.max(this.arena.length * 2, this.used + size));
-      grown.set(this.arena);
-      this.arena = grown;
-    }
-    const { arena, used } = this;
-    arena[used] = this.buckets[bucket] as number;
-    arena[used + 1] = hash;
-    arena[used + 2] = state;
-    arena[used + 3] = from;
-    arena[used + 4] = to;
-    for (let i = from; i < to; i++) arena[used + 5 + i - from] = set[i] as number;
-    this.buckets[bucket] = used;
-    this.used += size;
-    if (++this.entries > this.buckets.length) this.rehash();
-  }
-
-  private rehash(): void {
-    const { arena } = this;
-    const buckets = new Int32Array(this.buckets.length * 4);
-    for (let at = 1; at < this.used;) {
-      const bucket = (arena[at + 1] as number) & (buckets.length - 1);
-      arena[at] = buckets[bucket] as number;
-      buckets[bucket] = at;
-      at += 5 + (arena[at + 4] as number) - (arena[at + 3] as number);
-    }
-    this.buckets = buckets;
-  }
 }

@@ -11,7 +11,8 @@
  * undecided, and one wrong response does not hide the next.
  */
 import type { ErrorName } from '../../../../../core/api/errors.ts';
-import { addTo } from '../../../../../core/base/maps.ts';
+import { partitionPoint } from '../../../../../core/base/binary_search.ts';
+import { getOrInsert } from '../../../../../core/base/maps.ts';
 import { type ApiResponse, type Exchange, hasSucceeded, isForwarded, isSameProcess } from './exchanges.ts';
 
 /** The value of a condition: true, false, or null if the exchanges allow both. */
@@ -107,6 +108,45 @@ interface Assignment<Value> {
   readonly start: number;
   readonly end: number;
   readonly by: Exchange;
+  /** Counts the assignments in the order in which they were recorded. */
+  readonly sequence: number;
+}
+
+/** Assignments of one variable, indexed by time. */
+class Assignments<Value> {
+  /** Those that have an end, sorted by it. None of them spans more than `longest`. */
+  private readonly ended: Assignment<Value>[] = [];
+  private longest = 0;
+  private readonly open: Assignment<Value>[] = [];
+
+  add(assignment: Assignment<Value>): void {
+    const { value, start, end } = assignment;
+    if (end < Infinity) {
+      this.longest = Math.max(this.longest, end - start);
+      this.ended.splice(this.countUpTo(end), 0, assignment);
+      return;
+    }
+    // An open assignment is never overwritten, so a later one of the same value adds nothing. A request does
+    // not see its own, so it takes those of two requests.
+    const earlier = this.open.filter((each) => each.value === value && each.start <= start);
+    if (earlier.every(({ by }) => by === earlier[0]?.by)) this.open.push(assignment);
+  }
+
+  /** Returns at least those that start by `until`, and were not certainly overwritten before `since`. */
+  near(since: number, until: number): Assignment<Value>[] {
+    const to = this.countUpTo(until + this.longest);
+    let from = to;
+    for (let latest = -1; from > 0; from--) {
+      const { start, end } = this.ended[from - 1] as Assignment<Value>;
+      if (end < latest) break;
+      if (end < since) latest = Math.max(latest, start);
+    }
+    return this.ended.slice(from, to).concat(this.open);
+  }
+
+  private countUpTo(end: number): number {
+    return partitionPoint(this.ended, (each) => each.end <= end);
+  }
 }
 
 /**
@@ -117,7 +157,12 @@ export type Stage = 'arrival' | 'before' | 'after';
 
 /** Variables of one kind, by name. */
 export class Variables<Name, Value> {
-  private readonly assignments = new Map<Name, Assignment<Value>[]>();
+  /**
+   * Observations have their own index. One from a lagging member spans a long time, which would widen every
+   * lookup among the effects of later requests.
+   */
+  private readonly assignments = new Map<Name, Record<'effects' | 'observations', Assignments<Value>>>();
+  private count = 0;
   private readonly initial: (name: Name) => Value;
 
   constructor(initial: (name: Name) => Value) {
@@ -128,23 +173,37 @@ export class Variables<Name, Value> {
     return [...this.assignments.keys()];
   }
 
+  private assignmentsOf(name: Name): Record<'effects' | 'observations', Assignments<Value>> {
+    return getOrInsert(this.assignments, name, () => ({
+      effects: new Assignments<Value>(),
+      observations: new Assignments<Value>(),
+    }));
+  }
+
   /** Records the effect of a request. Unless it is certain, it may happen at any later time, or never. */
   set(name: Name, value: Value, by: Exchange, isCertain = hasSucceeded(by)): void {
-    addTo(this.assignments, name, { value, start: by.start, end: isCertain ? by.end : Infinity, by });
+    const end = isCertain ? by.end : Infinity;
+    this.assignmentsOf(name).effects.add({ value, start: by.start, end, by, sequence: this.count++ });
   }
 
   /** Records a value that a response shows, which binds later ones. Returns the values that were possible. */
   observe(name: Name, value: Value, by: Exchange): Value[] {
     const possible = this.possible(name, by, 'after');
     if (possible.some((each) => each !== value))
-      addTo(this.assignments, name, { value, start: by.since, end: by.end, by });
+      this.assignmentsOf(name).observations.add({ value, start: by.since, end: by.end, by, sequence: this.count++ });
     return possible;
   }
 
   /** Returns every value that was assigned early enough and was not certainly overwritten. */
   possible(name: Name, reader: Exchange, stage: Stage = 'before'): Value[] {
-    const assignments = this.assignments.get(name) ?? [];
+    const all = this.assignments.get(name);
+    if (all === undefined) return [this.initial(name)];
     const since = stage === 'arrival' ? reader.fresh : reader.since;
+    const until = Math.max(since, reader.end);
+    const assignments = all.effects
+      .near(since, until)
+      .concat(all.observations.near(since, until))
+      .sort((a, b) => a.sequence - b.sequence);
     const isLocal = stage === 'arrival' || !isForwarded(reader.request);
     let latest = -1;
     for (const { start, end, by } of assignments) {

@@ -129,6 +129,8 @@ interface StoreVerdict {
    * unless the history is linearizable.
    */
   readonly makers: Int32Array | null;
+  /** Like `makers`, as far as a search got that found a violation. -1 for the slots that it left open. */
+  readonly guessed?: Int32Array;
 }
 
 function decide(
@@ -170,7 +172,8 @@ function decide(
   const { found, order } =
     informed.found.verdict === 'violation' && leaseEnds.bySlot.size > 0 ? search(unrestricted) : informed;
   const { steps } = found;
-  if (found.verdict === 'violation') return violation(explainer.clash(slots, order, found), steps);
+  if (found.verdict === 'violation')
+    return { ...violation(explainer.clash(slots, order, found), steps), guessed: found.makers };
   if (found.verdict === 'unknown') return undecided('unknown', describeSpentBudget(budget), steps);
   const outOfTime = checkWithoutRevision(plan, slots, compactions, plan.past) ?? checkRenewedTtls(plan);
   if (outOfTime !== null) return violation(explainer.impossible(outOfTime), steps);
@@ -258,10 +261,11 @@ function explainFinding(
   initialRevision: number,
   time: TimeText,
 ): StoreViolation {
+  let observed = history;
   const decidePart = (part: IndexedHistory): StoreVerdict =>
     decide(
       part,
-      history,
+      observed,
       new StoreExplainer(part, initialRevision, time),
       { stepsMax: explainingStepsMax },
       initialRevision,
@@ -270,6 +274,12 @@ function explainFinding(
     const { verdict } = decidePart(part);
     return verdict === 'inapplicable' ? 'unknown' : verdict;
   });
+  // Removed responses no longer show which open operation produced a revision, and every recheck would have
+  // to search for that. So the order that explains the other responses serves as the members' log.
+  if (plan.open.length > 0 && (history.persisted ?? []).length === 0) {
+    const rest = parts.without(finding.culprit);
+    observed = { ...history, persisted: logOf(rest, decidePart(rest), initialRevision) };
+  }
   const contradiction = parts.find(finding.culprit, finding.others);
   const reduced = parts.withoutCulprit(contradiction);
   if (reduced === null) return explainer.violation(finding, contradiction);
@@ -284,6 +294,16 @@ function explainFinding(
       : { ...general, summary: again.summary, revision: again.revision },
     { ...reduced, held: [...reduced.held.filter((i) => i !== culprit), culprit] },
   );
+}
+
+/** Returns a log of the open operations that a search has assigned to revisions. */
+function logOf(plan: IndexedHistory, { makers, guessed }: StoreVerdict, initialRevision: number): PersistedEntry[] {
+  const log: PersistedEntry[] = [];
+  (makers ?? guessed)?.forEach((maker, slot) => {
+    if (maker >= 0 && plan.columns.role[maker] !== Role.write)
+      log.push({ request: plan.at(maker).input, revision: slot + initialRevision });
+  });
+  return log;
 }
 
 interface SearchOutcome {

@@ -4,6 +4,7 @@
  */
 import type { ByteString } from '../../../../../core/base/bytes.ts';
 import { type EtcdOperation, type EtcdRequest, inRange } from '../history/etcd_history.ts';
+import { drawnMax } from '../../../../checkers/linearizability/explanation.ts';
 import { minimize } from '../../../../checkers/linearizability/minimize.ts';
 import type { TimeText } from '../../../../checkers/linearizability/report.ts';
 import type { CandidateOrder } from './candidate_order.ts';
@@ -39,7 +40,7 @@ export interface StoreViolation extends StructuredMessage {
   readonly possible: readonly number[];
   /**
    * The real-time order among the contradicting operations: operation `before` returned before operation
-   * `after` was called.
+   * `after` was called. Empty if there are too many operations to draw.
    */
   readonly edges: readonly { readonly before: number; readonly after: number }[];
 }
@@ -61,6 +62,10 @@ export interface Finding {
 }
 
 const possibleMax = 6;
+
+function moreOperations(count: number): StructuredMessage {
+  return msg('history/more-operations', '  and {others}', { others: counted(count, 'other') });
+}
 
 export class StoreExplainer {
   private readonly plan: IndexedHistory;
@@ -88,6 +93,7 @@ export class StoreExplainer {
     const effects = writers.filter((i, at) => !found.includes(i) && writers.indexOf(i) === at);
     const held = [...effects, ...found].map((i) => this.operation(i));
     const last = held.at(-1);
+    const isDrawn = held.length <= drawnMax;
     const size = msg('history/contradiction-size', '{heading} {operations}:', {
       heading: smallest
         ? msg('history/smallest-contradiction', 'The smallest contradiction has')
@@ -98,7 +104,8 @@ export class StoreExplainer {
       ...summary,
       details: [
         ...(held.length > 1 ? [size] : []),
-        ...held.map((each) => indented(this.formatter.line(each))),
+        ...held.slice(-drawnMax).map((each) => indented(this.formatter.line(each))),
+        ...(isDrawn ? [] : [moreOperations(held.length - drawnMax)]),
         ...(possible.length > 0
           ? [
               msg(
@@ -108,13 +115,7 @@ export class StoreExplainer {
             ]
           : []),
         ...possible.slice(0, possibleMax).map((i) => indented(this.formatter.line(this.operation(i)))),
-        ...(possible.length > possibleMax
-          ? [
-              msg('history/more-operations', '  and {others}', {
-                others: counted(possible.length - possibleMax, 'other'),
-              }),
-            ]
-          : []),
+        ...(possible.length > possibleMax ? [moreOperations(possible.length - possibleMax)] : []),
       ],
       atNs: last === undefined ? 0 : (last.returnNs ?? last.callNs),
       culprit: culprit >= 0 ? this.operation(culprit).id : null,
@@ -122,7 +123,7 @@ export class StoreExplainer {
       contradiction: held.map(({ id }) => id),
       smallest,
       possible: possible.map((i) => this.operation(i).id),
-      edges: held.flatMap((before) =>
+      edges: (isDrawn ? held : []).flatMap((before) =>
         held
           .filter((after) => returnedBefore(before, after))
           .map((after) => ({ before: before.id, after: after.id })),
@@ -377,6 +378,19 @@ type SubHistoryChecker = (part: IndexedHistory) => 'linearizable' | 'violation' 
 /** Longer histories are not minimized, because rechecking them would take too long. */
 const operationsMax = 200_000;
 
+/** About as many rechecks as it takes to find a few operations among thousands. */
+const rechecksToBisect = 100;
+
+/** The keys that a request names. For a range, that is its first key. */
+function keysOf(input: EtcdRequest): ByteString[] {
+  if (input.kind === 'put') return [input.put.key];
+  if (input.kind === 'range') return [input.range.key];
+  if (input.kind === 'delete_range') return [input.delete_range.key];
+  if (input.kind !== 'txn') return [];
+  const { compare, success, failure } = input.txn;
+  return [...compare.map(({ key }) => key), ...success.flatMap(keysOf), ...failure.flatMap(keysOf)];
+}
+
 /**
  * Minimizes a violation by removing operations as long as the history remains non-linearizable. A removed
  * write loses its response and its times, but keeps its effect at its revision, so that reads of its value
@@ -410,6 +424,12 @@ export class SubHistory {
     // Drop reads first, so that the explanation uses writes where possible.
     const isWrite = (i: number): boolean => hasEffect(this.plan.at(i));
     const all = [...completed.filter((i) => !isWrite(i)), ...completed.filter(isWrite)];
+    // Bisecting a long history exceeds the budget, so start from the operations on the culprit's keys.
+    if (culprit >= 0 && this.left < this.plan.count * rechecksToBisect) {
+      const keys = new Set(keysOf(this.plan.at(culprit).input));
+      const related = all.filter((i) => keysOf(this.plan.at(i).input).some((key) => keys.has(key)));
+      if (related.length < all.length && this.contradicts(related)) return this.shrink(related);
+    }
     if (this.contradicts(all)) return this.shrink(all);
     return { held: this.withCulprit(others), smallest: false, isConfirmed: false };
   }
@@ -420,6 +440,11 @@ export class SubHistory {
     if (!isConfirmed || others.length === 0 || others.length === held.length) return null;
     this.culprit = -1;
     return this.contradicts(others) ? { held: others, smallest, isConfirmed } : null;
+  }
+
+  /** Returns the history in which only this operation loses its response and times. */
+  without(operation: number): IndexedHistory {
+    return this.holding(this.scope.filter((i) => i !== operation));
   }
 
   /** Returns the history in which only these operations keep their responses and times. */

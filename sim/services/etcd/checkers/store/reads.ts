@@ -59,12 +59,7 @@ export class Reads {
   range(request: RangeRequest, response: RangeResult): boolean {
     const { table, store, revision } = this;
     const { kvs, count, more } = response;
-    const existing: number[] = [];
-    let sureFrom = revision;
-    table.visit(request.key, request.range_end, (id) => {
-      sureFrom = Math.min(sureFrom, store.lastSure[id] as number);
-      if (store.mod[id] !== 0) existing.push(id);
-    });
+    const existing = store.keysIn(table, request.key, request.range_end);
     const wanted = request.count_only === true ? [] : wantedKeys(request, existing, table, store);
     const { limit = 0 } = request;
     const shown = limit > 0 ? Math.min(limit, wanted.length) : wanted.length;
@@ -89,6 +84,10 @@ export class Reads {
         "{keys} in the range at revision {revision}, whereas the response's count is {count}",
         { keys: keys(existing.length), revision, count },
       );
+      let sureFrom = revision;
+      table.visit(request.key, request.range_end, (id) => {
+        sureFrom = Math.min(sureFrom, store.lastSure[id] as number);
+      });
       return this.fail(-1, sureFrom, text);
     }
     if (more === undefined || more === wanted.length > shown) return true;

@@ -3,6 +3,42 @@
  * A change allocates nothing.
  */
 import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
+import type { KeyTable } from './key_table.ts';
+
+/** One bit per key of a history, in byte order. A range read skips the absent keys a word at a time. */
+class ExistingKeys {
+  private readonly order: Int32Array;
+  /** Per key: its index in `order`. */
+  private readonly place: Int32Array;
+  private readonly words: Int32Array;
+
+  constructor(order: Int32Array, mod: Int32Array) {
+    this.order = order;
+    this.place = new Int32Array(order.length);
+    this.words = new Int32Array((order.length + 31) >>> 5);
+    order.forEach((key, at) => {
+      this.place[key] = at;
+      this.set(key, mod[key] !== 0);
+    });
+  }
+
+  set(key: number, exists: boolean): void {
+    const at = this.place[key] as number;
+    const [word, bit] = [this.words[at >>> 5] as number, 1 << (at & 31)];
+    this.words[at >>> 5] = exists ? word | bit : word & ~bit;
+  }
+
+  /** Returns the existing keys whose index in `order` is in [from, to). */
+  between(from: number, to: number): number[] {
+    const keys: number[] = [];
+    for (let at = from; at < to; at++) {
+      const rest = (this.words[at >>> 5] as number) >>> (at & 31);
+      if (rest === 0) at |= 31;
+      else if ((rest & 1) === 1) keys.push(this.order[at] as number);
+    }
+    return keys;
+  }
+}
 
 export class ReplayStore {
   readonly value: ByteString[];
@@ -34,6 +70,8 @@ export class ReplayStore {
   private logValues: ByteString[] = [];
   private logRows = 0;
   private logging = false;
+  /** Built by the first read of several keys. */
+  private existing: ExistingKeys | null = null;
 
   constructor(keys: number, leases: number) {
     this.value = Array.from({ length: keys }, () => emptyByteString);
@@ -57,6 +95,7 @@ export class ReplayStore {
       this.version[key] = (this.version[key] as number) + 1;
     }
     this.mod[key] = revision;
+    this.existing?.set(key, true);
     this.value[key] = value;
     if (this.lease[key] !== lease) this.attach(key, lease);
     if (sure) this.lastSure[key] = revision;
@@ -69,11 +108,22 @@ export class ReplayStore {
   remove(key: number, revision: number, sure: boolean): void {
     if (this.logging) this.remember(key);
     this.mod[key] = 0;
+    this.existing?.set(key, false);
     this.create[key] = 0;
     this.version[key] = 0;
     this.value[key] = emptyByteString;
     if (this.lease[key] !== -1) this.attach(key, -1);
     if (sure) this.lastSure[key] = revision;
+  }
+
+  /** Returns the existing keys of a range, in byte order. `table` has numbered this store's keys. */
+  keysIn(table: KeyTable, key: ByteString, rangeEnd: ByteString | undefined): number[] {
+    if (rangeEnd === undefined || rangeEnd === '') {
+      const id = table.find(key);
+      return id >= 0 && this.mod[id] !== 0 ? [id] : [];
+    }
+    this.existing ??= new ExistingKeys(table.inOrder(), this.mod);
+    return this.existing.between(table.lowerBound(key), table.upperBound(rangeEnd));
   }
 
   hasKeys(lease: number): boolean {
@@ -128,6 +178,7 @@ export class ReplayStore {
         continue;
       }
       this.mod[key] = log[base + 1] as number;
+      this.existing?.set(key, this.mod[key] !== 0);
       this.create[key] = log[base + 2] as number;
       this.version[key] = log[base + 3] as number;
       const lease = log[base + 4] as number;

@@ -248,6 +248,23 @@ export function recordStoreHistory(
 ): void {
   if (shape.rich) store.past ??= new Map();
   const requests = new Requests(shape, draw, store);
+  const traffic = { ...shape, next: () => requests.next(), isLost: () => draw(1000) < shape.unknownPer1000 };
+  recordRequests(traffic, draw, record, store);
+}
+
+interface Traffic extends Pick<StoreShape, 'operations' | 'clients'> {
+  readonly next: () => EtcdRequest;
+  /** Decides whether a request gets no response. */
+  readonly isLost: (request: EtcdRequest) => boolean;
+}
+
+/** Runs concurrent clients against `store`, and passes each operation to `record` when it returns. */
+export function recordRequests(
+  shape: Traffic,
+  draw: Draw,
+  record: (operation: EtcdOperation) => void,
+  store: TinyEtcd,
+): void {
   let [ns, sequence, nextProcess] = [0, 0, shape.clients + 1];
   const processes = Array.from({ length: shape.clients }, (_, i) => i + 1);
   const running: (Running | null)[] = processes.map(() => null);
@@ -256,7 +273,7 @@ export function recordStoreHistory(
   const finish = (slot: number, operation: Running): void => {
     running[slot] = null;
     open--;
-    const lost = draw(1000) < shape.unknownPer1000;
+    const lost = shape.isLost(operation.input);
     if (!lost) operation.output ??= store.apply(operation.input);
     else if (operation.output === null && draw(2) === 0) late.push(operation.input);
     const { id, process, input, callNs, callSequence, output } = operation;
@@ -288,7 +305,7 @@ export function recordStoreHistory(
       running[slot] = {
         id: ++called,
         process,
-        input: requests.next(),
+        input: shape.next(),
         callNs: ns,
         callSequence: sequence++,
         output: null,

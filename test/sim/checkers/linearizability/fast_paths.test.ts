@@ -1,0 +1,134 @@
+/** Compares the fast paths of registers and strings with the general search, on seeded random histories. */
+import { describe, expect, it } from 'vitest';
+import type { Operation, TextOperation } from '../../../../sim/checkers/history/operation.ts';
+import type { KvOperation } from '../../../../sim/checkers/history/registers.ts';
+import { kvModelFor } from '../../../../sim/checkers/linearizability/keys.ts';
+import { type Model, partsOf } from '../../../../sim/checkers/linearizability/model.ts';
+import { checkTextStore, textModel } from '../../../../sim/checkers/linearizability/texts.ts';
+import { searchByModel } from '../../../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { registerModel } from '../../../../sim/checkers/objects/models.ts';
+import { runs } from '../../../support/runs.ts';
+import { type Draw, drawFrom, realHistory } from './histories.ts';
+
+interface TextShape {
+  readonly operations: number;
+  readonly clients: number;
+  readonly unknownPer1000: number;
+  readonly kinds: readonly ('get' | 'put' | 'append')[];
+  readonly value: (id: number) => string;
+}
+
+/** Generates a linearizable history of one string. A write that times out takes effect late, or never. */
+function textHistory(shape: TextShape, draw: Draw): TextOperation[] {
+  const history = Array.from({ length: shape.operations }, (_, id) => {
+    const kind = shape.kinds[draw(shape.kinds.length)];
+    const isLost = draw(1000) < shape.unknownPer1000;
+    const [callNs, returnNs] = [10 * id - draw(5 * shape.clients), 10 * id + 1 + draw(5 * shape.clients)];
+    const effectNs = isLost ? [10 * id, 10 * id + draw(100), Infinity][draw(3)] : 10 * id;
+    const input = { kind, key: 'k', value: kind === 'get' ? '' : shape.value(id) };
+    return { id, process: id, input, callNs, callSequence: 0, returnNs, returnSequence: 1, effectNs, isLost };
+  });
+  let text = '';
+  return history
+    .sort((a, b) => a.effectNs - b.effectNs || a.id - b.id)
+    .map(({ effectNs: _, isLost, ...operation }): TextOperation => {
+      const { kind, value } = operation.input;
+      text = kind === 'put' ? value : text + value;
+      const output = kind === 'get' ? text : null;
+      return { ...operation, outcome: isLost ? { status: 'unknown' } : { status: 'ok', output } };
+    })
+    .sort((a, b) => a.id - b.id);
+}
+
+function smallShape(draw: Draw) {
+  return { operations: 2 + draw(12), clients: 1 + draw(5), unknownPer1000: draw(2) * 250 };
+}
+
+function smallTexts(draw: Draw): TextOperation[] {
+  // Unique strings, unique ones that are prefixes or concatenations of others, and repeated or empty ones.
+  const values = [
+    (id: number) => `${id};`,
+    (id: number) => `,${id.toString(2)}`,
+    (id: number) => id.toString(2),
+    (id: number) => ['', 'a', 'b', `${id};`, `${id};`][draw(5)],
+  ];
+  const kinds = ['get', 'get', 'put', 'append', 'append'] as const;
+  const history = textHistory({ ...smallShape(draw), kinds, value: values[draw(4)] }, draw);
+  if (draw(3) > 0) return history;
+  const at = draw(history.length);
+  if (history[at].input.kind !== 'get') return history;
+  const output = Array.from({ length: draw(4) }, () => history[draw(history.length)].input.value).join('');
+  return history.with(at, { ...history[at], outcome: { status: 'ok', output } });
+}
+
+function smallKeys(draw: Draw, deletes: number): KvOperation[] {
+  const mix = { gets: 35, swaps: draw(50), deletes, revisions: true };
+  return realHistory({ ...smallShape(draw), ...mix, keys: 1, values: draw(2) * 3 }, draw);
+}
+
+function asRegisterCall(operation: KvOperation): Operation<unknown, unknown> {
+  const { input, outcome } = operation;
+  const call =
+    input.kind === 'compareAndSwap'
+      ? { f: 'cas', value: [input.expected.value, input.value] }
+      : { f: input.kind === 'get' ? 'read' : 'write', value: input.value };
+  if (outcome.status !== 'ok') return { ...operation, input: call };
+  const output = outcome.output.succeeded ?? outcome.output.value ?? null;
+  return { ...operation, input: call, outcome: { status: 'ok', output } };
+}
+
+/** Exchanges the times of two operations, which often makes a history invalid. */
+function withTimesExchanged<Each extends Operation<unknown, unknown>>(history: Each[], draw: Draw): Each[] {
+  const [a, b] = [draw(history.length), draw(history.length)];
+  const moved = (from: number, to: number): Each => {
+    const { callNs, callSequence, returnNs, returnSequence } = history[to];
+    return { ...history[from], callNs, callSequence, returnNs, returnSequence };
+  };
+  return history.with(a, moved(a, b)).with(b, moved(b, a));
+}
+
+const subjects: [string, (draw: Draw) => [Model<any, any, any>, Operation<any, any>[]]][] = [
+  ['strings', (draw) => [textModel, smallTexts(draw)]],
+  ['keys', (draw) => [kvModelFor([]), smallKeys(draw, draw(2) * 10)]],
+  ['registers', (draw) => [registerModel(), smallKeys(draw, 0).map(asRegisterCall)]],
+];
+
+it.each(subjects)('the fast path of %s agrees with the general search', { tags: 'slow' }, (_, generate) => {
+  const histories = runs(3000, 100_000);
+  const seen = { linearizable: 0, violation: 0, unknown: 0, left: 0 };
+  const budget = { stepsMax: 10_000_000 };
+  for (let seed = 0; seed < histories; seed++) {
+    const draw = drawFrom(seed);
+    const [model, generated] = generate(draw);
+    const history = draw(3) === 0 ? generated : withTimesExchanged(generated, draw);
+    const operations = [...partsOf(history, model).values()].flat();
+    const fast = model.fast?.(operations, budget)?.verdict;
+    seen[fast ?? 'left']++;
+    if (fast === undefined) continue;
+    const { verdict } = searchByModel(model)(operations, budget);
+    if (verdict !== fast) expect({ seed, operations, verdict: fast }).toEqual({ seed, operations, verdict });
+  }
+  expect(seen.linearizable).toBeGreaterThan(histories / 4);
+  expect(seen.violation).toBeGreaterThan(histories / 10);
+  expect(seen.unknown).toBe(0);
+});
+
+describe('a string with 50 clients and timeouts', { tags: 'slow' }, () => {
+  const shape = { operations: 2000, clients: 50, unknownPer1000: 20, value: (id: number) => ` ${id}` };
+  const history = textHistory({ ...shape, kinds: ['get', 'get', 'put', 'append', 'append'] }, drawFrom(1));
+
+  it('passes in one step per operation', () => {
+    expect(checkTextStore(history, { stepsMax: history.length }).verdict).toBe('linearizable');
+  });
+
+  it('fails with the smallest contradiction if a get is stale', () => {
+    const [put, get] = [
+      history.find(({ input, outcome }) => input.kind === 'put' && outcome.status === 'ok')!,
+      history.findLast(({ input }) => input.kind === 'get')!,
+    ];
+    const stale = history.with(get.id, { ...get, outcome: { status: 'ok', output: put.input.value } });
+    const [explanation] = checkTextStore(stale, { stepsMax: 10_000_000 }).explanations;
+    expect(explanation).toMatchObject({ culprit: get.id, smallest: true });
+    expect(explanation.contradiction).toHaveLength(3);
+  });
+});
