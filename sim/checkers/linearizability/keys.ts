@@ -16,6 +16,7 @@ import type { Expected, KvInput, KvOperation, KvOutput } from '../history/regist
 import { type CheckOptions, checkAgainstModel, type LinearizabilityReport } from './check.ts';
 import { compareReturns, type HeadlineContext, precedes, OperationFormatter } from './explanation.ts';
 import {
+  explainsResponses,
   fullModel,
   impossible,
   isOpen,
@@ -28,6 +29,7 @@ import {
 import { buildRegister, Condition, noValue, type Register } from './register.ts';
 import { checkRegister } from './register_search.ts';
 import { type HistoryCheck, type TimeText, virtualTime } from './report.ts';
+import { comparingValues, ignoringRevisions, revisionExpected } from './revision_compares.ts';
 import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
 import type { Violation } from '../../trace/violation.ts';
 import { counted, indented, withSuffix } from '../history/messages.ts';
@@ -66,11 +68,23 @@ export function checkLinearizability(
 }
 
 /**
- * Checks one key with the faster register checker. Returns null if an operation compares mod revisions,
- * because the key is then not a plain register.
+ * Checks one key with the faster register checker. If an operation compares mod revisions, the key is not a
+ * plain register. The result is then null unless a rewrite of those comparisons decides it.
  */
-const fastCheckKey: PartitionChecker<KvInput, KvOutput, SearchResult | null> = (operations, budget) =>
-  operations.some(comparesModRevision) ? null : checkRegister(registerOf(operations), budget);
+const fastCheckKey: PartitionChecker<KvInput, KvOutput, SearchResult | null> = (operations, budget) => {
+  if (!operations.some(comparesModRevision)) return checkRegister(registerOf(operations), budget);
+  const stepsMax = Math.min(budget.stepsMax, rewriteStepsPerOperation * operations.length);
+  const check = (rewritten: readonly KvOperation[]): SearchResult =>
+    checkRegister(registerOf(rewritten), { ...budget, stepsMax });
+  const guess = check(comparingValues(operations));
+  if (guess.verdict === 'linearizable' && explainsResponses(kvModel(true), operations, guess.order))
+    return guess;
+  const relaxed = check(ignoringRevisions(operations));
+  return relaxed.verdict === 'violation' ? { ...relaxed, steps: guess.steps + relaxed.steps } : null;
+};
+
+/** A rewrite may decide nothing, so its search must stay short. */
+const rewriteStepsPerOperation = 64;
 
 /**
  * The state of one key. `modRevision` is 0 for an absent key, and `unknownRevision` after a write without a
@@ -164,8 +178,7 @@ function valueExpected(expected: Expected): string | null | undefined {
 }
 
 function comparesModRevision(operation: KvOperation): boolean {
-  const { input } = operation;
-  return input.kind === 'compareAndSwap' && valueExpected(input.expected) === undefined;
+  return revisionExpected(operation) !== undefined;
 }
 
 /** Returns a model that tracks mod revisions only if the history compares them. */

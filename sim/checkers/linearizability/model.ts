@@ -275,6 +275,23 @@ export function partsOf<State, Input, Output>(
   return parts;
 }
 
+/** Whether the model returns every response if the operations run in `order`, a list of their indexes. */
+export function explainsResponses<State, Input, Output>(
+  model: Model<State, Input, Output>,
+  operations: readonly Operation<Input, Output>[],
+  order: readonly number[],
+): boolean {
+  const { initial, step } = fullModel(model);
+  let state = initial;
+  for (const at of order) {
+    const { input, outcome } = operations[at] as Operation<Input, Output>;
+    const next = step(state, input, outcome.status === 'ok' ? outcome.output : undefined);
+    if (next === impossible) return false;
+    state = next;
+  }
+  return true;
+}
+
 /** Whether an operation may take effect at any time after its call, or never. */
 export function isOpen<Input, Output>({ outcome }: Operation<Input, Output>): boolean {
   return outcome.status !== 'ok';

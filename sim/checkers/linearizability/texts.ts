@@ -7,7 +7,7 @@
 import { assert } from '../../../core/base/assert.ts';
 import type { TextInput, TextOperation, TextOutput } from '../history/operation.ts';
 import { type CheckOptions, checkAgainstModel, type LinearizabilityReport } from './check.ts';
-import { type Budget, impossible, type Model, type SearchResult } from './model.ts';
+import { type Budget, explainsResponses, impossible, type Model, type SearchResult } from './model.ts';
 import { checkRegister } from './register_search.ts';
 import { registerOfTexts } from './unique_appends.ts';
 import { msg } from '../../base/message.ts';
@@ -45,12 +45,6 @@ function fastCheckText(operations: readonly TextOperation[], budget: Budget): Se
   if (register === 'violation') return { verdict: 'violation', order: [], steps: operations.length };
   const result = checkRegister(register, budget);
   // `checkRegister` has verified the order against real time. The model verifies the translation.
-  let text = textModel.initial;
-  for (const at of result.order) {
-    const { id, input, outcome } = operations[at] as TextOperation;
-    const next = textModel.step(text, input, outcome.status === 'ok' ? outcome.output : undefined);
-    assert(typeof next === 'string', `the register's order does not explain operation ${id}`);
-    text = next;
-  }
+  assert(explainsResponses(textModel, operations, result.order), "the register's order must fit the strings");
   return result;
 }

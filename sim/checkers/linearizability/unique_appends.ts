@@ -124,7 +124,9 @@ export function registerOfTexts(operations: readonly TextOperation[]): Register 
   return buildRegister(operations, empty.name, ({ kind, value }, output, numberOf) => {
     if (kind === 'get') {
       const last = typeof output === 'string' ? lastPieces.get(output) : undefined;
-      return last === undefined ? [Condition.any, 0, noValue] : [Condition.equal, numberOf(last.name), noValue];
+      return last === undefined
+        ? [Condition.any, 0, noValue]
+        : [Condition.equal, numberOf(last.name), noValue];
     }
     const { name, previous } = (kind === 'put' ? puts : appends).get(value) ?? empty;
     return previous === null

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Operation, TextOperation } from '../../../../sim/checkers/history/operation.ts';
 import type { KvOperation } from '../../../../sim/checkers/history/registers.ts';
-import { kvModelFor } from '../../../../sim/checkers/linearizability/keys.ts';
+import { checkLinearizability, kvModelFor } from '../../../../sim/checkers/linearizability/keys.ts';
 import { type Model, partsOf } from '../../../../sim/checkers/linearizability/model.ts';
 import { checkTextStore, textModel } from '../../../../sim/checkers/linearizability/texts.ts';
 import { searchByModel } from '../../../../sim/checkers/linearizability/wing_gong_lowe.ts';
@@ -61,8 +61,8 @@ function smallTexts(draw: Draw): TextOperation[] {
   return history.with(at, { ...history[at], outcome: { status: 'ok', output } });
 }
 
-function smallKeys(draw: Draw, deletes: number): KvOperation[] {
-  const mix = { gets: 35, swaps: draw(50), deletes, revisions: true };
+function smallKeys(draw: Draw, deletes: number, comparesRevisions = false): KvOperation[] {
+  const mix = { gets: 35, swaps: draw(50), deletes, revisions: true, comparesRevisions };
   return realHistory({ ...smallShape(draw), ...mix, keys: 1, values: draw(2) * 3 }, draw);
 }
 
@@ -90,6 +90,13 @@ function withTimesExchanged<Each extends Operation<unknown, unknown>>(history: E
 const subjects: [string, (draw: Draw) => [Model<any, any, any>, Operation<any, any>[]]][] = [
   ['strings', (draw) => [textModel, smallTexts(draw)]],
   ['keys', (draw) => [kvModelFor([]), smallKeys(draw, draw(2) * 10)]],
+  [
+    'keys with compares of revisions',
+    (draw) => {
+      const history = smallKeys(draw, draw(2) * 10, true);
+      return [kvModelFor(history), history];
+    },
+  ],
   ['registers', (draw) => [registerModel(), smallKeys(draw, 0).map(asRegisterCall)]],
 ];
 
@@ -111,6 +118,25 @@ it.each(subjects)('the fast path of %s agrees with the general search', { tags: 
   expect(seen.linearizable).toBeGreaterThan(histories / 4);
   expect(seen.violation).toBeGreaterThan(histories / 10);
   expect(seen.unknown).toBe(0);
+});
+
+describe('a key whose 50 clients compare revisions', { tags: 'slow' }, () => {
+  const mix = { gets: 45, swaps: 45, deletes: 0, revisions: true, comparesRevisions: true };
+  const shape = { operations: 3000, clients: 50, keys: 1, unknownPer1000: 20, values: 0 };
+  const history = realHistory({ ...shape, ...mix }, drawFrom(1));
+  const budget = { stepsMax: 200 * history.length };
+
+  it('passes', () => {
+    expect(checkLinearizability(history, budget).verdict).toBe('linearizable');
+  });
+
+  it('fails if a get is stale', () => {
+    const gets = history.filter(({ input, outcome }) => input.kind === 'get' && outcome.status === 'ok');
+    const last = gets.at(-1)!;
+    const stale = history.with(history.indexOf(last), { ...last, outcome: gets[100].outcome });
+    const [explanation] = checkLinearizability(stale, budget).explanations;
+    expect(explanation.culprit).toBe(last.id);
+  });
 });
 
 describe('a string with 50 clients and timeouts', { tags: 'slow' }, () => {

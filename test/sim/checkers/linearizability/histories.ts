@@ -30,6 +30,8 @@ export interface HistoryShape {
   readonly deletes?: number;
   /** Whether responses carry header and mod revisions, as etcd's do. */
   readonly revisions?: boolean;
+  /** Whether compare-and-swaps expect the mod revision that the last get returned, instead of a value. */
+  readonly comparesRevisions?: boolean;
 }
 
 interface Running {
@@ -58,6 +60,7 @@ export function realHistory(shape: HistoryShape, draw: Draw): KvOperation[] {
   const processes = Array.from({ length: shape.clients }, (_, i) => i + 1);
   const running: (Running | null)[] = processes.map(() => null);
   const late: KvInput[] = [];
+  const lastRead = new Map<string, number>();
   const history: KvOperation[] = [];
 
   const inputOf = (): KvInput => {
@@ -67,6 +70,8 @@ export function realHistory(shape: HistoryShape, draw: Draw): KvOperation[] {
     const gets = shape.gets ?? 45;
     const swaps = gets + (shape.swaps ?? 10);
     if (kind < gets) return { kind: 'get', key };
+    if (kind < swaps && shape.comparesRevisions === true)
+      return { kind: 'compareAndSwap', key, expected: { modRevision: lastRead.get(key) ?? 0 }, value };
     if (kind < swaps) {
       const now = store.get(key)?.value ?? null;
       return {
@@ -118,6 +123,7 @@ export function realHistory(shape: HistoryShape, draw: Draw): KvOperation[] {
     if (!lost) operation.output ??= apply(operation.input);
     else if (operation.output === null && draw(2) === 0) late.push(operation.input);
     const { id, process, input, callNs, callSequence, output } = operation;
+    if (!lost && output?.kind === 'get') lastRead.set(input.key, output.modRevision ?? 0);
     history.push({
       id,
       process,

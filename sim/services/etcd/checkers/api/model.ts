@@ -190,7 +190,13 @@ export class Variables<Name, Value> {
   observe(name: Name, value: Value, by: Exchange): Value[] {
     const possible = this.possible(name, by, 'after');
     if (possible.some((each) => each !== value))
-      this.assignmentsOf(name).observations.add({ value, start: by.since, end: by.end, by, sequence: this.count++ });
+      this.assignmentsOf(name).observations.add({
+        value,
+        start: by.since,
+        end: by.end,
+        by,
+        sequence: this.count++,
+      });
     return possible;
   }
 

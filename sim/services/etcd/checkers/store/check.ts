@@ -297,7 +297,11 @@ function explainFinding(
 }
 
 /** Returns a log of the open operations that a search has assigned to revisions. */
-function logOf(plan: IndexedHistory, { makers, guessed }: StoreVerdict, initialRevision: number): PersistedEntry[] {
+function logOf(
+  plan: IndexedHistory,
+  { makers, guessed }: StoreVerdict,
+  initialRevision: number,
+): PersistedEntry[] {
   const log: PersistedEntry[] = [];
   (makers ?? guessed)?.forEach((maker, slot) => {
     if (maker >= 0 && plan.columns.role[maker] !== Role.write)

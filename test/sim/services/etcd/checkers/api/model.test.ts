@@ -18,7 +18,9 @@ it('the index of a variable gives the same values as a scan of all its assignmen
       );
       const latest = Math.max(-1, ...applied.map(({ start }) => start));
       const values = all
-        .filter(({ start, end, by }) => start < reader.end && end > latest && (by !== reader || stage === 'after'))
+        .filter(
+          ({ start, end, by }) => start < reader.end && end > latest && (by !== reader || stage === 'after'),
+        )
         .map(({ value }) => value);
       return [...new Set([...(latest < 0 ? [-1] : []), ...values])];
     };
@@ -36,7 +38,9 @@ it('the index of a variable gives the same values as a scan of all its assignmen
     }
     for (const by of exchanges.sort((a, b) => a.end - b.end)) {
       const stages = ['arrival', 'before', 'after'] as const;
-      expect(stages.map((stage) => variables.possible('x', by, stage))).toEqual(stages.map((stage) => scan(by, stage)));
+      expect(stages.map((stage) => variables.possible('x', by, stage))).toEqual(
+        stages.map((stage) => scan(by, stage)),
+      );
       const value = draw(20);
       if (draw(2) === 0 && variables.observe('x', value, by).some((each) => each !== value))
         all.push({ value, start: by.since, end: by.end, by });

@@ -65,7 +65,10 @@ export function withStaleRead(history: readonly EtcdOperation[], hasOldHeader: b
     first.set(input.key, old);
     if (at < 0.75 * history.length || now.kvs[0].modRevision < old.revision + 50) continue;
     const output = hasOldHeader ? old : { ...old, revision: now.revision };
-    return { stale: operation.id, history: history.with(at, { ...operation, outcome: { status: 'ok', output } }) };
+    return {
+      stale: operation.id,
+      history: history.with(at, { ...operation, outcome: { status: 'ok', output } }),
+    };
   }
   throw new Error('no get follows an overwritten one');
 }
