@@ -10,6 +10,8 @@ import { registerModel } from '../../../../sim/checkers/objects/models.ts';
 import { runs } from '../../../support/runs.ts';
 import { type Draw, drawFrom, realHistory } from './histories.ts';
 
+const pick = <Item>(items: readonly Item[], draw: Draw): Item => items[draw(items.length)] as Item;
+
 interface TextShape {
   readonly operations: number;
   readonly clients: number;
@@ -21,10 +23,10 @@ interface TextShape {
 /** Generates a linearizable history of one string. A write that times out takes effect late, or never. */
 function textHistory(shape: TextShape, draw: Draw): TextOperation[] {
   const history = Array.from({ length: shape.operations }, (_, id) => {
-    const kind = shape.kinds[draw(shape.kinds.length)];
+    const kind = pick(shape.kinds, draw);
     const isLost = draw(1000) < shape.unknownPer1000;
     const [callNs, returnNs] = [10 * id - draw(5 * shape.clients), 10 * id + 1 + draw(5 * shape.clients)];
-    const effectNs = isLost ? [10 * id, 10 * id + draw(100), Infinity][draw(3)] : 10 * id;
+    const effectNs = isLost ? pick([10 * id, 10 * id + draw(100), Infinity], draw) : 10 * id;
     const input = { kind, key: 'k', value: kind === 'get' ? '' : shape.value(id) };
     return { id, process: id, input, callNs, callSequence: 0, returnNs, returnSequence: 1, effectNs, isLost };
   });
@@ -50,15 +52,15 @@ function smallTexts(draw: Draw): TextOperation[] {
     (id: number) => `${id};`,
     (id: number) => `,${id.toString(2)}`,
     (id: number) => id.toString(2),
-    (id: number) => ['', 'a', 'b', `${id};`, `${id};`][draw(5)],
+    (id: number) => pick(['', 'a', 'b', `${id};`, `${id};`], draw),
   ];
   const kinds = ['get', 'get', 'put', 'append', 'append'] as const;
-  const history = textHistory({ ...smallShape(draw), kinds, value: values[draw(4)] }, draw);
+  const history = textHistory({ ...smallShape(draw), kinds, value: pick(values, draw) }, draw);
   if (draw(3) > 0) return history;
   const at = draw(history.length);
-  if (history[at].input.kind !== 'get') return history;
-  const output = Array.from({ length: draw(4) }, () => history[draw(history.length)].input.value).join('');
-  return history.with(at, { ...history[at], outcome: { status: 'ok', output } });
+  if (history[at]?.input.kind !== 'get') return history;
+  const output = Array.from({ length: draw(4) }, () => pick(history, draw).input.value).join('');
+  return history.with(at, { ...(history[at] as TextOperation), outcome: { status: 'ok', output } });
 }
 
 function smallKeys(draw: Draw, deletes: number, comparesRevisions = false): KvOperation[] {
@@ -68,12 +70,14 @@ function smallKeys(draw: Draw, deletes: number, comparesRevisions = false): KvOp
 
 function asRegisterCall(operation: KvOperation): Operation<unknown, unknown> {
   const { input, outcome } = operation;
+  const value = 'value' in input ? input.value : null;
   const call =
-    input.kind === 'compareAndSwap'
-      ? { f: 'cas', value: [input.expected.value, input.value] }
-      : { f: input.kind === 'get' ? 'read' : 'write', value: input.value };
+    input.kind === 'compareAndSwap' && 'value' in input.expected
+      ? { f: 'cas', value: [input.expected.value, value] }
+      : { f: input.kind === 'get' ? 'read' : 'write', value };
   if (outcome.status !== 'ok') return { ...operation, input: call };
-  const output = outcome.output.succeeded ?? outcome.output.value ?? null;
+  const response = outcome.output;
+  const output = 'succeeded' in response ? response.succeeded : 'value' in response ? response.value : null;
   return { ...operation, input: call, outcome: { status: 'ok', output } };
 }
 
@@ -81,13 +85,16 @@ function asRegisterCall(operation: KvOperation): Operation<unknown, unknown> {
 function withTimesExchanged<Each extends Operation<unknown, unknown>>(history: Each[], draw: Draw): Each[] {
   const [a, b] = [draw(history.length), draw(history.length)];
   const moved = (from: number, to: number): Each => {
-    const { callNs, callSequence, returnNs, returnSequence } = history[to];
-    return { ...history[from], callNs, callSequence, returnNs, returnSequence };
+    const { callNs, callSequence, returnNs, returnSequence } = history[to] as Each;
+    return { ...(history[from] as Each), callNs, callSequence, returnNs, returnSequence };
   };
   return history.with(a, moved(a, b)).with(b, moved(b, a));
 }
 
-const subjects: [string, (draw: Draw) => [Model<any, any, any>, Operation<any, any>[]]][] = [
+// oxlint-disable-next-line typescript/no-explicit-any
+type AnyModel = Model<any, any, any>;
+
+const subjects: [string, (draw: Draw) => [AnyModel, Operation<unknown, unknown>[]]][] = [
   ['strings', (draw) => [textModel, smallTexts(draw)]],
   ['keys', (draw) => [kvModelFor([]), smallKeys(draw, draw(2) * 10)]],
   [
@@ -132,10 +139,13 @@ describe('a key whose 50 clients compare revisions', { tags: 'slow' }, () => {
 
   it('fails if a get is stale', () => {
     const gets = history.filter(({ input, outcome }) => input.kind === 'get' && outcome.status === 'ok');
-    const last = gets.at(-1)!;
-    const stale = history.with(history.indexOf(last), { ...last, outcome: gets[100].outcome });
+    const last = gets.at(-1) as KvOperation;
+    const stale = history.with(history.indexOf(last), {
+      ...last,
+      outcome: (gets[100] as KvOperation).outcome,
+    });
     const [explanation] = checkLinearizability(stale, budget).explanations;
-    expect(explanation.culprit).toBe(last.id);
+    expect(explanation?.culprit).toBe(last.id);
   });
 });
 
@@ -149,12 +159,12 @@ describe('a string with 50 clients and timeouts', { tags: 'slow' }, () => {
 
   it('fails with the smallest contradiction if a get is stale', () => {
     const [put, get] = [
-      history.find(({ input, outcome }) => input.kind === 'put' && outcome.status === 'ok')!,
-      history.findLast(({ input }) => input.kind === 'get')!,
+      history.find(({ input, outcome }) => input.kind === 'put' && outcome.status === 'ok') as TextOperation,
+      history.findLast(({ input }) => input.kind === 'get') as TextOperation,
     ];
     const stale = history.with(get.id, { ...get, outcome: { status: 'ok', output: put.input.value } });
     const [explanation] = checkTextStore(stale, { stepsMax: 10_000_000 }).explanations;
     expect(explanation).toMatchObject({ culprit: get.id, smallest: true });
-    expect(explanation.contradiction).toHaveLength(3);
+    expect(explanation?.contradiction).toHaveLength(3);
   });
 });

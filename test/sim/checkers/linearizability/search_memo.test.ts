@@ -9,9 +9,12 @@ it.each([20, 100, 5000])('a set of %i bits has equal ids exactly for equal conte
   const ids = new Map([[0, set.id]]);
   for (let step = 0, content = 0; step < 3000; step++) {
     const at = draw(bits.length);
-    set.toggle(bits[at]);
+    set.toggle(bits[at] as number);
     content ^= 1 << at;
-    expect([set.has(bits[at]), set.id]).toEqual([(content & (1 << at)) !== 0, ids.get(content) ?? set.id]);
+    expect([set.has(bits[at] as number), set.id]).toEqual([
+      (content & (1 << at)) !== 0,
+      ids.get(content) ?? set.id,
+    ]);
     ids.set(content, set.id);
   }
   expect(ids.size).toBeGreaterThan(50);

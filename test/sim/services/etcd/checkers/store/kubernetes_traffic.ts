@@ -26,7 +26,7 @@ export function kubernetesHistory({ operations, objects, lists }: TrafficShape, 
     const kind = draw(100);
     if (kind < lists) return { kind: 'range', key: prefix, rangeEnd: prefixEnd, limit: 10 };
     const isCreate = names.length === 0 || (kind >= 90 && names.length < objects);
-    const key = isCreate ? `${prefix}${draw(1000)}-${fresh++}` : names[draw(names.length)];
+    const key = isCreate ? `${prefix}${draw(1000)}-${fresh++}` : (names[draw(names.length)] as string);
     if (!isCreate && kind < 30) return { kind: 'range', key };
     const operand = store.pairs.get(key)?.modRevision ?? 0;
     return {
@@ -54,7 +54,7 @@ export function kubernetesHistory({ operations, objects, lists }: TrafficShape, 
  * call. The header has the earlier revision too if `hasOldHeader`. Returns the history and that get's id.
  */
 export function withStaleRead(history: readonly EtcdOperation[], hasOldHeader: boolean) {
-  type Range = EtcdResponse & { kind: 'range' };
+  type Range = EtcdResponse & { kind: 'range'; revision: number };
   const first = new Map<string, Range>();
   for (const [at, operation] of history.entries()) {
     const { input, outcome } = operation;
@@ -63,7 +63,7 @@ export function withStaleRead(history: readonly EtcdOperation[], hasOldHeader: b
     if (now.kvs.length === 0) continue;
     const old = first.get(input.key) ?? now;
     first.set(input.key, old);
-    if (at < 0.75 * history.length || now.kvs[0].modRevision < old.revision + 50) continue;
+    if (at < 0.75 * history.length || (now.kvs[0]?.modRevision ?? 0) < old.revision + 50) continue;
     const output = hasOldHeader ? old : { ...old, revision: now.revision };
     return {
       stale: operation.id,
