@@ -66,7 +66,7 @@ interface Split {
   isAmbiguous: boolean;
 }
 
-/** Splits a text into a put, or `empty`, and the appends after it. Returns undefined if that is impossible. */
+/** Splits a text into a put, or `empty`, and the appends after it. Undefined if that is impossible. */
 function splitText(text: string, empty: Piece, puts: Pieces, appends: Pieces): Split | undefined {
   const start: Split = { piece: empty, before: null, isAmbiguous: false };
   // The splits that have yet to be extended, by the index at which they end.

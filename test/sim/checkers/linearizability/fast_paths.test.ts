@@ -33,7 +33,7 @@ function textHistory(shape: TextShape, draw: Draw): TextOperation[] {
   let text = '';
   return history
     .sort((a, b) => a.effectNs - b.effectNs || a.id - b.id)
-    .map(({ effectNs: _, isLost, ...operation }): TextOperation => {
+    .map(({ isLost, ...operation }): TextOperation => {
       const { kind, value } = operation.input;
       text = kind === 'put' ? value : text + value;
       const output = kind === 'get' ? text : null;
