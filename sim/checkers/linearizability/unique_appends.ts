@@ -34,7 +34,7 @@ class Pieces {
   /** None of the `texts` may be empty. */
   constructor(kind: 'put' | 'append', texts: readonly string[]) {
     this.headLength = texts.reduce((shortest, { length }) => Math.min(shortest, length), Infinity);
-    for (const text of texts) {
+    for (const text of new Set(texts)) {
       this.byText.set(text, { name: `${kind} ${this.byText.size}`, previous: null });
       const lengths = getOrInsert(this.lengths, text.slice(0, this.headLength), (): number[] => []);
       if (!lengths.includes(text.length)) lengths.push(text.length);

@@ -108,7 +108,7 @@ const subjects: [string, (draw: Draw) => [AnyModel, Operation<unknown, unknown>[
 ];
 
 it.each(subjects)('the fast path of %s agrees with the general search', { tags: 'slow' }, (_, generate) => {
-  const histories = runs(3000, 100_000);
+  const histories = runs(8000, 40_000);
   const seen = { linearizable: 0, violation: 0, unknown: 0, left: 0 };
   const budget = { stepsMax: 10_000_000 };
   for (let seed = 0; seed < histories; seed++) {
