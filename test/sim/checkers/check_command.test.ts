@@ -165,8 +165,8 @@ describe('detcd check FILE...', () => {
   it('stops an endless search at the memory or time limit', { tags: 'long' }, () => {
     const event = (type: string, process: number, f: string, value: string): string =>
       `{:process ${process}, :type :${type}, :f :${f}, :key "k", :value ${value}}`;
-    // Concurrent appends, and a get whose result no order explains.
-    const appends = Array.from({ length: 14 }, (_, n) => [n, 'append', `"x ${n} y"`] as const);
+    // Concurrent appends, and a get whose result no order explains. A repeated append forces the search.
+    const appends = Array.from({ length: 14 }, (_, n) => [n, 'append', `"x ${n % 13} y"`] as const);
     const calls = appends.map(([n, f, value]) => event('invoke', n, f, value));
     const responses = appends.map(([n, f, value]) => event('ok', n, f, value));
     const get = [event('invoke', 20, 'get', 'nil'), event('ok', 20, 'get', '"?"')];
