@@ -175,7 +175,8 @@ export class RequestTap implements ConnectionTap {
     this.onClose();
     // Even the headers of an event stream may wait for the first event.
     if (!oldest.acceptsOnlyEvents || oldest.request.hasHead) return handOver(oldest.request, oldest.onEnd);
-    return void oldest.onEnd(false);
+    oldest.onEnd(false);
+    return undefined;
   }
 
   private begin(head: HttpHead): void {

@@ -180,7 +180,8 @@ class MovedScript {
       ...scenario,
       nemesis: (nemesis: Nemesis): Script => {
         const own = nemesis.untilBoundary.bind(nemesis);
-        nemesis.untilBoundary = (filter, timeoutMs = Infinity) => this.wait(nemesis, filter, timeoutMs, own);
+        nemesis.untilBoundary = (filter, timeoutMs?: number) =>
+          this.wait(nemesis, filter, timeoutMs ?? Infinity, own);
         return start(nemesis);
       },
     };

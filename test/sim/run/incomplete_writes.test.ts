@@ -73,7 +73,7 @@ function verdictFor(...args: Parameters<typeof runsFor>) {
 /** Returns the first violation's id, and the policies that it advises. */
 function adviceFor(...args: Parameters<typeof runsFor>) {
   const [violation] = runsFor(...args).flatMap(({ verdict }) => verdict.violations);
-  const line = String(violation?.details.at(-1)?.fields['line']);
+  const line = violation?.details.at(-1)?.fields['line'] as string;
   const entries = [...line.matchAll(/'([^']+)': '(\w+)'/g)].map(([, route, policy]) => [route, policy]);
   return { id: violation?.id, incompleteWrites: Object.fromEntries(entries) };
 }

@@ -171,7 +171,7 @@ it('names the request that kept it from logging in', { tags: 'slow' }, () => {
   expect(file.info.activity?.open).toMatchObject([
     { messageId: 'http/no-login', fields: { reason: { fields: { route: 'POST /signup' } } } },
   ]);
-  const line = String(file.info.activity?.open?.[0]?.fields?.['line']);
+  const line = file.info.activity?.open?.[0]?.fields?.['line'] as string;
   expect(line).toMatch(/\[.*'POST \/notes'.*\]\.includes/);
   // oxlint-disable-next-line typescript/no-implied-eval
   const exempt = { ...scenario, ...(new Function(`return { ${line} }`)() as Scenario) };
