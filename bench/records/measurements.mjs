@@ -81,6 +81,19 @@ export const measurements = {
       row: /^ring\/(\S+) +(\d+) +(\S+) +(\S+)$/gm,
     },
   },
+  porcupine: {
+    command: 'npm run bench -- porcupine',
+    table: aligned(
+      'History',
+      'Checker',
+      'Verdict',
+      'Wall seconds',
+      'CPU seconds',
+      'Checking alone',
+      'Peak MB',
+    ),
+    usesGo: true,
+  },
   scaling: {
     command: 'npm run bench -- verdict scaling',
     table: aligned('Jobs', 'Seeds/s', 'Seeds per CPU second', 'Virtual seconds per seed', 'Peak MB'),
