@@ -38,8 +38,10 @@ export function orderEvents<Event extends StampedEvent>(
   events: readonly Event[],
   unstampedLine: number | null,
 ): EventOrder<Event> {
-  const gapIn = (field: 'index' | 'time'): number | null =>
-    unstampedLine ?? events.find((event) => event[field] === null)?.line ?? null;
+  const gapIn = (field: 'index' | 'time'): number | null => {
+    const gap = isUnset(events, field) ? events[0] : events.find((event) => event[field] === null);
+    return unstampedLine ?? gap?.line ?? null;
+  };
   const indexes = stampsOf(events, 'index');
   const areUnique = isRising(indexes) || new Set(indexes).size === indexes.length;
   if (areUnique && gapIn('index') === null) return sortEvents(events, indexes);
@@ -106,8 +108,14 @@ function orderTie(events: readonly StampedEvent[]): number[] {
   return Array.from(events.keys()).sort((a, b) => stageOf(a) - stageOf(b));
 }
 
+/** Whether a field is -1 throughout. Jepsen writes that for an index or a time that it does not have. */
+function isUnset(events: readonly StampedEvent[], field: 'index' | 'time'): boolean {
+  return events.every((event) => event[field] === -1);
+}
+
 /** Returns a field's values in the events that have it. Throws HistoryFormatError. */
 function stampsOf(events: readonly StampedEvent[], field: 'index' | 'time'): Stamp[] {
+  if (isUnset(events, field)) return [];
   const stamps: Stamp[] = [];
   for (const event of events) {
     const value = event[field];

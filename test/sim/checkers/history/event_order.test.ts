@@ -46,6 +46,17 @@ describe('logs that are joined per client', () => {
     expect(verdictOf(stale('0 :time 1', '1 :time 2', '0 :time 3', '1 :time 4'))).toBe('failed');
   });
 
+  it.each([
+    ['index', '-1'],
+    ['time', '-1'],
+    ['index', '-1 :time -1'],
+  ])('keep the order of the lines with :%s %s', (field, unset) => {
+    const write = operation(field, 0, 'write', '7', unset, unset);
+    const read = operation(field, 1, 'read', 'nil', unset, unset);
+    expect(verdictOf([...write, ...read])).toBe('failed');
+    expect(verdictOf([...read, ...write])).toBe('passed');
+  });
+
   it('are explained and rejected with the lines of the file', () => {
     const [violation] = checkRecording(joined('time', 'nil', [1, 2, 3, 4])).violations;
     expect(violation?.details.map(({ message }) => message).join('\n')).toContain(
