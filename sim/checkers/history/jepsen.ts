@@ -11,6 +11,7 @@
  * of test is inferred from the functions, using the `workloads` table below.
  */
 import { compareStrings } from '../../../core/base/bytes.ts';
+import { getOrInsert } from '../../../core/base/maps.ts';
 import { asWritten, type Edn, identityOf, isSet, isVector, parseEdnStart, textOf, visitEdn } from './edn.ts';
 import { orderEvents, type StampedEvent } from './event_order.ts';
 import {
@@ -94,8 +95,7 @@ class Events {
     const { kind, value } = request;
     const isCall = type === 'invoke';
     if (isCall) this.hasCalls = true;
-    const processNumber = process === null ? this.processOf(kind, isCall) : this.numberOf(process, type);
-    if (processNumber === null) return;
+    const processNumber = process === null ? this.processOf(kind, isCall) : this.numberOf(process);
     // Hand-written transaction histories may contain only responses. Create the call for such a response
     // here.
     if (isCall || (!this.hasCalls && kind === 'txn'))
@@ -115,16 +115,11 @@ class Events {
     );
   }
 
-  /**
-   * Returns the number of a process, assigning one to a named process. Returns null for a process that only
-   * logs `:info` events, such as a nemesis, because it is not a client.
-   */
-  private numberOf(process: Edn, type: string): number | null {
+  /** Returns the number of a process, assigning one to a named process. */
+  private numberOf(process: Edn): number {
     if (typeof process === 'number') return process;
     const { named } = this;
-    const name = identityOf(process);
-    if (!named.has(name) && type !== 'info') named.set(name, firstNamed + named.size);
-    return named.get(name) ?? null;
+    return getOrInsert(named, identityOf(process), () => firstNamed + named.size);
   }
 
   /**
@@ -249,6 +244,7 @@ export function readJepsenMaps(text: HistoryText, isJson: boolean, onProgress?: 
   /** The events from the first with an index or a time on. They are paired once their order is known. */
   const stamped: MapEvent[] = [];
   let unstampedLine: number | null = null;
+  const namedClients = new Set<string>();
   let count = 0;
   const read = (found: Edn, line: number): void => {
     if (++count % eventsPerProgress === 0) onProgress?.(line);
@@ -264,6 +260,11 @@ export function readJepsenMaps(text: HistoryText, isJson: boolean, onProgress?: 
         ':process N, :type :invoke, :ok, :fail or :info, and :f',
         excerpt(asWritten(found)),
       );
+    // A named process that only logs `:info` events is a nemesis, so its fields must not decide the order.
+    if (process !== null && typeof process !== 'number') {
+      if (type !== 'info') namedClients.add(identityOf(process));
+      else if (!namedClients.has(identityOf(process))) return;
+    }
     const call = { kind, key: map.get(':key'), value: map.get(':value') ?? null };
     const request = map.get(':final?') === true ? { ...call, isFinal: true } : call;
     const reason = asWritten(map.get(':error') ?? '');

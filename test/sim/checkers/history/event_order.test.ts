@@ -57,6 +57,12 @@ describe('logs that are joined per client', () => {
     expect(verdictOf([...read, ...write])).toBe('passed');
   });
 
+  it.each(['index', 'time'])('are ordered by :%s although a nemesis of any name lacks it', (field) => {
+    const nemesis = '{:process :clock, :type :info, :f :bump}';
+    expect(verdictOf([nemesis, joined(field, 'nil', [1, 2, 3, 4])])).toBe('failed');
+    expect(verdictOf([nemesis, joined(field, '7', [1, 2, 3, 4])])).toBe('passed');
+  });
+
   it('are explained and rejected with the lines of the file', () => {
     const [violation] = checkRecording(joined('time', 'nil', [1, 2, 3, 4])).violations;
     expect(violation?.details.map(({ message }) => message).join('\n')).toContain(
