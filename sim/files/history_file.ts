@@ -5,6 +5,7 @@
 import { checkEtcd } from '../services/etcd/checkers/etcd_checks.ts';
 import type { EtcdHistory, EtcdOperation } from '../services/etcd/checkers/history/etcd_history.ts';
 import { mapsIn } from '../checkers/history/edn.ts';
+import { turnsOf } from '../checkers/history/event_order.ts';
 import {
   chunksIn,
   excerpt,
@@ -29,6 +30,7 @@ import {
   textsOf,
   transactionsOf,
   withInitialValues,
+  withTiesOrdered,
 } from '../checkers/history/jepsen.ts';
 import { isJsonLines, parseJsonLines } from '../services/etcd/checkers/history/json_lines.ts';
 import type { ObjectOperation, Transaction } from '../checkers/history/operation.ts';
@@ -247,7 +249,7 @@ function truncateMessage(full: StructuredMessage): StructuredMessage {
 
 function checkByFormat(recorded: ParsedHistory, options: HistoryCheckOptions): ModelResult {
   const { model, keys, ...budget } = options;
-  if ('jepsen' in recorded) return checkJepsen(recorded, options);
+  if ('jepsen' in recorded) return checkJepsenWithTies(recorded, options);
   rejectKeysOption(keys);
   requireModel(recorded, model, ['store', 'registers']);
   const { history } = recorded;
@@ -257,6 +259,29 @@ function checkByFormat(recorded: ParsedHistory, options: HistoryCheckOptions): M
   const result = checkAsRegisters(recorded.form, history, budget);
   if (result !== null) return result;
   throw new HistoryCheckError('--model registers: the history has multi-key operations or leases');
+}
+
+/**
+ * Checks a history once for each process that must keep its own order among events of the same time. Each
+ * turn assumes only what the history says, so a violation in any of them is real.
+ */
+function checkJepsenWithTies(
+  recorded: ParsedHistory & { jepsen: JepsenHistory },
+  options: HistoryCheckOptions,
+): ModelResult {
+  const checkTurn = (turn: number | 'lines'): ModelResult =>
+    checkJepsen({ ...recorded, jepsen: withTiesOrdered(recorded.jepsen, turn) }, options);
+  const turns = turnsOf(recorded.jepsen.ties ?? []);
+  let result = checkJepsen(recorded, options);
+  if (turns === 1 || result.verdict === 'violation') return result;
+  // The lines keep the order of every process at once. They assume more, so only a pass counts.
+  const inLines = checkTurn('lines');
+  if (inLines.verdict === 'linearizable') return inLines;
+  for (let turn = 1; turn < turns && result.verdict !== 'violation'; turn++) {
+    const next = checkTurn(turn);
+    if (next.verdict !== 'linearizable') result = next;
+  }
+  return result;
 }
 
 function checkJepsen(

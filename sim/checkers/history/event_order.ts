@@ -25,6 +25,19 @@ export interface EventOrder<Event> {
   readonly positions: readonly number[] | null;
   /** False if each process numbers its events separately, and no times relate them. */
   readonly hasTime: boolean;
+  /** The ties in which `positions` keeps the own order of only one of several processes. */
+  readonly ties?: readonly Tie[];
+}
+
+/** Events that have the same time. */
+export interface Tie {
+  /** The number of earlier events. */
+  readonly start: number;
+  /** The process of each event, in the order of the lines. */
+  readonly processes: readonly string[];
+  readonly areCalls: readonly boolean[];
+  /** The processes that get a response and then call again. */
+  readonly callingAgain: readonly string[];
 }
 
 /** A value that orders events. Nanoseconds since 1970 need a bigint. */
@@ -75,13 +88,27 @@ function sortEvents<Event extends StampedEvent>(
   const sorted = Array.from(inLines.keys()).sort(compare);
   const events = sorted.map((at) => inLines[at] as Event);
   const positions = events.map((_, at) => at + 1);
+  const ties: Tie[] = [];
   for (let start = 0, end = 1; start < events.length; start = end++) {
     while (end < events.length && compare(sorted[start] as number, sorted[end] as number) === 0) end++;
     if (end - start === 1) continue;
-    for (const [place, at] of orderTie(events.slice(start, end)).entries())
-      positions[start + at] = start + place + 1;
+    const tie = tieOf(start, events.slice(start, end));
+    if (tie.callingAgain.length > 1) ties.push(tie);
+    for (const [place, at] of orderTie(tie, 0).entries()) positions[start + at] = start + place + 1;
   }
-  return { events, positions, hasTime: true };
+  return { events, positions, hasTime: true, ties };
+}
+
+function tieOf(start: number, events: readonly StampedEvent[]): Tie {
+  const processes = events.map(({ process }) => asWritten(process));
+  const areCalls = events.map(({ type }) => type === 'invoke');
+  const answered = new Set<string>();
+  const callingAgain = new Set<string>();
+  for (const [at, process] of processes.entries()) {
+    if (areCalls[at] === false) answered.add(process);
+    else if (answered.has(process)) callingAgain.add(process);
+  }
+  return { start, processes, areCalls, callingAgain: [...callingAgain] };
 }
 
 /**
@@ -93,19 +120,34 @@ function sortEvents<Event extends StampedEvent>(
  *     process 1   invoke
  *     process 2   ok
  *
- * Only one process can keep it. For a second one, a total order would have to claim that one of the two
- * responses preceded the other process's call, which the history does not say.
+ * Only one process can keep it, and `turn` says which. For a second one, a total order would have to claim
+ * that one of the two responses preceded the other process's call, which the history does not say.
  */
-function orderTie(events: readonly StampedEvent[]): number[] {
-  const names = events.map(({ process }) => asWritten(process));
-  const answered = new Set<string>();
-  const kept = names.find((name, at) => {
-    if (events[at]?.type === 'invoke') return answered.has(name);
-    answered.add(name);
-    return false;
-  });
-  const stageOf = (at: number): number => (names[at] === kept ? 1 : events[at]?.type === 'invoke' ? 0 : 2);
-  return Array.from(events.keys()).sort((a, b) => stageOf(a) - stageOf(b));
+function orderTie({ processes, areCalls, callingAgain }: Tie, turn: number): number[] {
+  const kept = callingAgain[turn % callingAgain.length];
+  const stageOf = (at: number): number => (processes[at] === kept ? 1 : areCalls[at] === true ? 0 : 2);
+  return Array.from(processes.keys()).sort((a, b) => stageOf(a) - stageOf(b));
+}
+
+/** Returns the number of turns after which each process has kept its own order in each tie. */
+export function turnsOf(ties: readonly Tie[]): number {
+  return ties.reduce((most, { callingAgain }) => Math.max(most, callingAgain.length), 1);
+}
+
+/**
+ * Returns the new position of each tied event, by its position in turn 0. In the turn `lines`, tied events
+ * are in the order of their lines.
+ */
+export function movesOf(ties: readonly Tie[], turn: number | 'lines'): Map<number, number> {
+  const moves = new Map<number, number>();
+  for (const tie of ties) {
+    const before = orderTie(tie, 0);
+    const after = turn === 'lines' ? tie.processes.keys() : orderTie(tie, turn);
+    const positions = new Map(before.map((at, place) => [at, tie.start + place + 1]));
+    for (const [place, at] of [...after].entries())
+      moves.set(positions.get(at) as number, tie.start + place + 1);
+  }
+  return moves;
 }
 
 /** Whether a field is -1 throughout. Jepsen writes that for an index or a time that it does not have. */

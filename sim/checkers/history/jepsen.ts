@@ -13,7 +13,7 @@
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { getOrInsert } from '../../../core/base/maps.ts';
 import { asWritten, type Edn, identityOf, isSet, isVector, parseEdnStart, textOf, visitEdn } from './edn.ts';
-import { orderEvents, type StampedEvent } from './event_order.ts';
+import { movesOf, orderEvents, type StampedEvent, type Tie } from './event_order.ts';
 import {
   excerpt,
   HistoryFormatError,
@@ -61,6 +61,8 @@ export interface JepsenHistory {
   /** False if each process numbers its events separately, so that there is no order across processes. */
   readonly hasTime: boolean;
   readonly lineAt: LineAt;
+  /** The times at which several processes get a response and call again. See `withTiesOrdered`. */
+  readonly ties?: readonly Tie[];
 }
 
 /** Returns the line of the event at a time. Times are positions in the order of events (event_order.ts). */
@@ -278,7 +280,7 @@ export function readJepsenMaps(text: HistoryText, isJson: boolean, onProgress?: 
     events.add(line, process, type, request, reason);
   };
   visitEdn(text, read, isJson);
-  const { events: ordered, positions, hasTime } = orderEvents(stamped.splice(0), unstampedLine);
+  const { events: ordered, positions, hasTime, ties = [] } = orderEvents(stamped.splice(0), unstampedLine);
   const lines = new Uint32Array(positions === null ? 0 : ordered.length + 1);
   for (const [at, { line, process, type, request, reason }] of ordered.entries()) {
     if (at % eventsPerProgress === 0) onProgress?.(line);
@@ -286,7 +288,21 @@ export function readJepsenMaps(text: HistoryText, isJson: boolean, onProgress?: 
     if (position !== undefined) lines[position] = line;
     events.add(line, process, type, request, reason, position);
   }
-  return events.finish(hasTime, positions === null ? Math.floor : (ns) => lines[ns] ?? 0);
+  return { ...events.finish(hasTime, positions === null ? Math.floor : (ns) => lines[ns] ?? 0), ties };
+}
+
+/** Returns the history with another order of the events that have the same time (event_order.ts). */
+export function withTiesOrdered(history: JepsenHistory, turn: number | 'lines'): JepsenHistory {
+  const { hasCalls, hasTime, lineAt, ties = [] } = history;
+  const moves = movesOf(ties, turn);
+  const origins = new Map([...moves].map(([from, to]) => [to, from]));
+  const operations = history.operations.map((each) => {
+    const callNs = moves.get(each.callNs) ?? each.callNs;
+    const returnNs = each.returnNs === null ? null : (moves.get(each.returnNs) ?? each.returnNs);
+    return { ...each, callNs, callSequence: callNs, returnNs, returnSequence: returnNs };
+  });
+  operations.sort((a, b) => a.callNs - b.callNs);
+  return { operations, hasCalls, hasTime, lineAt: (ns) => lineAt(origins.get(ns) ?? ns) };
 }
 
 // --- workload detection

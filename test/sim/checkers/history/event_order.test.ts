@@ -93,6 +93,18 @@ describe('a call at the time of a response', () => {
     expect(verdictOf([...write, ...operation('time', 0, 'read', 'nil', 2, 3)])).toBe('failed');
   });
 
+  it.each([0, 1, 2])('follows the operation of its own process %i among three that call again', (stale) => {
+    const logs = (staleProcess: number): string[] =>
+      [0, 1, 2].flatMap((process) => [
+        ...operation('time', process, 'write', `[${process} 7]`, 1, 2),
+        ...operation('time', process, 'read', `[${process} ${process === staleProcess ? 'nil' : 7}]`, 2, 3),
+      ]);
+    expect(verdictOf(logs(-1))).toBe('passed');
+    const [violation] = checkRecording(logs(stale).join('\n')).violations;
+    expect(violation?.message).toContain(`by process ${stale} began at line ${4 * stale + 3}, after`);
+    expect(violation?.message).toContain(`had returned at line ${4 * stale + 2}`);
+  });
+
   it('is concurrent if both processes call again', () => {
     const own = (process: number, other: number): string[] => [
       ...operation('time', process, 'write', `[${process} 7]`, 1, 2),
