@@ -27,6 +27,8 @@ export interface EventOrder<Event> {
   readonly hasTime: boolean;
   /** The ties in which `positions` keeps the own order of only one of several processes. */
   readonly ties?: readonly Tie[];
+  /** The field that put `events` in another order than that of the lines, if one did. */
+  readonly sortedBy?: 'index' | 'time';
 }
 
 /** Events that have the same time. */
@@ -57,9 +59,9 @@ export function orderEvents<Event extends StampedEvent>(
   };
   const indexes = stampsOf(events, 'index');
   const areUnique = isRising(indexes) || new Set(indexes).size === indexes.length;
-  if (areUnique && gapIn('index') === null) return sortEvents(events, indexes);
+  if (areUnique && gapIn('index') === null) return sortEvents(events, indexes, 'index');
   const times = stampsOf(events, 'time');
-  if (gapIn('time') === null) return sortEvents(events, times);
+  if (gapIn('time') === null) return sortEvents(events, times, 'time');
   const calls = events.filter(({ type }) => type === 'invoke');
   const callIndexes = stampsOf(calls, 'index');
   if (new Set(callIndexes).size < callIndexes.length) return { events, positions: null, hasTime: false };
@@ -81,6 +83,7 @@ const isSorted = (stamps: readonly Stamp[]): boolean =>
 function sortEvents<Event extends StampedEvent>(
   inLines: readonly Event[],
   stamps: readonly Stamp[],
+  field: 'index' | 'time',
 ): EventOrder<Event> {
   if (isRising(stamps)) return { events: inLines, positions: null, hasTime: true };
   const compare = (a: number, b: number): number =>
@@ -96,7 +99,7 @@ function sortEvents<Event extends StampedEvent>(
     if (tie.callingAgain.length > 1) ties.push(tie);
     for (const [place, at] of orderTie(tie, 0).entries()) positions[start + at] = start + place + 1;
   }
-  return { events, positions, hasTime: true, ties };
+  return { events, positions, hasTime: true, ties, ...(isSorted(stamps) ? {} : { sortedBy: field }) };
 }
 
 function tieOf(start: number, events: readonly StampedEvent[]): Tie {

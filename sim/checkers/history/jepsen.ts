@@ -280,13 +280,20 @@ export function readJepsenMaps(text: HistoryText, isJson: boolean, onProgress?: 
     events.add(line, process, type, request, reason);
   };
   visitEdn(text, read, isJson);
-  const { events: ordered, positions, hasTime, ties = [] } = orderEvents(stamped.splice(0), unstampedLine);
+  const order = orderEvents(stamped.splice(0), unstampedLine);
+  const { events: ordered, positions, hasTime, ties = [], sortedBy } = order;
   const lines = new Uint32Array(positions === null ? 0 : ordered.length + 1);
   for (const [at, { line, process, type, request, reason }] of ordered.entries()) {
     if (at % eventsPerProgress === 0) onProgress?.(line);
     const position = positions?.[at];
     if (position !== undefined) lines[position] = line;
-    events.add(line, process, type, request, reason, position);
+    try {
+      events.add(line, process, type, request, reason, position);
+    } catch (error) {
+      if (sortedBy === undefined || !(error instanceof HistoryFormatError)) throw error;
+      // The lines may pair up well, as they do when a clock has stepped back.
+      throw new HistoryFormatError(line, `${error.expected} in the order of :${sortedBy}`, error.found);
+    }
   }
   return { ...events.finish(hasTime, positions === null ? Math.floor : (ns) => lines[ns] ?? 0), ties };
 }

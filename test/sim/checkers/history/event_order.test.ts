@@ -73,6 +73,12 @@ describe('logs that are joined per client', () => {
     );
   });
 
+  it('are rejected with the name of the field that puts a response before its call', () => {
+    expect(() => verdictOf(joined('time', '7', [2, 1, 3, 4]))).toThrow(
+      'line 4: expected a call of write by process 1 before its response in the order of :time, found none',
+    );
+  });
+
   it('are rejected if a time is missing or unreadable', () => {
     expect(() => verdictOf(joined('time', '7', [1, 'nil', 3, 4]))).toThrow('line 4: expected :time in every');
     expect(() => verdictOf(joined('time', '7', [1, 2, 'nil', 4]))).toThrow('line 1: expected :time in every');
