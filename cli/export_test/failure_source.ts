@@ -8,6 +8,7 @@ import { runScenario } from '../../sim/run/run.ts';
 import { layoutOf } from '../../sim/run/scenario/layout.ts';
 import type { StoredFailure } from '../../sim/search/stored/neighbourhood.ts';
 import { findViolation } from '../../sim/search/shrink/candidates.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { type Violation, violationKey } from '../../sim/trace/violation.ts';
 import { Replays } from '../../sim/search/replays.ts';
 import { shrink, type ShrinkOptions } from '../../sim/search/shrink/shrink.ts';
@@ -28,6 +29,8 @@ export interface FailureSource {
   readonly stored: StoredFailure;
   /** Absent for a test's stored steps, which record only the property. */
   readonly violation?: Violation;
+  /** The run in which the steps had the violation. Absent if they have not been seen to have it. */
+  readonly reproduction?: RunInfo;
 }
 
 /** Throws UsageError if `name` and the flags do not select exactly one failure. */
@@ -138,6 +141,10 @@ function failureOfRun(
       };
   const redact = redactorOf(scenario, original);
   const shrunk = shrink(base, { replays: new Replays(base, original), ...(onRun && { onRun }) });
-  const stored = stepsOfShrunk(base, shrunk, redact);
-  return { base, violation, stored: stored ?? anchoredFailure(base, original.info, redact) };
+  let reproduction: RunInfo | undefined;
+  const stored =
+    stepsOfShrunk(base, shrunk, redact, (info) => {
+      reproduction = info;
+    }) ?? anchoredFailure(base, original.info, redact);
+  return { base, violation, stored, ...(reproduction && { reproduction }) };
 }

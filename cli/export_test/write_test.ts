@@ -55,7 +55,7 @@ export async function exportTest(name: string | undefined, flags: ExportTestFlag
   const failure = withProgress('export', 'repeating the failure', () =>
     findFailure(name, flags, ({ tried }) => progress.show(`shrinking, attempt ${tried}`)),
   );
-  const { base, stored } = failure;
+  const { base, stored, reproduction } = failure;
   const path = flags.out ?? defaultPath(failure);
   checkPath(path, failure);
   const obstacle = findObstacle(base, stored);
@@ -82,10 +82,10 @@ export async function exportTest(name: string | undefined, flags: ExportTestFlag
     hasGoals ||= info.sometimes.length > 0;
     return isFailure(info);
   };
-  const { failing } = withProgress('export', 'replaying the steps', () =>
-    replayFailure(base, stored, { isFailure: inspect }),
-  );
-  const recurs = failing !== undefined;
+  const recurs =
+    (reproduction !== undefined && inspect(reproduction)) ||
+    withProgress('export', 'replaying the steps', () => replayFailure(base, stored, { isFailure: inspect }))
+      .failing !== undefined;
   const [general, ...others] = draftsFor(failure);
   const first = Number(baseSeedOf(stored.seed));
   const write = async ({ script }: Draft, from: number): Promise<void> =>

@@ -28,15 +28,21 @@ export function hasViolation(violation: Violation): (info: RunInfo) => boolean {
 
 /**
  * Converts the shrunk failure of `request` to the shortest steps that are seen to reproduce its violation, or
- * returns null if none do. `redact` removes credentials from the steps.
+ * returns null if none do. `redact` removes credentials from the steps. `onReproduced` receives the run in
+ * which the returned steps had the violation.
  */
 export function stepsOfShrunk(
   request: RunRequest,
   { before, history, violation, replays }: ShrinkResult,
   redact: Redact,
+  onReproduced?: (info: RunInfo) => void,
 ): StoredFailure | null {
   const cases = history.filter((each) => workloadKey(each) === workloadKey(before));
-  const isFailure = hasViolation(violation);
+  const isFailure = (info: RunInfo): boolean => {
+    const isReproduced = hasViolation(violation)(info);
+    if (isReproduced) onReproduced?.(info);
+    return isReproduced;
+  };
   // `replayFailure` tries the stored run, then variations. The steps must fail as they are stored.
   const failsInFirstRun = (stored: StoredFailure): boolean =>
     replayFailure(request, stored, { isFailure, last: 1 }).failing !== undefined;
