@@ -13,17 +13,43 @@ import { chunksIn, countLineBreaks, excerpt, HistoryFormatError, type HistoryTex
  * An EDN value. Keywords (with their colon), symbols and unsafe integers are JavaScript strings. EDN strings
  * are `{ text }` objects. Lists, vectors and sets are arrays.
  */
-export type Edn =
-  null | boolean | number | string | { readonly text: string } | readonly Edn[] | ReadonlyMap<string, Edn>;
+export type Edn = null | boolean | number | string | { readonly text: string } | readonly Edn[] | EdnMap;
+
+/** An EDN map. Each event is one and is read once, so a list is cheaper to build than a hash table. */
+export class EdnMap {
+  /** Keys and values in turn. The last value of a repeated key counts. */
+  private readonly items: readonly Edn[];
+
+  constructor(items: readonly Edn[]) {
+    this.items = items;
+  }
+
+  /** Returns a key's value, in time linear in the size of the map. */
+  get(key: string): Edn | undefined {
+    const { items } = this;
+    for (let at = items.length - 2; at >= 0; at -= 2) if (items[at] === key) return items[at + 1];
+    return undefined;
+  }
+
+  /** Returns each key once, in the order of the file. */
+  entries(): [key: string, value: Edn][] {
+    const { items } = this;
+    const map = new Map<string, Edn>();
+    for (let at = 0; at < items.length; at += 2) map.set(items[at] as string, items[at + 1] as Edn);
+    return [...map];
+  }
+}
 
 /** Formats a value approximately as it appeared in the file. */
 export function asWritten(value: Edn): string {
   if (value === null) return 'nil';
   if (typeof value !== 'object') return String(value);
   if ('text' in value) return JSON.stringify(value.text);
-  if (value instanceof Map)
-    return `{${[...(value as ReadonlyMap<string, Edn>)].map(([key, each]) => `${key} ${asWritten(each)}`).join(', ')}}`;
-  return `[${(value as readonly Edn[]).map(asWritten).join(' ')}]`;
+  if (value instanceof EdnMap) {
+    const pairs = value.entries().map(([key, each]) => `${key} ${asWritten(each)}`);
+    return `{${pairs.join(', ')}}`;
+  }
+  return `[${value.map(asWritten).join(' ')}]`;
 }
 
 /** The parsed arrays that were sets (`#{...}`) in the file. */
@@ -43,11 +69,11 @@ export function textOf(value: Edn): string {
 export function identityOf(value: Edn): string {
   if (value === null || typeof value !== 'object') return String(value);
   if ('text' in value) return JSON.stringify(value.text);
-  if (value instanceof Map) {
-    const pairs = [...(value as ReadonlyMap<string, Edn>)].map(([key, each]) => `${key} ${identityOf(each)}`);
+  if (value instanceof EdnMap) {
+    const pairs = value.entries().map(([key, each]) => `${key} ${identityOf(each)}`);
     return `{${pairs.sort(compareStrings).join(', ')}}`;
   }
-  const parts = (value as readonly Edn[]).map(identityOf);
+  const parts = value.map(identityOf);
   return sets.has(value) ? `#{${parts.sort(compareStrings).join(' ')}}` : `[${parts.join(' ')}]`;
 }
 
@@ -398,15 +424,16 @@ class EdnReader {
     return keptWords[place] as string;
   }
 
-  private map(): Map<string, Edn> {
-    const map = new Map<string, Edn>();
+  private map(): EdnMap {
+    const items: Edn[] = [];
     this.at++;
     while (this.hasMore('}')) {
       const name = this.nameOf(this.value());
       if (!this.hasMore('}')) this.fail('a value for each key of a map');
-      map.set(name, this.value());
+      items.push(name, this.value());
     }
-    return map;
+    // As in `items`, copy to save memory. A map at the top level is an event, which is not kept.
+    return new EdnMap(this.depth > 1 ? items.slice() : items);
   }
 
   /** Normalizes a map key. The JSON key "value" becomes `:value`, and numeric JSON keys stay as digits. */

@@ -82,6 +82,13 @@ interface PendingCall<Input> {
   readonly time: number;
 }
 
+interface ProcessState<Input> {
+  readonly process: number;
+  /** The display name, which all operations of the process share. */
+  readonly client: string;
+  pending: PendingCall<Input> | null;
+}
+
 /**
  * Line numbers serve as times, and each further event on the same line adds this fraction. The sums are exact
  * in floating point, and stay below 1 for up to 16 million events.
@@ -94,11 +101,9 @@ const withinLine = 1 / (1 << 24);
  * unknown outcome.
  */
 export class LogPairing<Input extends { readonly kind: string }, Output> {
-  private readonly open = new Map<number, PendingCall<Input>>();
-  private readonly operations: Operation<Input, Output>[] = [];
-  /** The display name of each process, which all its operations share. */
-  private readonly clients = new Map<number, string>();
-  private calls = 0;
+  private readonly processes = new Map<number, ProcessState<Input>>();
+  /** The operations by id, so that they are nearly sorted. Null until an operation ends. */
+  private readonly operations: (Operation<Input, Output> | null)[] = [];
   private time = 0;
 
   private timeIn(line: number): number {
@@ -107,15 +112,20 @@ export class LogPairing<Input extends { readonly kind: string }, Output> {
   }
 
   call(line: number, process: number, input: Input, position = this.timeIn(line)): void {
-    const other = this.open.get(process);
-    if (other !== undefined) {
+    const state = getOrInsert(this.processes, process, () => ({
+      process,
+      client: `process ${process}`,
+      pending: null,
+    }));
+    const other = state.pending;
+    if (other !== null) {
       throw new HistoryFormatError(
         line,
         `process ${process} to end its ${other.input.kind} of line ${other.line} first`,
         `another call, ${input.kind}`,
       );
     }
-    this.open.set(process, { id: ++this.calls, input, line, time: position });
+    state.pending = { id: this.operations.push(null), input, line, time: position };
   }
 
   respond(
@@ -125,43 +135,41 @@ export class LogPairing<Input extends { readonly kind: string }, Output> {
     outcome: OperationOutcome<Output>,
     position = this.timeIn(line),
   ): void {
-    const called = this.open.get(process);
-    if (called?.input.kind !== kind) {
+    const state = this.processes.get(process);
+    const called = state?.pending ?? null;
+    if (state === undefined || called?.input.kind !== kind) {
       const expected = `a call of ${kind} by process ${process} before its response`;
       throw new HistoryFormatError(
         line,
         expected,
-        called === undefined ? 'none' : `${called.input.kind} in line ${called.line}`,
+        called === null ? 'none' : `${called.input.kind} in line ${called.line}`,
       );
     }
-    this.open.delete(process);
-    this.add(process, called, position, outcome);
+    this.end(state, position, outcome);
   }
 
-  private add(
-    process: number,
-    called: PendingCall<Input>,
-    time: number | null,
-    outcome: OperationOutcome<Output>,
-  ): void {
-    this.operations.push({
+  /** Turns the pending call of a process, if there is one, into an operation. */
+  private end(state: ProcessState<Input>, time: number | null, outcome: OperationOutcome<Output>): void {
+    const { process, client, pending: called } = state;
+    if (called === null) return;
+    state.pending = null;
+    this.operations[called.id - 1] = {
       id: called.id,
       process,
-      client: getOrInsert(this.clients, process, () => `process ${process}`),
+      client,
       input: called.input,
       callNs: called.time,
       callSequence: called.time,
       returnNs: time,
       returnSequence: time,
       outcome,
-    });
+    };
   }
 
   /** All operations in the order of their calls. */
   finish(): Operation<Input, Output>[] {
-    for (const [process, called] of this.open) this.add(process, called, null, { status: 'unknown' });
-    this.open.clear();
-    return this.operations.sort((a, b) => a.callNs - b.callNs);
+    for (const state of this.processes.values()) this.end(state, null, { status: 'unknown' });
+    return (this.operations as Operation<Input, Output>[]).sort((a, b) => a.callNs - b.callNs);
   }
 }
 

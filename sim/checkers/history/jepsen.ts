@@ -12,7 +12,17 @@
  */
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { getOrInsert } from '../../../core/base/maps.ts';
-import { asWritten, type Edn, identityOf, isSet, isVector, parseEdnStart, textOf, visitEdn } from './edn.ts';
+import {
+  asWritten,
+  type Edn,
+  EdnMap,
+  identityOf,
+  isSet,
+  isVector,
+  parseEdnStart,
+  textOf,
+  visitEdn,
+} from './edn.ts';
 import { movesOf, orderEvents, type StampedEvent, type Tie } from './event_order.ts';
 import {
   excerpt,
@@ -30,6 +40,7 @@ import {
   type TransactionStep,
   type TextInput,
   type TextOperation,
+  type TextOutput,
   type Transaction,
   type TransactionValue,
   watchWentBack,
@@ -248,14 +259,22 @@ export function readJepsenMaps(text: HistoryText, isJson: boolean, onProgress?: 
   let unstampedLine: number | null = null;
   const namedClients = new Set<string>();
   let count = 0;
+  /** The name of each keyword, so that all operations of a kind share one string. */
+  const names = new Map<string, string | null>();
+  const nameOf = (value: Edn | undefined): string | null =>
+    typeof value === 'string' ? getOrInsert(names, value, () => keywordOf(value)) : keywordOf(value);
+  /** The string keys so far, so that all operations on a key share one value. */
+  const keys = new Map<string, Edn>();
+  const sharedKey = (key: Edn | undefined): Edn | undefined =>
+    key instanceof Object && 'text' in key ? getOrInsert(keys, key.text, () => key) : key;
   const read = (found: Edn, line: number): void => {
     if (++count % eventsPerProgress === 0) onProgress?.(line);
-    const map: ReadonlyMap<string, Edn> = found instanceof Map ? found : new Map<string, Edn>();
+    const map = found instanceof EdnMap ? found : new EdnMap([]);
     const process = map.get(':process') ?? null;
-    const type = keywordOf(map.get(':type'));
+    const type = nameOf(map.get(':type'));
     if (keywordOf(process) === 'nemesis') return;
     // Elle's examples omit `:f :txn`.
-    const kind = kindOf(keywordOf(map.get(':f')) ?? 'txn');
+    const kind = kindOf(nameOf(map.get(':f')) ?? 'txn');
     if (type === null || !types.includes(type))
       throw new HistoryFormatError(
         line,
@@ -267,7 +286,7 @@ export function readJepsenMaps(text: HistoryText, isJson: boolean, onProgress?: 
       if (type !== 'info') namedClients.add(identityOf(process));
       else if (!namedClients.has(identityOf(process))) return;
     }
-    const call = { kind, key: map.get(':key'), value: map.get(':value') ?? null };
+    const call = { kind, key: sharedKey(map.get(':key')), value: map.get(':value') ?? null };
     const request = map.get(':final?') === true ? { ...call, isFinal: true } : call;
     const reason = asWritten(map.get(':error') ?? '');
     const index = map.get(':index') ?? null;
@@ -434,7 +453,7 @@ function isOfAll(operations: readonly JepsenOperation[]): boolean {
 }
 
 function isOfAccounts(operations: readonly JepsenOperation[]): boolean {
-  return operations.some(({ outcome }) => outcome.status === 'ok' && outcome.output instanceof Map);
+  return operations.some(({ outcome }) => outcome.status === 'ok' && outcome.output instanceof EdnMap);
 }
 
 function isFinal({ input }: JepsenOperation): boolean {
@@ -801,6 +820,7 @@ export function formatRegisterCall(input: KvInput, output: KvOutput | undefined)
 export function textsOf({ operations, lineAt }: JepsenHistory): TextOperation[] {
   // If all keys are strings, they are unambiguous without quotes.
   const areTexts = operations.every(({ input: { key } }) => key instanceof Object && 'text' in key);
+  const written = { status: 'ok', output: null } as const;
   return operations.map((operation) => {
     const { input, outcome } = operation;
     const kind = input.kind as TextInput['kind'];
@@ -808,9 +828,10 @@ export function textsOf({ operations, lineAt }: JepsenHistory): TextOperation[] 
     if (kind !== 'get' && input.value === null)
       throw new HistoryFormatError(lineAt(operation.callNs), `a string to ${kind}`, 'nil');
     const request = { kind, key, value: kind === 'get' ? '' : textOf(input.value) };
-    if (outcome.status !== 'ok') return { ...operation, input: request, outcome };
-    const output = kind === 'get' ? (outcome.output === null ? '' : textOf(outcome.output)) : null;
-    return { ...operation, input: request, outcome: { status: 'ok', output } };
+    if (outcome.status !== 'ok') return changed<TextInput, TextOutput>(operation, request, outcome);
+    if (kind !== 'get') return changed(operation, request, written);
+    const output = outcome.output === null ? '' : textOf(outcome.output);
+    return changed(operation, request, { status: 'ok', output });
   });
 }
 
@@ -889,11 +910,10 @@ const ambiguousString = /^[:"]|^-?\d{16,}$/;
 function plainOf(value: Edn, isWithin = false): unknown {
   if (value === null || typeof value !== 'object') return value;
   if ('text' in value) return ambiguousString.test(value.text) ? identityOf(value) : value.text;
-  if (value instanceof Map)
-    return new Map([...(value as ReadonlyMap<string, Edn>)].map(([key, each]) => [key, plainOf(each, true)]));
-  const items = value as readonly Edn[];
+  if (value instanceof EdnMap)
+    return new Map(value.entries().map(([key, each]) => [key, plainOf(each, true)]));
   const ordered =
-    isWithin && isSet(value) ? items.toSorted((a, b) => compareStrings(identityOf(a), identityOf(b))) : items;
+    isWithin && isSet(value) ? value.toSorted((a, b) => compareStrings(identityOf(a), identityOf(b))) : value;
   return ordered.map((each) => plainOf(each, true));
 }
 
@@ -951,6 +971,8 @@ function ednOf(value: unknown): Edn {
   if (typeof value === 'string') return ambiguousString.test(value) ? value : { text: value };
   if (Array.isArray(value)) return value.map(ednOf);
   if (value instanceof Map)
-    return new Map([...(value as ReadonlyMap<string, unknown>)].map(([key, each]) => [key, ednOf(each)]));
+    return new EdnMap(
+      [...(value as ReadonlyMap<string, unknown>)].flatMap(([key, each]) => [key, ednOf(each)]),
+    );
   return value as Edn;
 }

@@ -47,19 +47,14 @@ export interface Register {
 type RegisterStep = readonly [condition: ConditionKind, conditionValue: number, set: number];
 
 /** Builds a register's columns. `stepOf` translates an operation, and numbers its values with `numberOf`. */
-export function buildRegister<Input, Output>(
+export function buildRegister<Input, Output, Value = string | null>(
   history: readonly Operation<Input, Output>[],
-  initial: string | null,
-  stepOf: (
-    input: Input,
-    output: Output | undefined,
-    numberOf: (value: string | null) => number,
-  ) => RegisterStep,
+  initial: NoInfer<Value>,
+  stepOf: (input: Input, output: Output | undefined, numberOf: (value: Value) => number) => RegisterStep,
 ): Register {
   const count = history.length;
   const numbers = new Map([[initial, 0]]);
-  const numberOf = (value: string | null): number =>
-    numbers.get(value) ?? numbers.set(value, numbers.size).size - 1;
+  const numberOf = (value: Value): number => numbers.get(value) ?? numbers.set(value, numbers.size).size - 1;
   const [condition, open] = [new Uint8Array(count), new Uint8Array(count)];
   const [conditionValue, set] = [new Int32Array(count), new Int32Array(count)];
   history.forEach(({ input, outcome }, at) => {

@@ -13,13 +13,11 @@
  * Both histories have the same linearizations.
  */
 import { getOrInsert } from '../../../core/base/maps.ts';
-import type { TextOperation } from '../history/operation.ts';
+import type { TextInput, TextOperation, TextOutput } from '../history/operation.ts';
 import { buildRegister, Condition, noValue, type Register } from './register.ts';
 
-/** A string that some operation puts or appends. */
+/** A string that some operation puts or appends. It is also the register's value after that write. */
 interface Piece {
-  /** The register's value after the write. */
-  readonly name: string;
   /** For an append that a get shows, the piece before it. */
   previous: Piece | null;
 }
@@ -32,10 +30,10 @@ class Pieces {
   private readonly headLength: number;
 
   /** None of the `texts` may be empty. */
-  constructor(kind: 'put' | 'append', texts: readonly string[]) {
+  constructor(texts: readonly string[]) {
     this.headLength = texts.reduce((shortest, { length }) => Math.min(shortest, length), Infinity);
-    for (const text of new Set(texts)) {
-      this.byText.set(text, { name: `${kind} ${this.byText.size}`, previous: null });
+    for (const text of texts) {
+      this.byText.set(text, { previous: null });
       const lengths = getOrInsert(this.lengths, text.slice(0, this.headLength), (): number[] => []);
       if (!lengths.includes(text.length)) lengths.push(text.length);
     }
@@ -95,17 +93,16 @@ function splitText(text: string, empty: Piece, puts: Pieces, appends: Pieces): S
  * repeated, or a text splits into writes in two ways.
  */
 export function registerOfTexts(operations: readonly TextOperation[]): Register | 'violation' | null {
-  const written = (kind: 'put' | 'append'): string[] =>
-    operations.filter(({ input }) => input.kind === kind).map(({ input }) => input.value);
-  const appended = written('append');
+  const [put, appended]: [string[], string[]] = [[], []];
+  for (const { input } of operations) {
+    if (input.kind === 'append') appended.push(input.value);
+    else if (input.kind === 'put' && input.value !== '') put.push(input.value);
+  }
   if (appended.includes('')) return null;
-  const appends = new Pieces('append', appended);
+  const appends = new Pieces(appended);
   if (appends.size < appended.length) return null;
-  const puts = new Pieces(
-    'put',
-    written('put').filter((text) => text !== ''),
-  );
-  const empty: Piece = { name: 'empty', previous: null };
+  const puts = new Pieces(put);
+  const empty: Piece = { previous: null };
   const lastPieces = new Map<string, Piece>();
   for (const { input, outcome } of operations) {
     if (input.kind !== 'get' || outcome.status !== 'ok') continue;
@@ -121,16 +118,19 @@ export function registerOfTexts(operations: readonly TextOperation[]): Register 
       if ((at.piece.previous ??= at.before.piece) !== at.before.piece) return 'violation';
     }
   }
-  return buildRegister(operations, empty.name, ({ kind, value }, output, numberOf) => {
-    if (kind === 'get') {
-      const last = typeof output === 'string' ? lastPieces.get(output) : undefined;
-      return last === undefined
-        ? [Condition.any, 0, noValue]
-        : [Condition.equal, numberOf(last.name), noValue];
-    }
-    const { name, previous } = (kind === 'put' ? puts : appends).get(value) ?? empty;
-    return previous === null
-      ? [Condition.any, 0, numberOf(name)]
-      : [Condition.equal, numberOf(previous.name), numberOf(name)];
-  });
+  return buildRegister<TextInput, TextOutput, Piece>(
+    operations,
+    empty,
+    ({ kind, value }, output, numberOf) => {
+      if (kind === 'get') {
+        const last = typeof output === 'string' ? lastPieces.get(output) : undefined;
+        return last === undefined ? [Condition.any, 0, noValue] : [Condition.equal, numberOf(last), noValue];
+      }
+      const piece = (kind === 'put' ? puts : appends).get(value) ?? empty;
+      const { previous } = piece;
+      return previous === null
+        ? [Condition.any, 0, numberOf(piece)]
+        : [Condition.equal, numberOf(previous), numberOf(piece)];
+    },
+  );
 }

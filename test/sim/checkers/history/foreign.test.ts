@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseEdnStart } from '../../../../sim/checkers/history/edn.ts';
+import { type EdnMap, parseEdnStart } from '../../../../sim/checkers/history/edn.ts';
 import { readJepsenMaps, registersOf } from '../../../../sim/checkers/history/jepsen.ts';
 import {
   joinClients,
@@ -177,14 +177,13 @@ describe("reports of etcd's robustness suite", () => {
 
 describe('EDN', () => {
   it('is parsed in the subset that Jepsen writes', () => {
-    expect(parseEdnStart(1, '{:a [1 -2 nil] :b "x y", :c #{true} :d :k}').value).toEqual(
-      new Map<string, unknown>([
-        [':a', [1, -2, null]],
-        [':b', { text: 'x y' }],
-        [':c', [true]],
-        [':d', ':k'],
-      ]),
-    );
+    const { value } = parseEdnStart(1, '{:a [1 -2 nil] :b "x y", :c #{true} :d :k}');
+    expect((value as EdnMap).entries()).toEqual([
+      [':a', [1, -2, null]],
+      [':b', { text: 'x y' }],
+      [':c', [true]],
+      [':d', ':k'],
+    ]);
     expect(() => parseEdnStart(3, '{:a [1}').value).toThrow('line 3');
   });
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { visitEdn } from '../../../../sim/checkers/history/edn.ts';
+import { type Edn, EdnMap, visitEdn } from '../../../../sim/checkers/history/edn.ts';
 import { checkParsedHistory, parseRecorded } from '../../../../sim/files/history_file.ts';
 
 const check = (lines: readonly string[]): { form: string; verdict: string; operations: number } => {
@@ -104,9 +104,9 @@ describe('EDN files', () => {
     const found: unknown[] = [];
     visitEdn(text, (value, line) => found.push([line, value]));
     expect(found).toEqual([
-      [2, new Map([[':a', 1]])],
-      [2, new Map([[':b', { text: 'x\ny' }]])],
-      [6, new Map([[':c', [2]]])],
+      [2, new EdnMap([':a', 1])],
+      [2, new EdnMap([':b', { text: 'x\ny' }])],
+      [6, new EdnMap([':c', [2]])],
     ]);
     expect(() => visitEdn('[{:a 1}\n', () => {})).toThrow(
       'expected the end of the vector, found the end of the file',
@@ -296,9 +296,8 @@ it('growing lists are parsed correctly', () => {
   const lists = ['1 2', '1 2', '1 23', '1 2 3', '1', '1 2 3 4', '1 2 3,5', '1 2 :a', '12', '1 2', ''];
   const found: unknown[] = [];
   visitEdn(lists.map((list) => `{:a [:r "x" [${list}]]}`).join('\n'), (value) => found.push(value));
-  const itemsOf = (list: string): unknown[] =>
-    (list.match(/[^ ,]+/g) ?? []).map((each) => Number(each) || each);
-  expect(found).toEqual(lists.map((list) => new Map([[':a', [':r', { text: 'x' }, itemsOf(list)]]])));
+  const itemsOf = (list: string): Edn[] => (list.match(/[^ ,]+/g) ?? []).map((each) => Number(each) || each);
+  expect(found).toEqual(lists.map((list) => new EdnMap([':a', [':r', { text: 'x' }, itemsOf(list)]])));
 });
 
 it('the long fork check scales linearly with the number of reads', { tags: 'long' }, () => {
