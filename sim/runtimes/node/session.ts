@@ -103,6 +103,8 @@ class WorkerThread {
       this.hasStarted = true;
       if (this.inspectPort === undefined)
         this.callState = claimCallState(sharedCallTable(), this.worker.threadId);
+      // That first call is still open. The watchdog would charge it with all that this thread does later.
+      if (this.callState !== undefined) this.callState[CallField.limitSeconds] = 0;
     } catch (error) {
       this.retire();
       throw new UsageError(`the worker thread for Node programs did not start: ${(error as Error).message}`);
@@ -194,8 +196,6 @@ class WorkerThread {
 
   /** Returns whether the thread can take a new run. See `WorkerCalls.refresh`. */
   refresh(needsCoverage: boolean): boolean {
-    // A thread that has died between two runs is no failure of the next one.
-    if (this.hasDied()) return false;
     return (this.hasCoverage || !needsCoverage) && this.call((worker) => worker.refresh());
   }
 
