@@ -69,8 +69,13 @@ export function countWork(args, bundle) {
       buffers: { total: bufferBytes, byFile: {} },
     };
     // Each thread writes a file.
-    for (const name of readdirSync(out).filter((each) => each.startsWith('coverage')))
-      for (const script of read(name).result) addTokens(script, sourceAt, work.tokens.byFile);
+    for (const name of readdirSync(out).filter((each) => each.startsWith('coverage'))) {
+      /** @type {ScriptCoverage[]} */
+      const scripts = read(name).result;
+      // The watchdog's thread polls by the wall clock, so its work depends on the machine's load.
+      if (scripts.some(({ url }) => url.endsWith('/watchdog_thread.js'))) continue;
+      for (const script of scripts) addTokens(script, sourceAt, work.tokens.byFile);
+    }
     work.tokens.total = sum(Object.values(work.tokens.byFile));
     addBytes(head, undefined, sourceAt, work.bytes.byFile);
     // A count can be negative, which V8 prints as unsigned.
