@@ -2,9 +2,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it, vi } from 'vitest';
-import { exportTest } from '../../../cli/export_test/write_test.ts';
-import { StepPlayer } from '../../../sim/search/stored/step_player.ts';
-import { packageUnderTest } from '../../tidy/sources.ts';
+import { exportTest } from '../../cli/export_test/write_test.ts';
+import { StepPlayer } from '../../sim/search/stored/step_player.ts';
+import { packageUnderTest } from '../tidy/sources.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'detcd-export-'));
 afterAll(() => {
