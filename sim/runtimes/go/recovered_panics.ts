@@ -62,7 +62,7 @@ export function hasCrashedHandler(calls: readonly PanicCall[], isString: boolean
   if (recovering.owner === 'standard') return recovering.name.startsWith('net/http.');
   if (recovering.owner === 'dependency')
     return outermostOwn !== undefined && !formatter.test(outermostOwn.name);
-  // What a server or a framework calls is the handler itself, or a middleware.
+  // The function that a server or a framework calls is the handler itself, or a middleware.
   const isHelper = caller?.owner === 'program' && !grpcStub.test(caller.name) && !isDispatcher(recovering);
   return !isHelper || outermostOwn !== undefined;
 }

@@ -1,4 +1,4 @@
-/** What a fault script leaves undone makes its test inconclusive, and nothing else does. */
+/** The work that a fault script leaves undone makes its test inconclusive, and nothing else does. */
 import { constant } from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
@@ -72,7 +72,7 @@ describe('a wait without a timeout', () => {
     ).toEqual(leftOpen(new RegExp(`\`${name}\` never matched`)));
   });
 
-  it('is told apart by the line that calls its helper', () => {
+  it('is identified by the line that calls its helper', () => {
     function* atWrite(n: Nemesis, target: string): Script {
       yield* n.untilBoundary({ kind: 'write', target });
     }

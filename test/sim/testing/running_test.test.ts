@@ -1,4 +1,4 @@
-/** What the seeds of a test leave undecided, as a whole and in parts. */
+/** The verdict of a test whose seeds leave a wait open, as a whole and in shards. */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';

@@ -11,7 +11,7 @@ const crashes = (...names: string[]) => hasCrashedHandler(['runtime.gopanic', ..
 const server = 'google.golang.org/grpc.(*Server).handleStream';
 const stub = 'shop._Shop_Buy_Handler';
 
-it('a runtime error that ends a gRPC method is a crash, whoever recovers', () => {
+it('a runtime error that ends a gRPC method is a crash, even if it is recovered', () => {
   expect([
     crashes('main.(*shop).Buy', `${stub}.func1`, '>main.recoverUnary', stub, server),
     crashes('main.(*shop).Buy', stub, '>example.com/recovery.Stream.func1', server),
