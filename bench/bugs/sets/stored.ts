@@ -12,13 +12,22 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { baseSeedOf, singleFaultOf } from '../../../sim/base/seed.ts';
 import { failuresPathOf, hasSteps, readFailures } from '../../../sim/testing/failures_file.ts';
 import { caseNames, sets } from '../programs/cases.mjs';
 import { edits } from '../programs/edits.mjs';
 import { directoryIn } from '../../speed/verdict/checkouts.mjs';
 import { install, root } from '../../../tools/setup.mjs';
 import { measure, newPath } from '../../speed/verdict/measure.mjs';
-import { type Bug, type BugCase, type BugSet, type CaseContext, type RunOutcome, shared } from '../case.ts';
+import {
+  type Bug,
+  type BugCase,
+  type BugSet,
+  type CaseContext,
+  type PlannedRun,
+  type RunOutcome,
+  shared,
+} from '../case.ts';
 
 /** Returns the source files of a case, relative to bench/bugs/programs. Some cases share theirs. */
 function programFiles(name: string): string[] {
@@ -74,6 +83,11 @@ simTest('bug', { ...scenario, ...${JSON.stringify(options)} });
     const { code, cpuSeconds, output } = await this.node([test], { FIXED: '1' });
     return { cpuSeconds, failures: code === 0 ? [] : [{ id: 'test/passes', message: output }] };
   }
+}
+
+function runIdOf(seed: string): PlannedRun {
+  const singleFault = singleFaultOf(seed);
+  return { seed: Number(baseSeedOf(seed)), ...(singleFault > 0 && { singleFault }) };
 }
 
 /** `violation` is the id of the stored failure. */
@@ -146,7 +160,7 @@ function casesOf(name: string): BugCase[] {
       return {
         ...variantsOf(context, entry?.violation),
         isExpected: ({ id }) => id === entry?.violation,
-        plan: (index) => (entry !== undefined && index === 0 ? { seed: Number(entry.seed) } : undefined),
+        plan: (index) => (entry !== undefined && index === 0 ? runIdOf(entry.seed) : undefined),
         explainMiss: () => (entry === undefined ? 'not stored' : 'missed'),
       };
     },

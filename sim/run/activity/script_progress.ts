@@ -7,8 +7,8 @@
  * - The rest of the script, if the fault phase ends before one of its faults.
  *
  * A script that is cut off need not have anything left to do. Only its code can tell, so after the run's
- * checks it is resumed once in a dry run, in which each wait returns at once and no fault is applied.
- * Here `|` is `durationMs`:
+ * checks it is resumed once in a dry run, in which each wait returns at once and no fault is applied. A
+ * script at a wait that never matched is not resumed. Here `|` is `durationMs`:
  *
  *     isolate(1);  sleep(9000) | heal()                 nothing is left, because the recovery phase heals
  *     isolate(1);  sleep(9000) | crash(2)               the crash is left
