@@ -5,6 +5,7 @@
  * caller.
  */
 import { assert } from '../../core/base/assert.ts';
+import { fromText, toText } from '../../core/base/bytes.ts';
 import type { LooselyBranded } from '../../core/base/ids.ts';
 import type { LaneId } from '../base/lane.ts';
 import { arityOfKind, Kind, kindSchemas, textArguments } from './kinds.ts';
@@ -15,6 +16,7 @@ import { arityOfKind, Kind, kindSchemas, textArguments } from './kinds.ts';
  */
 export type TracePosition = LooselyBranded<number, 'TracePosition'>;
 
+const loneSurrogate = /\p{Surrogate}/u;
 const initialEvents = 4096;
 const initialArguments = 16384;
 /**
@@ -76,10 +78,14 @@ export class Trace {
     this.argumentsFlat[this.argumentsLength++] = value;
   }
 
-  /** Interns a string and returns its id in the string table. */
+  /**
+   * Interns a string and returns its id in the string table. A lone surrogate becomes U+FFFD, because a trace
+   * file holds UTF-8, and the digest must cover the text that is read back.
+   */
   string(text: string): number {
     const known = this.stringIds.get(text);
     if (known !== undefined) return known;
+    if (loneSurrogate.test(text)) return this.string(toText(fromText(text)));
     const id = this.strings.length;
     this.strings.push(text);
     this.stringIds.set(text, id);

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { decodeRunFile, encodeRunFile } from '../../../sim/trace/codec.ts';
+import { decodeColumns, decodeRunFile, encodeRunFile } from '../../../sim/trace/codec.ts';
 import { arityOfKind, kindSchemas } from '../../../sim/trace/kinds.ts';
 import { type RunInfo, TraceFormatError } from '../../../sim/trace/run_info.ts';
 import { digestStride, firstDifference, Trace } from '../../../sim/trace/trace.ts';
@@ -70,6 +70,13 @@ describe('trace file', () => {
       }),
       { numRuns: runs(8, 600) },
     );
+  });
+
+  it('keeps its digest if strings have lone surrogates, which become U+FFFD', () => {
+    const trace = traceOf([], ['Zo\ud83d', 'Zo\ude00', 'Zo\ufffd', 'Zo\ud83d\ude00']);
+    const bytes = encodeRunFile({ info: runInfoFor(trace), trace });
+    expect(decodeRunFile(bytes).trace.strings).toEqual(['Zo\ufffd', 'Zo\u{1f600}']);
+    expect(decodeColumns(bytes).info.digest).toBe(trace.digestText);
   });
 
   it('detects any flipped bit', () => {
