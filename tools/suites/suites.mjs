@@ -124,7 +124,7 @@ export const suites = {
   'oracle-programs': {
     cpuMinutes: 1,
     command: 'DETCD_THOROUGH=1 npm run test:oracle --',
-    tests: [/^test\/(?:sim\/runtimes|external\/oracle\/real_bugs).*\.oracle\./],
+    tests: [/^test\/(?:sim\/runtimes|external\/(?:kernel|oracle\/real_bugs)).*\.oracle\./],
     inputs: [...usual, 'go', 'bench/bugs/programs/'],
   },
   oracle: {
@@ -280,7 +280,7 @@ export const suites = {
   lab: { cpuMinutes: 21, tests: ['test/scenarios/lab/'], inputs: ['lab', 'cli'] },
   node: {
     cpuMinutes: 18,
-    tests: below('test', 'sim/runtimes/node/ external/node_suite/'),
+    tests: below('test', 'sim/runtimes/node/ external/node_suite/ external/kernel/'),
     inputs: usual,
     pages: { [firstTutorial]: codeBlocks },
   },
