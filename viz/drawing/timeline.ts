@@ -73,6 +73,9 @@ export class Timeline {
     stage.append(axisSvg, this.canvas, this.overlay);
     this.element = h('div', { class: 'timeline' }, this.gutter, stage);
     session.onChange((change) => {
+      // Playback selects on every lane in turn, which would make the lanes jump.
+      if ((change === 'selection' || change === 'violation') && session.playheadNs < 0)
+        this.revealSelection();
       if (change === 'lanes') this.resize();
       else if (change === 'cursor' || change === 'playhead') this.requestOverlay();
       // A live run gets its charts with its first message.
@@ -116,6 +119,17 @@ export class Timeline {
     this.request();
   }
 
+  /** Scrolls as little as possible to bring the lane of the selected event into view. */
+  private revealSelection(): void {
+    const { model, selected } = this.session;
+    const row = selectedRow({ model, selected, rows: this.rows });
+    if (row === undefined || this.height === 0) return;
+    // If the lane is higher than the viewport, show its middle.
+    const half = Math.min(row.height, this.height) / 2;
+    const [above, below] = [row.center - half - this.scrollY, row.center + half - this.scrollY - this.height];
+    this.scrollBy(above < 0 ? above : Math.max(0, Math.ceil(below)));
+  }
+
   private resize(): void {
     const { stage } = this;
     this.width = Math.max(50, stage.clientWidth);
@@ -126,6 +140,7 @@ export class Timeline {
     for (const { style } of [this.canvas, this.overlay])
       Object.assign(style, { width: `${this.width}px`, height: `${this.height}px` });
     this.layOut();
+    this.revealSelection();
     this.session.emit('size');
   }
 
@@ -289,13 +304,21 @@ function drawOverlay(
     .attr('rx', 5);
 }
 
-function selectionMark(frame: Frame): Mark | null {
+type SelectedEvent = Pick<Frame, 'model' | 'rows' | 'selected'>;
+
+/** Returns the row on which the selected event is drawn. */
+function selectedRow(frame: SelectedEvent): Row | undefined {
   const { selected, model } = frame;
-  if (selected < 0) return null;
+  if (selected < 0) return undefined;
   const noted = logLane(model.trace, model.info.lanes, selected);
   const lane = noted < 0 ? (model.trace.lanes[selected] as number) : noted;
   const operation = operationOf(frame);
-  const row = (operation && trackOf(frame, operation)) ?? frame.rows.byLane.get(lane);
+  return (operation && trackOf(frame, operation)) ?? frame.rows.byLane.get(lane);
+}
+
+function selectionMark(frame: Frame): Mark | null {
+  const { selected, model } = frame;
+  const [row, operation] = [selectedRow(frame), operationOf(frame)];
   if (row === undefined) return null;
   const x = xOf(frame, operation?.startNs ?? (model.trace.timesNs[selected] as number));
   if (operation !== undefined) {
@@ -316,12 +339,12 @@ function selectionMark(frame: Frame): Mark | null {
 }
 
 /** Returns the row of an operation that is not drawn on its lane: a machine's call, or one grouped by key. */
-function trackOf({ model, rows }: Frame, { invokeEvent }: Operation): Row | undefined {
+function trackOf({ model, rows }: SelectedEvent, { invokeEvent }: Operation): Row | undefined {
   const { invokeEvents } = model.operations.columns;
   return rows.list.find(({ track }) => track?.rows.some((row) => invokeEvents[row] === invokeEvent));
 }
 
-function operationOf({ model, selected }: Frame): Operation | undefined {
+function operationOf({ model, selected }: SelectedEvent): Operation | undefined {
   return model.trace.kinds[selected] === Kind.invoke || model.trace.kinds[selected] === Kind.return
     ? model.operations.byId(model.trace.arg(selected, 0))
     : undefined;
