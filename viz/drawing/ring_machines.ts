@@ -9,6 +9,7 @@ import type { CopyView } from '../../sim/trace/machine_view.ts';
 import { describeTerm } from '../model/describe_event.ts';
 import { t, translated } from '../model/text.ts';
 import { remainingMs } from '../model/views.ts';
+import { keyLabels } from './key_labels.ts';
 import { boxAround, type Chip, type Point, textWidth, tint } from './ring_canvas.ts';
 import { colorsOf, detailedMax, type MachineState, type RingFrame } from './ring_frame.ts';
 import { rim } from './ring_layout.ts';
@@ -265,9 +266,10 @@ function valueChips(
   const keys =
     focus.keys ?? [...new Set([newest, own].flatMap(({ values }) => Object.keys(values)))].slice(0, 2);
   const { data, vote } = colorsOf(palette);
-  const chips = keys.map((key): Chip => {
+  const labels = keyLabels(keys);
+  const chips = keys.map((key, at): Chip => {
     const value = valueOf(own, key);
-    const text = value === undefined ? t`no ${key}` : `${key} = ${value}`;
+    const text = value === undefined ? t`no ${labels[at]}` : `${labels[at]} = ${value}`;
     if (value !== valueOf(newest, key) && own.version < newest.version)
       return {
         text: plain === null ? t`${text} · stale` : t`${text} · old`,

@@ -292,7 +292,9 @@ const revisionsMax = 12;
 /** Lists the store's keys with their generations and stored revisions. */
 function keysBody(store: StoreInspection): Child[] {
   const { revision, compacted, compactionDone, keyCount, keys } = store;
-  const done = compactionDone < compacted ? t`; its removals are done up to ${compactionDone}` : '';
+  const progress =
+    compactionDone < 0 ? t`; no removals yet` : t`; its removals are done up to ${compactionDone}`;
+  const done = compactionDone < compacted ? progress : '';
   const rest = keyCount - keys.length;
   return [
     facts([

@@ -78,7 +78,8 @@ export class MemberViewer {
     store.visitHistories((key, generations) => {
       const pair =
         generations.at(-1)?.ended === true ? undefined : unlessDamaged(() => store.pairAt(key, version));
-      if (pair !== undefined) values.push([shorten(key), shorten(pair.value)]);
+      // The key stays whole, because it identifies the value.
+      if (pair !== undefined) values.push([toText(key), shorten(pair.value)]);
       return values.length < keysMax && ++visited < keysVisitedMax;
     });
     this.copy = { store, view: { version, values: Object.fromEntries(values) } };
@@ -132,8 +133,12 @@ export class MemberViewer {
   }
 }
 
-const shorten = (bytes: ByteString | undefined): string =>
-  toText((bytes ?? '').slice(0, textMax) as ByteString);
+/** Leaves out the middle of a long text, because similar keys and values usually differ at their ends. */
+function shorten(bytes: ByteString | undefined): string {
+  const all = bytes ?? '';
+  const text = (start: number, end?: number): string => toText(all.slice(start, end) as ByteString);
+  return all.length <= textMax ? text(0) : `${text(0, textMax / 3)}\u2026${text((-2 * textMax) / 3)}`;
+}
 
 /**
  * Returns undefined if a disk fault has damaged what `read` reads. The member will find that out by itself.
