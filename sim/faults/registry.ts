@@ -7,6 +7,7 @@ import * as z from 'zod';
 import { checkInput, UsageError } from '../base/input.ts';
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
+import { sortedJson } from '../base/sorted_json.ts';
 import { clockFaults } from './clock.ts';
 import { diskFaultRecords } from './disk.ts';
 import {
@@ -204,9 +205,12 @@ export class FaultRegistry {
     { trigger, inRecovery, ...action }: AnyAction & Pick<ScheduledFault, 'trigger' | 'inRecovery'>,
     { lanes, faultDescriptions }: FaultNames,
   ): StructuredMessage {
+    // A description is stored under the text of the fault's event. A schedule may have another order of keys.
+    const recorded = (toJson: (data: object) => string): string | undefined =>
+      faultDescriptions?.[toJson({ ...action, atNs: undefined })];
     const fault =
       this.find(action)?.describe(action, namesOf(lanes)) ??
-      verbatim(faultDescriptions?.[JSON.stringify({ ...action, atNs: undefined })] ?? action.kind);
+      verbatim(recorded(JSON.stringify) ?? recorded(sortedJson) ?? action.kind);
     if (inRecovery === true) return msg('fault/in-recovery', '{fault}, in the recovery phase', { fault });
     if (trigger === undefined) return fault;
     return msg('fault/triggered', '{fault}, {trigger}', {

@@ -91,7 +91,7 @@ export interface RunInfo {
   readonly strategies?: readonly string[];
   /**
    * Descriptions of the faults that a service defines itself, so that tools without that service's code can
-   * display them. Each key is a fault's JSON without `atNs`.
+   * display them. Each key is a fault's JSON as its event has it, without `trigger`.
    */
   readonly faultDescriptions?: Readonly<Record<string, string>>;
   readonly lanes: readonly Lane[];

@@ -5,6 +5,8 @@ import { runScenario } from '../../sim/run/run.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { literal } from '../../sim/base/literal.ts';
+import { faultGroupsOf, scheduleGroupsOf } from '../../sim/trace/summary/fault_groups.ts';
+import { actsOn, shapeOf } from '../../viz/live/acts.ts';
 import { essentialsOf, exported, known, runExported } from './export_run.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 
@@ -69,6 +71,42 @@ describe('a run that is saved as a test', () => {
     const { info } = runScenario({ scenario, seed: '4', durationMs: 2000, faultSchedule });
     expect(exported(info).text).toContain("nemesis.call('c1', { kind: 'put', key: 'a', value: 'it\\'s' })");
     expect(essentialsOf(runExported(info))).toEqual({ ...essentialsOf(info), outcome: 'passed' });
+  });
+
+  it("has the same digest for any order of a fault's keys", () => {
+    const [from, to] = [[1, 2], [3]];
+    const one = infoWith([
+      { atNs: 800e6, kind: 'link', from, to, settings: { lossPer10k: 1000, delayMinNs: 250_000 } },
+    ]);
+    const other = infoWith([
+      { settings: { delayMinNs: 250_000, lossPer10k: 1000 }, to, from, kind: 'link', atNs: 800e6 },
+    ]);
+    expect(one.digest).not.toBe(infoWith([]).digest);
+    expect([other.digest, runExported(one).digest, runExported(other).digest]).toEqual(
+      Array(3).fill(one.digest),
+    );
+  });
+
+  it("has the digest of a live run with any of the menu's settings for every link", { tags: 'slow' }, () => {
+    const shape = shapeOf(infoWith([]).lanes);
+    const acts = actsOn({ kind: 'cluster' }, shape).filter(({ actions }) => actions[0]?.kind === 'links');
+    expect(acts.length).toBeGreaterThan(0);
+    for (const { actions } of acts) {
+      const info = infoWith(actions.map((action) => ({ ...action, atNs: 800e6 })));
+      expect(runExported(info).digest).toBe(info.digest);
+    }
+  });
+
+  it('does not count a manual request among its faults', () => {
+    const faultSchedule: readonly ScheduledFault[] = [
+      { atNs: 800e6, kind: 'call', client: 1, request: { kind: 'put', key: 'a', value: '1' } },
+      { atNs: 900e6, kind: 'kill', member: 2 },
+    ];
+    const file = runScenario({ scenario: known('calm-days'), seed: '4', durationMs: 1200, faultSchedule });
+    const kinds = (groupsOf: typeof faultGroupsOf): string[] =>
+      groupsOf(file, builtInFaults).flatMap(({ kind, inRecovery }) => (inRecovery ? [] : kind));
+    expect(kinds(faultGroupsOf)).toEqual(['kill']);
+    expect(kinds(scheduleGroupsOf)).toEqual(['call', 'kill']);
   });
 
   it('is refused if its workload was shrunk', () => {

@@ -9,6 +9,7 @@
 import { UsageError } from '../../base/input.ts';
 import type { Lane } from '../../base/lane.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
+import { sortedJson } from '../../base/sorted_json.ts';
 import type { VirtualDisk } from '../../world/disk/disk.ts';
 import type { Resolver } from '../../world/dns.ts';
 import type { RandomStream } from '../../world/random.ts';
@@ -383,10 +384,10 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     const placed = boundary === null ? action : { ...action, trigger: triggerAt(boundary) };
     const entry = { atNs: this.nowNs, ...placed } as ScheduledFault;
     if (isRecorded) this.record.push(entry);
-    if (owner !== undefined) this.descriptions.set(JSON.stringify(action), this.describe(action).message);
+    if (owner !== undefined) this.descriptions.set(sortedJson(action), this.describe(action).message);
     const apply = (): void => {
       this.reach.settle(action);
-      const event = rules.isAnnotation === true ? -1 : world.addEvent('fault', JSON.stringify(placed));
+      const event = rules.isAnnotation === true ? -1 : world.addEvent('fault', sortedJson(placed));
       rules.apply(context, action, event);
       if (isRecorded) this.reach.watch(entry, rules.hitCounter?.(context, action));
     };

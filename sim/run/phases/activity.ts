@@ -1,6 +1,6 @@
 /** Collects what a finished run has exercised, for rule 5 and for the summary of a pass. */
 import type { Activity, KindOutcomes } from '../../trace/activity.ts';
-import { faultGroupsOf } from '../../trace/summary/fault_groups.ts';
+import { scheduleGroupsOf } from '../../trace/summary/fault_groups.ts';
 import type { RunInfo } from '../../trace/run_info.ts';
 import { countFaultFamilies } from '../activity/fault_counts.ts';
 import { countTries } from '../activity/fault_tries.ts';
@@ -73,7 +73,7 @@ export function countKinds(run: RunParts): KindOutcomes[] {
 
 /** Counts the faults that reached something on each machine. `info` describes the run. */
 export function triesOf({ world, injector }: RunParts, info: RunInfo): Pick<Activity, 'machines' | 'tries'> {
-  const reached = faultGroupsOf({ trace: world.trace, info }, injector.faults).filter(
+  const reached = scheduleGroupsOf({ trace: world.trace, info }, injector.faults).filter(
     ({ entries, inRecovery }) => !inRecovery && entries.some((entry) => injector.reach.hasReached(entry)),
   );
   const machines = world.lanes.filter(({ kind }) => kind === 'member' || kind === 'machine');

@@ -10,7 +10,7 @@ import { triggerAt } from '../../faults/trigger.ts';
 import { openRun, type RunRequest } from '../../run/run.ts';
 import { layoutOf } from '../../run/scenario/layout.ts';
 import type { RunFile } from '../../trace/codec.ts';
-import { type FaultGroup, faultGroupsOf } from '../../trace/summary/fault_groups.ts';
+import { type FaultGroup, scheduleGroupsOf } from '../../trace/summary/fault_groups.ts';
 import { argument, Kind } from '../../trace/kinds.ts';
 import { eventsOfKind } from '../../trace/trace.ts';
 import { stallsAt } from '../../world/preemption.ts';
@@ -27,7 +27,7 @@ export function groupsOf(
   { file }: Pick<Search, 'file'>,
   { scenario }: Pick<RunRequest, 'scenario'>,
 ): FaultGroup[] {
-  return faultGroupsOf(file, faultsOf(scenario)).filter(({ inRecovery }) => inRecovery !== true);
+  return scheduleGroupsOf(file, faultsOf(scenario)).filter(({ inRecovery }) => inRecovery !== true);
 }
 
 /** Returns the case with only these groups, their repairs and the settings. */

@@ -54,8 +54,15 @@ interface TracedFault {
   readonly action: FaultAction;
 }
 
-/** Returns the run's fault groups in time order. */
-export function faultGroupsOf({ trace, info }: RunFile, registry: FaultRegistry): FaultGroup[] {
+/** Returns the run's fault groups in time order. A request that the schedule sends is no fault. */
+export function faultGroupsOf(file: RunFile, registry: FaultRegistry): FaultGroup[] {
+  return scheduleGroupsOf(file, registry).filter(
+    ({ entries }) => !entries.every((entry) => registry.isRequest(entry)),
+  );
+}
+
+/** Like `faultGroupsOf`, but also has the requests that the schedule sends, such as a put in a live run. */
+export function scheduleGroupsOf({ trace, info }: RunFile, registry: FaultRegistry): FaultGroup[] {
   const traced = eventsOfKind(trace, 'fault').map((event) => ({
     event,
     atNs: trace.timesNs[event] as number,
@@ -64,7 +71,7 @@ export function faultGroupsOf({ trace, info }: RunFile, registry: FaultRegistry)
   return groupFaults(traced, info, registry);
 }
 
-/** Like `faultGroupsOf`, for the `fault` events of a file. It skips those that are malformed. */
+/** Like `scheduleGroupsOf`, for the `fault` events of a file. It skips those that are malformed. */
 export function untrustedFaultGroupsOf(
   trace: TraceEvents,
   events: Iterable<number>,
