@@ -93,7 +93,8 @@ export type {
 } from '../trace/violation.ts';
 export type { Boundary, BoundaryKind } from '../world/boundaries.ts';
 export type { DiskFaultSettings, DiskFaults, DamageKind, DiskLatency } from '../world/disk/faults.ts';
-export type { FileStatus, FileSystem, OpenOptions } from '../world/disk/filesystem.ts';
+export type { FileStatus, FileSystem, SyncKind } from '../world/disk/filesystem.ts';
+export type { OpenOptions } from '../world/disk/open_flags.ts';
 export type { FileErrorCode, FileType, FileWatcher, FileAttributes } from '../world/disk/inodes.ts';
 export type { RecordLock } from '../world/disk/record_locks.ts';
 export type { Dns, DnsMode, Lookup, Resolver } from '../world/dns.ts';

@@ -13,6 +13,7 @@ import type { RunFile } from '../trace/codec.ts';
 import type { LocalStep, Payload } from '../trace/explanation.ts';
 import type { LockWait, SqlFacts } from '../trace/sql.ts';
 import type { Trace, TracePosition } from '../trace/trace.ts';
+import type { Loss } from '../world/disk/power_loss.ts';
 
 /** A finished replay, with what it captured. */
 export interface Capture extends RunFile, Pick<Run, 'services' | 'world'> {
@@ -84,7 +85,7 @@ export type FileChange = { readonly path: string } & Readonly<
   | { kind: 'write' | 'truncate'; bytes: number }
   | { kind: 'writeText'; data: string }
   | { kind: 'rename'; from: string }
-  | { kind: 'remove' | 'sync' }
+  | { kind: 'create' | 'remove' | 'sync' }
   | { kind: 'failedSync'; error: string }
   | { kind: 'diskFault'; fault: string }
 >;
@@ -111,7 +112,7 @@ export type LocalAction = LocalActionBase &
   Readonly<
     | { kind: 'log'; summary: string }
     | { kind: 'operation'; summary: string; outcome: string }
-    | { kind: 'file'; change: FileChange; isUnsynced?: true }
+    | { kind: 'file'; change: FileChange; isUnsynced?: true; loss?: Loss }
     | { kind: 'process'; change: ProcessChange }
     | { kind: 'service'; label: StructuredMessage }
     | { kind: 'note'; shownAs: LocalStep['kind']; label: StructuredMessage }
@@ -166,9 +167,6 @@ export const byOrder = (a: { order: TracePosition }, b: { order: TracePosition }
 export function isProcessChange(action: Action, ...kinds: ProcessChange['kind'][]): boolean {
   return action.kind === 'process' && kinds.includes(action.change.kind);
 }
-
-/** Whether a change needs a sync of the file's directory, and not of the file, to become durable. */
-export const changesDirectory = ({ kind }: FileChange): boolean => kind === 'rename' || kind === 'remove';
 
 /** Returns a key that is equal for actions whose rows show the same data. It is never displayed. */
 export function labelKeyOf(action: LocalAction): string {

@@ -1,13 +1,9 @@
 /** Renders actions for the reader. The analysis uses their typed facts instead (action.ts). */
+import { parentOf } from '../../core/ports.ts';
 import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import type { SourceLine } from '../trace/violation.ts';
-import {
-  type Action,
-  changesDirectory,
-  type FileChange,
-  type LocalAction,
-  type ProcessChange,
-} from './action.ts';
+import type { Loss } from '../world/disk/power_loss.ts';
+import { type Action, type FileChange, type LocalAction, type ProcessChange } from './action.ts';
 
 const lossesShownMax = 3;
 
@@ -22,7 +18,9 @@ export function labelOf(action: LocalAction): StructuredMessage {
         ? verbatim(action.summary)
         : describeOutcome(action.summary, action.outcome);
     case 'file':
-      return action.isUnsynced ? describeUnsynced(action.change) : describeFileChange(action.change);
+      return action.isUnsynced
+        ? describeUnsynced(action.change, action.loss)
+        : describeFileChange(action.change);
     case 'process':
       return describeProcessChange(action.change);
     default:
@@ -58,6 +56,8 @@ function describeFileChange(change: FileChange): StructuredMessage {
       return msg('explain/truncate', 'truncates {file} to {bytes} bytes', { file, bytes: change.bytes });
     case 'rename':
       return msg('explain/rename', 'renames {from} to {file}', { from: `/${change.from}`, file });
+    case 'create':
+      return msg('explain/create', 'creates {file}', { file });
     case 'remove':
       return msg('explain/remove', 'removes {file}', { file });
     case 'sync':
@@ -71,12 +71,42 @@ function describeFileChange(change: FileChange): StructuredMessage {
   }
 }
 
-/** Describes a change to a file that a power loss may have undone. */
-function describeUnsynced(unsynced: FileChange): StructuredMessage {
+/** Describes a change that a power loss may have undone, with the sync that it lacked and what is left. */
+function describeUnsynced(unsynced: FileChange, loss: Loss | undefined): StructuredMessage {
   const change = describeFileChange(unsynced);
-  return changesDirectory(unsynced)
-    ? msg('explain/unsynced-name', '{change} (directory not synced before the crash)', { change })
-    : msg('explain/unsynced', '{change} (not synced before the crash)', { change });
+  if (loss === undefined)
+    return msg('explain/unsynced', '{change} (not synced before the crash)', { change });
+  if (loss.kind === 'contents') {
+    const fields = { change, left: describeLeft(loss) };
+    return msg(
+      'explain/unsynced-left',
+      '{change} (file not synced before the crash, which leaves {left})',
+      fields,
+    );
+  }
+  const fields = { change, directory: `/${parentOf(loss.path)}` };
+  return loss.kind === 'remove' && loss.leftBytes !== null
+    ? msg(
+        'explain/unsynced-removal',
+        '{change} (directory {directory} not synced before the crash, which brings the file back with {bytes} bytes)',
+        { ...fields, bytes: loss.leftBytes },
+      )
+    : msg(
+        'explain/unsynced-entry',
+        '{change} (directory {directory} not synced before the crash, which undoes this)',
+        fields,
+      );
+}
+
+/** Describes what a power loss has left at the path of a file that had unsynced contents. */
+function describeLeft({ path, bytes, leftBytes, isTorn }: Loss & { kind: 'contents' }): StructuredMessage {
+  const file = `/${path}`;
+  if (leftBytes === null) return msg('explain/left-nothing', 'no {file}', { file });
+  if (leftBytes !== bytes)
+    return msg('explain/left-bytes', '{bytes} bytes in {file}', { file, bytes: leftBytes });
+  return isTorn
+    ? msg('explain/left-torn', '{file} without some of its new sectors', { file })
+    : msg('explain/left-stale', '{file} without its new sectors', { file });
 }
 
 /** Describes an event in the life of a process as a phrase whose subject is the machine. */

@@ -1,22 +1,15 @@
 /**
- * Finds what programs did to their files, and which of it a power loss may have undone. A write is safe once
- * a sync of its file that started after it has completed. A rename or a removal needs a sync of its
- * directory. A change needs a sync of its `syncPath`. An action is disrupted if it failed or may have been
- * undone.
+ * Finds what programs did to their files, and which of it a power loss has undone. The disk reports each
+ * change to a name that it lost, and each file that lost contents. Of that file's writes, those are safe that
+ * came before the start of a completed sync. An action is disrupted if it failed or may have been undone.
  */
 import { toText } from '../../core/base/bytes.ts';
+import { parentOf } from '../../core/ports.ts';
+import { groupBy } from '../base/group_by.ts';
 import type { LaneId } from '../base/lane.ts';
 import { argument, diskErrorNames, Kind } from '../trace/kinds.ts';
-import type { CrashOutcome } from '../world/disk/disk.ts';
-import {
-  abridge,
-  actionAt,
-  type Capture,
-  changesDirectory,
-  type FileChange,
-  isText,
-  type LocalAction,
-} from './action.ts';
+import type { CrashOutcome, Loss } from '../world/disk/power_loss.ts';
+import { abridge, actionAt, type Capture, type FileChange, isText, type LocalAction } from './action.ts';
 
 const dataLabelMax = 36;
 /** The contents of such a file may be a bare credential, which redaction could not recognize. */
@@ -75,14 +68,14 @@ function writeOf({ trace, recorder }: Capture, event: number): FileChange | unde
   const path = trace.text(event, argument('write', 'file'));
   const bytes = trace.arg(event, argument('write', 'bytes'));
   const firstBytes = recorder.fileWrites.get(event);
-  // A write without data only creates the file, which the next write shows anyway.
-  if (firstBytes === undefined || bytes === 0) return undefined;
+  // A write without data only gives the file its name.
+  if (bytes === 0) return { kind: 'create', path };
+  if (firstBytes === undefined) return undefined;
   const data = isText(firstBytes) && !secretPath.test(path) ? abridge(toText(firstBytes), dataLabelMax) : '';
   return data === '' ? { kind: 'write', path, bytes } : { kind: 'writeText', data, path };
 }
 
-/** Returns the directory of a path. That of a file in the root is empty. */
-const directoryOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')));
+const changesName = ({ kind }: FileChange): boolean => ['create', 'rename', 'remove'].includes(kind);
 
 class DiskActions {
   /** By trace event. */
@@ -112,12 +105,12 @@ class DiskActions {
   /** Adds a change, and remembers which sync it needs. Unsynced writes follow their file through a rename. */
   private onChange(action: FileAction): void {
     const { change } = action;
-    this.actions.set(action.order, action);
+    // A creation gets a row only if it is lost, because the next write shows the file anyway.
+    if (change.kind !== 'create') this.actions.set(action.order, action);
     if (change.kind === 'rename')
       for (const each of this.unsynced) if (each.syncPath === change.from) each.syncPath = change.path;
-    if (changesDirectory(change)) this.unsynced.push({ action, syncPath: directoryOf(change.path) });
-    if (change.kind === 'write' || change.kind === 'writeText')
-      this.unsynced.push({ action, syncPath: change.path });
+    if (change.kind !== 'diskFault')
+      this.unsynced.push({ action, syncPath: changesName(change) ? parentOf(change.path) : change.path });
   }
 
   /** Adds a completed sync. If it has succeeded, the changes from before its start are durable. */
@@ -142,17 +135,37 @@ class DiskActions {
       .map(({ path, droppedSectors }) => ({ path, sectors: droppedSectors }))
       // A file without a path has been deleted or replaced.
       .filter(({ path, sectors }) => sectors > 0 && path !== '' && !isWalIndex(path));
-    for (const { action, syncPath } of this.unsynced) {
-      // The crash reports only how much it dropped, so any unsynced change of that sort may be among it.
-      const mayBeLost = changesDirectory(action.change)
-        ? lostEntryCount > 0
-        : files.some(({ path }) => path === syncPath);
-      if (mayBeLost) this.actions.set(action.order, { ...action, ...disruption, isUnsynced: true });
-    }
+    for (const [action, loss] of this.undoneBy(outcome))
+      this.actions.set(action.order, { ...action, ...disruption, isUnsynced: true, ...(loss && { loss }) });
     this.unsynced = [];
     if (files.length === 0 && lostEntryCount === 0) return;
     const change = { kind: 'dataLoss' as const, files, directoryEntries: lostEntryCount };
     // A `file` action has one path. The loss can span many, so it counts as an event of the process.
     this.actions.set(event, { ...crash, ...disruption, kind: 'process', change });
+  }
+
+  /**
+   * Returns the unsynced changes that a crash may have undone. A file's loss of contents goes with its last
+   * write. A name loses its last changes, so the search for them goes backwards.
+   */
+  private undoneBy({ losses }: CrashOutcome): [FileAction, Loss | undefined][] {
+    const unclaimed = groupBy(losses, ({ kind, path }) => `${kind} ${path}`);
+    const undone: [FileAction, Loss | undefined][] = [];
+    const laterPaths = new Set<string>();
+    for (const { action, syncPath } of this.unsynced.toReversed()) {
+      const { change } = action;
+      const isName = changesName(change);
+      const candidates = unclaimed.get(isName ? `${change.kind} ${change.path}` : `contents ${syncPath}`);
+      const loss = candidates?.pop();
+      if (isName ? loss === undefined : candidates === undefined) continue;
+      // A later change says more than the creation, and a lost removal matters only if the file is back.
+      const isMoot =
+        change.kind === 'create'
+          ? laterPaths.has(change.path)
+          : loss?.kind === 'remove' && loss.leftBytes === null;
+      if (!isMoot) undone.push([action, loss]);
+      laterPaths.add(change.kind === 'rename' ? change.from : change.path);
+    }
+    return undone;
   }
 }

@@ -14,13 +14,8 @@ import type { ProcessTarget } from '../../faults/fault.ts';
 import { crashModeNames, diskErrorNames, Kind } from '../../trace/kinds.ts';
 import type { MachineView } from '../../trace/machine_view.ts';
 import type { BoundaryKind } from '../../world/boundaries.ts';
-import {
-  type CrashOutcome,
-  formatCrashOutcome,
-  type DiskHost,
-  type SyncCompletion,
-  VirtualDisk,
-} from '../../world/disk/disk.ts';
+import { type DiskHost, type SyncCompletion, VirtualDisk } from '../../world/disk/disk.ts';
+import { type CrashOutcome, formatCrashOutcome } from '../../world/disk/power_loss.ts';
 import { type CrashMode, defaultDiskLatency } from '../../world/disk/faults.ts';
 import type { Preemption } from '../../world/preemption.ts';
 import type { RandomStream } from '../../world/random.ts';

@@ -13,7 +13,7 @@ import { Kind, type statusNames } from '../../trace/kinds.ts';
 import type { LockWait, SqlFacts } from '../../trace/sql.ts';
 import type { Trace } from '../../trace/trace.ts';
 import type { SourceLine } from '../../trace/violation.ts';
-import type { CrashOutcome } from '../../world/disk/disk.ts';
+import type { CrashOutcome } from '../../world/disk/power_loss.ts';
 import type { SocketState } from '../../world/tcp_segment.ts';
 import { type CallSite, framesOf, isInPool, parseCallSite } from './location.ts';
 import type { Moment, ProcessSnapshot, Snapshot } from './snapshot.ts';

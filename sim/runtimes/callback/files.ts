@@ -30,9 +30,9 @@ export interface Files {
   readonly rename: (from: string, to: string) => void;
   /** Deletes a file. */
   readonly remove: (path: string) => void;
-  /** Returns the paths of all files. */
+  /** Returns the paths of all files, sorted. */
   readonly list: () => readonly string[];
-  /** Makes a file's contents and directory entry durable. Calls back with null or an error code. */
+  /** Syncs a file and its directory, which makes its contents and all names durable. Calls back with null or an error code. */
   readonly sync: (path: string, then: (error: string | null) => void) => void;
 }
 

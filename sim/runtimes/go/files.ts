@@ -3,31 +3,25 @@
  * world's `FileSystem`. A sync or a slow read blocks only its goroutine.
  */
 import { nsPerMs } from '../../../core/limits.ts';
+import { msg } from '../../base/message.ts';
 import { FileError } from '../../world/disk/inodes.ts';
 import { blockBytes } from '../../world/disk/disk.ts';
-import type { FileStatus } from '../../world/disk/filesystem.ts';
+import type { FileStatus, SyncKind } from '../../world/disk/filesystem.ts';
+import { OpenFlag, openOptionsOf, requireAligned, syncsWrites } from '../../world/disk/open_flags.ts';
 import type { RecordLock, RecordLocks } from '../../world/disk/record_locks.ts';
 import { type Descriptor, FileTypes, type Kernel, type SystemCalls, userId } from './kernel.ts';
 import { StandardStream } from './output.ts';
 import { isSocketFile, type SharedFile, sharedFileOf } from './shared_files.ts';
 import { Errno, type Imports } from './wasm.ts';
 
-/** The flags of open(2). O_SYNC includes `dataSync`. */
-const Open = {
-  accessMode: 3,
-  create: 0x40,
-  exclusive: 0x80,
-  truncate: 0x200,
-  append: 0x400,
-  nonBlocking: 0x800,
-  dataSync: 0x1000,
-  directory: 0x10000,
-  noFollow: 0x20000,
-  temporary: 0x400000,
-} as const;
-const Access = { read: 0, write: 1, both: 2 } as const;
 /** The constants of the calls whose names end with `at`. */
-const At = { workingDirectory: -100, noFollow: 0x100, removeDirectory: 0x200, emptyPath: 0x1000 } as const;
+const At = {
+  workingDirectory: -100,
+  noFollow: 0x100,
+  removeDirectory: 0x200,
+  follow: 0x400,
+  emptyPath: 0x1000,
+} as const;
 const Lock = { shared: 1, exclusive: 2, nonBlocking: 4, unlock: 8 } as const;
 /** The commands of fcntl(2). Those from 36 on are for the locks of an open file description. */
 const Control = {
@@ -39,6 +33,7 @@ const Control = {
   setLock: [6, 37],
   awaitLock: [7, 38],
 };
+const changeableFlags = OpenFlag.append | OpenFlag.nonBlocking | OpenFlag.direct;
 const recordLockTypes = ['read', 'write', 'unlock'] as const;
 /** -1 in 32 bits. */
 const unknownPid = 2 ** 32 - 1;
@@ -72,19 +67,10 @@ export class OpenFile implements Descriptor {
 
   constructor(kernel: Kernel, path: string, flags: number, mode: number) {
     const { host } = kernel;
-    const has = (flag: number): boolean => (flags & flag) !== 0;
     this.kernel = kernel;
     this.flags = flags;
-    this.number = host.files.open(path, {
-      read: this.canRead,
-      write: this.canWrite,
-      create: has(Open.create),
-      exclusive: has(Open.exclusive),
-      truncate: has(Open.truncate),
-      directory: has(Open.directory),
-      noFollow: has(Open.noFollow),
-      mode,
-    });
+    // The description appends by itself, because fcntl(2) can change that flag.
+    this.number = host.files.open(path, openOptionsOf(flags & ~OpenFlag.append, mode));
     const { type, ino } = this.status;
     if (isSocketFile(host, ino)) {
       host.files.close(this.number);
@@ -99,11 +85,11 @@ export class OpenFile implements Descriptor {
   }
 
   get canRead(): boolean {
-    return (this.flags & Open.accessMode) !== Access.write;
+    return (this.flags & OpenFlag.accessMode) !== OpenFlag.writeOnly;
   }
 
   get canWrite(): boolean {
-    return (this.flags & Open.accessMode) !== Access.read;
+    return (this.flags & OpenFlag.accessMode) !== OpenFlag.readOnly;
   }
 
   get status(): FileStatus {
@@ -117,7 +103,11 @@ export class OpenFile implements Descriptor {
 
   read(into: Uint8Array, countAt: number, offset = -1): number {
     const { host, memory } = this.kernel;
-    const bytes = host.files.read(this.number, into.length, offset < 0 ? this.offset : offset);
+    const start = offset < 0 ? this.offset : offset;
+    // On ext4, a read at the end of a file succeeds at any offset.
+    if ((this.flags & OpenFlag.direct) !== 0 && start < this.status.size)
+      requireAligned(this.flags, start, 'read');
+    const bytes = host.files.read(this.number, into.length, start);
     into.set(bytes);
     if (offset < 0) this.offset += bytes.length;
     memory.setUint32(countAt, bytes.length);
@@ -127,17 +117,18 @@ export class OpenFile implements Descriptor {
 
   write(bytes: Uint8Array, countAt: number, offset = -1): number {
     const { host, memory } = this.kernel;
-    const start = (this.flags & Open.append) !== 0 ? this.status.size : offset < 0 ? this.offset : offset;
+    const start = (this.flags & OpenFlag.append) !== 0 ? this.status.size : offset < 0 ? this.offset : offset;
+    requireAligned(this.flags, start, 'write');
     const count = host.files.write(this.number, bytes, start);
     host.checkRunning();
     if (offset < 0) this.offset = start + count;
     memory.setUint32(countAt, count);
-    return (this.flags & Open.dataSync) !== 0 && this.type === FileTypes.file ? this.sync() : 0;
+    return syncsWrites(this.flags) && this.type === FileTypes.file && count > 0 ? this.sync('write') : 0;
   }
 
-  sync(): number {
+  sync(kind: SyncKind): number {
     return this.kernel.block((finish) =>
-      this.kernel.host.files.fsync(this.number, (error) => finish(error === null ? 0 : Errno[error])),
+      this.kernel.host.files.fsync(this.number, (error) => finish(error === null ? 0 : Errno[error]), kind),
     );
   }
 
@@ -242,7 +233,7 @@ function olderCalls(calls: SystemCalls): SystemCalls {
     rmdir: (at) => call('unlinkat', here, at, At.removeDirectory),
     unlink: (at) => call('unlinkat', here, at, 0),
     rename: (from, to) => call('renameat', here, from, here, to),
-    link: (from, to) => call('linkat', here, from, here, to),
+    link: (from, to) => call('linkat', here, from, here, to, 0),
     symlink: (target, at) => call('symlinkat', target, here, at),
     readlink: (at, into, room) => call('readlinkat', here, at, into, room),
   };
@@ -251,9 +242,15 @@ function olderCalls(calls: SystemCalls): SystemCalls {
 function transferCalls(files: Files): SystemCalls {
   const { kernel } = files;
   const { host, memory } = kernel;
-  const vectorsAt = (at: number, count: number): Uint8Array[] =>
+  const bufferAt = (fd: number, at: number, length: number): Uint8Array => {
+    const file = files.any(fd);
+    if (file instanceof OpenFile && length > 0)
+      for (const bytes of [at, length]) requireAligned(file.flags, bytes, 'go');
+    return memory.bytes(at, length);
+  };
+  const vectorsAt = (fd: number, at: number, count: number): Uint8Array[] =>
     Array.from({ length: count }, (_, index) =>
-      memory.bytes(memory.uint64(at + 16 * index), memory.uint64(at + 16 * index + 8)),
+      bufferAt(fd, memory.uint64(at + 16 * index), memory.uint64(at + 16 * index + 8)),
     );
   const scatter = (vectors: readonly Uint8Array[], read: (into: Uint8Array) => number): number => {
     const all = Buffer.concat(vectors);
@@ -263,23 +260,23 @@ function transferCalls(files: Files): SystemCalls {
     return errno;
   };
   return {
-    read: (fd, at, length) => files.any(fd).read(memory.bytes(at, length), kernel.resultAt),
-    write: (fd, at, length) => files.any(fd).write(memory.bytes(at, length), kernel.resultAt),
+    read: (fd, at, length) => files.any(fd).read(bufferAt(fd, at, length), kernel.resultAt),
+    write: (fd, at, length) => files.any(fd).write(bufferAt(fd, at, length), kernel.resultAt),
     pread64: (fd, at, length, offset) =>
-      offset < 0 ? Errno.EINVAL : files.get(fd).read(memory.bytes(at, length), kernel.resultAt, offset),
+      offset < 0 ? Errno.EINVAL : files.get(fd).read(bufferAt(fd, at, length), kernel.resultAt, offset),
     pwrite64: (fd, at, length, offset) =>
-      offset < 0 ? Errno.EINVAL : files.get(fd).write(memory.bytes(at, length), kernel.resultAt, offset),
+      offset < 0 ? Errno.EINVAL : files.get(fd).write(bufferAt(fd, at, length), kernel.resultAt, offset),
     readv: (fd, at, count) =>
-      scatter(vectorsAt(at, count), (all) => files.any(fd).read(all, kernel.resultAt)),
-    writev: (fd, at, count) => files.any(fd).write(Buffer.concat(vectorsAt(at, count)), kernel.resultAt),
+      scatter(vectorsAt(fd, at, count), (all) => files.any(fd).read(all, kernel.resultAt)),
+    writev: (fd, at, count) => files.any(fd).write(Buffer.concat(vectorsAt(fd, at, count)), kernel.resultAt),
     preadv: (fd, at, count, offset) =>
       offset < 0
         ? Errno.EINVAL
-        : scatter(vectorsAt(at, count), (all) => files.get(fd).read(all, kernel.resultAt, offset)),
+        : scatter(vectorsAt(fd, at, count), (all) => files.get(fd).read(all, kernel.resultAt, offset)),
     pwritev: (fd, at, count, offset) =>
       offset < 0
         ? Errno.EINVAL
-        : files.get(fd).write(Buffer.concat(vectorsAt(at, count)), kernel.resultAt, offset),
+        : files.get(fd).write(Buffer.concat(vectorsAt(fd, at, count)), kernel.resultAt, offset),
     lseek(fd, distance, whence) {
       const file = files.any(fd);
       if (!(file instanceof OpenFile)) return Errno.ESPIPE;
@@ -292,7 +289,7 @@ function transferCalls(files: Files): SystemCalls {
     },
     getdents64(fd, at, length) {
       const file = files.get(fd);
-      if (file.offset === 0) file.entries = host.files.readdir(file.number).map(encodeEntry);
+      if (file.offset === 0) file.entries = host.files.getdents(file.number).map(encodeEntry);
       let count = 0;
       for (const entry of file.entries.slice(file.offset)) {
         if (count + entry.length > length) return count === 0 ? Errno.EINVAL : kernel.setResult(count);
@@ -302,8 +299,8 @@ function transferCalls(files: Files): SystemCalls {
       }
       return kernel.setResult(count);
     },
-    fsync: (fd) => files.get(fd).sync(),
-    fdatasync: (fd) => files.get(fd).sync(),
+    fsync: (fd) => files.get(fd).sync('fsync'),
+    fdatasync: (fd) => files.get(fd).sync('fdatasync'),
     sync: () => kernel.block((finish) => host.files.syncAll(() => finish(0))),
     syncfs: (fd) =>
       files.get(fd) &&
@@ -362,6 +359,15 @@ function spaceCalls(files: Files): SystemCalls {
       if ((mode & ~(Allocate.keepSize | Allocate.punchHole | Allocate.zeroRange)) !== 0) return Errno.ENOTSUP;
       const growth = (mode & Allocate.keepSize) === 0 ? offset + length - status.size : 0;
       const needsSpace = (mode & Allocate.punchHole) === 0;
+      if (!needsSpace && mode !== (Allocate.punchHole | Allocate.keepSize)) return Errno.ENOTSUP;
+      if (!needsSpace)
+        host.world.warn(
+          msg(
+            'go/punch-hole',
+            '{machine} punches a hole in a file, which reads as zeros but frees no space in detcd',
+            { machine: host.name },
+          ),
+        );
       if (needsSpace && !host.files.reserve(number, offset + length)) return Errno.ENOSPC;
       if ((mode & ~Allocate.keepSize) !== 0 && offset < status.size)
         host.files.write(number, new Uint8Array(Math.min(length, status.size - offset)), offset);
@@ -426,7 +432,12 @@ function statusCalls(files: Files): SystemCalls {
             host.files.stat(files.pathOf(at, directory), (flags & At.noFollow) === 0),
           ),
     faccessat: access,
-    faccessat2: access,
+    faccessat2(directory, at, permissions, flags) {
+      // A symbolic link itself has all permissions.
+      const follow = (flags & At.noFollow) === 0;
+      if (host.files.stat(files.pathOf(at, directory), follow).type !== 'symlink')
+        access(directory, at, permissions);
+    },
     fchmod: (fd, mode) => host.files.setAttributes(files.get(fd).number, { mode: mode & 0o7777 }),
     fchmodat: (directory, at, mode) =>
       host.files.setAttributes(files.pathOf(at, directory), { mode: mode & 0o7777 }),
@@ -471,7 +482,7 @@ function nameCalls(files: Files): SystemCalls {
     host.files.rename(files.pathOf(fromAt, from), files.pathOf(toAt, to));
   return {
     openat(directory, at, flags, mode) {
-      if ((flags & Open.temporary) !== 0) return Errno.ENOTSUP;
+      if ((flags & OpenFlag.temporary) !== 0) return Errno.ENOTSUP;
       const path = files.pathOf(at, directory);
       const stream = descriptors.get(streamPaths.indexOf(path));
       const file =
@@ -489,7 +500,10 @@ function nameCalls(files: Files): SystemCalls {
     // Linux has this error for the flags that a file system lacks.
     renameat2: (from, fromAt, to, toAt, flags) =>
       flags === 0 ? rename(from, fromAt, to, toAt) : Errno.EINVAL,
-    linkat: (from, fromAt, to, toAt) => host.files.link(files.pathOf(fromAt, from), files.pathOf(toAt, to)),
+    linkat(from, fromAt, to, toAt, flags) {
+      const path = files.pathOf(fromAt, from);
+      host.files.link((flags & At.follow) === 0 ? path : host.files.realpath(path), files.pathOf(toAt, to));
+    },
     symlinkat: (targetAt, directory, at) =>
       host.files.symlink(memory.cString(targetAt), files.pathOf(at, directory)),
     readlinkat: (directory, at, into, room) =>
@@ -527,12 +541,15 @@ function controlCalls(files: Files): SystemCalls {
       if (Control.duplicate.includes(command)) return duplicate(fd, argument);
       if (Control.ignored.includes(command)) return 0;
       if (command === Control.setFlags) {
-        if (found instanceof OpenFile) found.flags = (found.flags & ~Open.append) | (argument & Open.append);
+        if (found instanceof OpenFile)
+          found.flags = (found.flags & ~changeableFlags) | (argument & changeableFlags);
         return 0;
       }
       if (command === Control.getFlags)
         return kernel.setResult(
-          found instanceof OpenFile ? found.flags : Access.both | (found.isPollable ? Open.nonBlocking : 0),
+          found instanceof OpenFile
+            ? found.flags
+            : OpenFlag.readWrite | (found.isPollable ? OpenFlag.nonBlocking : 0),
         );
       if (![Control.getLock, Control.setLock, Control.awaitLock].flat().includes(command))
         return kernel.unsupported(`the command ${command} of fcntl`);

@@ -21,7 +21,7 @@ const wholeBytesMax = 2 ** 30;
 const sharedExactlyBytesMax = 16 * 2 ** 20;
 
 const protectionWrite = 2;
-const Flag = { shared: 1, private: 2, fixed: 0x10, anonymous: 0x20 } as const;
+const Flag = { shared: 1, private: 2, fixed: 0x10, anonymous: 0x20, sync: 0x80000 } as const;
 const mayMove = 1;
 const Sync = { async: 1, waits: 4 } as const;
 const Advice = { dontNeed: 4, remove: 9 } as const;
@@ -143,14 +143,14 @@ export class Mappings {
         const isContradictory = (flags & Sync.async) !== 0 && (flags & Sync.waits) !== 0;
         if (address % blockBytes !== 0 || isContradictory) return Errno.EINVAL;
         if (mapping === undefined) return this.isAnonymous(address) || length === 0 ? 0 : Errno.ENOMEM;
-        // MS_ASYNC does nothing on Linux.
-        if ((flags & Sync.waits) === 0) return 0;
+        // On Linux, MS_ASYNC does nothing. Neither does MS_SYNC, unless the mapping could write to its file.
+        if ((flags & Sync.waits) === 0 || length === 0 || this.mapped.get(mapping) !== true) return 0;
         const start = mapping.options.offset + address - mapping.window.address;
-        for (const each of mapping.file.contents.mappings)
-          each.prepareSync(start, start + roundUp(length, blockBytes));
+        const end = start + roundUp(length, blockBytes);
+        for (const each of mapping.file.contents.mappings) each.prepareSync(start, end);
         kernel.host.checkRunning();
         return kernel.block((finish) =>
-          mapping.file.sync((error) => finish(error === null ? 0 : Errno[error])),
+          mapping.file.sync(start, end, (error) => finish(error === null ? 0 : Errno[error])),
         );
       },
       mprotect: (address, _length, protection) => {
@@ -182,6 +182,9 @@ export class Mappings {
     if (length <= 0 || offset < 0 || offset % blockBytes !== 0) return Errno.EINVAL;
     if ((flags & (Flag.shared | Flag.private)) === 0) return Errno.EINVAL;
     if ((flags & Flag.fixed) !== 0) return kernel.unsupported('mappings at a fixed address');
+    // MAP_SYNC needs persistent memory. Only MAP_SHARED_VALIDATE, which is both bits, checks for it.
+    const validatedSync = Flag.shared | Flag.private | Flag.sync;
+    if ((flags & validatedSync) === validatedSync) return Errno.ENOTSUP;
     const file = (flags & Flag.anonymous) === 0 ? this.files.get(fd) : null;
     const [isShared, isWritable] = [(flags & Flag.shared) !== 0, (protection & protectionWrite) !== 0];
     if (file !== null && file.type !== FileTypes.file) return Errno.ENODEV;

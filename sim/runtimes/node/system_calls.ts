@@ -11,6 +11,7 @@ import type { Obstacle } from '../../trace/obstacle.ts';
 import { Kind, logLevelNames } from '../../trace/kinds.ts';
 import type { StructuredMessage } from '../../base/message.ts';
 import type { SourceLine, SourceLocation } from '../../trace/violation.ts';
+import type { SyncKind } from '../../world/disk/filesystem.ts';
 import { FileError } from '../../world/disk/inodes.ts';
 import type { SocketAddress } from '../../world/ports.ts';
 import { hitCollectors, type LoadedSource, type RawHit } from './breakpoint/hit_collector.ts';
@@ -198,8 +199,10 @@ function fileCalls(process: RemoteProcess) {
   return {
     /** Calls a method of `FileSystem` that takes and returns only data. */
     file: (call: NamedCall): FileResult => fileResultOf(() => dispatch(files, call)),
-    fsync(descriptor: number, callback: CallbackId<[FileError['code'] | null]>): void {
-      const result = fileResultOf(() => files.fsync(descriptor, (error) => process.invoke(callback, error)));
+    fsync(descriptor: number, callback: CallbackId<[FileError['code'] | null]>, kind: SyncKind): void {
+      const result = fileResultOf(() =>
+        files.fsync(descriptor, (error) => process.invoke(callback, error), kind),
+      );
       if ('code' in result) process.post(callback, result.code);
     },
     watchFile: (path: string, callback: CallbackId<[event: string, name: string]>): FileResult =>

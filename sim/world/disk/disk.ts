@@ -12,12 +12,12 @@
  *
  *     file of 4,000 bytes       append 50: succeeds       append 50: writes 46       append 50: ENOSPC
  *
- * files.ts stores the contents, and names.ts the directories. faults.ts has the fault model. The methods of
+ * files.ts stores the contents, and names.ts the directories. faults.ts has the fault model, and
+ * power_loss.ts what a crash leaves. The methods of
  * the `Disk` port take paths. Those that take a node are for filesystem.ts, whose open files can have several
  * names or none.
  */
 import { assert, AssertionError } from '../../../core/base/assert.ts';
-import { compareStrings } from '../../../core/base/bytes.ts';
 import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerSecond, sectorBytes } from '../../../core/limits.ts';
 import {
@@ -34,10 +34,11 @@ import type { RandomStream } from '../random.ts';
 import { type CrashMode, defaultDiskLatency, type DiskLatency, isUnder, noDiskFaults } from './faults.ts';
 import {
   type FileMapping,
+  pageBytes,
   type Ranges,
   rangesBytes,
   rangesTouch,
-  type SectorCounts,
+  roundUpToPage,
   touchedSectors,
   VirtualFile,
 } from './files.ts';
@@ -45,16 +46,25 @@ import {
   copyChange,
   type CopyNode,
   type NameChange,
+  type NameCoverage,
   Namespace,
   type Node,
   nodeCopier,
   VirtualDirectory,
 } from './names.ts';
+import { crashFiles, type CrashOutcome, drawMode, lossesOf } from './power_loss.ts';
+import { drawTraits, type FilesystemTraits } from './traits.ts';
 
-/** The size of a page and of a block. */
-export const blockBytes = 4096;
+/** The size of a block, which holds one page. */
+export const blockBytes = pageBytes;
 
-const roundUpToBlock = (bytes: number): number => Math.ceil(bytes / blockBytes) * blockBytes;
+/** The part of a file that a sync is for. */
+export interface SyncScope {
+  /** Leaves out the metadata that reading the data does not need, as fdatasync(2) does. */
+  readonly isDataOnly: boolean;
+  /** The byte range of a synchronous write or of msync(2) (default: the whole file). */
+  readonly range?: readonly [start: number, end: number];
+}
 
 /** The world's interface for a virtual disk: a clock, a scheduler and trace hooks. */
 export interface DiskHost {
@@ -153,6 +163,9 @@ export class VirtualDisk implements Disk {
   private syncs: PendingSync[] = [];
   private nextSyncId = 1;
   private usedBytes = 0;
+  /** The descriptors and mappings of each open file. A file without a name keeps its space for them. */
+  private readonly holders = new Map<VirtualFile, Set<object>>();
+  private drawnTraits: FilesystemTraits | null = null;
 
   constructor(host: DiskHost, latency: DiskLatency, random: RandomStream) {
     this.host = host;
@@ -229,9 +242,49 @@ export class VirtualDisk implements Disk {
   }
 
   private setAllocation(file: VirtualFile, endBytes: number): void {
-    const allocatedBytes = roundUpToBlock(endBytes);
-    if (file.links > 0) this.usedBytes += allocatedBytes - file.allocatedBytes;
+    const allocatedBytes = roundUpToPage(endBytes);
+    if (this.takesSpace(file)) this.usedBytes += allocatedBytes - file.allocatedBytes;
     file.allocatedBytes = allocatedBytes;
+  }
+
+  private takesSpace(file: VirtualFile): boolean {
+    return file.links > 0 || this.holders.has(file);
+  }
+
+  private freeIfUnused(file: VirtualFile): void {
+    if (!this.takesSpace(file)) this.usedBytes -= file.allocatedBytes;
+  }
+
+  /**
+   * Keeps the space of a file that has a name or a holder, until `letGo` or a power loss.
+   * @internal
+   */
+  hold(file: VirtualFile, holder: object): void {
+    getOrInsert(this.holders, file, () => new Set()).add(holder);
+  }
+
+  /**
+   * Undoes `hold`, unless that has happened already.
+   * @internal
+   */
+  letGo(file: VirtualFile, holder: object): void {
+    const holders = this.holders.get(file);
+    if (holders?.delete(holder) !== true || holders.size > 0) return;
+    this.holders.delete(file);
+    this.freeIfUnused(file);
+  }
+
+  /** @internal */
+  get traits(): FilesystemTraits {
+    return (this.drawnTraits ??= drawTraits(this.random.fork('filesystem')));
+  }
+
+  /**
+   * The number of creations, removals and renames so far.
+   * @internal
+   */
+  get nameChangeCount(): number {
+    return this.names.changeCount;
   }
 
   get root(): VirtualDirectory {
@@ -270,15 +323,15 @@ export class VirtualDisk implements Disk {
 
   rename(from: string, to: string): void {
     const replaced = this.names.file(to);
-    if (replaced?.links === 1) this.usedBytes -= replaced.allocatedBytes;
     this.names.rename(from, to);
+    if (replaced !== null) this.freeIfUnused(replaced);
     this.host.onRename(from, to);
   }
 
   remove(path: string): void {
     const removed = this.names.remove(path);
     if (removed === null) return;
-    if (removed.kind === 'file' && removed.links === 0) this.usedBytes -= removed.allocatedBytes;
+    if (removed.kind === 'file') this.freeIfUnused(removed);
     this.host.onRemove(path);
   }
 
@@ -321,11 +374,24 @@ export class VirtualDisk implements Disk {
   }
 
   /**
-   * Starts an fsync(2) of a file or directory. As on ext4, XFS and Btrfs, it also persists the names that
-   * lead to the target through the directories `above` it, but not the other names in those directories.
+   * Starts an fsync(2) of a file or directory, or with `scope` one of its relatives. It may also persist the
+   * names that lead to the target through the directories `above` it (see `NameCoverage`), but not the other
+   * names in those directories.
    */
-  fsync(target: Node, above: readonly VirtualDirectory[], path: string, token: Token): void {
+  fsync(
+    target: Node,
+    above: readonly VirtualDirectory[],
+    path: string,
+    token: Token,
+    scope?: SyncScope,
+  ): void {
     const file = target.kind === 'file' ? target : null;
+    const pages = scope?.range && file?.takeDirtyPages(...scope.range);
+    // An earlier sync completes first, and the file must not shrink again after that.
+    const earlier = pages && this.syncs.findLast((sync) => sync.file === file && !sync.hardened);
+    const ranges = pages?.ranges ?? file?.takeDirty() ?? [];
+    const commits = this.commitRuleOf(file, scope?.isDataOnly === true, ranges);
+    if (file !== null) file.hasNewLayout = false;
     this.submit({
       id: this.nextSyncId++,
       token,
@@ -333,15 +399,28 @@ export class VirtualDisk implements Disk {
       target,
       file,
       doneNs: 0,
-      ranges: file?.takeDirty() ?? [],
-      size: file?.size ?? 0,
+      ranges,
+      size: Math.max(pages?.size ?? file?.size ?? 0, earlier?.size ?? 0),
       changes: [],
-      coveredNames: { nodes: [target, ...above], before: this.names.changeCount },
+      coveredNames: { nodes: [target, ...above], before: this.names.changeCount, commits },
       writeError: null,
       hardened: false,
       rescheduled: false,
       abandoned: false,
     });
+  }
+
+  /** Applies the table at `NameCoverage`. `file` is null for a directory, whose fdatasync is an fsync. */
+  private commitRuleOf(
+    file: VirtualFile | null,
+    isDataOnly: boolean,
+    ranges: Ranges,
+  ): NameCoverage['commits'] {
+    if (file?.hasNewLayout === true) return 'always';
+    const { commitsEagerly } = this.traits;
+    if (file !== null && isDataOnly) return commitsEagerly ? 'ifChanged' : 'ifNew';
+    // An overwrite changes the inode only if the kernel's coarse clock has ticked since the last one.
+    return commitsEagerly && (file === null || ranges.length > 0) ? 'always' : 'ifChanged';
   }
 
   /** Whether an `fsync` with these arguments would have nothing to write, to wait for or to report. */
@@ -423,6 +502,7 @@ export class VirtualDisk implements Disk {
     }
     if (faults.lyingSync) {
       if (!sync.hardened) file?.returnDirty(ranges);
+      if (file !== null && sync.coveredNames?.commits === 'always') file.hasNewLayout = true;
       this.names.returnPending(changes);
       this.hasLied ||= ranges.length > 0 || changes.length > 0 || sync.coveredNames !== null;
       this.fault('lying sync', sync.path, 0, rangesBytes(ranges), sync.id);
@@ -432,8 +512,7 @@ export class VirtualDisk implements Disk {
     // An fsync takes its names only now. If it held them while it runs, a concurrent fsync that needs the
     // same names could complete without them.
     const { coveredNames } = sync;
-    if (coveredNames !== null)
-      this.hardenNames(sync, this.names.takeCovered(coveredNames.nodes, coveredNames.before));
+    if (coveredNames !== null) this.hardenNames(sync, this.names.takeCovered(coveredNames));
     else if (file === null) this.hardenNames(sync, changes);
     if (this.faultStreams.hits('bit rot', faults.bitRotPer10k)) this.rot(sync.id);
     return sync.writeError;
@@ -593,6 +672,7 @@ export class VirtualDisk implements Disk {
   replace(): void {
     this.syncs = [];
     this.names = new Namespace();
+    this.holders.clear();
     this.usedBytes = this.hits = 0;
     this.hidesLoss = this.hasLied = false;
     this.lossAfterLieNs = Infinity;
@@ -712,11 +792,13 @@ export class VirtualDisk implements Disk {
     if (this.hasLied && outcome !== 'keep')
       this.lossAfterLieNs = Math.min(this.lossAfterLieNs, this.host.nowNs());
     this.hasLied = false;
-    const files = crashFiles(this.names, outcome, random);
+    const damages = crashFiles(this.names, outcome, random);
+    const files = damages.filter(({ keptSectors, droppedSectors }) => keptSectors + droppedSectors > 0);
     const keepName = (stream: Random) => outcome === 'keep' || (outcome === 'tear' && stream.below(2) === 1);
-    const nameCounts = this.names.crash(keepName, random);
+    const { kept, lost } = this.names.crash(keepName, random);
+    this.holders.clear();
     const survivors = this.names.files();
-    for (const file of survivors) file.allocatedBytes = roundUpToBlock(file.size);
+    for (const file of survivors) file.allocatedBytes = roundUpToPage(file.size);
     this.usedBytes = survivors.reduce((sum, file) => sum + file.allocatedBytes, 0);
     return {
       mode: outcome,
@@ -724,9 +806,10 @@ export class VirtualDisk implements Disk {
       droppedSectors: files.reduce((sum, { droppedSectors }) => sum + droppedSectors, 0),
       tornFiles: files.filter(({ keptSectors, droppedSectors }) => keptSectors > 0 && droppedSectors > 0)
         .length,
-      keptNames: nameCounts.kept,
-      droppedNames: nameCounts.dropped,
-      files,
+      keptNames: kept,
+      droppedNames: lost.length,
+      files: files.map(({ path, keptSectors, droppedSectors }) => ({ path, keptSectors, droppedSectors })),
+      losses: lossesOf(this.names, damages, lost),
     };
   }
 
@@ -752,6 +835,7 @@ export class VirtualDisk implements Disk {
     copy.hasLied = this.hasLied;
     copy.lossAfterLieNs = this.lossAfterLieNs;
     copy.hits = this.hits;
+    copy.drawnTraits = this.drawnTraits;
     copy.appendCount = this.appendCount;
     return copy;
   }
@@ -771,8 +855,8 @@ interface PendingSync {
   readonly ranges: Ranges;
   readonly size: number;
   readonly changes: readonly NameChange[];
-  /** For `fsync`, the arguments of `Namespace.takeCovered`. */
-  readonly coveredNames: { readonly nodes: readonly Node[]; readonly before: number } | null;
+  /** Null for the syncs of the `Disk` port, which persist only what POSIX guarantees. */
+  readonly coveredNames: NameCoverage | null;
   readonly writeError: DiskErrorCode | null;
   /**
    * Whether this sync's data has already been made durable, because the file was truncated while the sync was
@@ -805,79 +889,6 @@ function copySync(sync: PendingSync, copyNode: CopyNode): PendingSync {
 export interface SyncCompletion {
   readonly token: Token;
   readonly error: DiskErrorCode | null;
-}
-
-/** The effect of a crash on the unsynced data. */
-export interface CrashOutcome {
-  /** The mode that was applied. Never 'random'. */
-  readonly mode: CrashMode;
-  readonly keptSectors: number;
-  readonly droppedSectors: number;
-  /** How many files had some unsynced sectors kept and others lost. */
-  readonly tornFiles: number;
-  readonly keptNames: number;
-  readonly droppedNames: number;
-  /** The files that had unsynced sectors, sorted by path. */
-  readonly files: readonly FileOutcome[];
-}
-
-interface FileOutcome {
-  readonly path: string;
-  readonly keptSectors: number;
-  readonly droppedSectors: number;
-}
-
-/**
- * Formats a crash outcome: `member/snap/db: kept 3, lost 2; names: lost 1`. Empty if everything was synced.
- */
-export function formatCrashOutcome({ files, keptNames, droppedNames }: CrashOutcome): string {
-  const counts = (kept: number, dropped: number): string =>
-    [...(kept > 0 ? [`kept ${kept}`] : []), ...(dropped > 0 ? [`lost ${dropped}`] : [])].join(', ');
-  const parts = files.map((each) => `${each.path}: ${counts(each.keptSectors, each.droppedSectors)}`);
-  if (keptNames + droppedNames > 0) parts.push(`names: ${counts(keptNames, droppedNames)}`);
-  return parts.join('; ');
-}
-
-/**
- * Applies a power loss to the contents of every file. `mode` must not be 'random'. Returns the files that had
- * unsynced sectors, sorted by path.
- */
-function crashFiles(names: Namespace, mode: CrashMode, random: Random): FileOutcome[] {
-  const outcomes: FileOutcome[] = [];
-  for (const file of names.files()) {
-    const counts = { kept: 0, dropped: 0 };
-    if (mode === 'keep') file.crashKeeping(counts);
-    else if (mode === 'drop') file.crashDropping(counts);
-    else tearFile(file, random, counts);
-    const { kept: keptSectors, dropped: droppedSectors } = counts;
-    if (keptSectors + droppedSectors > 0) {
-      outcomes.push({ path: names.pathOf(file), keptSectors, droppedSectors });
-    }
-  }
-  return outcomes.sort((a, b) => compareStrings(a.path, b.path));
-}
-
-/**
- * Applies a `tear` crash to one file: randomly keeps all its unsynced data, drops all of it, or decides per
- * sector. Each file is decided separately because the kernel writes files back independently.
- */
-function tearFile(file: VirtualFile, random: Random, counts: SectorCounts): void {
-  // A truncation frees its blocks only when it is durable, so new data never lands among the old.
-  if (file.isRewritten) {
-    const step = random.below(4);
-    if (step > 0) file.hardenTruncation();
-    if (step < 3) return file.crashDropping(counts);
-  }
-  const draw = file.hasUnsynced() ? random.below(6) : 0;
-  if (draw === 0) file.crashKeeping(counts);
-  else if (draw === 1) file.crashDropping(counts);
-  else file.crashTearing(random, counts);
-}
-
-// Picks the mode of a `random` crash. `tear` gets half of the probability because it finds the most bugs.
-export function drawMode(random: Random): CrashMode {
-  const draw = random.below(4);
-  return draw === 0 ? 'keep' : draw === 1 ? 'drop' : 'tear';
 }
 
 /**

@@ -13,6 +13,11 @@
 import { sectorBytes } from '../../../core/limits.ts';
 import type { BytesOnDemand, DiskErrorCode, Random } from '../../../core/ports.ts';
 
+/** The size of a page of the cache. */
+export const pageBytes = 4096;
+
+export const roundUpToPage = (bytes: number): number => Math.ceil(bytes / pageBytes) * pageBytes;
+
 const noMappings: readonly FileMapping[] = [];
 /** A file that is extended beyond this size gets a hole, which a sync does not have to write. */
 const denseBytesMax = 2 ** 30;
@@ -94,21 +99,21 @@ class Content {
       this.upTo(end).set(written, start);
       return;
     }
-    let { blockBytes } = this;
-    while (start % blockBytes !== 0 || end % blockBytes !== 0) blockBytes /= 2;
-    if (blockBytes < sectorBytes) return this.write(start, written.bytes());
-    this.useBlocksOf(blockBytes);
+    let unitBytes = this.blockBytes;
+    while (start % unitBytes !== 0 || end % unitBytes !== 0) unitBytes /= 2;
+    if (unitBytes < sectorBytes) return this.write(start, written.bytes());
+    this.useBlocksOf(unitBytes);
     const lazy = { start, written };
-    for (let at = start; at < end; at += blockBytes) this.lazy.set(at, lazy);
+    for (let at = start; at < end; at += unitBytes) this.lazy.set(at, lazy);
   }
 
   /** Copies the bytes [start, end) from the file's other version. */
   copy(from: Content, start: number, end: number): void {
     let at = start;
     if (!from.isMaterialized) {
-      const { blockBytes } = from;
-      this.useBlocksOf(blockBytes);
-      for (; at + blockBytes <= end; at += blockBytes) {
+      const unitBytes = from.blockBytes;
+      this.useBlocksOf(unitBytes);
+      for (; at + unitBytes <= end; at += unitBytes) {
         const lazy = from.lazy.get(at);
         if (lazy === undefined) break;
         this.lazy.set(at, lazy);
@@ -175,6 +180,12 @@ export class VirtualFile {
   private dirty: Ranges = [];
   /** The smallest size to which the file was truncated since its last sync, or -1. */
   private truncatedTo = -1;
+  /** The size that the last truncation has set. It is metadata, so a sync of any range persists it. */
+  private resizedTo = 0;
+  /** The end of the last block that has been written. A write beyond it allocates or initializes a block. */
+  private writtenEnd = 0;
+  /** Whether the size or the blocks have changed since the last sync began. Even fdatasync must commit that. */
+  hasNewLayout = false;
   /** The contents of sectors before their last sync. Recorded only while the stale read fault is on. */
   private older = new Map<number, Uint8Array>();
 
@@ -190,6 +201,8 @@ export class VirtualFile {
     // empty array would allocate 17 slots.
     if (this.dirty.length === 0) this.dirty = [start, end];
     else addRange(this.dirty, start, end);
+    if (end > this.size || end > this.writtenEnd) this.hasNewLayout = true;
+    if (end > this.writtenEnd) this.writtenEnd = roundUpToPage(end);
     if (end > this.size) this.size = end;
   }
 
@@ -201,13 +214,16 @@ export class VirtualFile {
     } else if (size <= denseBytesMax) addRange(this.dirty, this.size, size);
     // After an unsynced truncate, the durable version may still hold old bytes in the hole.
     else addRange(this.dirty, this.size, Math.min(size, this.platter.upTo(0).length));
-    this.size = size;
+    this.size = this.resizedTo = size;
+    this.writtenEnd = Math.min(this.writtenEnd, roundUpToPage(size));
+    this.hasNewLayout = true;
   }
 
   /** Gives an empty file contents that are already durable. */
   preload(bytes: Uint8Array): void {
     this.write(0, bytes);
     this.harden(this.takeDirty(), this.size);
+    this.hasNewLayout = false;
   }
 
   read(offset: number, length: number): Uint8Array {
@@ -244,6 +260,25 @@ export class VirtualFile {
     const taken = this.dirty;
     this.dirty = [];
     return taken;
+  }
+
+  /**
+   * Like `takeDirty`, but only for the pages that overlap [start, end). Also returns the least size that is
+   * durable after their sync.
+   */
+  takeDirtyPages(start: number, end: number): { readonly ranges: Ranges; readonly size: number } {
+    const [from, to] = [start - (start % pageBytes), roundUpToPage(end)];
+    const [ranges, rest]: [Ranges, Ranges] = [[], []];
+    for (let i = 0; i < this.dirty.length; i += 2) {
+      const [first, last] = [this.dirty[i] as number, this.dirty[i + 1] as number];
+      addRange(rest, first, Math.min(last, from));
+      addRange(ranges, Math.max(first, from), Math.min(last, to));
+      addRange(rest, Math.max(first, to), last);
+    }
+    this.dirty = rest;
+    // Otherwise the bytes that a truncation has removed would show around the pages.
+    if (this.truncatedTo >= 0 && this.truncatedTo < this.platterSize) this.hardenTruncation();
+    return { ranges, size: Math.max(this.platterSize, this.resizedTo, Math.min(this.size, to)) };
   }
 
   /** Marks the ranges as dirty again, because the sync that took them did not persist them. */
@@ -403,7 +438,9 @@ export class VirtualFile {
     this.dirty = [];
     this.truncatedTo = -1;
     this.writeError = null;
-    this.size = this.platterSize;
+    this.size = this.resizedTo = this.platterSize;
+    this.writtenEnd = Math.min(this.writtenEnd, roundUpToPage(this.size));
+    this.hasNewLayout = false;
     this.cache = this.platter.clone();
   }
 
@@ -448,6 +485,9 @@ export class VirtualFile {
     copy.allocatedBytes = this.allocatedBytes;
     copy.links = this.links;
     copy.truncatedTo = this.truncatedTo;
+    copy.resizedTo = this.resizedTo;
+    copy.writtenEnd = this.writtenEnd;
+    copy.hasNewLayout = this.hasNewLayout;
     copy.writeError = this.writeError;
     copy.cache = this.cache.clone();
     copy.platter = this.platter.clone();

@@ -4,7 +4,7 @@
  *
  *     open, close, read, write, ftruncate, fsync              descriptors, each with flags and an offset
  *     mkdir, rmdir, rename, link, symlink, unlink             names
- *     stat, access, readdir, readlink, realpath, statfs       lookups
+ *     stat, access, getdents, readlink, realpath, statfs      lookups
  *
  * Each call is atomic and takes no time, except `fsync`. Its effect is visible at once and outlives the
  * process, but survives a power loss only after an `fsync` (see disk.ts). Each call that has an effect ends
@@ -17,7 +17,7 @@ import { DiskError, type DiskErrorCode, type Token } from '../../../core/ports.t
 import type { BoundaryKind } from '../boundaries.ts';
 import { type DescriptorCount, standardDescriptors } from '../descriptors.ts';
 import type { RandomStream } from '../random.ts';
-import { blockBytes, type SyncCompletion, type VirtualDisk } from './disk.ts';
+import { blockBytes, type SyncCompletion, type SyncScope, type VirtualDisk } from './disk.ts';
 import { type FileMapping, VirtualFile } from './files.ts';
 import type { MappedFile } from './mappings.ts';
 import { type Node, type VirtualDirectory } from './names.ts';
@@ -39,7 +39,9 @@ import {
   specialFile,
   Tree,
 } from './inodes.ts';
+import type { OpenOptions } from './open_flags.ts';
 import { type RecordLock, RecordLocks } from './record_locks.ts';
+import { hashOfName } from './traits.ts';
 
 /** The result of `stat`. */
 export interface FileStatus extends Readonly<FileAttributes> {
@@ -57,27 +59,11 @@ export interface FileStatus extends Readonly<FileAttributes> {
   readonly birthtimeNs: bigint;
 }
 
-/** The flags of open(2). All default to false. A runtime implements O_SYNC with `fsync` after each write. */
-export interface OpenOptions {
-  /** Allows reads. */
-  readonly read?: boolean;
-  /** Allows writes. */
-  readonly write?: boolean;
-  /** Makes every write go to the end of the file (O_APPEND). */
-  readonly append?: boolean;
-  /** Creates the file if it does not exist (O_CREAT). */
-  readonly create?: boolean;
-  /** With `create`, fails if the file exists (O_EXCL). */
-  readonly exclusive?: boolean;
-  /** Empties the file (O_TRUNC). */
-  readonly truncate?: boolean;
-  /** Fails unless the path names a directory (O_DIRECTORY). */
-  readonly directory?: boolean;
-  /** Fails if the last component is a symbolic link (O_NOFOLLOW). */
-  readonly noFollow?: boolean;
-  /** The permissions of a new file, with the umask applied (default 0o644). */
-  readonly mode?: number;
-}
+/**
+ * The call that a sync stands for. `write` is the sync that O_SYNC or O_DSYNC adds to a write. It covers only
+ * the pages that the descriptor has written since its last such sync.
+ */
+export type SyncKind = 'fsync' | 'fdatasync' | 'write';
 
 /**
  * The process that uses a filesystem, as the filesystem sees it. Each `cause` is the id of the trace event
@@ -102,6 +88,8 @@ interface OpenFile {
   readonly node: Node;
   readonly options: OpenOptions;
   offset: number;
+  /** The range of its writes since its last sync of the kind `write`. */
+  written?: readonly [start: number, end: number] | undefined;
 }
 
 /** Files are held in memory, so their size is limited, as by RLIMIT_FSIZE. */
@@ -151,6 +139,9 @@ export class FileSystem {
     this.tree = new Tree(this.disk);
     const standard = { node: specialFile('device', 'null'), options: { read: true, write: true }, offset: 0 };
     this.openFiles = Array.from({ length: standardDescriptors }, () => standard);
+    owner.onEnd(() => {
+      for (const open of this.openFiles) if (open?.node.kind === 'file') this.disk.letGo(open.node, open);
+    });
   }
 
   // --- For runtimes and services. These are not system calls, so they are neither traced nor faulty.
@@ -196,8 +187,7 @@ export class FileSystem {
     const free = this.openFiles.indexOf(null);
     const descriptor = free < 0 ? this.openFiles.length : free;
     this.disk.hasOpenedFiles = true;
-    const { descriptors } = this.owner;
-    if (!descriptors.admits()) throw new FileError('EMFILE', 'open', path);
+    if (!this.owner.descriptors.admits()) throw new FileError('EMFILE', 'open', path);
     const exclusive = create && options.exclusive === true;
     const follow = !exclusive && options.noFollow !== true;
     if (create) {
@@ -208,8 +198,7 @@ export class FileSystem {
         const file = new VirtualFile();
         this.requireFree(location, 'open', path);
         this.disk.link(diskPathIn(location.directory, location.name), file);
-        this.openFiles[descriptor] = { node: file, options, offset: 0 };
-        descriptors.add(this.openFiles[descriptor], 'file');
+        this.addDescriptor(descriptor, file, options);
         this.created(location, file, options.mode);
         return descriptor;
       }
@@ -217,7 +206,7 @@ export class FileSystem {
     const node = this.tree.existing(path, 'open', follow);
     const { type } = inodeOf(node);
     if (options.directory === true && type !== 'directory') throw new FileError('ENOTDIR', 'open', path);
-    if (type === 'symlink') throw new FileError('ELOOP', 'open', path);
+    if (type === 'symlink' && options.pathOnly !== true) throw new FileError('ELOOP', 'open', path);
     if (type === 'directory' && (write || create || truncate)) throw new FileError('EISDIR', 'open', path);
     requirePermission(
       node,
@@ -225,10 +214,16 @@ export class FileSystem {
       'open',
       path,
     );
-    this.openFiles[descriptor] = { node, options, offset: 0 };
-    descriptors.add(this.openFiles[descriptor], 'file');
+    this.addDescriptor(descriptor, node, options);
     if (truncate && node.kind === 'file' && type === 'file') this.resize(node, 0);
     return descriptor;
+  }
+
+  private addDescriptor(descriptor: number, node: Node, options: OpenOptions): void {
+    const open = { node, options, offset: 0, written: undefined };
+    this.openFiles[descriptor] = open;
+    if (node.kind === 'file') this.disk.hold(node, open);
+    this.owner.descriptors.add(open, 'file');
   }
 
   /** Closes a descriptor. That makes nothing durable. */
@@ -236,6 +231,7 @@ export class FileSystem {
     const open = this.openFile(descriptor, 'close');
     inodeOf(open.node).recordLocks?.release(this);
     this.openFiles[descriptor] = null;
+    if (open.node.kind === 'file') this.disk.letGo(open.node, open);
     this.owner.descriptors.remove(open);
   }
 
@@ -290,7 +286,9 @@ export class FileSystem {
     if (error !== null && !isShort) throw new FileError(error, 'write');
     for (const mapping of node.mappings) mapping.show(written, start);
     this.onWrite?.(diskPathOf(node), start, written);
-    if (offset < 0) open.offset = start + written.length;
+    const end = start + written.length;
+    if (offset < 0) open.offset = end;
+    open.written = [Math.min(start, open.written?.[0] ?? start), Math.max(end, open.written?.[1] ?? end)];
     this.changed(node);
     this.owner.boundary('write', pathOf(node));
     return written.length;
@@ -315,11 +313,12 @@ export class FileSystem {
   }
 
   /**
-   * Makes a file's contents and name, or a directory's entries, durable. It calls back with null or the
-   * error. Throws FileError if the descriptor cannot be synced.
+   * Makes a file's contents and name, or a directory's entries, durable. The other kinds may leave out a
+   * rename. It calls back with null or the error. Throws FileError if the descriptor cannot be synced.
    */
-  fsync(descriptor: number, then: (error: DiskErrorCode | null) => void): void {
-    this.sync(this.nodeToSync(descriptor), then);
+  fsync(descriptor: number, then: (error: DiskErrorCode | null) => void, kind: SyncKind = 'fsync'): void {
+    const { node, scope } = this.prepareSync(descriptor, kind);
+    this.sync(node, then, scope);
   }
 
   /**
@@ -341,9 +340,9 @@ export class FileSystem {
     next(null);
   }
 
-  private sync(node: Node, then: (error: DiskErrorCode | null) => void): void {
+  private sync(node: Node, then: (error: DiskErrorCode | null) => void, scope?: SyncScope): void {
     const { owner } = this;
-    this.startSync(node, (error, cause) => {
+    this.startSync(node, scope, (error, cause) => {
       const deliver = (): void => {
         owner.boundary('synced', pathOf(node));
         then(error);
@@ -355,19 +354,19 @@ export class FileSystem {
 
   /** Whether an `fsync` of the descriptor would have nothing to do. A runtime may then skip it. */
   isDurable(descriptor: number): boolean {
-    const { node } = this.openFile(descriptor, 'fsync');
-    if (node.kind === 'file' && node.mappings.length > 0) return false;
+    const { node, options } = this.openFile(descriptor, 'fsync');
+    if (options.pathOnly === true || (node.kind === 'file' && node.mappings.length > 0)) return false;
     return inodeOf(node).type !== 'device' && this.disk.isDurable(node, ancestorsOf(node));
   }
 
   /** Like `fsync`, but no virtual time passes, as a blocking call needs. Throws FileError if it fails. */
-  fsyncNow(descriptor: number): void {
+  fsyncNow(descriptor: number, kind: SyncKind = 'fsync'): void {
     const { owner } = this;
     // Assume EIO until the sync reports a result. On a stalled disk it never does.
     let failure = 'EIO' as DiskErrorCode | null;
-    const node = this.nodeToSync(descriptor);
+    const { node, scope } = this.prepareSync(descriptor, kind);
     this.disk.hasInstantSyncs = true;
-    this.startSync(node, (error) => (failure = error));
+    this.startSync(node, scope, (error) => (failure = error));
     owner.boundary('sync', pathOf(node));
     for (const each of this.disk.completeSyncsOf(node))
       owner.machine.onSyncComplete(each, owner.machine.cause);
@@ -376,16 +375,37 @@ export class FileSystem {
     owner.boundary('synced', pathOf(node));
   }
 
-  /** Returns what a descriptor refers to, with the changes that were made through its mappings. */
-  private nodeToSync(descriptor: number): Node {
-    const { node } = this.openFile(descriptor, 'fsync');
-    if (inodeOf(node).type === 'device') throw new FileError('EINVAL', 'fsync');
-    if (node.kind === 'file') for (const mapping of node.mappings) mapping.prepareSync(0, node.size);
-    return node;
+  /** Returns the target of a sync, after storing the changes that were made through its mappings. */
+  private prepareSync(
+    descriptor: number,
+    kind: SyncKind,
+  ): { readonly node: Node; readonly scope: SyncScope } {
+    const open = this.openFile(descriptor, 'fsync');
+    const { node, options, written = [0, 0] } = open;
+    if (options.pathOnly === true) throw new FileError('EBADF', 'fsync');
+    if (inodeOf(node).type === 'device' && kind !== 'write') throw new FileError('EINVAL', 'fsync');
+    const scope: SyncScope =
+      kind === 'write'
+        ? { isDataOnly: options.metadataSync !== true, range: written }
+        : { isDataOnly: kind === 'fdatasync' };
+    if (kind === 'write') open.written = undefined;
+    if (node.kind === 'file')
+      for (const mapping of node.mappings) mapping.prepareSync(...(scope.range ?? [0, node.size]));
+    return { node, scope };
   }
 
-  private startSync(node: Node, then: (error: DiskErrorCode | null, cause: number) => void): void {
-    this.disk.fsync(node, ancestorsOf(node), diskPathOf(node), this.owner.machine.registerCallback(then));
+  private startSync(
+    node: Node,
+    scope: SyncScope | undefined,
+    then: (error: DiskErrorCode | null, cause: number) => void,
+  ): void {
+    this.disk.fsync(
+      node,
+      ancestorsOf(node),
+      diskPathOf(node),
+      this.owner.machine.registerCallback(then),
+      scope,
+    );
   }
 
   /**
@@ -410,16 +430,18 @@ export class FileSystem {
     this.tree.copyUp(node);
     node.mappings = [...node.mappings, mapping];
     disk.mappings.add(mapping);
+    disk.hold(node, mapping);
     return {
       contents: node,
       store: (offset, bytes) => {
         disk.store(node, diskPathOf(node), offset, bytes);
         this.changed(node);
       },
-      sync: (then) => this.sync(node, then),
+      sync: (start, end, then) => this.sync(node, then, { isDataOnly: true, range: [start, end] }),
       unmap() {
         node.mappings = node.mappings.filter((each) => each !== mapping);
         disk.mappings.delete(mapping);
+        disk.letGo(node, mapping);
       },
     };
   }
@@ -494,7 +516,7 @@ export class FileSystem {
     this.owner.boundary('create', `/${path}`);
   }
 
-  /** Removes a name. The file lives on while it has another name or a descriptor. */
+  /** Removes a name. The file lives on, and keeps its space, while it has another name or is open. */
   unlink(path: string): void {
     const location = this.tree.resolve(path, 'unlink', false);
     const { node } = location;
@@ -599,12 +621,30 @@ export class FileSystem {
     requirePermission(this.tree.existing(path, 'access'), permissions, 'access', path);
   }
 
-  /** Returns the entries of a directory, sorted by name, without `.` and `..`. */
+  /** Returns the entries of a directory without `.` and `..`, sorted by name as by scandir(3). */
   readdir(directory: string | number): { readonly name: string; readonly type: FileType }[] {
+    return this.entriesOf(directory).map(([name, child]) => ({ name, type: inodeOf(child).type }));
+  }
+
+  /** Like `readdir`, but in the filesystem's own order, which depends on the seed. See getdents(2). */
+  getdents(directory: string | number): { readonly name: string; readonly type: FileType }[] {
+    const { traits } = this.disk;
+    return this.entriesOf(directory)
+      .map(([name, child]) => {
+        const { type, sequence } = inodeOf(child);
+        return { name, type, sequence: traits.listsByAge ? sequence : 0, hash: hashOfName(traits, name) };
+      })
+      .sort((a, b) => a.sequence - b.sequence || a.hash - b.hash)
+      .map(({ name, type }) => ({ name, type }));
+  }
+
+  private entriesOf(directory: string | number): [string, Node][] {
     const node = this.nodeOf(directory, 'readdir', true);
     if (node.kind !== 'directory') throw new FileError('ENOTDIR', 'readdir', String(directory));
     if (typeof directory === 'string') requirePermission(node, Permission.read, 'readdir', directory);
-    return this.tree.entries(node).map(([name, child]) => ({ name, type: inodeOf(child).type }));
+    else if (this.openFile(directory, 'readdir').options.pathOnly === true)
+      throw new FileError('EBADF', 'readdir');
+    return this.tree.entries(node);
   }
 
   /** Returns the target of a symbolic link. */
@@ -671,7 +711,8 @@ export class FileSystem {
   private created(location: Location, node: Node, mode = inodeOf(node).mode): void {
     const nowNs = this.owner.wallNs();
     const times = { atimeNs: nowNs, mtimeNs: nowNs, ctimeNs: nowNs, birthtimeNs: nowNs };
-    Object.assign(inodeOf(node), times, { mode, parent: location.directory, name: location.name });
+    const sequence = this.disk.nameChangeCount;
+    Object.assign(inodeOf(node), times, { mode, sequence, parent: location.directory, name: location.name });
     this.entryChanged(location);
     this.owner.boundary('create', pathOf(node));
   }

@@ -107,6 +107,8 @@ export interface Inode extends FileAttributes {
   type: FileType;
   /** 0 until `numberOf` is called. */
   ino: number;
+  /** The position of its creation among the disk's changes to names, or 0 if it is older than the run. */
+  sequence: number;
   ctimeNs: bigint;
   birthtimeNs: bigint;
   /** Absent until a process locks a range of the file. */
@@ -164,6 +166,7 @@ export function inodeOf(node: Node): Inode {
     inode = {
       type: node.kind,
       ino: 0,
+      sequence: 0,
       mode: defaultModes[node.kind],
       atimeNs: epochNs,
       mtimeNs: epochNs,

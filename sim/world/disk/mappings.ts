@@ -10,8 +10,8 @@ export interface MappedFile {
   readonly contents: VirtualFile;
   /** Writes to the page cache, within the file's size. That cannot fail, and is no I/O boundary. */
   store(offset: number, bytes: Uint8Array): void;
-  /** Like `FileSystem.fsync`, but it leaves out the changes that no mapping has stored. */
-  sync(then: (error: DiskErrorCode | null) => void): void;
+  /** Syncs a range of the file as msync(2) does. The mappings must have stored their changes to it. */
+  sync(start: number, end: number, then: (error: DiskErrorCode | null) => void): void;
   /** Ends the calls to the mapping. */
   unmap(): void;
 }

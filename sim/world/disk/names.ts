@@ -34,6 +34,8 @@ export interface NameChange {
   readonly addTo: VirtualDirectory | null;
   readonly addName: string;
   readonly node: Node;
+  /** The path that the change added, or else removed, at its time. */
+  readonly path: string;
 }
 
 /**
@@ -56,6 +58,27 @@ function dependsOn(later: NameChange, earlier: NameChange): boolean {
 /** Whether an fsync of `nodes[0]` persists a change. The other nodes are the directories above it. */
 function isCoveredBy(nodes: readonly Node[], { node, removeFrom, addTo }: NameChange): boolean {
   return nodes.includes(node) || removeFrom === nodes[0] || addTo === nodes[0];
+}
+
+/**
+ * The names that an fsync or one of its relatives may persist. On ext4 and XFS, a sync that has metadata to
+ * write commits the journal, and with it the names that lead to its file. Another sync persists no name.
+ * "Drawn" stands for `FilesystemTraits.commitsEagerly`:
+ *
+ *     since the last sync                fsync      fdatasync, O_DSYNC, msync
+ *     created, resized or a new block    commits    commits
+ *     renamed, linked or removed         commits    drawn
+ *     only overwritten                   drawn      no
+ *     unchanged file                     no         no
+ *     unchanged directory                drawn      drawn
+ */
+export interface NameCoverage {
+  /** The file or directory that is synced, and then the directories above it. */
+  readonly nodes: readonly Node[];
+  /** The `changeCount` when the sync began. */
+  readonly before: number;
+  /** Whether the sync commits in any case, or else which unsynced change to its own names makes it. */
+  readonly commits: 'always' | 'ifNew' | 'ifChanged';
 }
 
 /** Returns the `wanted` changes and all that they depend on, in their original order. */
@@ -124,6 +147,7 @@ export class Namespace {
       addTo: directory,
       addName: lastPart(path),
       node,
+      path,
     });
     return node;
   }
@@ -145,6 +169,7 @@ export class Namespace {
       addTo: target,
       addName: lastPart(to),
       node,
+      path: to,
     });
     this.found.clear();
   }
@@ -165,6 +190,7 @@ export class Namespace {
       addTo: null,
       addName: '',
       node,
+      path,
     });
     this.found.clear();
     return node;
@@ -186,18 +212,21 @@ export class Namespace {
     return taken;
   }
 
-  /**
-   * Removes and returns the unsynced changes that an fsync of `nodes[0]` persists. The other nodes are the
-   * directories above it. The fsync began when `changeCount` was `before`.
-   */
-  takeCovered(nodes: readonly Node[], before: number): NameChange[] {
+  /** Removes and returns the unsynced changes that a sync persists. */
+  takeCovered({ nodes, before, commits }: NameCoverage): NameChange[] {
     const isCovered = (change: NameChange): boolean => change.sequence < before && isCoveredBy(nodes, change);
+    const target = nodes.slice(0, 1);
+    const needsCommit = (change: NameChange): boolean =>
+      change.sequence < before &&
+      isCoveredBy(target, change) &&
+      (commits === 'ifChanged' || change.isNewFile);
+    if (commits !== 'always' && !this.pending.some(needsCommit)) return [];
     const taken = new Set(withDependencies(this.pending, new Set(this.pending.filter(isCovered))));
     this.pending = this.pending.filter((change) => !taken.has(change));
     return [...taken];
   }
 
-  /** Whether an fsync of `nodes[0]` would persist a change now. See `takeCovered`. */
+  /** Whether an fsync of `nodes[0]` could persist a change now. See `NameCoverage`. */
   hasCovered(nodes: readonly Node[]): boolean {
     return this.pending.some((change) => isCoveredBy(nodes, change));
   }
@@ -263,14 +292,15 @@ export class Namespace {
 
   /**
    * Simulates a power loss. It persists each unsynced name change for which `keep` returns true, and those
-   * that it depends on. It then resets every directory to its durable entries.
+   * that it depends on. It then resets every directory to its durable entries, and returns the lost changes.
    */
-  crash(keep: (random: Random) => boolean, random: Random): { kept: number; dropped: number } {
+  crash(keep: (random: Random) => boolean, random: Random): { kept: number; lost: NameChange[] } {
     const drawn = new Set(this.pending.filter(() => keep(random)));
     // A later change to a new file or to its name has the same result with and without the creation.
     const kept = withDependencies(this.pending, drawn, ({ isNewFile }) => !isNewFile);
     for (const file of this.files()) file.links = 0;
-    const dropped = this.pending.length - kept.length;
+    const survivors = new Set(kept);
+    const lost = this.pending.filter((change) => !survivors.has(change));
     this.harden(kept);
     this.pending = [];
     this.found.clear();
@@ -282,7 +312,7 @@ export class Namespace {
       }
     };
     reload(this.root);
-    return { kept: kept.length, dropped };
+    return { kept: kept.length, lost };
   }
 
   /** Copies the tree. `copyNode` must come from `nodeCopier`. */

@@ -57,7 +57,9 @@ it('shows the lost write, the power loss and the first of several equal exits', 
   ] as const;
   const { explanation } = explain({ scenario, faultSchedule }, quickly);
   expect(outline(explanation)).toContainEqual(expect.stringMatching(/^app: \d+ times: index is corrupt$/));
-  expect(outline(explanation)).toContain('app: writes `data` to /index (not synced before the crash)');
+  expect(outline(explanation)).toContain(
+    'app: writes `data` to /index (file not synced before the crash, which leaves 0 bytes in /index)',
+  );
   expect(explanation.steps.filter(({ kind }) => kind === 'fault')).toMatchObject([{ atNs: 300e6 }]);
   expect(explanation.steps.at(-2)?.atNs).toBeLessThan(500e6);
 });

@@ -157,7 +157,7 @@ it('shows the write that a power loss undoes', () => {
     },
     { replays: 1 },
   );
-  const lost = explanation.steps.find(({ label }) => label.messageId === 'explain/unsynced');
+  const lost = explanation.steps.find(({ label }) => label.messageId === 'explain/unsynced-left');
   expect(lost).toMatchObject({
     isEvidence: true,
     source: { line: 6 },

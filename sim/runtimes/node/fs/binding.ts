@@ -108,10 +108,10 @@ export function bindingsOf(process: NodeProcess): Record<string, object> {
   };
   const opendir = (path: NativePath): object => {
     const descriptor = calls.as('opendir', path).open(calls.absolute(path), { read: true, directory: true });
-    let entries: ReturnType<ReturnType<FileCalls['as']>['readdir']> | undefined;
+    let entries: ReturnType<ReturnType<FileCalls['as']>['getdents']> | undefined;
     return {
       read: native(pool, 'readdir', (encoding: BufferEncoding, count: number) => {
-        const next = (entries ??= calls.as('readdir').readdir(descriptor)).splice(0, count);
+        const next = (entries ??= calls.as('readdir').getdents(descriptor)).splice(0, count);
         return next.length === 0
           ? null
           : next.flatMap(({ name, type }) => [encodeName(name, encoding), direntTypes[type]]);

@@ -3,12 +3,14 @@
  * binding's names and arguments. A request that waits between two system calls is a generator (see
  * thread_pool.ts), and the same code serves the `Sync`, callback and Promise forms.
  */
+import { msg } from '../../../base/message.ts';
 import { blockBytes } from '../../../world/disk/disk.ts';
 import type { FileStatus, FileSystem } from '../../../world/disk/filesystem.ts';
 import type { FileAttributes, FileType } from '../../../world/disk/inodes.ts';
+import { OpenFlag, openOptionsOf, syncsWrites } from '../../../world/disk/open_flags.ts';
 import { internalBinding } from '../internals.ts';
 import { fileConstants as constants } from '../linux_constants.ts';
-import type { NodeProcess } from '../process.ts';
+import { locationOf, type NodeProcess } from '../process.ts';
 import { createProxy } from '../protocol.ts';
 import { codeOf, encodeName, fileError, type NativePath, orUndefined, textOf } from './errors.ts';
 import type { Steps } from './thread_pool.ts';
@@ -19,8 +21,7 @@ type Files = Omit<FileSystem, 'mount' | 'install' | 'fsync' | 'watch'>;
 type Position = number | bigint | null | undefined;
 type Encoding = BufferEncoding | 'buffer' | null | undefined;
 
-const { O_WRONLY, O_RDWR, O_CREAT, O_EXCL, O_TRUNC, O_APPEND, O_DSYNC, O_SYNC, O_DIRECTORY, O_NOFOLLOW } =
-  constants;
+const { O_WRONLY, O_RDWR, O_CREAT, O_EXCL, O_APPEND } = constants;
 
 /** The user and the group of every process and every file. */
 const ownerId = 1000;
@@ -150,20 +151,17 @@ export class Requests {
 
   #open(path: NativePath, flags: number, mode: number, files: Files): number {
     const absolute = this.#calls.absolute(path);
-    const has = (flag: number): boolean => (flags & flag) !== 0;
     const descriptor =
-      standardStreams.get(absolute) ??
-      files.open(absolute, {
-        read: !has(O_WRONLY),
-        write: has(O_WRONLY | O_RDWR),
-        append: has(O_APPEND),
-        create: has(O_CREAT),
-        exclusive: has(O_EXCL),
-        truncate: has(O_TRUNC),
-        directory: has(O_DIRECTORY),
-        noFollow: has(O_NOFOLLOW),
-        mode: this.#masked(mode),
-      });
+      standardStreams.get(absolute) ?? files.open(absolute, openOptionsOf(flags, this.#masked(mode)));
+    // A Buffer has no address here, so its alignment cannot be checked.
+    if ((flags & OpenFlag.direct) !== 0)
+      this.#process.system.send.warn(
+        msg(
+          'node/direct-io',
+          'O_DIRECT is not simulated for Node: on Linux, a transfer fails with EINVAL unless its buffer, offset and length are aligned',
+        ),
+        locationOf(),
+      );
     this.#flags.set(descriptor, flags);
     return descriptor;
   }
@@ -267,7 +265,7 @@ export class Requests {
       yield pieceNs;
     }
     if (this.#finishWrite === finish) this.#finishWrite = null;
-    if ((flags & (O_SYNC | O_DSYNC)) !== 0) yield* this.fsync(descriptor);
+    if (syncsWrites(flags) && written > 0) yield { descriptor, syscall: 'write' };
     return written;
   }
 

@@ -8,13 +8,14 @@
  * in order, so a pool of one thread (`UV_THREADPOOL_SIZE=1`) keeps the order, and four slow syncs delay all
  * calls.
  */
+import type { SyncKind } from '../../../world/disk/filesystem.ts';
 import type { FileErrorCode } from '../../../world/disk/inodes.ts';
 import type { RandomStream } from '../../../world/random.ts';
 import type { NodeProcess } from '../process.ts';
 import { fileError } from './errors.ts';
 
 /** A job's wait between two system calls: a delay in nanoseconds, or the sync of a descriptor. */
-export type Wait = number | { readonly descriptor: number; readonly syscall: 'fsync' | 'fdatasync' };
+export type Wait = number | { readonly descriptor: number; readonly syscall: SyncKind };
 
 /** One libuv request, as a generator of its waits. A failed sync is thrown into it. */
 export type Steps<Result = void> = Generator<Wait, Result>;
@@ -59,7 +60,7 @@ export class ThreadPool {
       const wait = step.value;
       if (typeof wait === 'number') step = steps.next();
       else {
-        const result = this.process.system.call.file(['fsyncNow', [wait.descriptor]]);
+        const result = this.process.system.call.file(['fsyncNow', [wait.descriptor, wait.syscall]]);
         step = 'code' in result ? steps.throw(fileError(result.code, wait.syscall)) : steps.next();
       }
     }
@@ -103,7 +104,7 @@ export class ThreadPool {
     const synced = process.registerOnce((code: FileErrorCode | null) =>
       this.advance(job, code === null ? null : fileError(code, wait.syscall)),
     );
-    process.system.send.fsync(wait.descriptor, synced);
+    process.system.send.fsync(wait.descriptor, synced, wait.syscall);
   }
 
   private finish(job: Job, ...outcome: Parameters<Job['complete']>): void {

@@ -12,6 +12,7 @@
 import { msg } from '../../../base/message.ts';
 import { blockBytes } from '../../../world/disk/disk.ts';
 import type { FileStatus } from '../../../world/disk/filesystem.ts';
+import { OpenFlag, openOptionsOf } from '../../../world/disk/open_flags.ts';
 import type { RecordLock } from '../../../world/disk/record_locks.ts';
 import { WasiErrno } from '../../wasi_errno.ts';
 import { codeOf } from '../fs/errors.ts';
@@ -23,14 +24,6 @@ import type { Heap } from './heap.ts';
 const errnos: Readonly<Record<string, number>> = WasiErrno;
 const errnoOf = (code: string): number => errnos[code] ?? errnoOf('EIO');
 
-const OpenFlag = {
-  writeOnly: 1,
-  readWrite: 2,
-  create: 0x40,
-  exclusive: 0x80,
-  truncate: 0x200,
-  noFollow: 0x20000,
-};
 const FcntlCommand = { getLock: 12, setLock: 13 };
 const lockTypes = ['read', 'write', 'unlock'] as const;
 const statBytes = 96;
@@ -205,16 +198,9 @@ export class SqliteSystemCalls {
   }
 
   private open(path: string, flags: number, rest: number): number {
-    const has = (flag: number): boolean => (flags & flag) !== 0;
-    const descriptor = this.files.open(path, {
-      read: !has(OpenFlag.writeOnly),
-      write: has(OpenFlag.writeOnly | OpenFlag.readWrite),
-      create: has(OpenFlag.create),
-      exclusive: has(OpenFlag.exclusive),
-      truncate: has(OpenFlag.truncate),
-      noFollow: has(OpenFlag.noFollow),
-      mode: has(OpenFlag.create) ? this.heap.readInt(rest) & ~(this.process.api.umask?.() ?? 0o022) : 0,
-    });
+    const mode = (flags & OpenFlag.create) === 0 ? 0 : this.heap.readInt(rest);
+    const umask = this.process.api.umask?.() ?? 0o022;
+    const descriptor = this.files.open(path, openOptionsOf(flags, mode & ~umask));
     if (path.endsWith('-shm')) this.walIndexes.add(descriptor);
     return descriptor;
   }

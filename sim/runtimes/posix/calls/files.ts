@@ -2,7 +2,8 @@
 import { blockBytes } from '../../../world/disk/disk.ts';
 import type { FileStatus } from '../../../world/disk/filesystem.ts';
 import type { FileType } from '../../../world/disk/inodes.ts';
-import { Errno, hasFlag, OpenFlag, SystemError, userId } from '../kernel/abi.ts';
+import { OpenFlag, openOptionsOf } from '../../../world/disk/open_flags.ts';
+import { Errno, hasFlag, SystemError, userId } from '../kernel/abi.ts';
 import { DiskFile, type OpenFile } from '../kernel/descriptors.ts';
 import type { SystemCalls } from '../kernel/executor.ts';
 import type { Kernel } from '../kernel/kernel.ts';
@@ -46,18 +47,13 @@ function diskFileOf({ process }: Kernel, fd: number, otherwise: SystemError['cod
 
 /** Opens an absolute path with the flags of open(2). */
 export function openFile({ host, process }: Kernel, path: string, flags: number, mode: number): DiskFile {
-  const access = flags & OpenFlag.accessMode;
-  const descriptor = host.files.open(path, {
-    read: access !== OpenFlag.writeOnly,
-    write: access !== OpenFlag.readOnly,
-    create: hasFlag(flags, OpenFlag.create),
-    exclusive: hasFlag(flags, OpenFlag.exclusive),
-    truncate: hasFlag(flags, OpenFlag.truncate),
-    directory: hasFlag(flags, OpenFlag.directory),
-    noFollow: hasFlag(flags, OpenFlag.noFollow),
-    mode: mode & 0o7777 & ~process.umask,
-  });
-  const kept = OpenFlag.accessMode | OpenFlag.append | OpenFlag.nonBlocking | OpenFlag.sync;
+  // The description appends by itself, because fcntl(2) can change that flag.
+  const descriptor = host.files.open(
+    path,
+    openOptionsOf(flags & ~OpenFlag.append, mode & 0o7777 & ~process.umask),
+  );
+  const { accessMode, append, nonBlocking, dataSync, metadataSync, direct } = OpenFlag;
+  const kept = accessMode | append | nonBlocking | dataSync | metadataSync | direct;
   return new DiskFile(host.files, descriptor, path, flags & kept);
 }
 
@@ -105,7 +101,7 @@ function getdents64(kernel: Kernel, fd: number, start: number, size: number): nu
     directory.entries = [
       { name: '.', type: 'directory' },
       { name: '..', type: 'directory' },
-      ...directory.files.readdir(directory.descriptor),
+      ...directory.files.getdents(directory.descriptor),
     ];
   let at = start;
   for (let entry; (entry = directory.entries[directory.offset]) !== undefined;) {

@@ -1,6 +1,9 @@
 /** The system calls that work on any descriptor: reading, writing, waiting, duplicating and closing. */
 import { nsPerMs } from '../../../../core/limits.ts';
-import { Errno, hasFlag, OpenFlag, Poll, Signal, SystemError } from '../kernel/abi.ts';
+import type { DiskErrorCode } from '../../../../core/ports.ts';
+import type { SyncKind } from '../../../world/disk/filesystem.ts';
+import { OpenFlag, requireAligned, syncsWrites } from '../../../world/disk/open_flags.ts';
+import { Errno, hasFlag, Poll, Signal, SystemError } from '../kernel/abi.ts';
 import { DiskFile, type OpenFile, PipeBuffer, PipeEnd } from '../kernel/descriptors.ts';
 import { failUnsupported, type SystemCalls } from '../kernel/executor.ts';
 import type { Kernel } from '../kernel/kernel.ts';
@@ -12,7 +15,7 @@ const MessageFlag = { peek: 2, dontWait: 0x40, waitAll: 0x100, noSignal: 0x4000 
 
 const FileControl = { dup: 0, getFd: 1, setFd: 2, getFlags: 3, setFlags: 4, dupCloseOnExec: 1030 } as const;
 const IoControl = { readableBytes: 0x541b, setNonBlocking: 0x5421 } as const;
-const changeableFlags = OpenFlag.nonBlocking | OpenFlag.append;
+const changeableFlags = OpenFlag.nonBlocking | OpenFlag.append | OpenFlag.direct;
 /** The events that poll(2) reports even if they were not asked for. */
 const alwaysReported = Poll.error | Poll.hangUp | Poll.invalid;
 
@@ -90,7 +93,19 @@ export function* send(kernel: Kernel, file: OpenFile, buffers: readonly Block[],
 
 // --- Files on the disk. No signal interrupts these calls.
 
+function requireAlignedTransfer(
+  { flags }: DiskFile,
+  buffers: readonly Block[],
+  start: number,
+  syscall: string,
+): void {
+  if (!hasFlag(flags, OpenFlag.direct)) return;
+  for (const bytes of [start, ...buffers.flatMap(({ at, size }) => [at, size])])
+    requireAligned(flags, bytes, syscall);
+}
+
 function* readFile(kernel: Kernel, file: DiskFile, buffers: readonly Block[], offset: number): Blocking {
+  requireAlignedTransfer(file, buffers, offset < 0 ? file.offset : offset, 'read');
   const delayNs = file.files.drawReadDelayNs();
   if (delayNs > 0) yield { delayNs };
   const bytes = file.files.read(file.descriptor, sizeOf(buffers), offset < 0 ? file.offset : offset);
@@ -105,22 +120,24 @@ function* writeFile(kernel: Kernel, file: DiskFile, buffers: readonly Block[], o
     : offset < 0
       ? file.offset
       : offset;
+  requireAlignedTransfer(file, buffers, start, 'write');
   const count = files.write(descriptor, gather(kernel.memory, buffers), start);
   if (offset < 0) file.offset = start + count;
-  const error = hasFlag(flags, OpenFlag.sync) ? yield* syncFile(kernel, file) : 0;
+  const error = syncsWrites(flags) && count > 0 ? yield* syncFile(kernel, file, 'write') : 0;
   return error < 0 ? error : count;
 }
 
-function* syncFile(kernel: Kernel, file: OpenFile): Blocking {
+function* syncFile(kernel: Kernel, file: OpenFile, kind: SyncKind): Blocking {
   if (!(file instanceof DiskFile)) return -Errno.EINVAL;
   // Crash recovery in Postgres syncs a thousand unchanged files. Linux has nothing to wait for then.
   if (file.files.isDurable(file.descriptor)) return 0;
   const sync = { isDone: false, result: 0 };
-  file.files.fsync(file.descriptor, (error) => {
+  const finish = (error: DiskErrorCode | null): void => {
     sync.isDone = true;
     sync.result = error === null ? 0 : -Errno[error];
     kernel.scheduler.wakeUp();
-  });
+  };
+  file.files.fsync(file.descriptor, finish, kind);
   yield* kernel.wait({ until: () => sync.isDone, isInterruptible: false });
   return sync.result;
 }
@@ -271,8 +288,9 @@ export const ioCalls = {
     if (origin === undefined || origin + offset < 0 || origin + offset >= 2 ** 31) return -Errno.EINVAL;
     return (file.offset = origin + offset);
   },
-  fsync: (kernel: Kernel, fd: number) => syncFile(kernel, kernel.process.descriptors.get(fd)),
-  fdatasync: (kernel: Kernel, fd: number) => syncFile(kernel, kernel.process.descriptors.get(fd)),
+  fsync: (kernel: Kernel, fd: number) => syncFile(kernel, kernel.process.descriptors.get(fd), 'fsync'),
+  fdatasync: (kernel: Kernel, fd: number) =>
+    syncFile(kernel, kernel.process.descriptors.get(fd), 'fdatasync'),
   poll,
   select,
   pipe: (kernel: Kernel, result: number) => pipe2(kernel, result, 0),

@@ -6,7 +6,8 @@
  * Anything else, such as a pipeline or a variable, is reported as not simulated.
  */
 import { FileError } from '../../../world/disk/inodes.ts';
-import { OpenFlag, SystemError } from '../kernel/abi.ts';
+import { OpenFlag } from '../../../world/disk/open_flags.ts';
+import { SystemError } from '../kernel/abi.ts';
 import { failUnsupported } from '../kernel/executor.ts';
 import { exitStatus, type Kernel } from '../kernel/kernel.ts';
 import { absolutePath, openFile } from './files.ts';

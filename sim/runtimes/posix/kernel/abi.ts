@@ -23,24 +23,6 @@ export class SystemError extends Error {
   }
 }
 
-/** The flags of open(2). */
-export const OpenFlag = {
-  readOnly: 0,
-  writeOnly: 1,
-  readWrite: 2,
-  accessMode: 3,
-  create: 0o100,
-  exclusive: 0o200,
-  truncate: 0o1000,
-  append: 0o2000,
-  nonBlocking: 0o4000,
-  /** O_DSYNC, which O_SYNC includes. */
-  sync: 0o10000,
-  directory: 0o200000,
-  noFollow: 0o400000,
-  closeOnExec: 0o2000000,
-} as const;
-
 /** The events of poll(2). */
 export const Poll = { in: 1, out: 4, error: 8, hangUp: 0x10, invalid: 0x20, peerEnded: 0x2000 } as const;
 

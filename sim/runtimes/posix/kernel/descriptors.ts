@@ -5,7 +5,8 @@
  * Its methods never block. They return -EAGAIN, and the system call then waits for the file's `events`.
  */
 import type { FileSystem } from '../../../world/disk/filesystem.ts';
-import { Errno, hasFlag, OpenFlag, Poll, SystemError } from './abi.ts';
+import { OpenFlag } from '../../../world/disk/open_flags.ts';
+import { Errno, hasFlag, Poll, SystemError } from './abi.ts';
 
 /** No bytes, which a read returns at the end of a file. */
 export const endOfFile = new Uint8Array(0);
@@ -53,7 +54,7 @@ export class DiskFile extends OpenFile {
   /** The position in bytes, or for a directory in entries. */
   offset = 0;
   /** A directory's entries, as they were when reading began. */
-  entries: ReturnType<FileSystem['readdir']> = [];
+  entries: ReturnType<FileSystem['getdents']> = [];
 
   constructor(files: FileSystem, descriptor: number, path: string, flags: number) {
     super(flags);

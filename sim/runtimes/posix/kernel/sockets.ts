@@ -10,7 +10,8 @@ import {
   tcpBufferBytes,
   type TcpSocket,
 } from '../../../world/tcp_socket.ts';
-import { Errno, hasFlag, OpenFlag, Poll } from './abi.ts';
+import { OpenFlag } from '../../../world/disk/open_flags.ts';
+import { Errno, hasFlag, Poll } from './abi.ts';
 import { endOfFile, OpenFile } from './descriptors.ts';
 
 /** The address families. IPv6 is absent, as in a kernel that was built without it. */

@@ -9,7 +9,7 @@ import type { GoCrash } from '../../../runtimes/go/output.ts';
 import type { Violation } from '../../../trace/violation.ts';
 import type { Boundary } from '../../../world/boundaries.ts';
 import type { CrashMode } from '../../../world/disk/faults.ts';
-import type { CrashOutcome } from '../../../world/disk/disk.ts';
+import type { CrashOutcome } from '../../../world/disk/power_loss.ts';
 import { ArmedFailpoints } from '../state/failpoints.ts';
 import type { MemberMachine } from '../faults/context.ts';
 import type { EtcdMachine } from '../state/machine.ts';

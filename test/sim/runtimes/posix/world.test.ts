@@ -2,7 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../../../sim/base/input.ts';
 import type { Nemesis } from '../../../../sim/faults/nemesis.ts';
-import { OpenFlag, Poll, Signal } from '../../../../sim/runtimes/posix/kernel/abi.ts';
+import { OpenFlag } from '../../../../sim/world/disk/open_flags.ts';
+import { Poll, Signal } from '../../../../sim/runtimes/posix/kernel/abi.ts';
 import { cachedImage, type FileImage, Sandbox } from '../../../../sim/runtimes/posix/posix.ts';
 import { tcpBufferBytes } from '../../../../sim/world/tcp_socket.ts';
 import { type Guest, type GuestProgram, named, scriptedEngine } from './guest.ts';

@@ -6,7 +6,7 @@ import { failpointSites } from '../../../../core/server/config.ts';
 import { mixedRegisters, registers } from '../../../../scenarios/workloads/registers.ts';
 import type { ScheduledFault } from '../../../../sim/faults/schedule.ts';
 import { argument } from '../../../../sim/trace/kinds.ts';
-import { formatCrashOutcome } from '../../../../sim/world/disk/disk.ts';
+import { formatCrashOutcome } from '../../../../sim/world/disk/power_loss.ts';
 import { kindsOf, passed, rows, timeOf, scenarioWith } from './fault_scenario.ts';
 import { earlyEtcd } from './early_etcd.ts';
 

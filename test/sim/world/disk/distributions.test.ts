@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { drawMode } from '../../../../sim/world/disk/disk.ts';
+import { drawMode } from '../../../../sim/world/disk/power_loss.ts';
 import { RandomStream } from '../../../../sim/world/random.ts';
 import { DiskBench } from './host.ts';
 

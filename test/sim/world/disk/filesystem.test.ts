@@ -6,7 +6,8 @@ import { describe, expect, it } from 'vitest';
 import { DescriptorCount } from '../../../../sim/world/descriptors.ts';
 import type { DiskErrorCode } from '../../../../core/ports.ts';
 import type { CrashMode } from '../../../../sim/world/disk/faults.ts';
-import { FileSystem, type OpenOptions } from '../../../../sim/world/disk/filesystem.ts';
+import { FileSystem } from '../../../../sim/world/disk/filesystem.ts';
+import type { OpenOptions } from '../../../../sim/world/disk/open_flags.ts';
 import type { FileError, LowerLayer } from '../../../../sim/world/disk/inodes.ts';
 import { ascii, DiskBench } from './host.ts';
 
@@ -24,6 +25,7 @@ class Process {
   readonly bench: DiskBench;
   readonly files: FileSystem;
   readonly boundaries: string[] = [];
+  readonly endListeners: (() => void)[] = [];
   private readonly callbacks: ((error: DiskErrorCode | null, cause: number) => void)[] = [];
 
   constructor(seed = 'test') {
@@ -39,7 +41,7 @@ class Process {
       descriptors: new DescriptorCount(disk),
       wallNs: () => 0n,
       post: (callback) => callback(),
-      onEnd: () => undefined,
+      onEnd: (callback) => this.endListeners.push(callback),
       boundary: (kind, path) => this.boundaries.push(`${kind} ${path}`),
     });
     this.files.mount(project);
@@ -245,12 +247,58 @@ describe('on a full disk', () => {
 it('a file occupies space until its last name is removed', () => {
   const process = new Process();
   const { files, bench } = process;
-  process.write('/data/a', 'four');
+  files.close(process.write('/data/a', 'four'));
   files.link('/data/a', '/data/b');
   files.unlink('/data/a');
   expect(bench.disk.usedSpaceBytes).toBe(4096);
   files.unlink('/data/b');
   expect(bench.disk.usedSpaceBytes).toBe(0);
+});
+
+it.each(['close', 'exit', 'power loss'])(
+  'an open file without a name keeps its space until the %s',
+  (end) => {
+    const process = new Process();
+    const { files, bench } = process;
+    const descriptor = process.write('/data/a', 'old');
+    files.close(process.write('/data/b', 'new'));
+    files.rename('/data/b', '/data/a');
+    files.write(descriptor, new Uint8Array(4096));
+    expect(bench.disk.usedSpaceBytes).toBe(3 * 4096);
+    if (end === 'close') files.close(descriptor);
+    if (end === 'power loss') bench.crash('keep');
+    if (end !== 'close') for (const listener of process.endListeners) listener();
+    expect(bench.disk.usedSpaceBytes).toBe(4096);
+  },
+);
+
+describe('the sync of a range of a mapping', () => {
+  const ignore = (): void => undefined;
+  const idle = {
+    prepareWrite: ignore,
+    show: ignore,
+    truncate: ignore,
+    writeBack: ignore,
+    prepareSync: ignore,
+  };
+  const pagesOf = (text: string): string => text.replace(/(.)\1{4095}/g, '$1').replaceAll('\0', '0');
+
+  it.each([
+    ['leaves out the other pages', [], 'ono'],
+    ['persists a new size, without the truncated bytes', [0, 4], '0n00'],
+  ])('%s', (_, sizes, expected) => {
+    const act = (process: Process): void => {
+      const { files, bench } = process;
+      process.writeDurably('/data/a', 'o'.repeat(3 * 4096));
+      const descriptor = files.open('/data/a', { read: true, write: true });
+      for (const pages of sizes) files.ftruncate(descriptor, pages * 4096);
+      const mapped = files.map(descriptor, idle);
+      mapped.store(0, ascii('n'.repeat(3 * 4096)));
+      mapped.sync(4096, 8192, ignore);
+      bench.disk.completeSyncsOf(mapped.contents);
+    };
+    expect(statesAfter(act, ['/data/a'], 'drop').map(pagesOf)).toEqual([expected]);
+  });
 });
 
 it('`peek` tells an unchanged file of the project from a written one', () => {

@@ -1,10 +1,6 @@
 import type { DiskErrorCode } from '../../../../core/ports.ts';
-import {
-  type CrashOutcome,
-  type DiskHost,
-  type SyncCompletion,
-  VirtualDisk,
-} from '../../../../sim/world/disk/disk.ts';
+import { type DiskHost, type SyncCompletion, VirtualDisk } from '../../../../sim/world/disk/disk.ts';
+import type { CrashOutcome } from '../../../../sim/world/disk/power_loss.ts';
 import type { CrashMode } from '../../../../sim/world/disk/faults.ts';
 import { RandomStream } from '../../../../sim/world/random.ts';
 

@@ -53,7 +53,8 @@ import { type DiskObserver, VirtualMachine } from '../../../../run/machines/mach
 import { argument, Kind, logLevelNames } from '../../../../trace/kinds.ts';
 import type { MachineView } from '../../../../trace/machine_view.ts';
 import type { Boundary, BoundaryKind } from '../../../../world/boundaries.ts';
-import type { CrashOutcome, SyncCompletion } from '../../../../world/disk/disk.ts';
+import type { SyncCompletion } from '../../../../world/disk/disk.ts';
+import type { CrashOutcome } from '../../../../world/disk/power_loss.ts';
 import type { Exchange, Route } from '../../checkers/api/exchanges.ts';
 import { WatchStream } from '../../checkers/api/watch_streams.ts';
 import type { RandomStream } from '../../../../world/random.ts';
