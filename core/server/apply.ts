@@ -206,6 +206,7 @@ export class Applier {
       return null;
     }
     const refused = membership.check(change);
+    if (isNew) this.observer?.onConfChange?.(entry, change, refused);
     // Raft expects every conf change in its log to be applied. As in etcd, a rejected change is applied as a
     // no-op for node 0.
     this.confState = this.node.applyConfChange(refused === null ? change : { ...change, nodeId: noNode });

@@ -477,6 +477,6 @@ export class Member implements PortHandler<EtcdTraffic> {
 /**
  * Whether the error is caused by the disk or its contents rather than by a bug. The member logs it and stops.
  */
-function isExternalError(error: unknown): error is Error {
+export function isExternalError(error: unknown): error is Error {
   return isStorageError(error) || error instanceof ProtobufError || error instanceof V2SnapshotError;
 }

@@ -1,8 +1,8 @@
 import type { ConfState, Entry } from '../raft/entry.ts';
 import type { V2ApplyResult, V2Request } from '../store/v2/request.ts';
-import type { Configuration } from '../raft/membership.ts';
+import type { ConfChange, Configuration } from '../raft/membership.ts';
 import type { RequestId } from '../base/ids.ts';
-import type { ClusterMember } from './state.ts';
+import type { ClusterMember, MembershipError } from './state.ts';
 import type { ByteString } from '../base/bytes.ts';
 import type { LeaseId } from '../store/mvcc/revision.ts';
 
@@ -13,10 +13,18 @@ import type { LeaseId } from '../store/mvcc/revision.ts';
 export interface MemberObserver {
   /** The member is about to act on a Ready. Its vote, role and commit index may have changed. */
   onReady?(): void;
-  /** Entries were written to the WAL, but not yet synced. There is at least one. */
-  onWritten?(entries: readonly Entry[]): void;
+  /** The member is about to write these entries to the WAL. There is at least one. */
+  onSave?(entries: readonly Entry[]): void;
+  /** The member is about to write the WAL record of a snapshot from the leader, which replaces its log. */
+  onSaveSnapshot?(index: number, term: number): void;
+  /** A client's request has become the proposal with this id, which its log entry will contain. */
+  onProposal?(request: RequestId, id: number): void;
+  /** A ReadIndex round begins for the clients' `requests`. Its messages contain `context`. */
+  onReadRound?(context: ByteString, requests: readonly RequestId[]): void;
+  /** The current ReadIndex round has returned this index. */
+  onReadIndex?(index: number): void;
   /**
-   * Entries were appended to the log in memory: right after `onWritten`, or with the snapshot that they
+   * Entries were appended to the log in memory: right after they were saved, or with the snapshot that they
    * follow. `previousTerm` is the term of the entry before them.
    */
   onAppend(entries: readonly Entry[], previousTerm: number): void;
@@ -40,6 +48,8 @@ export interface MemberObserver {
    * and false after a snapshot was installed.
    */
   onMembers?(members: readonly ClusterMember[], index: number, isChange: boolean): void;
+  /** The member is about to apply or refuse the membership change in `entry`. */
+  onConfChange?(entry: Entry, change: ConfChange, refused: MembershipError | null): void;
   /** The member that found a lease expired is about to apply its revocation, which deletes these keys. */
   onLeaseExpired?(lease: LeaseId, keys: readonly ByteString[]): void;
   /** The member has finished booting. */

@@ -34,6 +34,7 @@ import type { AuthInfo } from '../store/auth/tokens.ts';
 import type { PendingRenewal } from '../store/lease/lessor.ts';
 import { encodeV2Request, type V2Request } from '../store/v2/request.ts';
 import type { MemberConfig } from './config.ts';
+import type { MemberObserver } from './observer.ts';
 import type { EtcdNetwork, EtcdPorts, MemberProgram, PeerCall } from './ports.ts';
 import type { MemberState } from './state.ts';
 
@@ -178,11 +179,18 @@ export class Proposer {
   private pending: PendingProposal[] = [];
   /** Whether the cluster includes, or may include, an etcd 3.4 member. */
   private readonly has34: () => boolean;
+  private readonly observer: MemberObserver | null;
 
   /** `members` returns the current membership as this member knows it. */
-  constructor(member: NodeId, members: () => readonly { readonly id: NodeId }[], has34 = () => false) {
+  constructor(
+    member: NodeId,
+    members: () => readonly { readonly id: NodeId }[],
+    has34 = () => false,
+    observer: MemberObserver | null = null,
+  ) {
     this.ids = new ProposalIds(member, members);
     this.has34 = has34;
+    this.observer = observer;
   }
 
   /** Returns an id that is unique in the cluster. */
@@ -219,6 +227,8 @@ export class Proposer {
     const deadlineNs = waiter?.invocation.deadlineNs ?? nowNs + requestTimeoutMs * nsPerMs;
     if (waiter !== null) this.waiters.set(id, waiter);
     if (waiter?.kind === 'v2') this.v2Bytes += waiter.invocation.bytes;
+    else if (waiter !== null && waiter.invocation.forPeer !== true)
+      this.observer?.onProposal?.(waiter.invocation.id, id);
     // Do not put `id` first. V8 would share a hidden class with Raft's objects, and these large ids would
     // turn their small integer ids into doubles.
     this.pending.push({ payload, id, deadlineNs });
@@ -364,6 +374,7 @@ interface ReadRound {
  */
 export class ReadQueue {
   private readonly node: RawNode;
+  private readonly observer: MemberObserver | null;
   private round: ReadRound | null = null;
   private waiting: Invocation[] = [];
   private rounds = 0;
@@ -373,8 +384,9 @@ export class ReadQueue {
    */
   confirmedNs = -Infinity;
 
-  constructor(node: RawNode) {
+  constructor(node: RawNode, observer: MemberObserver | null) {
     this.node = node;
+    this.observer = observer;
   }
 
   /** Deadline of the oldest pending read, or Infinity if there is none. */
@@ -406,6 +418,10 @@ export class ReadQueue {
     // is ignored.
     const context = fromText(`${this.node.id.toString(16)}.${nowNs.toString(16)}.${++this.rounds}`);
     this.round = { context, invocations: this.waiting, index: -1, begunNs: nowNs, sentNs: nowNs };
+    this.observer?.onReadRound?.(
+      context,
+      this.waiting.filter(({ forPeer }) => forPeer !== true).map(({ id }) => id),
+    );
     this.waiting = [];
     this.query(context);
   }
@@ -424,6 +440,7 @@ export class ReadQueue {
   onReadState({ context, index }: ReadState): void {
     if (this.round === null || this.round.context !== context) return;
     this.round.index = index;
+    this.observer?.onReadIndex?.(index);
     this.confirmedNs = this.round.begunNs;
   }
 

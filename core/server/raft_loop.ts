@@ -170,10 +170,11 @@ export class RaftLoop {
     this.stage = 'log';
     // Write the snapshot record first. Without it, the new commit index would point past the end of the WAL.
     const recordsLate = bugs.has('hardstate-before-snapshot-record');
+    if (snapshot !== null) observer?.onSaveSnapshot?.(snapshot.metadata.index, snapshot.metadata.term);
     if (snapshot !== null && !recordsLate) this.saveRecord(snapshot);
     failpoint('raftBeforeSave');
+    if (entries.length > 0) observer?.onSave?.(entries);
     if (entries.length > 0 || hardState !== null) wal.save(hardState, entries);
-    if (entries.length > 0) observer?.onWritten?.(entries);
     if (snapshot !== null && recordsLate) this.saveRecord(snapshot);
     if (snapshot === null) this.store(ready);
     // No sync is needed if only the commit index changed, because it can be relearned (etcd: raft.MustSync).

@@ -135,8 +135,9 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
       config.id,
       () => state.membership.list(),
       () => isMixedCluster(this),
+      observer,
     );
-    this.reads = new ReadQueue(node);
+    this.reads = new ReadQueue(node, observer);
     this.peers = new PeerCalls(ports.network);
     this.applier = new Applier(this);
     this.requests = new ClientRequests(this, tokens);

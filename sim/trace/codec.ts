@@ -21,7 +21,7 @@
 import { assert } from '../../core/base/assert.ts';
 import { fromBytes, fromText, toBytes, toText } from '../../core/base/bytes.ts';
 import { crc32c } from '../../core/base/crc32c.ts';
-import { arityOfKind, kindSchemas } from './kinds.ts';
+import { arityOfKind, Kind, kindSchemas } from './kinds.ts';
 import { parseUntrustedJson } from './untrusted_input.ts';
 import { type RecordedEvents, type RecordedRun, type RunInfo, TraceFormatError } from './run_info.ts';
 import { Digest, digestOfParts, Trace } from './trace.ts';
@@ -189,6 +189,11 @@ const sectionNames = [
   'texts',
 ];
 
+/** The sections that a file before version 5 lacks, because it has no events of those kinds. */
+const sectionsOfVersion5 = new Set(
+  kindSchemas.slice(Kind.logLoss).flatMap((kind) => kind.args.map((name) => `${kind.name}.${name}`)),
+);
+
 function readSections(bytes: Uint8Array, verify: boolean): { version: number; sections: Uint8Array[] } {
   const found = fromBytes(bytes.subarray(0, magic.length));
   if (found !== magic) {
@@ -205,6 +210,7 @@ function readSections(bytes: Uint8Array, verify: boolean): { version: number; se
   if (problem !== null) throw new TraceFormatError(problem);
   let at = magic.length + 4;
   const sections = sectionNames.map((name) => {
+    if (version < 5 && sectionsOfVersion5.has(name)) return new Uint8Array(0);
     const length = readU32(bytes, at, name);
     const body = bytes.subarray(at + 4, at + 4 + length);
     const sum = readU32(bytes, at + 4 + length, name);

@@ -12,8 +12,11 @@ interface KindSchema {
    * none.
    */
   readonly args: readonly string[];
-  /** The kind of event that this event's `cause` refers to. */
-  readonly cause: 'none' | 'input' | 'send' | 'start' | 'invoke';
+  /**
+   * The kind of event that this event's `cause` refers to. An event whose cause is a `subject` is no step of
+   * its own: it states a fact about that event, which holds from that event on.
+   */
+  readonly cause: 'none' | 'input' | 'send' | 'start' | 'invoke' | 'subject';
 }
 
 const schema = <const Name extends string, const Args extends readonly string[]>(
@@ -34,6 +37,7 @@ export const kindSchemas = [
   // A member's Raft state, recorded on its lane when the state changes. `role` is an index into `roleNames`.
   schema('role', 'input', ['role', 'term', 'leader']),
   schema('vote', 'input', ['term', 'votedFor']),
+  // The entries have one term, and replace any from `firstIndex` on.
   schema('append', 'input', ['firstIndex', 'count', 'term', 'bytes']),
   schema('commit', 'input', ['index', 'term']),
   schema('apply', 'input', ['index', 'revision']),
@@ -94,7 +98,42 @@ export const kindSchemas = [
   // One of a machine's several processes changed. `text` is its name, `change` is an index into
   // `processChangeNames`, and `code` is an exit code.
   schema('process', 'input', ['text', 'change', 'code']),
+  // The remaining kinds are new in version 5. Only the built-in etcd records them, and facts/ reads them.
+  // A run of entries with one term leaves a member's log, or enters it without an `append`. `by` is an index
+  // into `logChangeNames`. The `term` is 0 if no member has ever had the entries outside a snapshot.
+  schema('logLoss', 'subject', ['firstIndex', 'count', 'term', 'by']),
+  schema('logGain', 'subject', ['firstIndex', 'count', 'term', 'by']),
+  // The last index that a successful fsync has covered, and the last that would survive a power loss.
+  // `durable` is -1 if damage to the WAL has made it unknown.
+  schema('logSynced', 'subject', ['synced', 'durable']),
+  // A member that is down could not read its log if it started now.
+  schema('logUnreadable', 'subject', []),
+  // The last entry whose effects a starting member found in its backend, and its store's revision.
+  schema('storeLoaded', 'subject', ['index', 'revision']),
+  // The member writes the WAL record of a snapshot from the leader, which replaces its log.
+  schema('snapshotWritten', 'input', ['index', 'term']),
+  // A restore has replaced the member's cluster. Terms and indexes may repeat from here on.
+  schema('newCluster', 'none', []),
+  // The log entry that carries an operation. Its subject is the first `append` of that entry.
+  schema('operationEntry', 'subject', ['operation', 'index', 'term']),
+  // Its subject is the `send` of a MsgProp that forwards the operation.
+  schema('operationMessage', 'subject', ['operation']),
+  // An operation joins a ReadIndex round, a `send` serves that round, and the round returns its index.
+  schema('readWait', 'input', ['operation', 'round']),
+  schema('readMessage', 'subject', ['round']),
+  schema('readIndex', 'input', ['round', 'index']),
+  // A member applies or refuses a membership change. `action` is an index into `memberActionNames`, and
+  // `text` is the error of a refusal. `index` is -1 if the change never entered the log, and `member` is -1
+  // if the request names an unknown id.
+  schema('memberChange', 'input', ['action', 'member', 'index', 'text']),
 ] as const;
+
+/** The causes of a `logLoss` or `logGain`. At a `start`, a member finds another log than it had. */
+export const logChangeNames = ['crash', 'append', 'snapshot', 'wipe', 'start'] as const;
+export type LogChangeName = (typeof logChangeNames)[number];
+
+export const memberActionNames = ['add', 'addLearner', 'promote', 'update', 'remove'] as const;
+export type MemberActionName = (typeof memberActionNames)[number];
 
 export const processChangeNames = ['started', 'exited', 'killed', 'paused', 'resumed'] as const;
 
@@ -166,6 +205,8 @@ export const argumentNames: Readonly<Record<string, readonly string[]>> = {
   mode: crashModeNames,
   level: logLevelNames,
   error: diskErrorNames,
+  by: logChangeNames,
+  action: memberActionNames,
 };
 
 /** The range of message type numbers that services and programs can name themselves. */

@@ -65,6 +65,7 @@ export function describeTraceEvent(model: RunModel, event: number): string {
     default:
       return (
         describeRaftEvent(model, event, lane) ??
+        describeFactEvent(model, event, lane) ??
         describeDiskEvent(model, event, lane) ??
         describeOtherEvent(model, event, lane)
       );
@@ -138,6 +139,49 @@ function describeRaftEvent(model: RunModel, event: number, lane: string): string
       return t`${lane} has a durable snapshot of its state at index ${arg(0)}, term ${arg(1)}`;
     case Kind.snapshotInstalled:
       return t`a snapshot from the leader replaces the state of ${lane}: index ${arg(0)}, term ${arg(1)}, revision ${arg(2)}`;
+    default:
+      return null;
+  }
+}
+
+/** Describes the events that sim/trace/facts reads. */
+function describeFactEvent(model: RunModel, event: number, lane: string): string | null {
+  const { trace } = model;
+  const arg = (position: number): number => trace.arg(event, position);
+  const entries = (): string =>
+    arg(1) === 1 ? t`entry ${arg(0)}` : t`entries ${arg(0)} to ${arg(0) + arg(1) - 1}`;
+  const run = (): string => (arg(2) === 0 ? entries() : t`${entries()} of term ${arg(2)}`);
+  switch (trace.kinds[event]) {
+    case Kind.logLoss:
+      return t`${lane} loses ${run()}`;
+    case Kind.logGain:
+      return t`${lane} now has ${run()}`;
+    case Kind.logSynced:
+      return arg(1) < 0 || arg(0) === arg(1)
+        ? t`${lane} has synced its log up to entry ${arg(0)}`
+        : t`${lane} has synced its log up to entry ${arg(0)}, but it is durable up to entry ${arg(1)}`;
+    case Kind.logUnreadable:
+      return t`${lane} could not start from its disk`;
+    case Kind.storeLoaded:
+      return t`${lane} has applied entries up to ${arg(0)}; revision ${arg(1)}`;
+    case Kind.snapshotWritten:
+      return t`${lane} replaces its log with a snapshot at index ${arg(0)}, term ${arg(1)}`;
+    case Kind.newCluster:
+      return t`a restore replaces the cluster of ${lane}`;
+    case Kind.operationEntry:
+      return t`entry ${arg(1)} of term ${arg(2)} carries operation ${arg(0)}`;
+    case Kind.operationMessage:
+      return t`${lane} forwards operation ${arg(0)} to the leader`;
+    case Kind.readWait:
+      return t`operation ${arg(0)} waits for ReadIndex round ${arg(1)} on ${lane}`;
+    case Kind.readMessage:
+      return t`${lane} sends a message of ReadIndex round ${arg(0)}`;
+    case Kind.readIndex:
+      return t`ReadIndex round ${arg(0)} returns index ${arg(1)} to ${lane}`;
+    case Kind.memberChange:
+      return arg(3) < 0
+        ? t`${lane} applies the membership change in entry ${arg(2)}`
+        : t`${lane} refuses a membership change: ${trace.text(event, 3)}`;
     default:
       return null;
   }

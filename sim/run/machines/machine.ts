@@ -207,8 +207,8 @@ export abstract class VirtualMachine implements Endpoint {
   /** A sync with one of the subclass's own tokens has completed. */
   protected onSynced?(completion: SyncCompletion, cause: number): void;
 
-  /** Called after each power loss. */
-  protected onPowerLoss(_damage: CrashOutcome): void {
+  /** Called after each power loss, with its `crash` event. */
+  protected onPowerLoss(_damage: CrashOutcome, _event: number): void {
     // Subclasses may override this.
   }
 
@@ -224,16 +224,16 @@ export abstract class VirtualMachine implements Endpoint {
   /** Simulates a power loss. The process ends, and `mode` decides which unsynced writes survive. */
   crash(mode: CrashMode, cause: number): void {
     const damage = this.disk.crash(this.crashRandom, mode);
-    this.onPowerLoss(damage);
     this.world.counts.crashes++;
     const { trace, recorder } = this.world;
     recorder?.crashes.set(trace.length, damage);
-    trace.begin(Kind.crash, this.number, cause);
+    const event = trace.begin(Kind.crash, this.number, cause);
     trace.argument(damage.keptSectors);
     trace.argument(damage.droppedSectors);
     trace.argument(damage.tornFiles);
     trace.argument(crashModeNames.indexOf(damage.mode));
     trace.argument(trace.string(formatCrashOutcome(damage)));
+    this.onPowerLoss(damage, event);
     const tcp = tcpOf(this.world);
     if (damage.mode === 'tear') tcp.tearOutput(this.number, cause);
     tcp.powerOff(this.number);
@@ -333,7 +333,10 @@ export interface DiskObserver {
   watches(path: string): boolean;
   onWrite(): void;
   onSyncStarted(sync: number): void;
-  onSyncDone(path: string, sync: number, failed: boolean): void;
+  /** Called for every sync. `event` is its `syncDone` event. */
+  onSyncDone(path: string, sync: number, failed: boolean, event: number): void;
+  /** Called when a fault takes effect. `fault` is the text of its `diskFault` event. */
+  onFault(fault: string, path: string, event: number): void;
   /** Called for a sync that reports success without making the data durable. */
   onSyncLost(sync: number): void;
   /** Called for every rename, whether or not the path is watched. */
@@ -413,7 +416,6 @@ class DiskBridge implements DiskHost {
 
   onSyncDone(id: number, path: string, error: DiskErrorCode | null): void {
     const { trace } = this.world;
-    this.watch?.onSyncDone(path, id, error !== null);
     const start = this.starts[id] ?? none;
     this.starts[id] = none;
     this.doneEvent = trace.add(
@@ -423,6 +425,7 @@ class DiskBridge implements DiskHost {
       this.known(path).text,
       error === null ? 0 : diskErrorNames.indexOf(error),
     );
+    this.watch?.onSyncDone(path, id, error !== null, this.doneEvent);
   }
 
   onRename(from: string, to: string): void {
@@ -450,7 +453,8 @@ class DiskBridge implements DiskHost {
     const start = this.starts[syncId] ?? none;
     const cause = start === none ? this.causeNow() : start;
     const row = [trace.string(text), trace.string(path), offsetBytes, lengthBytes] as const;
-    trace.add(Kind.diskFault, this.machine, cause, ...row);
+    const event = trace.add(Kind.diskFault, this.machine, cause, ...row);
+    this.watch?.onFault(text, path, event);
   }
 }
 

@@ -7,6 +7,8 @@ import type { FaultInjector } from '../../../run/machines/fault_injector.ts';
 import type { Endpoint, World } from '../../../run/world/world.ts';
 import { BaseCluster, type Respond } from '../cluster/base_cluster.ts';
 import { ClusterFaultContext } from './cluster_fault_context.ts';
+import type { LogLineage } from './member/log_recorder.ts';
+import { OperationLinks } from './member/operation_recorder.ts';
 import { memberConfigs, MemberProcess } from './member/process.ts';
 import type { PeerResponseEnvelope, PeerCallEnvelope, StreamEnvelope } from './member/streams.ts';
 import {
@@ -40,8 +42,10 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
   constructor(world: World, injector: FaultInjector, options: ClusterStateOptions) {
     const clusterState = new ClusterState(world, options);
     const transport = new Transport(clusterState);
+    const lineage: LogLineage = new Map();
+    const links = new OperationLinks();
     const processes = memberConfigs(options).map(
-      (config) => new MemberProcess(clusterState, transport, config),
+      (config) => new MemberProcess(clusterState, transport, config, lineage, links),
     );
     super(clusterState, injector, processes, transport);
     this.transport = transport;
@@ -96,6 +100,10 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
   override resetMembers(founders: readonly number[]): void {
     super.resetMembers(founders);
     this.transport.restoreEvent = this.clusterState.trace.length;
+    for (const { logRecorder, operationRecorder } of this.processes) {
+      logRecorder.onNewCluster();
+      operationRecorder.onNewCluster();
+    }
     this.clusterState.applied.length = 0;
     this.clusterState.crashPointCounts.clear();
   }

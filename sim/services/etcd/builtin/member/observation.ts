@@ -9,13 +9,11 @@
  * defragmentation. Half of these tests also tear a meta page of the backend.
  */
 import type { V2ApplyResult, V2Request } from '../../../../../core/store/v2/request.ts';
-import { AssertionError } from '../../../../../core/base/assert.ts';
 import { type ByteString, toText } from '../../../../../core/base/bytes.ts';
 import { crc32c } from '../../../../../core/base/crc32c.ts';
 import type { RequestId } from '../../../../../core/base/ids.ts';
 import type { BugSwitches } from '../../../../../core/bugs.ts';
 import { nsPerMs } from '../../../../../core/limits.ts';
-import { noFailpoint } from '../../../../../core/ports.ts';
 import {
   type ConfState,
   type Entry,
@@ -23,9 +21,9 @@ import {
   SharedByEntry,
   type SnapshotMetadata,
 } from '../../../../../core/raft/entry.ts';
-import type { Configuration } from '../../../../../core/raft/membership.ts';
+import type { ConfChange, Configuration } from '../../../../../core/raft/membership.ts';
 import { entryRequests, isStorageError } from '../../../../../core/server/apply.ts';
-import { bootMember, dbPath, walDirectory } from '../../../../../core/server/boot.ts';
+import { dbPath, walDirectory } from '../../../../../core/server/boot.ts';
 import { type FailpointSite, failpointSites, type MemberConfig } from '../../../../../core/server/config.ts';
 import type { Member } from '../../../../../core/server/member.ts';
 import {
@@ -34,9 +32,7 @@ import {
   type MemberObserver,
   type RecoveryFacts,
 } from '../../../../../core/server/observer.ts';
-import { type EtcdPorts, Tokens } from '../../../../../core/server/ports.ts';
-import type { ClusterMember } from '../../../../../core/server/state.ts';
-import { ConsistentIndex } from '../../../../../core/storage/backend/backend.ts';
+import type { ClusterMember, MembershipError } from '../../../../../core/server/state.ts';
 import { metaSlot, newestMeta, pageHeaderBytes } from '../../../../../core/storage/backend/page.ts';
 import { parseSegmentName } from '../../../../../core/storage/wal/record.ts';
 import { Kind, type RoleName, roleNames } from '../../../../trace/kinds.ts';
@@ -45,11 +41,14 @@ import type { CrashMode } from '../../../../world/disk/faults.ts';
 import { diskAfterCrash } from '../../../../world/disk/image.ts';
 import type { RandomStream } from '../../../../world/random.ts';
 import type { TokenHolder } from '../../invariants/backend_invariants.ts';
-import { type RecoveredState, unreadableIn } from '../../invariants/ordering_invariants.ts';
+import { unreadableIn } from '../../invariants/ordering_invariants.ts';
 import { inSnapshot } from '../../../../checkers/consensus/raft_safety.ts';
 import type { JournalWriter } from '../../state/journal.ts';
 import type { ClusterState } from '../../state/cluster_state.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
+import type { LogRecorder } from './log_recorder.ts';
+import type { OperationRecorder } from './operation_recorder.ts';
+import { trialBoot } from './trial_boot.ts';
 
 const { append: kindAppend, apply: kindApply, commit: kindCommit, role: kindRole, vote: kindVote } = Kind;
 
@@ -106,6 +105,8 @@ export interface WatchedProcess {
   readonly confirmedCommit: number;
   readonly logBytes: number;
   readonly journal: JournalWriter | null;
+  readonly logRecorder: LogRecorder;
+  readonly operationRecorder: OperationRecorder;
   appliedRevision: number;
   passEffect(kind: 'term'): void;
 }
@@ -126,8 +127,8 @@ export class Observation implements MemberObserver {
   private readonly process: WatchedProcess;
   /** The state as of the last call of `compare`. */
   private readonly seen: RaftState = { role: 'follower', term: 0, leader: 0, vote: 0, commitIndex: 0 };
-  /** The state that the trace shows. It is ahead of `seen` during an input. */
-  private readonly traced: RaftState = { ...this.seen };
+  /** The state that the trace shows. It is ahead of `seen` during an input, and has no term at first. */
+  private readonly traced: RaftState = { ...this.seen, term: -1 };
   private appendedIndex = 0;
   /**
    * `appliedAtAppend` is the member's applied index at its most recent log append. `appliedBefore` is its
@@ -248,6 +249,8 @@ export class Observation implements MemberObserver {
     const { traced } = this;
     const { trace } = this.clusterState;
     const { number, cause } = this.process;
+    // A member that could not read its disk has no Raft state.
+    if (traced.term < 0 && member.state === null) return;
     if (vote !== traced.vote && vote !== 0) trace.add(kindVote, number, cause, term, vote);
     if (role !== traced.role || term !== traced.term || leader !== traced.leader)
       trace.add(kindRole, number, cause, roleNames.indexOf(role), term, leader);
@@ -260,14 +263,43 @@ export class Observation implements MemberObserver {
     traced.commitIndex = commitIndex;
   }
 
-  onWritten(entries: readonly Entry[]): void {
-    const { number, cause, journal } = this.process;
-    const { index } = entries[0] as Entry;
-    const { term } = entries.at(-1) as Entry;
-    let bytes = 0;
-    for (const { data } of entries) bytes += data.length;
-    const event = this.clusterState.trace.add(kindAppend, number, cause, index, entries.length, term, bytes);
-    journal?.onAppend(event, entries);
+  onSave(entries: readonly Entry[]): void {
+    const { number, cause, journal, logRecorder, operationRecorder } = this.process;
+    // An `append` event has one term.
+    for (let first = 0, end = 1; first < entries.length; end++) {
+      const { index, term } = entries[first] as Entry;
+      if (entries[end]?.term === term) continue;
+      const run = end - first === entries.length ? entries : entries.slice(first, end);
+      let bytes = 0;
+      for (const { data } of run) bytes += data.length;
+      const event = this.clusterState.trace.add(kindAppend, number, cause, index, run.length, term, bytes);
+      journal?.onAppend(event, run);
+      logRecorder.onAppend(event, index, run.length, term);
+      operationRecorder.onAppend(event, run);
+      first = end;
+    }
+  }
+
+  onSaveSnapshot(index: number, term: number): void {
+    const { number, cause, logRecorder } = this.process;
+    const event = this.clusterState.trace.add(Kind.snapshotWritten, number, cause, index, term);
+    logRecorder.onSnapshot(event, index, term);
+  }
+
+  onProposal(request: RequestId, id: number): void {
+    this.process.operationRecorder.onProposal(request, id);
+  }
+
+  onReadRound(context: ByteString, requests: readonly RequestId[]): void {
+    this.process.operationRecorder.onReadRound(context, requests);
+  }
+
+  onReadIndex(index: number): void {
+    this.process.operationRecorder.onReadIndex(index);
+  }
+
+  onConfChange(entry: Entry, change: ConfChange, refused: MembershipError | null): void {
+    this.process.operationRecorder.onConfChange(entry, change, refused);
   }
 
   onAppend(entries: readonly Entry[], previousTerm: number): void {
@@ -540,12 +572,14 @@ export class Observation implements MemberObserver {
     clusterState.facts.repairedBytes += facts.cutBytes;
     if (facts.backendReplaced) clusterState.facts.snapshotsFoundAtBoot++;
     const { trace } = clusterState;
-    trace.begin(Kind.recovered, process.number, process.cause);
+    const event = trace.begin(Kind.recovered, process.number, process.cause);
     trace.argument(entries.length);
     trace.argument(facts.commitIndex);
     trace.argument(facts.cutBytes);
     trace.argument(facts.snapshotIndex);
-    process.journal?.onLoad(trace.length - 1, facts.consistentIndex, entries);
+    process.journal?.onLoad(event, facts.consistentIndex, entries);
+    trace.add(Kind.storeLoaded, number, event, facts.consistentIndex, member?.revision ?? 0);
+    process.logRecorder.onRecovered(event, facts, isWhole && clusterState.forcedMember !== number);
     clusterState.onTrigger('start', process.number);
   }
 
@@ -726,7 +760,7 @@ export class Observation implements MemberObserver {
     const disk = diskAfterCrash(process.disk, mode, random);
     if (random.fork('meta').chance(1, 2)) tearSpareMeta(disk);
     const config = { ...process.config, bugs: process.startedWith };
-    const found = startOn({ disk, random, log: { enabled: () => false, line() {} } }, config);
+    const found = trialBoot(disk, random, config);
     const consistentIndex = stopped ? state.consistentIndex.position.index : snapshotIndex;
     const expected = { snapshotIndex, lastIndex: appliedIndex, consistentIndex };
     clusterState.invariants.ordering.onCrashRecoveryTest(process.number, action, expected, found);
@@ -874,30 +908,5 @@ function tearSpareMeta(disk: VirtualDisk): void {
   } catch (error) {
     // The boot reports a file without a valid meta page.
     if (!isStorageError(error)) throw error;
-  }
-}
-
-type BootResult = RecoveredState & Pick<RecoveryFacts, 'snapshotTerm' | 'entries'>;
-
-/** Boots a member on this disk. Returns the recovered state, or the error message. */
-function startOn(
-  ports: Pick<EtcdPorts, 'disk' | 'random' | 'log'>,
-  config: MemberConfig,
-): BootResult | string {
-  const plain = { ...config, failpoint: noFailpoint, forceNewCluster: false };
-  try {
-    const backend = new ConsistentIndex();
-    const { snapshot, entries } = bootMember(plain, ports, new Tokens(), backend);
-    const snapshotIndex = snapshot?.metadata.index ?? 0;
-    return {
-      snapshotIndex,
-      snapshotTerm: snapshot?.metadata.term ?? 0,
-      entries,
-      lastIndex: snapshotIndex + entries.length,
-      consistentIndex: backend.position.index,
-    };
-  } catch (error) {
-    if (!isStorageError(error) && !(error instanceof AssertionError)) throw error;
-    return error.message;
   }
 }

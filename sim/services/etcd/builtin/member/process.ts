@@ -70,8 +70,10 @@ import { ArmedFailpoints } from '../../state/failpoints.ts';
 import { JournalWriter } from '../../state/journal.ts';
 import { inSnapshot } from '../../../../checkers/consensus/raft_safety.ts';
 import { memberSettingsOf } from '../../state/knobs.ts';
+import { type LogLineage, LogRecorder } from './log_recorder.ts';
 import { MemberViewer } from './member_view.ts';
 import { Observation, type SyncsDone } from './observation.ts';
+import { type OperationLinks, OperationRecorder } from './operation_recorder.ts';
 import type { PeerResponseEnvelope, StreamEnvelope, StreamFrame } from './streams.ts';
 import { type RequestEnvelope, simulatorToken, type Transport } from './transport.ts';
 import { adminEndpoint, Ev, type ClusterState, type ClusterStateOptions } from '../../state/cluster_state.ts';
@@ -150,6 +152,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   /** The kind of input that the member is handling, as an `Input` value. */
   private input: number = Input.start;
   readonly syncsDone: SyncsDone;
+  readonly logRecorder: LogRecorder;
+  readonly operationRecorder: OperationRecorder;
 
   private readonly clusterState: ClusterState;
   private readonly transport: Transport;
@@ -186,12 +190,18 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   /** The injected bugs of the current process. */
   startedWith: BugSwitches;
 
-  constructor(clusterState: ClusterState, transport: Transport, config: MemberConfig) {
+  constructor(
+    clusterState: ClusterState,
+    transport: Transport,
+    config: MemberConfig,
+    lineage: LogLineage,
+    links: OperationLinks,
+  ) {
     const syncsDone = { log: 0, newLogFiles: 0, backend: 0 };
     super(
       clusterState.world,
       config.id,
-      logWatch(clusterState, config.id, syncsDone, {
+      logWatch(clusterState, config.id, syncsDone, () => this.logRecorder, {
         onRename: (path) => this.observeRename(path),
         onBoundary: (kind, path) => this.passEffect(kind, path),
       }),
@@ -218,6 +228,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.bugs = config.bugs;
     this.startedWith = config.bugs;
     this.electionRandom = clusterState.random.fork(`election/n${this.number}`);
+    this.logRecorder = new LogRecorder(clusterState.trace, this, lineage);
+    this.operationRecorder = new OperationRecorder(clusterState.trace, this, links);
     this.observation = new Observation(clusterState, this);
   }
 
@@ -342,7 +354,11 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.bugs = new Set(on ? [...without, bug] : without);
   }
 
-  protected override onPowerLoss({ droppedSectors, tornFiles }: CrashOutcome): void {
+  protected override onPowerLoss(
+    { droppedSectors, droppedNames, tornFiles }: CrashOutcome,
+    event: number,
+  ): void {
+    this.logRecorder.onPowerLoss(event, droppedNames > 0);
     const { facts } = this.clusterState;
     facts.crashes++;
     facts.droppedSectors += droppedSectors;
@@ -839,7 +855,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.observeSend(message);
     this.journal?.onSend(message);
     if (message.type === MessageType.prop) this.unproposed = null;
-    this.transport.sendMessage(this.number, this.cause, message);
+    const event = this.transport.sendMessage(this.number, this.cause, message);
+    if (event >= 0) this.operationRecorder.onSend(event, message);
     this.passEffect('send', message.to, messageTypeName(message.type));
   }
 
@@ -936,6 +953,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   private observeRename(path: string): void {
+    this.logRecorder.onRename(path);
     if (this.disk.faultsHit === 0)
       this.clusterState.invariants.ordering.onRename(this.number, path, this.disk.isUnsynced(path));
   }
@@ -964,6 +982,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.openRequests.delete(request);
     this.clusterState.exchanges.complete(open.exchange, response);
     this.probe?.onResponse(envelope, response);
+    if (response.kind === 'error') this.operationRecorder.onError(request, envelope.request, response);
     this.journal?.onResponse(request, envelope.operation, envelope.request, response);
     if (response.kind !== 'error') {
       this.succeeded = request;
@@ -1117,7 +1136,7 @@ export function memberConfigs(options: ClusterStateOptions): MemberConfig[] {
   }));
 }
 
-// --- Reporting disk writes and syncs to the durability invariants
+// --- Reporting disk writes and syncs to the durability invariants and the trace
 
 function isLog(path: string): boolean {
   return (
@@ -1130,6 +1149,7 @@ function logWatch(
   clusterState: ClusterState,
   member: number,
   done: SyncsDone,
+  recorder: () => LogRecorder,
   ofAnyFile: Pick<DiskObserver, 'onRename' | 'onBoundary'>,
 ): DiskObserver {
   const { invariants } = clusterState;
@@ -1139,10 +1159,13 @@ function logWatch(
     onWrite: () => invariants.logs.onWrite(member),
     onSyncStarted(sync) {
       invariants.logs.onSyncStarted(member, sync);
+      recorder().onSyncStarted(sync);
       // With details, `onBoundary` reports this sync with its path.
       if (!clusterState.world.boundaries.isDetailed) clusterState.onTrigger('sync', member);
     },
-    onSyncDone(path, sync, failed) {
+    onFault: (fault, path, event) => recorder().onFault(event, fault, path),
+    onSyncDone(path, sync, failed, event) {
+      recorder().onSyncDone(event, sync, path, failed);
       invariants.logs.onSyncDone(member, sync, path, failed);
       if (path === dbPath) done.backend++;
       else if (path.endsWith('.wal')) done.log++;

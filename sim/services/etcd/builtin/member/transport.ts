@@ -125,13 +125,19 @@ export class Transport {
   /**
    * Sends a Raft message. Raft tolerates duplicates, so a faulty link may duplicate it. A forwarded proposal
    * (MsgProp) is never duplicated: etcd would apply it twice, and relies on TCP to prevent that.
+   *
+   * Returns the `send` event, or -1 if a client has added the recipient at an address that has no machine.
    */
-  sendMessage(from: number, cause: number, message: Message): void {
+  sendMessage(from: number, cause: number, message: Message): number {
+    if (message.to > this.clusterState.machines) return -1;
+    const sendEvent = this.recordSend(from, cause, message, 0);
+    this.transmit(from, sendEvent, message);
+    return sendEvent;
+  }
+
+  private transmit(from: number, sendEvent: number, message: Message): void {
     const { clusterState } = this;
     const { to, type } = message;
-    // A client can add a member at an address that has no machine.
-    if (to > clusterState.machines) return;
-    const sendEvent = this.recordSend(from, cause, message, 0);
     const narrow = clusterState.network.isBandwidthLimited(from, to);
     const bytes = narrow ? encodeMessage(message).length : 0;
     const passage = clusterState.network.send(from, to, clusterState.scheduler.nowNs, type, bytes);
