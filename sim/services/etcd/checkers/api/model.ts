@@ -132,16 +132,17 @@ class Assignments<Value> {
     if (earlier.every(({ by }) => by === earlier[0]?.by)) this.open.push(assignment);
   }
 
-  /** Returns at least those that start by `until`, and were not certainly overwritten before `since`. */
-  near(since: number, until: number): Assignment<Value>[] {
-    const to = this.countUpTo(until + this.longest);
-    let from = to;
-    for (let latest = -1; from > 0; from--) {
-      const { start, end } = this.ended[from - 1] as Assignment<Value>;
-      if (end < latest) break;
-      if (end < since) latest = Math.max(latest, start);
+  /**
+   * Adds to `found` at least those that start by `until`, and were not certainly overwritten before `since`.
+   */
+  addNear(since: number, until: number, found: Assignment<Value>[]): void {
+    for (let at = this.countUpTo(until + this.longest) - 1, latest = -1; at >= 0; at--) {
+      const assignment = this.ended[at] as Assignment<Value>;
+      if (assignment.end < latest) break;
+      if (assignment.end < since) latest = Math.max(latest, assignment.start);
+      found.push(assignment);
     }
-    return this.ended.slice(from, to).concat(this.open);
+    for (const assignment of this.open) found.push(assignment);
   }
 
   private countUpTo(end: number): number {
@@ -206,28 +207,31 @@ export class Variables<Name, Value> {
     if (all === undefined) return [this.initial(name)];
     const since = stage === 'arrival' ? reader.fresh : reader.since;
     const until = Math.max(since, reader.end);
-    const assignments = all.effects
-      .near(since, until)
-      .concat(all.observations.near(since, until))
-      .sort((a, b) => a.sequence - b.sequence);
+    const near: Assignment<Value>[] = [];
+    all.effects.addNear(since, until, near);
+    all.observations.addNear(since, until, near);
     const isLocal = stage === 'arrival' || !isForwarded(reader.request);
     let latest = -1;
-    for (const { start, end, by } of assignments) {
+    for (const { start, end, by } of near) {
       const isApplied =
         end < since ||
         (by === reader && stage === 'after' && end < Infinity) ||
         (end < reader.start && isLocal && isSameProcess(by.route, reader.route) && !isForwarded(by.request));
       if (isApplied) latest = Math.max(latest, start);
     }
+    // Every response asks, so filter in place, and sort only if the values differ.
+    let [count, isMixed] = [0, false];
+    for (const each of near) {
+      if (each.start >= reader.end || each.end <= latest || (each.by === reader && stage !== 'after'))
+        continue;
+      near[count++] = each;
+      isMixed ||= each.value !== near[0]?.value;
+    }
+    if (!isMixed && latest >= 0 && count > 0) return [(near[0] as Assignment<Value>).value];
+    near.length = count;
+    if (isMixed) near.sort((a, b) => a.sequence - b.sequence);
     const values = latest < 0 ? [this.initial(name)] : [];
-    for (const { value, start, end, by } of assignments)
-      if (
-        start < reader.end &&
-        end > latest &&
-        (by !== reader || stage === 'after') &&
-        !values.includes(value)
-      )
-        values.push(value);
+    for (const { value } of near) if (!values.includes(value)) values.push(value);
     return values;
   }
 

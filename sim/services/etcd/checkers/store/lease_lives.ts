@@ -14,7 +14,7 @@
  *     a client finds the lease alive                            x   <- violation
  */
 import type { RequestOp } from '../../../../../core/api/kv.ts';
-import { lowerBound } from '../../../../../core/base/binary_search.ts';
+import { lowerBound, partitionPoint } from '../../../../../core/base/binary_search.ts';
 import { getOrInsert } from '../../../../../core/base/maps.ts';
 import { nsPerMs, nsPerSecond } from '../../../../../core/limits.ts';
 import {
@@ -151,6 +151,8 @@ class Leadership {
   /** The times of a chain of quorum operations, each called after the previous one returned. */
   private readonly calls: number[] = [];
   private readonly returns: number[] = [];
+  /** For each of those operations, the time for which the leader had certainly been active by its return. */
+  private readonly activeNs: number[] = [];
   /** The times of a chain of lease renewals, each called after the previous one returned. */
   private readonly renewalCalls: number[] = [];
   private readonly renewalReturns: number[] = [];
@@ -161,6 +163,10 @@ class Leadership {
    */
   addQuorum(callNs: number, returnNs: number): void {
     if (callNs < (this.returns.at(-1) ?? 0)) return;
+    const isSteady = returnNs - (this.calls.at(-1) ?? -Infinity) <= stallNs;
+    this.activeNs.push(
+      (this.activeNs.at(-1) ?? 0) + (isSteady ? returnNs - (this.returns.at(-1) as number) : 0),
+    );
     this.calls.push(callNs);
     this.returns.push(returnNs);
   }
@@ -203,14 +209,9 @@ class Leadership {
 
   /** Returns the duration for which the leader was certainly active between the two times. */
   workedNs(fromNs: number, toNs: number): number {
-    const { calls, returns } = this;
-    let worked = 0;
-    for (let at = lowerBound(calls, fromNs); at + 1 < calls.length; at++) {
-      const [call, end] = [calls[at] as number, returns[at + 1] as number];
-      if (end > toNs) break;
-      if (end - call <= stallNs) worked += end - (returns[at] as number);
-    }
-    return worked;
+    const first = lowerBound(this.calls, fromNs);
+    const last = partitionPoint(this.returns, (ns) => ns <= toNs) - 1;
+    return first < last ? (this.activeNs[last] as number) - (this.activeNs[first] as number) : 0;
   }
 }
 

@@ -43,9 +43,10 @@ export function settle(
   const violations: V2WatchViolation[] = [];
   const owners = resolve(operations, changes, violations, time);
   const expired = new Map<number, WatchedEvent>();
+  const ttls = ttlsOf(operations, changes, owners);
   for (const change of changes.all) {
     if (change.action !== 'expire' || change.watched === null) continue;
-    const found = expiry(change, change.watched, operations, changes, owners, time);
+    const found = expiry(change, change.watched, ttls, changes, owners, time);
     if (found === null) continue;
     if ('guarantee' in found) violations.push(found);
     else expired.set(found.id, change.watched);
@@ -159,6 +160,35 @@ function toResponseNode({ key, value, dir, createdIndex, modifiedIndex }: V2Node
 
 // --- Checking expiry events
 
+/** The earliest time at which the TTL that an operation sets can elapse. */
+function endNs({ callNs, input: { ttl } }: V2Operation): number {
+  return ttl === undefined ? Infinity : callNs + ttl * nsPerSecond;
+}
+
+interface Ttls {
+  /** By path: the earliest time at which any TTL of that node can elapse. */
+  readonly firstEndNs: ReadonlyMap<string, number>;
+  /** Whether a createInOrder got no response, so that it may have made a node of any name. */
+  readonly hasNameless: boolean;
+}
+
+function ttlsOf(
+  operations: readonly V2Operation[],
+  changes: KnownChanges,
+  owners: ReadonlyMap<number, V2Operation>,
+): Ttls {
+  const firstEndNs = new Map<string, number>();
+  for (const operation of operations) {
+    if (operation.outcome.status === 'fail' || operation.input.ttl === undefined) continue;
+    const key = madeKey(operation, changes, owners);
+    if (key !== null) firstEndNs.set(key, Math.min(firstEndNs.get(key) ?? Infinity, endNs(operation)));
+  }
+  const hasNameless = operations.some(
+    ({ input, outcome }) => input.kind === 'createInOrder' && outcome.status === 'unknown',
+  );
+  return { firstEndNs, hasNameless };
+}
+
 /**
  * Checks an expiry event. Returns a violation if the node had no TTL or expired too early. Otherwise returns
  * the operation that set the TTL, or null if that operation is unknown.
@@ -166,29 +196,18 @@ function toResponseNode({ key, value, dir, createdIndex, modifiedIndex }: V2Node
 function expiry(
   change: KnownChange,
   watched: WatchedEvent,
-  operations: readonly V2Operation[],
+  { firstEndNs, hasNameless }: Ttls,
   changes: KnownChanges,
   owners: ReadonlyMap<number, V2Operation>,
   time: TimeText,
 ): V2Operation | V2WatchViolation | null {
   const { prevNode } = watched.event;
-  const endNs = ({ callNs, input: { ttl } }: V2Operation): number =>
-    ttl === undefined ? Infinity : callNs + ttl * nsPerSecond;
   // The modified index identifies the operation that set the TTL. That does not work for a directory, which
   // keeps its index when its TTL changes.
   const index = prevNode?.dir === true ? undefined : prevNode?.modifiedIndex;
   const giver = index === undefined ? undefined : (changes.at(index)?.operation ?? owners.get(index));
   if (giver === undefined) {
-    const possible = operations.filter(
-      (each) =>
-        each.outcome.status !== 'fail' &&
-        madeKey(each, changes, owners) === change.key &&
-        endNs(each) <= watched.event.atNs,
-    );
-    const nameless = operations.some(
-      ({ input, outcome }) => input.kind === 'createInOrder' && outcome.status === 'unknown',
-    );
-    if (possible.length > 0 || nameless) return null;
+    if ((firstEndNs.get(change.key) ?? Infinity) <= watched.event.atNs || hasNameless) return null;
     return violation('expiry', watched, time, (context) =>
       msg(
         'v2/unexpected-expiry',

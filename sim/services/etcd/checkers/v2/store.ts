@@ -9,6 +9,7 @@
  *
  * Each TTL adds a synthetic `expire` operation, which may remove the node at any time after the TTL elapses.
  */
+import { addTo } from '../../../../../core/base/maps.ts';
 import { nsPerSecond } from '../../../../../core/limits.ts';
 import {
   type CheckOptions,
@@ -65,7 +66,7 @@ export function checkV2(
       return narrow.verdict === 'linearizable' ? narrow : complete;
     },
   };
-  const report = checkAgainstModel(withLateExpiries(operations), model, {
+  const report = checkAgainstModel(withLateExpiries(withoutReplacedExpiries(operations)), model, {
     ...options,
     guarantee: v2Guarantee,
   });
@@ -108,12 +109,12 @@ function inDeadlineOrder(delayed: readonly V2Operation[], original: readonly V2O
   const model = inIndexOrder(delayed);
   const delayedNs = new Map(delayed.map(({ input, callNs }) => [input, callNs]));
   const expiries = original.filter(isUnseen).sort((a, b) => a.callNs - b.callNs);
+  const groups = new Map<number | undefined, { readonly input: V2Request; readonly path: string }[]>();
+  for (const { input } of expiries)
+    addTo(groups, delayedNs.get(input), { input, path: cleanPath(input.key) });
   const isNext = ({ nodes }: V2State, request: V2Request): boolean =>
-    expiries.find(
-      ({ input }) =>
-        delayedNs.get(input) === delayedNs.get(request) &&
-        nodes.get(cleanPath(input.key))?.owner === input.owner,
-    )?.input === request;
+    groups.get(delayedNs.get(request))?.find(({ input, path }) => nodes.get(path)?.owner === input.owner)
+      ?.input === request;
   return {
     ...model,
     step: (state, request, response) =>
@@ -121,6 +122,38 @@ function inDeadlineOrder(delayed: readonly V2Operation[], original: readonly V2O
         ? impossible
         : model.step(state, request, response),
   };
+}
+
+/**
+ * Drops each expiry that no watcher saw, if a later change replaced or removed its node before it was due. It
+ * can never take effect, but the search would try it at every dead end until the history's end.
+ */
+function withoutReplacedExpiries(operations: readonly V2Operation[]): V2Operation[] {
+  const changes = operations
+    .flatMap((operation) => {
+      const { input, outcome } = operation;
+      const isChange = input.kind !== 'get' && outcome.status === 'ok' && outcome.output.error === null;
+      const index = isChange ? outcome.output.node?.modifiedIndex : undefined;
+      return index === undefined ? [] : [{ operation, index }];
+    })
+    .sort((a, b) => b.index - a.index);
+  /** By path: the first return of a change, and of a removal, among those with a higher index. */
+  const [changedNs, removedNs] = [new Map<string, number>(), new Map<string, number>()];
+  /** By the id of an operation: the time by which its TTL had certainly ended. */
+  const endedNs = new Map<number | undefined, number>();
+  for (const { operation } of changes) {
+    const path = cleanPath(keyOf(operation) ?? operation.input.key);
+    let ns = changedNs.get(path) ?? Infinity;
+    for (let above = parentOf(path); above !== '/'; above = parentOf(above))
+      ns = Math.min(ns, removedNs.get(above) ?? Infinity);
+    endedNs.set(operation.id, ns);
+    const { kind } = operation.input;
+    for (const times of kind === 'delete' || kind === 'expire' ? [changedNs, removedNs] : [changedNs])
+      times.set(path, Math.min(times.get(path) ?? Infinity, operation.returnNs ?? Infinity));
+  }
+  return operations.filter(
+    (each) => !isUnseen(each) || (endedNs.get(each.input.owner) ?? Infinity) >= each.callNs,
+  );
 }
 
 /**
