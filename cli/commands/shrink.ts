@@ -74,7 +74,7 @@ export function defineShrink(command: CliCommand): void {
       new Option('--test <NAME>', 'keep the failure of this test, if several fail').conflicts('property'),
     )
     .addOptions([
-      ...outputOptions('shrunk-SCENARIO-SEED'),
+      ...outputOptions('shrunk-SCENARIO-SEED[-BUG]'),
       ...runOptions(),
       knownFailuresOption(),
       ...traceOptions(),

@@ -188,9 +188,12 @@ function describeFaults({ explanation }: RunInfo): string | undefined {
   const { faults, shrunk, steps } = explanation;
   if (faults.length === 0) return 'It fails without any fault.';
   const shown = steps.filter(({ kind }) => kind === 'fault').length;
-  const isShrunk = shrunk !== undefined && shrunk.faultsBefore > faults.length;
+  // The faults of the recovery phase are in no schedule, so `faultsBefore` does not count them.
+  const left = faults.filter(({ inRecovery }) => inRecovery !== true).length;
+  const isShrunk = shrunk !== undefined && shrunk.faultsBefore > left;
+  const more = left < faults.length ? `, plus ${faults.length - left} in the recovery phase` : '';
   const sentences = [
-    ...(isShrunk ? [`Shrunk to ${faults.length} of ${plural(shrunk.faultsBefore, 'fault')}.`] : []),
+    ...(isShrunk ? [`Shrunk to ${left} of ${plural(shrunk.faultsBefore, 'fault')}${more}.`] : []),
     ...(shown < faults.length && explanation.withoutFaults !== 'fails'
       ? [`The steps show ${shown} of the run's ${plural(faults.length, 'fault')}.`]
       : []),
