@@ -26,6 +26,7 @@ import {
   type ParsedHistory,
 } from '../../sim/files/history_file.ts';
 import type { Budget } from '../../sim/checkers/linearizability/model.ts';
+import { sequentialGuarantee } from '../../sim/checkers/linearizability/sequential.ts';
 import { pictureSvg } from '../../sim/checkers/transactions/levels.ts';
 import { type KeyOrder, keyOrders } from '../../sim/checkers/transactions/versions.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
@@ -175,8 +176,11 @@ function checkFiles(files: readonly string[], flags: CheckFlags): number {
 }
 
 /** Names the model for the verdict line, such as `store model: linearizable` or `set model (guessed)`. */
-function describeModel({ model, otherModels, isLinearizable }: HistoryCheckResult): string {
-  return `${model} model${otherModels.length > 0 ? ' (guessed)' : ''}${isLinearizable ? ': linearizable' : ''}`;
+function describeModel({ model, otherModels, isLinearizable, checks }: HistoryCheckResult): string {
+  const name = `${model} model${otherModels.length > 0 ? ' (guessed)' : ''}`;
+  if (checks.some(({ id, status }) => id === sequentialGuarantee.id && status === 'passed'))
+    return `${name}: only sequential consistency was checked, because no :time relates the processes`;
+  return isLinearizable ? `${name}: linearizable` : name;
 }
 
 function printFile({ file, result }: CheckedHistory, explain: boolean, style: Style): void {

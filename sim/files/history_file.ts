@@ -38,12 +38,14 @@ import {
   type CheckOptions,
   linearizabilityGuarantee,
   type LinearizabilityReport,
+  undecided,
 } from '../checkers/linearizability/check.ts';
 import { checkLinearizability } from '../checkers/linearizability/keys.ts';
 import type { Budget, SearchVerdict } from '../checkers/linearizability/model.ts';
 import { type HistoryCheck, lineOfLog, type TimeText } from '../checkers/linearizability/report.ts';
 import { checkTextStore } from '../checkers/linearizability/texts.ts';
 import { ModelError, type ObjectChecker, objects } from '../checkers/objects/models.ts';
+import { counterUnread } from '../checkers/objects/tallies.ts';
 import { describeMalformed } from '../services/etcd/checkers/store/malformed.ts';
 import { checkLevel, levelNames, type CycleDiagram } from '../checkers/transactions/levels.ts';
 import type { KeyOrder } from '../checkers/transactions/versions.ts';
@@ -262,31 +264,35 @@ function checkByFormat(recorded: ParsedHistory, options: HistoryCheckOptions): M
 }
 
 /**
- * Checks a history once for each process that must keep its own order among events of the same time. Each
- * turn assumes only what the history says, so a violation in any of them is real.
+ * Checks a history in which several processes may get a response and call again at the same time. No single
+ * order of those events says exactly what the history does, so the cheap checks come first:
+ *
+ * 1. A turn keeps the own order of one process in each tie. It assumes less, so only a violation counts.
+ * 2. The turn `all` keeps the order of every process. It assumes more, so only a pass counts.
+ * 3. `hasTies` makes the checker respect each process's order itself, or say that it cannot decide.
  */
 function checkJepsenWithTies(
   recorded: ParsedHistory & { jepsen: JepsenHistory },
   options: HistoryCheckOptions,
 ): ModelResult {
-  const checkTurn = (turn: number | 'lines'): ModelResult =>
+  const checkTurn = (turn: number | 'all'): ModelResult =>
     checkJepsen({ ...recorded, jepsen: withTiesOrdered(recorded.jepsen, turn) }, options);
   const turns = turnsOf(recorded.jepsen.ties ?? []);
-  let result = checkJepsen(recorded, options);
-  if (turns === 1 || result.verdict === 'violation') return result;
-  // The lines keep the order of every process at once. They assume more, so only a pass counts.
-  const inLines = checkTurn('lines');
-  if (inLines.verdict === 'linearizable') return inLines;
-  for (let turn = 1; turn < turns && result.verdict !== 'violation'; turn++) {
+  const first = checkJepsen(recorded, options);
+  if (turns === 1 || first.verdict === 'violation') return first;
+  const strictest = checkTurn('all');
+  if (strictest.verdict === 'linearizable') return strictest;
+  for (let turn = 1; turn < turns; turn++) {
     const next = checkTurn(turn);
-    if (next.verdict !== 'linearizable') result = next;
+    if (next.verdict === 'violation') return next;
   }
-  return result;
+  return checkJepsen(recorded, options, true);
 }
 
 function checkJepsen(
   recorded: ParsedHistory & { jepsen: JepsenHistory },
   options: HistoryCheckOptions,
+  hasTies = false,
 ): ModelResult {
   const { form, jepsen } = recorded;
   const levels = levelNames.map(modelOf);
@@ -296,15 +302,13 @@ function checkJepsen(
   const model = options.model ?? (own === isolation ? strictest : (own as string));
   const count = jepsen.operations.length;
   const time: TimeText = (ns) => lineOfLog(jepsen.lineAt(ns));
-  const budget = { ...options, time, isTimeless: !jepsen.hasTime };
+  const budget = { ...options, time, isTimeless: !jepsen.hasTime, hasTies };
   if (levels.includes(model))
-    return checkIsolationLevel(
-      form,
-      transactionsOf(jepsen),
-      levelNames[levels.indexOf(model)] as string,
+    return checkIsolationLevel(form, transactionsOf(jepsen), levelNames[levels.indexOf(model)] as string, {
       time,
-      options.keys,
-    );
+      keys: options.keys,
+      hasTies,
+    });
   rejectKeysOption(options.keys);
   if (model === 'texts') return byKeys(form, model, count, checkTextStore(textsOf(jepsen), budget));
   if (model === 'registers') return byKeys(form, model, count, checkJepsenRegisters(jepsen, budget));
@@ -318,11 +322,19 @@ function checkJepsen(
   const calls = callsOf(jepsen, model);
   if (model === 'linearizable-set')
     return byKeys(form, model, count, requireReadElement(calls, checkCalls(calls)));
+  if (model === 'counter-bounds' && haveAllReadsFailed(calls))
+    return byKeys(form, model, count, undecided(checkCalls(calls), counterUnread()));
   if (model !== 'multi-register') return byKeys(form, model, count, checkCalls(calls));
   const [first, other] = withInitialValues(calls, jepsen.lineAt) as [ObjectOperation[], ObjectOperation[]];
   const report = checkCalls(first);
   const better = report.verdict === 'violation' && other !== first ? checkCalls(other) : report;
   return byKeys(form, model, count, better.verdict === 'violation' ? report : better);
+}
+
+/** Whether a history has reads, and none of them got a response. */
+function haveAllReadsFailed(calls: readonly ObjectOperation[]): boolean {
+  const reads = calls.filter(({ input }) => input.f === 'read');
+  return reads.length > 0 && reads.every(({ outcome }) => outcome.status !== 'ok');
 }
 
 /**
@@ -349,10 +361,17 @@ function checkJepsenRegisters(jepsen: JepsenHistory, options: CheckOptions): Lin
   const first = new Map<string, LinearizabilityReport>();
   for (;;) {
     const all = [...setupWrites(beginnings), ...registers];
-    const report = checkLinearizability(all, { ...options, describe: formatRegisterCall, hasVersions: true });
-    const culprit = report.violations[0]?.operations[0];
-    if (culprit === undefined) return report;
-    const key = all.find(({ id }) => id === culprit)?.input.key ?? '';
+    const report = checkLinearizability(all, {
+      ...options,
+      describe: formatRegisterCall,
+      formatValue: (edn) => edn,
+      hasVersions: true,
+    });
+    const involved = new Set(report.violations[0]?.operations);
+    if (involved.size === 0) return report;
+    // A violation of the processes' own orders may span several keys.
+    const keys = all.filter(({ id }) => involved.has(id)).map(({ input }) => input.key);
+    const key = keys.find((each) => (beginnings.get(each)?.length ?? 0) > 1) ?? keys[0] ?? '';
     const others = beginnings.get(key)?.slice(1) ?? [];
     if (!first.has(key)) first.set(key, report);
     if (others.length === 0) return first.get(key) ?? report;
@@ -364,16 +383,17 @@ function checkIsolationLevel(
   form: ParsedHistory['form'],
   transactions: readonly Transaction[],
   level: string,
-  time: TimeText,
-  keys: KeyOrder | undefined,
+  options: Parameters<typeof checkLevel>[2],
 ): ModelResult {
+  const { keys } = options;
   if (
     keys !== undefined &&
     transactions.some(({ input }) => input.steps.some(({ kind }) => kind === 'append'))
   )
     rejectKeysOption(keys);
-  const { check, violations } = checkLevel(transactions, level, time, keys);
-  const verdict = violations.length > 0 ? 'violation' : 'linearizable';
+  const { check, violations } = checkLevel(transactions, level, options);
+  const verdict =
+    violations.length > 0 ? 'violation' : check.status === 'passed' ? 'linearizable' : 'unknown';
   const reported = violations.map((each) => ({ id: check.id, ...each }));
   return {
     form,

@@ -7,7 +7,14 @@ import { lowerBound } from '../../../core/base/binary_search.ts';
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { nestingMax } from '../../../core/limits.ts';
 import { endOfString } from '../../trace/untrusted_input.ts';
-import { chunksIn, countLineBreaks, excerpt, HistoryFormatError, type HistoryText } from './file_reading.ts';
+import {
+  chunksIn,
+  countLineBreaks,
+  excerpt,
+  HistoryFormatError,
+  type HistoryText,
+  shortened,
+} from './file_reading.ts';
 
 /**
  * An EDN value. Keywords (with their colon), symbols and unsafe integers are JavaScript strings. EDN strings
@@ -50,6 +57,12 @@ export function asWritten(value: Edn): string {
     return `{${pairs.join(', ')}}`;
   }
   return `[${value.map(asWritten).join(' ')}]`;
+}
+
+/** Formats a value for an error message. One that has a string brings its own quotes. */
+export function excerptOf(value: Edn): string {
+  const written = asWritten(value);
+  return written.includes('"') ? shortened(written) : excerpt(written);
 }
 
 /** The parsed arrays that were sets (`#{...}`) in the file. */

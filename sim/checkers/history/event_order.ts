@@ -47,7 +47,8 @@ type Stamp = number | bigint;
 
 /**
  * Orders events. `unstampedLine` is the line of an earlier event that has neither field, if there is one.
- * Throws HistoryFormatError if a field contradicts the lines but some events lack it.
+ * Throws HistoryFormatError if a field contradicts the lines but some events lack it, or if the times order
+ * the events and a process's clock steps back.
  */
 export function orderEvents<Event extends StampedEvent>(
   events: readonly Event[],
@@ -61,7 +62,10 @@ export function orderEvents<Event extends StampedEvent>(
   const areUnique = isRising(indexes) || new Set(indexes).size === indexes.length;
   if (areUnique && gapIn('index') === null) return sortEvents(events, indexes, 'index');
   const times = stampsOf(events, 'time');
-  if (gapIn('time') === null) return sortEvents(events, times, 'time');
+  if (gapIn('time') === null) {
+    requireSteadyClocks(events, times);
+    return sortEvents(events, times, 'time');
+  }
   const calls = events.filter(({ type }) => type === 'invoke');
   const callIndexes = stampsOf(calls, 'index');
   if (new Set(callIndexes).size < callIndexes.length) return { events, positions: null, hasTime: false };
@@ -72,6 +76,27 @@ export function orderEvents<Event extends StampedEvent>(
     `:${field} in every event, because the lines are not in the order of :${field}`,
     'an event without it',
   );
+}
+
+/**
+ * Throws HistoryFormatError if a process's time decreases from one of its lines to the next. Sorting would
+ * reorder its own operations, and the lines do not relate it to the other processes.
+ */
+function requireSteadyClocks(events: readonly StampedEvent[], times: readonly Stamp[]): void {
+  if (isSorted(times)) return;
+  const last = new Map<string, number>();
+  for (const [at, { process, line }] of events.entries()) {
+    if (process === null) continue;
+    const name = asWritten(process);
+    const before = last.get(name) ?? at;
+    last.set(name, at);
+    if ((times[before] as Stamp) <= (times[at] as Stamp)) continue;
+    throw new HistoryFormatError(
+      line,
+      `a :time no earlier than that of process ${name} in line ${(events[before] as StampedEvent).line}`,
+      'an earlier one. Its clock stepped back, so the order of events is unknown. Record a monotonic clock that all processes share, or a unique :index',
+    );
+  }
 }
 
 const isRising = (stamps: readonly Stamp[]): boolean =>
@@ -132,23 +157,37 @@ function orderTie({ processes, areCalls, callingAgain }: Tie, turn: number): num
   return Array.from(processes.keys()).sort((a, b) => stageOf(a) - stageOf(b));
 }
 
+/**
+ * Orders a tie so that every process keeps its own order. It follows the lines, except that a process's
+ * opening call goes first and its closing response last. That assumes more than the history says.
+ */
+function orderTieForAll({ processes, areCalls }: Tie): number[] {
+  const places = Array.from(processes.keys());
+  const firsts = new Map(places.toReversed().map((at) => [processes[at], at]));
+  const lasts = new Map(places.map((at) => [processes[at], at]));
+  const stageOf = (at: number): number => {
+    if (areCalls[at] === true) return firsts.get(processes[at]) === at ? 0 : 1;
+    return lasts.get(processes[at]) === at ? 2 : 1;
+  };
+  return places.sort((a, b) => stageOf(a) - stageOf(b));
+}
+
 /** Returns the number of turns after which each process has kept its own order in each tie. */
 export function turnsOf(ties: readonly Tie[]): number {
   return ties.reduce((most, { callingAgain }) => Math.max(most, callingAgain.length), 1);
 }
 
 /**
- * Returns the new position of each tied event, by its position in turn 0. In the turn `lines`, tied events
- * are in the order of their lines.
+ * Returns the new position of each tied event, by its position in turn 0. In the turn `all`, every process
+ * keeps its own order.
  */
-export function movesOf(ties: readonly Tie[], turn: number | 'lines'): Map<number, number> {
+export function movesOf(ties: readonly Tie[], turn: number | 'all'): Map<number, number> {
   const moves = new Map<number, number>();
   for (const tie of ties) {
     const before = orderTie(tie, 0);
-    const after = turn === 'lines' ? tie.processes.keys() : orderTie(tie, turn);
+    const after = turn === 'all' ? orderTieForAll(tie) : orderTie(tie, turn);
     const positions = new Map(before.map((at, place) => [at, tie.start + place + 1]));
-    for (const [place, at] of [...after].entries())
-      moves.set(positions.get(at) as number, tie.start + place + 1);
+    for (const [place, at] of after.entries()) moves.set(positions.get(at) as number, tie.start + place + 1);
   }
   return moves;
 }

@@ -34,7 +34,8 @@ export function excerpt(text: string): string {
   return JSON.stringify(shortened(text));
 }
 
-function shortened(text: string): string {
+/** Shortens input text for an error message. */
+export function shortened(text: string): string {
   return text.length > excerptLength ? `${text.slice(0, excerptLength)}...` : text;
 }
 

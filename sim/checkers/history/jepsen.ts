@@ -16,6 +16,7 @@ import {
   asWritten,
   type Edn,
   EdnMap,
+  excerptOf,
   identityOf,
   isSet,
   isVector,
@@ -279,7 +280,7 @@ export function readJepsenMaps(text: HistoryText, isJson: boolean, onProgress?: 
       throw new HistoryFormatError(
         line,
         ':process N, :type :invoke, :ok, :fail or :info, and :f',
-        excerpt(asWritten(found)),
+        excerptOf(found),
       );
     // A named process that only logs `:info` events is a nemesis, so its fields must not decide the order.
     if (process !== null && typeof process !== 'number') {
@@ -310,7 +311,7 @@ export function readJepsenMaps(text: HistoryText, isJson: boolean, onProgress?: 
       events.add(line, process, type, request, reason, position);
     } catch (error) {
       if (sortedBy === undefined || !(error instanceof HistoryFormatError)) throw error;
-      // The lines may pair up well, as they do when a clock has stepped back.
+      // The lines may pair up well, so name the field that reordered them.
       throw new HistoryFormatError(line, `${error.expected} in the order of :${sortedBy}`, error.found);
     }
   }
@@ -318,7 +319,7 @@ export function readJepsenMaps(text: HistoryText, isJson: boolean, onProgress?: 
 }
 
 /** Returns the history with another order of the events that have the same time (event_order.ts). */
-export function withTiesOrdered(history: JepsenHistory, turn: number | 'lines'): JepsenHistory {
+export function withTiesOrdered(history: JepsenHistory, turn: number | 'all'): JepsenHistory {
   const { hasCalls, hasTime, lineAt, ties = [] } = history;
   const moves = movesOf(ties, turn);
   const origins = new Map([...moves].map(([from, to]) => [to, from]));
@@ -385,7 +386,10 @@ const workloads: readonly Workload[] = [
     models: ['counter-bounds', 'counter', 'eventual-counter', 'set', 'linearizable-set'],
     matches: isCounted,
   },
-  { functions: ['add', 'read'], models: ['set', 'linearizable-set', 'counter-bounds', 'counter'] },
+  {
+    functions: ['add', 'read'],
+    models: ['set', 'linearizable-set', 'counter-bounds', 'counter', 'eventual-counter'],
+  },
   // With removals a missing element may be legitimate, so only a linearizability check applies.
   { functions: ['add', 'read', 'remove', 'contains'], models: ['linearizable-set'] },
   { functions: ['generate'], models: ['unique-ids', 'growing-ids'] },
@@ -472,9 +476,12 @@ function withFinalReads(operations: readonly JepsenOperation[]): JepsenOperation
   );
 }
 
-/** Distinguishes a counter, which is read as a number, from a set, which is read as a collection. */
+/**
+ * Distinguishes a counter, which is read as a number, from a set, which is read as a collection. Without a
+ * successful read, the adds decide: Jepsen's sets get each element once, and none is negative.
+ */
 function isCounted(operations: readonly JepsenOperation[]): boolean {
-  const reads = operations.filter(({ input }) => input.kind === 'read');
+  const reads = operations.filter(({ input, outcome }) => input.kind === 'read' && outcome.status === 'ok');
   if (reads.length > 0)
     return reads.some(({ input, outcome }) => {
       const seen = outcome.status === 'ok' ? outcome.output : null;
@@ -483,7 +490,9 @@ function isCounted(operations: readonly JepsenOperation[]): boolean {
       const isKeyed = isKeyedRequest && Array.isArray(seen) && seen.length === 2;
       return typeof (isKeyed ? (seen as readonly Edn[])[1] : seen) === 'number';
     });
-  return new Set(operations.map(({ input }) => identityOf(input.value))).size < operations.length;
+  const added = operations.filter(({ input }) => input.kind === 'add').map(({ input }) => input.value);
+  const isNegative = (value: Edn): boolean => typeof value === 'number' && value < 0;
+  return added.some(isNegative) || new Set(added.map(identityOf)).size < added.length;
 }
 
 /** Returns the models that can check a history, default first. Throws HistoryFormatError if there is none. */
@@ -583,7 +592,7 @@ function requireSameKey(operation: JepsenOperation, lineAt: LineAt): void {
   const key = identityOf(name);
   if (identityOf(outcome.output[0] ?? null) === key) return;
   const line = lineAt(endOf(operation));
-  throw new HistoryFormatError(line, `a response for key ${key}`, excerpt(asWritten(outcome.output)));
+  throw new HistoryFormatError(line, `a response for key ${key}`, excerptOf(outcome.output));
 }
 
 function registerValue(value: Edn, mayHaveVersions: boolean): string | null {
@@ -600,7 +609,7 @@ function registerInput(line: number, f: string, key: string, value: Edn, mayHave
   }
   const pair = mayHaveVersions && isVector(value) && isVector(value[1]) ? value[1] : value;
   if (!isVector(pair) || pair.length !== 2)
-    throw new HistoryFormatError(line, ':value [OLD NEW]', excerpt(asWritten(value)));
+    throw new HistoryFormatError(line, ':value [OLD NEW]', excerptOf(value));
   const [old, next] = pair as readonly [Edn, Edn];
   if (next === null) throw new HistoryFormatError(line, 'a value to write', 'nil');
   return {
@@ -752,7 +761,7 @@ function stepsGiven(
   const isRight = Array.isArray(value) && value.every((step) => Array.isArray(step) && step.length > 1);
   if (isRight) return value as readonly (readonly unknown[])[];
   const expected = ':value [[:read KEY nil] [:write KEY VALUE] ...]';
-  throw new HistoryFormatError(lineAt(callNs), expected, excerpt(asWritten(ednOf(value))));
+  throw new HistoryFormatError(lineAt(callNs), expected, excerptOf(ednOf(value)));
 }
 
 /**
@@ -861,7 +870,7 @@ export function transactionsOf({ operations, hasCalls, lineAt }: JepsenHistory):
     const line = lineAt(returnNs ?? callNs);
     const output = hasCalls ? stepsOf(line, outcome.output, input.key) : request.steps;
     if (output.length < request.steps.length)
-      throw new HistoryFormatError(line, 'every step of its call', excerpt(asWritten(outcome.output)));
+      throw new HistoryFormatError(line, 'every step of its call', excerptOf(outcome.output));
     return changed(timed, request, { status: 'ok', output });
   };
   return operations.map((each) => Object.assign(convert(each), { line: lineAt(each.callNs) }));
@@ -872,7 +881,7 @@ function stepsOf(line: number, value: Edn, group: Edn | undefined): TransactionS
     throw new HistoryFormatError(
       line,
       ':value [[:append KEY VALUE] [:w KEY VALUE] [:r KEY nil] ...]',
-      excerpt(asWritten(found)),
+      excerptOf(found),
     );
   };
   if (!Array.isArray(value)) return fail(value);

@@ -69,3 +69,11 @@ export function joined(items: readonly MessageField[], separator: keyof typeof s
 export function countText(count: number): string {
   return String(count).replace(/\B(?=(\d{3})+$)/g, ',');
 }
+
+/** Explains why a history is undecided if the verdict depends on the order of events of the same time. */
+export function tiedTimes(): StructuredMessage {
+  return msg(
+    'history/tied-times',
+    'the verdict depends on the order of events that have the same :time. Record an :index or finer times',
+  );
+}

@@ -52,6 +52,11 @@ export interface CheckOptions extends Budget {
   readonly describe?: OperationDescriber;
   /** True if the history's times only give the order of operations within each process. */
   readonly isTimeless?: boolean;
+  /**
+   * True if a process's operations may overlap, because their times were equal. Their calls then order them.
+   * @internal
+   */
+  readonly hasTies?: boolean;
 }
 
 /** The result of `checkAgainstModel`. */
@@ -104,6 +109,8 @@ export function checkAgainstModel<State, Input, Output>(
   hintsFor: (part: string) => Omit<ExplanationHints<Possible<State>, Input, Output>, 'time'> = () => ({}),
 ): LinearizabilityReport {
   const report = checkInRealTime(history, model, options, hintsFor);
+  if (options.hasTies === true && report.verdict === 'linearizable')
+    return checkInProcessOrder(history, model, options, report);
   if (options.isTimeless !== true) return report;
   // If the history has no order across processes (`isTimeless`), the recorded order is only one of many
   // possible interleavings. So a violation must be confirmed using only each process's own order.
@@ -166,11 +173,15 @@ function checkInRealTime<State, Input, Output>(
   };
 }
 
-/** Checks sequential consistency: only the order within each process is binding. */
+/**
+ * Checks that each process keeps its own order. That is sequential consistency, unless `inRealTime` is given:
+ * the passing report of a check that let those operations overlap. Real time is then binding too.
+ */
 function checkInProcessOrder<State, Input, Output>(
   history: readonly Operation<Input, Output>[],
   model: Model<State, Input, Output>,
   options: CheckOptions,
+  inRealTime?: LinearizabilityReport,
 ): LinearizabilityReport {
   const { describe, time = virtualTime } = options;
   const { verdict, order, violations } = checkSequential(
@@ -178,12 +189,19 @@ function checkInProcessOrder<State, Input, Output>(
     describe === undefined ? model : { ...model, describe },
     options,
     time,
+    inRealTime?.linearizations.map(({ operations }) => operations),
   );
   const status = ({ linearizable: 'passed', violation: 'violated', unknown: 'unknown' } as const)[verdict];
   const size = counted([...partsOf(history, model).values()].flat().length, 'operation');
   const detail = verdict === 'unknown' ? withRemark(size, describeSpentBudget(options)) : size;
-  const checks = [{ ...sequentialGuarantee, status, detail }];
-  return { verdict, checks, violations, linearizations: [{ key: '', operations: order }], explanations: [] };
+  const { id, guarantee } = inRealTime?.checks[0] ?? sequentialGuarantee;
+  return {
+    verdict,
+    checks: [{ id, guarantee, status, detail }],
+    violations: violations.map((each) => ({ ...each, id })),
+    linearizations: [{ key: '', operations: order }],
+    explanations: [],
+  };
 }
 
 /** Downgrades a report to "unknown", for a violation that may be due to information the history lacks. */

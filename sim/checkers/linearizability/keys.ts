@@ -38,6 +38,8 @@ import { about } from '../../trace/subject.ts';
 export interface KeyOptions extends CheckOptions {
   /** True if revisions count per key instead of across the whole store. */
   readonly hasVersions?: boolean;
+  /** Formats a value in the history's own notation. Default: as a quoted string. */
+  readonly formatValue?: (value: string) => string;
 }
 
 /** Checks a history of single-key etcd operations, first by values and real time, then by revisions. */
@@ -45,9 +47,10 @@ export function checkLinearizability(
   history: readonly KvOperation[],
   options: KeyOptions,
 ): LinearizabilityReport {
-  const result = checkAgainstModel(history, kvModelFor(history), options, (key) => ({
+  const { formatValue = quote } = options;
+  const result = checkAgainstModel(history, kvModelFor(history, formatValue), options, (key) => ({
     refused: history.filter(({ outcome, input }) => outcome.status === 'fail' && input.key === key),
-    headline: kvHeadline,
+    headline: (context) => kvHeadline({ ...context, formatValue }),
     couldExplain,
   }));
   const revisions = checkRevisions(history.some(namesRevision) ? history : [], options);
@@ -102,7 +105,7 @@ const absent: KeyState = { value: null, modRevision: 0 };
  * Models one etcd key as a register. The mod revision matters only for comparisons that use it, and only if
  * `tracksRevisions` is set and the write reported its revision.
  */
-function kvModel(tracksRevisions: boolean): Model<KeyState, KvInput, KvOutput> {
+function kvModel(tracksRevisions: boolean, formatValue = quote): Model<KeyState, KvInput, KvOutput> {
   const written = (value: string, revision: number | undefined): KeyState => ({
     value,
     modRevision: tracksRevisions ? (revision ?? unknownRevision) : unknownRevision,
@@ -144,7 +147,7 @@ function kvModel(tracksRevisions: boolean): Model<KeyState, KvInput, KvOutput> {
     describeState: ({ value }) =>
       value === null
         ? msg('state/key-absent', 'the key is absent')
-        : msg('state/value', 'the value is {value}', { value: quote(value) }),
+        : msg('state/value', 'the value is {value}', { value: formatValue(value) }),
   };
 }
 
@@ -182,8 +185,11 @@ function comparesModRevision(operation: KvOperation): boolean {
 }
 
 /** Returns a model that tracks mod revisions only if the history compares them. */
-export function kvModelFor(operations: readonly KvOperation[]): Model<KeyState, KvInput, KvOutput> {
-  return kvModel(operations.some(comparesModRevision));
+export function kvModelFor(
+  operations: readonly KvOperation[],
+  formatValue = quote,
+): Model<KeyState, KvInput, KvOutput> {
+  return kvModel(operations.some(comparesModRevision), formatValue);
 }
 
 function quote(value: string): string {
@@ -249,7 +255,8 @@ export function registerOf(operations: readonly KvOperation[]): Register {
   });
 }
 
-type Context = HeadlineContext<Possible<KeyState>, KvInput, KvOutput>;
+type Context = HeadlineContext<Possible<KeyState>, KvInput, KvOutput> &
+  Required<Pick<KeyOptions, 'formatValue'>>;
 
 /**
  * Returns the constraint that a completed operation puts on the prior value: equal or not equal to `value`.
@@ -294,10 +301,10 @@ function kvHeadline(context: Context): StructuredMessage | null {
   return seen.equal ? describeWrongValue(context, seen.value) : describeMissedValue(context, seen.value);
 }
 
-function wrote(value: string | null, key: string): StructuredMessage {
+function wrote(value: string | null, key: string, { formatValue }: Context): StructuredMessage {
   return value === null
     ? msg('history/deleted-key', 'deleted {key}', { key })
-    : msg('history/wrote-value', 'wrote {value}', { value: quote(value) });
+    : msg('history/wrote-value', 'wrote {value}', { value: formatValue(value) });
 }
 
 /** Describes a culprit that observed a value the key could not have held. */
@@ -330,7 +337,7 @@ function describeWrongValue(context: Context, value: string | null): StructuredM
       : msg('history/afterwards', 'afterwards');
   const last =
     possible.length > 0
-      ? msg('history/no-write', 'nothing {write} {when}', { write: wrote(value, key), when })
+      ? msg('history/no-write', 'nothing {write} {when}', { write: wrote(value, key, context), when })
       : msg('history/never-deleted', 'nothing had ever deleted {key}', { key });
   const stale = about('staleRead').msg(
     'history/stale-read',
@@ -356,7 +363,7 @@ function valueAfter(operation: KvOperation): string | null | undefined {
 }
 
 function neverWritten(
-  { culprit, formatter, refused }: Context,
+  { culprit, formatter, refused, formatValue }: Context,
   value: string,
   later: readonly KvOperation[],
 ): StructuredMessage {
@@ -371,7 +378,7 @@ function neverWritten(
         returnTime: formatter.returned(culprit),
         writer: formatter.name(first),
         callTime: formatter.called(first),
-        value: quote(value),
+        value: formatValue(value),
       },
     );
   }
@@ -380,7 +387,7 @@ function neverWritten(
     return about('readOfFailedWrite').msg(
       'history/read-of-failed-write',
       '{operation}, but the only operation to write {value}, {writer}, had been refused without effect',
-      { operation: name, value: quote(value), writer: formatter.name(failed) },
+      { operation: name, value: formatValue(value), writer: formatter.name(failed) },
     );
   }
   return about('unwrittenValue').msg(
@@ -415,7 +422,7 @@ function proofOfEffect(
 
 /** Describes a culprit that did not observe the value that the key held throughout. */
 function describeMissedValue(
-  { culprit, formatter, operations }: Context,
+  { culprit, formatter, operations, formatValue }: Context,
   value: string | null,
 ): StructuredMessage | null {
   const { key } = culprit.input;
@@ -441,7 +448,7 @@ function describeMissedValue(
   const state =
     value === null
       ? msg('history/key-was-absent', '{key} was absent', { key })
-      : msg('history/key-had-value', '{key} was {value}', { key, value: quote(value) });
+      : msg('history/key-had-value', '{key} was {value}', { key, value: formatValue(value) });
   return about('missedWrite').msg(
     'history/missed-value',
     '{operation}: but {state} since {writer} had returned at {returnTime}, and nothing changed it until {otherReturnTime}',

@@ -50,7 +50,12 @@ type RegisterStep = readonly [condition: ConditionKind, conditionValue: number, 
 export function buildRegister<Input, Output, Value = string | null>(
   history: readonly Operation<Input, Output>[],
   initial: NoInfer<Value>,
-  stepOf: (input: Input, output: Output | undefined, numberOf: (value: Value) => number) => RegisterStep,
+  stepOf: (
+    input: Input,
+    output: Output | undefined,
+    numberOf: (value: Value) => number,
+    at: number,
+  ) => RegisterStep,
 ): Register {
   const count = history.length;
   const numbers = new Map([[initial, 0]]);
@@ -62,6 +67,7 @@ export function buildRegister<Input, Output, Value = string | null>(
       input,
       outcome.status === 'ok' ? outcome.output : undefined,
       numberOf,
+      at,
     );
     condition[at] = kind;
     conditionValue[at] = required;

@@ -9,6 +9,9 @@
  * progress, and the set of open operations used. Two rules limit the search. A read that fits is taken
  * immediately. A configuration is dropped if the same state was reached using a subset of its open
  * operations.
+ *
+ * The search can respect real time as well. That decides linearizability if a coarse clock makes the
+ * operations of one process overlap, which the search of each key alone takes for concurrency.
  */
 import type { Operation } from '../history/operation.ts';
 import { OperationFormatter } from './explanation.ts';
@@ -44,21 +47,54 @@ interface SequentialResult {
 }
 
 /**
+ * For a search in real time: the instant at which each operation took effect in a linearization of its key,
+ * by id. The search tries that order first. Null for a search that ignores real time.
+ */
+type Instants = ReadonlyMap<number, number> | null;
+
+function instantsOf(
+  history: readonly Operation<unknown, unknown>[],
+  linearizations: readonly (readonly number[])[],
+): Instants {
+  const calls = new Map(history.map(({ id, callNs }) => [id, callNs]));
+  const instants = new Map<number, number>();
+  for (const ids of linearizations) {
+    let latest = -Infinity;
+    for (const [place, id] of ids.entries()) {
+      latest = Math.max(latest, calls.get(id) as number);
+      // The times are whole numbers, so the fraction only orders operations of the same instant.
+      instants.set(id, latest + place / ids.length);
+    }
+  }
+  return instants;
+}
+
+/**
  * Checks each key alone, then all together. A single-key violation is faster to find and easier to explain.
+ * With `linearizations`, the ids of each key's operations in a valid order, real time is binding too.
  */
 export function checkSequential<State, Input, Output>(
   history: readonly Operation<Input, Output>[],
   model: Model<State, Input, Output>,
   budget: Budget,
   time: TimeText,
+  linearizations?: readonly (readonly number[])[],
 ): SequentialResult {
+  const instants = linearizations === undefined ? null : instantsOf(history, linearizations);
   const parts = [...partsOf(history, model).values()];
   const share = { ...budget, stepsMax: budget.stepsMax / parts.length };
   for (const part of parts.length > 1 ? parts : []) {
-    const found = new Search([part], model).run(share, time);
-    if (found.verdict === 'violation') return withContradiction(found, [part], model, budget, time);
+    const found = new Search([part], model, instants).run(share, time);
+    if (found.verdict === 'violation') return withContradiction(found, [part], model, budget, time, instants);
   }
-  return withContradiction(new Search(parts, model).run(budget, time), parts, model, budget, time);
+  return withContradiction(
+    new Search(parts, model, instants).run(budget, time),
+    parts,
+    model,
+    budget,
+    time,
+    instants,
+  );
 }
 
 const explainingStepsMax = 2_000_000;
@@ -73,6 +109,7 @@ function withContradiction<State, Input, Output>(
   model: Model<State, Input, Output>,
   { stepsMax }: Budget,
   time: TimeText,
+  instants: Instants,
 ): SequentialResult {
   const [violation] = result.violations;
   if (violation === undefined) return result;
@@ -83,7 +120,7 @@ function withContradiction<State, Input, Output>(
     const relaxed = parts.map((operations) =>
       holdingOnly({ operations, model: full }, (each) => kept.has(each)),
     );
-    const search = new Search(relaxed, model);
+    const search = new Search(relaxed, model, instants);
     const { verdict } = search.run({ stepsMax: Math.min(left, searchStepsMax) }, time);
     left -= search.steps + completed.length;
     return verdict === 'violation';
@@ -133,9 +170,15 @@ class Search<State, Input, Output> {
   private readonly open: Item<Input, Output>[] = [];
   private readonly first: Configuration<State>;
   private readonly seen = new Map<string, Configuration<State>[]>();
+  private readonly instants: Instants;
   steps = 0;
 
-  constructor(parts: readonly (readonly Operation<Input, Output>[])[], model: Model<State, Input, Output>) {
+  constructor(
+    parts: readonly (readonly Operation<Input, Output>[])[],
+    model: Model<State, Input, Output>,
+    instants: Instants,
+  ) {
+    this.instants = instants;
     this.model = fullModel(model);
     const numbers = new Map<number, number>();
     const all = parts.flatMap((operations, part) => operations.map((operation) => ({ operation, part })));
@@ -179,7 +222,7 @@ class Search<State, Input, Output> {
       ({ bit, process, at }) => (now.used & bit) === 0n && (now.done[process] as number) >= at,
     );
     const found: Configuration<State>[] = [];
-    for (const { operation, part, process, at, bit } of [...due, ...free]) {
+    for (const { operation, part, process, at, bit } of this.candidates(due, free)) {
       const { id, input, outcome } = operation;
       const output = outcome.status === 'ok' ? outcome.output : undefined;
       const before = now.states[part] as Possible<State>;
@@ -197,6 +240,25 @@ class Search<State, Input, Output> {
       found.push(next);
     }
     return found;
+  }
+
+  /** Returns the operations that may go next, the likeliest first. */
+  private candidates(
+    due: readonly Item<Input, Output>[],
+    free: readonly Item<Input, Output>[],
+  ): Item<Input, Output>[] {
+    const { instants } = this;
+    const all = [...due, ...free];
+    if (instants === null) return all;
+    // A process's responses are in order, so the first of all that remain is that of a due operation.
+    const untilNs = due.reduce(
+      (first, { operation }) => Math.min(first, operation.returnNs ?? first),
+      Infinity,
+    );
+    const instantOf = ({ operation }: Called): number => instants.get(operation.id) ?? Number.MAX_VALUE;
+    return all
+      .filter(({ operation }) => operation.callNs <= untilNs)
+      .sort((a, b) => instantOf(a) - instantOf(b));
   }
 
   private isNew(next: Configuration<State>): boolean {
@@ -227,10 +289,15 @@ class Search<State, Input, Output> {
     return {
       id: sequentialGuarantee.id,
       atNs: stuck[0]?.operation.callNs ?? 0,
-      ...msg(
-        'history/no-sequential-order',
-        "no total order that respects each process's own order explains every response",
-      ),
+      ...(this.instants === null
+        ? msg(
+            'history/no-sequential-order',
+            "no total order that respects each process's own order explains every response",
+          )
+        : msg(
+            'history/no-tied-order',
+            "no total order that respects both the times and each process's own order explains every response",
+          )),
       details: [
         msg(
           'history/longest-order',

@@ -2,14 +2,10 @@
  * Polynomial-time checks for queues, stacks, sets, counters and ids with unique values. Each returns null if
  * it cannot decide, and the generic search takes over. The tests check that both agree.
  */
+import { lowerBound } from '../../../core/base/binary_search.ts';
 import { type ObjectCall, type ObjectOperation, type Timeline, timelineOf } from '../history/operation.ts';
-import {
-  dataText,
-  isOpen,
-  type PartitionChecker,
-  Meter,
-  type SearchResult,
-} from '../linearizability/model.ts';
+import { dataText, isOpen, type PartitionChecker, type SearchResult } from '../linearizability/model.ts';
+import { MinTree } from './min_tree.ts';
 import { checkQueue, type QueueOperation } from './queues.ts';
 
 type FastCheck = PartitionChecker<ObjectCall, unknown, SearchResult | null>;
@@ -104,26 +100,24 @@ interface StackValue {
 }
 
 /**
- * Checks a stack recursively. The history splits into independent groups wherever the stack can be empty. In
- * each group, one value must be at the bottom: pushed first and popped last. The rest of the group must again
- * be a valid stack.
+ * Checks a stack from the bottom up. A value can be at the bottom if the stack can be empty during its push
+ * and during its pop. Without that value, the rest must again be a valid stack.
  *
  *     push a |--|                                  pop a |--|      a can be at the bottom
  *                push b |--|   pop b |--|
  *                              push c |--|  pop c |--|             b and c: empty in between
  */
-export const fastCheckStack: FastCheck = (operations, budget) => {
+export const fastCheckStack: FastCheck = (operations) => {
   const stack = toQueueOperations(operations, 'push', 'pop');
   if (stack === null) return null;
   const stays = staysOf(stack);
   if (stays === null) return found(false, stack.length);
-  const meter = new Meter(budget);
-  const verdict = isRightlyNested(stays, emptyPopsOf(stack), meter);
+  const verdict = isRightlyNested(stays, emptyPopsOf(stack), 2 * stack.length);
   // A pop without a response may have removed a value that appears to be still there.
   const isLost = stack.some(
     ({ kind, value, returnNs }) => kind === 'dequeue' && value === null && returnNs === null,
   );
-  if (verdict === null || (!verdict && isLost)) return null;
+  if (!verdict && isLost) return null;
   return found(verdict, stack.length);
 };
 
@@ -157,49 +151,46 @@ function emptyPopsOf(stack: readonly QueueOperation[]): { readonly call: number;
 }
 
 /**
- * Whether the pushes and pops can be nested as a stack requires, given the pops that found it empty. Returns
- * null if the budget runs out.
+ * Whether the pushes and pops can be nested as a stack requires, given the pops that found it empty. Times
+ * are ranks below `ranks`, and gap n is the time between the ranks n and n + 1. Takes O(n log n) time.
  */
 function isRightlyNested(
   all: readonly StackValue[],
   emptyPops: readonly { readonly call: number; readonly end: number }[],
-  meter: Meter,
-): boolean | null {
+  ranks: number,
+): boolean {
   if (all.some(({ pushCall, popReturn }) => popReturn < pushCall)) return false;
   // If its push and pop overlap, a value may have been removed immediately, so it constrains nothing.
   const stays = all.filter(({ pushReturn, popCall }) => pushReturn < popCall);
-  stays.sort((a, b) => a.pushReturn - b.pushReturn);
-  const full = splitAtEmpty(stays).map((group) => [group[0]?.pushReturn ?? 0, lastPop(group)] as const);
-  if (emptyPops.some(({ call, end }) => full.some(([from, until]) => from < call && end < until)))
-    return false;
-  let steps = 0;
-  for (const left = [stays]; left.length > 0;) {
-    for (const group of splitAtEmpty(left.pop() as StackValue[])) {
-      steps += group.length;
-      if (meter.isSpent(steps, 0)) return null;
-      const [first, last] = [group[0]?.pushReturn as number, lastPop(group)];
-      const above = group.filter(({ pushCall, popReturn }) => pushCall > first || popReturn < last);
-      if (above.length === group.length) return false;
-      if (above.length > 0) left.push(above);
+  /** The number of values that are certainly on the stack in each gap. */
+  const depths = new MinTree(new Float64Array(ranks));
+  /** The negated return of each operation that still needs an empty gap, at the rank of its call. */
+  const returns = new Float64Array(ranks).fill(Infinity);
+  const byCall = new Map<number, { readonly stay: StackValue; waiting: number }>();
+  for (const stay of stays) {
+    const { pushCall, pushReturn, popCall, popReturn } = stay;
+    depths.add(pushReturn, popCall, 1);
+    const value = { stay, waiting: popCall === Infinity ? 1 : 2 };
+    returns[pushCall] = -pushReturn;
+    byCall.set(pushCall, value);
+    if (popCall === Infinity) continue;
+    returns[popCall] = -popReturn;
+    byCall.set(popCall, value);
+  }
+  const emptyGaps = depths.takeAtMost(ranks, 0);
+  if (emptyPops.some(({ call, end }) => (emptyGaps[lowerBound(emptyGaps, call)] ?? end) >= end)) return false;
+  const waiting = new MinTree(returns);
+  let left = stays.length;
+  for (let gap = emptyGaps.pop(); gap !== undefined; gap = emptyGaps.pop()) {
+    for (const call of waiting.takeAtMost(gap + 1, -gap - 1)) {
+      const value = byCall.get(call);
+      if (value === undefined || --value.waiting > 0) continue;
+      left--;
+      depths.add(value.stay.pushReturn, value.stay.popCall, -1);
+      for (const opened of depths.takeAtMost(ranks, 0)) emptyGaps.push(opened);
     }
   }
-  return true;
-}
-
-function lastPop(group: readonly StackValue[]): number {
-  return group.reduce((latest, { popCall }) => Math.max(latest, popCall), 0);
-}
-
-/** Splits values into groups between which the stack can be empty. The input is sorted by push return. */
-function splitAtEmpty(stays: readonly StackValue[]): StackValue[][] {
-  const groups: StackValue[][] = [];
-  let until = -Infinity;
-  for (const stay of stays) {
-    if (stay.pushReturn > until) groups.push([]);
-    groups.at(-1)?.push(stay);
-    until = Math.max(until, stay.popCall);
-  }
-  return groups;
+  return left === 0;
 }
 
 // --- sets, counters, ids
@@ -212,7 +203,7 @@ export const fastCheckGrowingSet: FastCheck = (operations) => {
   const reads = operations.flatMap((operation, at) => {
     const output = responseOf(operation);
     if (operation.input.f !== 'read' || output === undefined) return [];
-    return [{ at, shown: [...new Set(listOf(output).map(dataText))] }];
+    return [{ at, shown: listOf(output).map(dataText) }];
   });
   const isOther = (operation: ObjectOperation): boolean =>
     operation.input.f === 'add'
@@ -225,7 +216,8 @@ export const fastCheckGrowingSet: FastCheck = (operations) => {
   const places = new Float64Array(operations.length).fill(NaN);
   for (const [n, { at, shown }] of reads.entries()) {
     for (const value of shown) if (!placeOf.has(value)) placeOf.set(value, 2 * n);
-    if (placeOf.size !== shown.length) return found(false, operations.length);
+    if (placeOf.size !== shown.length || new Set(shown).size < shown.length)
+      return found(false, operations.length);
     const isAsBefore = n > 0 && reads[n - 1]?.shown.length === shown.length;
     places[at] = isAsBefore ? (places[reads[n - 1]?.at as number] as number) : 2 * n + 1;
   }

@@ -7,11 +7,19 @@
  *     process 1      polls    a   b
  *     process 2      polls        b       d      <- skips c, which others saw
  */
-import { addTo } from '../../../core/base/maps.ts';
-import { type ObjectOperation, watchWentBack } from '../history/operation.ts';
+import { addTo, getOrInsert } from '../../../core/base/maps.ts';
+import { type ObjectOperation, type Transaction, watchWentBack } from '../history/operation.ts';
 import { dataText } from '../linearizability/model.ts';
+import { Cycles } from '../transactions/cycles.ts';
+import {
+  Dependencies,
+  presumed,
+  process as processOrder,
+  realtime,
+  wr,
+} from '../transactions/dependencies.ts';
 import { responseOf, listOf } from './collections.ts';
-import { type TallyViolation, checkWithTally, type Tally } from './tallies.ts';
+import { type TallyViolation, checkWithTally, type Clock, type Tally } from './tallies.ts';
 import { msg } from '../../base/message.ts';
 import { about } from '../../trace/subject.ts';
 
@@ -44,13 +52,17 @@ interface Message {
   readonly offset: number;
 }
 
+/** Names a partition. It is a string when it is a map key, so it becomes a string everywhere. */
+function partitionOf(key: unknown): string {
+  return typeof key === 'string' ? key.replace(/^:|^"|"$/g, '') : dataText(key);
+}
+
 function messageOf(operation: ObjectOperation, key: unknown, reported: unknown): Message {
   const isPlaced = Array.isArray(reported) && reported.length === 2;
   const [offset, value] = isPlaced ? (reported as readonly unknown[]) : [null, reported];
   return {
     operation,
-    // A partition is a string when it is a map key, so normalize it to a string everywhere.
-    key: typeof key === 'string' ? key.replace(/^:|^"|"$/g, '') : dataText(key),
+    key: partitionOf(key),
     value: dataText(value),
     offset: typeof offset === 'number' ? offset : -1,
   };
@@ -78,14 +90,23 @@ const kafkaTally: Tally = {
   responses: { txn: 'polls', poll: 'polls', send: 'steps' },
   guarantee:
     'A partition has one value at each offset, consumers see all of them in this order, and nothing that was not sent.',
-  findViolations: (history) => {
-    const sent = history.flatMap(sentBy);
+  findViolations: (history, clock) => {
     const polled = history.flatMap(polledBy);
+    const offsets = new Map(polled.map(({ key, value, offset }) => [partitionKeyOf(key, value), offset]));
+    // A poll reveals the offset of a send that did not report it.
+    const sent = history
+      .flatMap(sentBy)
+      .map((each) =>
+        each.offset >= 0
+          ? each
+          : { ...each, offset: offsets.get(partitionKeyOf(each.key, each.value)) ?? -1 },
+      );
     return [
       ...misplaced([...sent.filter(({ operation }) => isOk(operation)), ...polled]),
       ...lostOrForeign(sent, polled),
       ...outOfOrder(history, polled),
       ...sentBackwards(sent),
+      ...polledEarly(history, sent, polled, clock),
     ];
   },
 };
@@ -134,13 +155,10 @@ function lostOrForeign(sent: readonly Message[], polled: readonly Message[]): Ta
   const highest = new Map<string, number>();
   for (const { key, offset } of polled) highest.set(key, Math.max(offset, highest.get(key) ?? -1));
   const senders = new Map(sent.map((each) => [partitionKeyOf(each.key, each.value), each.operation]));
-  const lost = sent.filter(
-    ({ operation, key, value, offset }) =>
-      isOk(operation) &&
-      offset >= 0 &&
-      offset <= (highest.get(key) ?? -1) &&
-      !seen.has(partitionKeyOf(key, value)),
+  const unseen = sent.filter(
+    ({ operation, key, value }) => isOk(operation) && !seen.has(partitionKeyOf(key, value)),
   );
+  const isSkipped = ({ key, offset }: Message): boolean => offset >= 0 && offset <= (highest.get(key) ?? -1);
   const foreign = polled.flatMap(({ operation, key, value }): TallyViolation[] => {
     const sender = senders.get(partitionKeyOf(key, value));
     if (sender === undefined)
@@ -173,7 +191,7 @@ function lostOrForeign(sent: readonly Message[], polled: readonly Message[]): Ta
     ];
   });
   return [
-    ...lost.map(({ operation, key, value }): TallyViolation => ({
+    ...unseen.filter(isSkipped).map(({ operation, key, value }): TallyViolation => ({
       text: (context) =>
         about('lostItem').msg(
           'log/lost-value',
@@ -187,12 +205,75 @@ function lostOrForeign(sent: readonly Message[], polled: readonly Message[]): Ta
       operations: [operation],
     })),
     ...foreign,
+    // Jepsen's test ends with polls of everything, so its checker fails these too.
+    ...unseen
+      .filter((each) => !isSkipped(each))
+      .map(({ operation, key, value }): TallyViolation => ({
+        text: (context) =>
+          about('lostItem').msg(
+            'log/unseen-value',
+            '{operation}: no consumer ever got {value} of {key}. The history must end with polls of all messages',
+            { ...context, value, key },
+          ),
+        operations: [operation],
+      })),
   ];
 }
 
 /**
- * Finds polls that skip or go back. A consumer with assigned partitions must resume where it stopped. A
- * subscriber may be rebalanced between polls.
+ * Finds polls of a message that cannot have been committed yet: one of the same transaction, or one whose
+ * send depends on the poll through other polls, the order of a process or real time (G1c).
+ */
+function polledEarly(
+  history: readonly ObjectOperation[],
+  sent: readonly Message[],
+  polled: readonly Message[],
+  { isTimeless, hasTies }: Clock,
+): TallyViolation[] {
+  const senders = new Map(sent.map((each) => [partitionKeyOf(each.key, each.value), each.operation]));
+  const places = new Map(history.map((operation, at) => [operation, at]));
+  // The graph reads only the processes, times and statuses of its transactions.
+  const graph = new Dependencies(history as unknown as readonly Transaction[]);
+  const violationOf = (
+    { operation, key, value }: Message,
+    others: readonly ObjectOperation[],
+  ): TallyViolation => ({
+    text: (context) =>
+      msg(
+        'log/early-poll',
+        '{operation}, received {value} from {key} before its send can have been committed',
+        { ...context, value, key },
+      ),
+    operations: [operation, ...others],
+  });
+  /** The message of each edge. */
+  const messages: Message[] = [];
+  for (const message of polled) {
+    const sender = senders.get(partitionKeyOf(message.key, message.value));
+    if (sender === undefined || sender.outcome.status === 'fail') continue;
+    if (sender === message.operation) return [violationOf(message, [])];
+    const from = places.get(sender) as number;
+    graph.committed[from] = 1;
+    graph.add(from, places.get(message.operation) as number, wr);
+    messages.push(message);
+  }
+  if (hasTies) graph.addTiedProcessOrder();
+  const rule = { edges: wr | presumed | processOrder | (isTimeless ? 0 : realtime), isApart: false };
+  const cycle = new Cycles(graph, rule).smallest(rule, wr) ?? [];
+  const message = cycle.map(({ edge }) => messages[edge]).find((each) => each !== undefined);
+  if (message === undefined) return [];
+  const involved = cycle.map(({ from }) => history[from] as ObjectOperation);
+  return [
+    violationOf(
+      message,
+      involved.filter((each) => each !== message.operation),
+    ),
+  ];
+}
+
+/**
+ * Finds polls that skip or go back. A consumer with assigned partitions must resume where it stopped, also
+ * after it is assigned the same partition again. A subscriber may be rebalanced between polls.
  */
 function outOfOrder(history: readonly ObjectOperation[], polled: readonly Message[]): TallyViolation[] {
   const known = new Map<string, Set<number>>();
@@ -207,8 +288,12 @@ function outOfOrder(history: readonly ObjectOperation[], polled: readonly Messag
   const last = new Map<number, Map<string, Message>>();
   return history.flatMap((operation) => {
     const { process, input } = operation;
-    if (input.f === 'assign' || input.f === 'subscribe' || !last.has(process)) last.set(process, new Map());
-    const own = last.get(process) as Map<string, Message>;
+    const own = getOrInsert(last, process, () => new Map<string, Message>());
+    if ((input.f === 'assign' || input.f === 'subscribe') && operation.outcome.status !== 'fail') {
+      // If the test also subscribes, an assignment may resume from the offset that the group has committed.
+      const kept = new Set(subscribers.size > 0 ? [] : listOf(input.value).map(partitionOf));
+      for (const key of own.keys()) if (!kept.has(key)) own.delete(key);
+    }
     return polledBy(operation).flatMap((message): TallyViolation[] => {
       const { key, offset } = message;
       const before = own.get(key);
@@ -242,7 +327,7 @@ function sentBackwards(sent: readonly Message[]): TallyViolation[] {
   const last = new Map<string, Message>();
   return sent.flatMap((message): TallyViolation[] => {
     const { operation, key, offset } = message;
-    if (!isOk(operation) || offset < 0) return [];
+    if (operation.outcome.status === 'fail' || offset < 0) return [];
     const before = last.get(partitionKeyOf(key, operation.process));
     last.set(partitionKeyOf(key, operation.process), message);
     if (before === undefined || before.offset <= offset) return [];

@@ -313,8 +313,8 @@ export const bagModel: ObjectModel<CollectionState> = {
 };
 
 /**
- * A set: `add`, `remove` and `contains` of a value, and `read` of all values. An `add` or `remove` that
- * changes nothing may return false.
+ * A set: `add`, `remove` and `contains` of a value, and `read` of all values, each once. An `add` or `remove`
+ * that changes nothing may return false.
  */
 export const setModel: ObjectModel<ReadonlySet<string>> = {
   ...objectWith('setModel', 'add', 'remove', 'contains', 'read'),
@@ -328,7 +328,10 @@ export const setModel: ObjectModel<ReadonlySet<string>> = {
     if (output === undefined) return held;
     if (f === 'contains') return output === held.has(own) ? held : impossible;
     const shown = new Set(listOf(output).map(dataText));
-    return shown.size === held.size && [...shown].every((each) => held.has(each)) ? held : impossible;
+    const isOnce = shown.size === listOf(output).length;
+    return isOnce && shown.size === held.size && [...shown].every((each) => held.has(each))
+      ? held
+      : impossible;
   },
   describeState: (held) =>
     held.size === 0

@@ -22,7 +22,7 @@ import {
   type StructuredMessage,
 } from '../../base/message.ts';
 import type { Property } from '../../trace/violation.ts';
-import { counted, indented, withRemark } from '../history/messages.ts';
+import { counted, indented, tiedTimes, withRemark } from '../history/messages.ts';
 import { about } from '../../trace/subject.ts';
 
 export interface TallyViolation {
@@ -67,6 +67,9 @@ const forms = {
   },
 } satisfies Record<string, Pick<TallyViolation, 'text'> & { fits(response: unknown): boolean }>;
 
+/** The limits of a history's times. */
+export type Clock = Required<Pick<CheckOptions, 'isTimeless' | 'hasTies'>>;
+
 export interface Tally extends Property {
   /** By `f`: the form of its responses. `findViolations` would take one of another form for an empty one. */
   readonly responses?: Readonly<Record<string, keyof typeof forms>>;
@@ -76,10 +79,11 @@ export interface Tally extends Property {
    */
   readonly findViolations: (
     history: readonly ObjectOperation[],
+    clock: Clock,
   ) => readonly TallyViolation[] | StructuredMessage;
   /**
    * True if the check depends on real-time order. It then cannot report a violation for a history whose
-   * processes share no clock.
+   * processes share no clock, nor a pass for one whose times have ties.
    */
   readonly needsRealTime?: boolean;
 }
@@ -210,6 +214,11 @@ const uniqueIdsTally: Tally = {
   },
 };
 
+/** Explains why a counter without a successful read is undecided. */
+export function counterUnread(): StructuredMessage {
+  return msg('object/counter-unread', 'the counter was never read');
+}
+
 const counterBoundsTally: Tally = {
   id: 'object/counter-bounds',
   responses: { read: 'number' },
@@ -244,7 +253,7 @@ const eventualCounterTally: Tally = {
   guarantee: 'Every final read returns the sum of all adds.',
   findViolations: (history) => {
     const reads = history.filter(({ input, outcome }) => input.f === 'read' && outcome.status === 'ok');
-    if (reads.length === 0) return msg('object/counter-unread', 'the counter was never read');
+    if (reads.length === 0) return counterUnread();
     const addsOf = (status: string): number[] =>
       history.flatMap(({ input, outcome }) =>
         input.f === 'add' && outcome.status === status ? [Number(input.value ?? 1)] : [],
@@ -368,12 +377,13 @@ function findMalformed(history: readonly ObjectOperation[], { responses = {} }: 
 function checkEachObject(
   history: readonly ObjectOperation[],
   tally: Tally,
+  clock: Clock,
 ): readonly TallyViolation[] | StructuredMessage {
   const malformed = findMalformed(history, tally);
   if (malformed.length > 0) return malformed;
   const parts = new Map<string, ObjectOperation[]>();
   for (const operation of history) addTo(parts, operation.input.key ?? '', operation);
-  const all = [...parts.values()].map(tally.findViolations);
+  const all = [...parts.values()].map((part) => tally.findViolations(part, clock));
   const found = all.flatMap((each) => (isMessage(each) ? [] : each));
   return found.length > 0 ? found : (all.find(isMessage) ?? found);
 }
@@ -382,8 +392,10 @@ export function checkWithTally(
   tally: Tally,
 ): (history: readonly ObjectOperation[], options: CheckOptions) => LinearizabilityReport {
   const { id, guarantee, needsRealTime = false } = tally;
-  return (history, { time = virtualTime, describe = describeCall, isTimeless = false }) => {
-    const all = checkEachObject(history, tally);
+  return (history, { time = virtualTime, describe = describeCall, isTimeless = false, hasTies = false }) => {
+    const checked = checkEachObject(history, tally, { isTimeless, hasTies });
+    const isTied = needsRealTime && hasTies && !isMessage(checked) && checked.length === 0;
+    const all = isTied ? tiedTimes() : checked;
     const isOpen = needsRealTime && isTimeless && (isMessage(all) || all.length > 0);
     const found = isOpen
       ? msg('history/no-common-clock', 'the history has no real-time order across processes')

@@ -71,6 +71,23 @@ export class Dependencies {
     this.after.push(after);
   }
 
+  /**
+   * Adds the process order that the timeline lacks, because a response and the process's next call had the
+   * same time.
+   */
+  addTiedProcessOrder(): void {
+    const { events, callRank, returnRank } = this.timeline;
+    const last = new Map<number, number>();
+    for (const at of events) {
+      if (at < 0 || this.committed[at] === 0) continue;
+      const { process: own, outcome } = this.transactions[at] as Transaction;
+      const before = last.get(own);
+      if (before !== undefined && (returnRank[before] as number) > (callRank[at] as number))
+        this.add(before, at, process);
+      if (outcome.status === 'ok') last.set(own, at);
+    }
+  }
+
   /** Adds rw edges: each reader saw `seen` and missed each writer's later version. */
   addMissed(
     readers: readonly number[],

@@ -21,7 +21,7 @@ import type { TransactionStep, Transaction, TransactionValue } from '../history/
 import { concluded, Dependencies, presumed, process, realtime, rw, wr, ww } from './dependencies.ts';
 import { type KeyOrder, keyText, type Misread, nameOf, textOf, Versions } from './versions.ts';
 import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
-import { counted, groupedCount, joined, withSuffix } from '../history/messages.ts';
+import { counted, groupedCount, joined, tiedTimes, withSuffix } from '../history/messages.ts';
 
 interface Isolation {
   readonly name: string;
@@ -173,8 +173,17 @@ export function checkIsolation(
   time: TimeText,
   keys?: KeyOrder,
 ): TransactionReport {
-  const graph = new Dependencies(transactions);
+  return analyze(new Dependencies(transactions), time, keys, false);
+}
+
+function analyze(
+  graph: Dependencies,
+  time: TimeText,
+  keys: KeyOrder | undefined,
+  hasTies: boolean,
+): TransactionReport {
   const { findings, unordered } = new Versions(graph, keys);
+  if (hasTies) graph.addTiedProcessOrder();
   const anomalies = [...findings.values()].map(
     ({ name, summary, transactions: involved, count }): Anomaly => {
       const more =
@@ -220,19 +229,31 @@ interface LevelViolation extends StructuredMessage {
 
 /**
  * Checks one isolation level. Anomalies that only violate stronger levels are not violations. The check's
- * detail lists the levels that hold.
+ * detail lists the levels that hold. `hasTies` is as in `CheckOptions`.
  */
 export function checkLevel(
   transactions: readonly Transaction[],
   level: string,
-  time: TimeText,
-  keys?: KeyOrder,
+  {
+    time,
+    keys,
+    hasTies,
+  }: { readonly time: TimeText; readonly keys: KeyOrder | undefined; readonly hasTies: boolean },
 ): { readonly check: HistoryCheck; readonly violations: readonly LevelViolation[] } {
-  const { holds, broken, anomalies, unordered } = checkIsolation(transactions, time, keys);
+  const graph = new Dependencies(transactions);
+  const { holds, broken, anomalies, unordered } = analyze(graph, time, keys, hasTies);
   const breaking = anomalies.filter(({ breaks }) => isBroken(level, breaks));
   const listed = (names: readonly string[]): MessageField =>
     names.length === 0 ? msg('isolation/no-level', 'nothing') : joined(names, 'and');
   const [kept, lost] = [listed(holds), listed(broken)];
+  // The order of a register's writes is inferred from the timeline, which lacks the order within ties.
+  const doubt = !hasEdge(graph, level)
+    ? msg('isolation/no-dependency', 'no transaction depends on another, so the history tests no isolation')
+    : hasTies && unordered > 0 && hasRegister(transactions)
+      ? tiedTimes()
+      : null;
+  if (breaking.length === 0 && doubt !== null)
+    return { check: { ...isolationGuarantee, status: 'unknown', detail: doubt }, violations: [] };
   const status = breaking.length > 0 ? 'violated' : 'passed';
   const open =
     unordered === 0
@@ -270,6 +291,21 @@ export function checkLevel(
     };
   });
   return { check: { ...isolationGuarantee, status, detail }, violations };
+}
+
+function hasRegister(transactions: readonly Transaction[]): boolean {
+  return transactions.some(({ input }) => input.steps.some(({ kind }) => kind === 'write'));
+}
+
+/** Whether the graph has an edge that a level considers. Elle's verdict on an empty graph is unknown. */
+function hasEdge({ from, timeline, transactions }: Dependencies, level: string): boolean {
+  if (from.length > 0) return true;
+  const { strength } = levels.find(({ name }) => name === level) as Level;
+  const processes = transactions.filter(({ outcome }) => outcome.status === 'ok').map((each) => each.process);
+  if (strength > 0 && new Set(processes).size < processes.length) return true;
+  const { events } = timeline;
+  const firstReturn = events.findIndex((event) => event < 0);
+  return strength > 1 && firstReturn >= 0 && events.subarray(firstReturn).some((event) => event >= 0);
 }
 
 /** Formats a transaction on one line: `T4: process 3, line 7 to line 8: read x as [15]`. */

@@ -97,6 +97,18 @@ describe('detcd check FILE...', () => {
     expect(detcdHere('check', file('ids.edn'), '--model', 'unique-ids').out).toMatch(/unique-ids model\n$/);
   });
 
+  it('says that a pass without a common clock checked only sequential consistency', () => {
+    const events = [0, 1].flatMap((process) =>
+      ['invoke', 'ok'].map(
+        (type, at) => `{:process ${process}, :type :${type}, :f :write, :value 1, :index ${at}}`,
+      ),
+    );
+    writeFileSync(file('timeless.edn'), events.join('\n'));
+    expect(detcdHere('check', file('timeless.edn')).out).toMatch(
+      /^PASSED .*only sequential consistency was checked/,
+    );
+  });
+
   it('assumes the key order given by --keys', () => {
     const events = ['[:w :x 1]', '[:w :x 2]', '[:r :x 1]'].flatMap((step) =>
       ['invoke', 'ok'].map((type) => `{:process 0, :type :${type}, :f :txn, :value [${step}]}`),

@@ -35,7 +35,7 @@ it('only a passed linearizability check is called linearizable', () => {
   const set = inTurn(['add', '1'], ['read', 'nil', '#{1}']);
   expect(checkRecording(set)).toMatchObject({ verdict: 'passed', isLinearizable: false });
   expect(checkRecording(set, { model: 'linearizable-set' }).isLinearizable).toBe(true);
-  expect(checkRecording(inTurn(['txn', '[[:append 1 1]]']))).toMatchObject({
+  expect(checkRecording(inTurn(['txn', '[[:append 1 1]]'], ['txn', '[[:r 1 [1]]]']))).toMatchObject({
     verdict: 'passed',
     isLinearizable: false,
   });

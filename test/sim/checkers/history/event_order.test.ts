@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { checkRecording } from '../../../../sim/api/checkers.ts';
+import { type Draw, drawFrom } from '../linearizability/histories.ts';
 
 type Stamp = number | string;
 
@@ -74,9 +75,21 @@ describe('logs that are joined per client', () => {
   });
 
   it('are rejected with the name of the field that puts a response before its call', () => {
-    expect(() => verdictOf(joined('time', '7', [2, 1, 3, 4]))).toThrow(
-      'line 4: expected a call of write by process 1 before its response in the order of :time, found none',
+    expect(() => verdictOf(joined('index', '7', [2, 1, 3, 4]))).toThrow(
+      'line 4: expected a call of write by process 1 before its response in the order of :index, found none',
     );
+  });
+
+  it("are rejected if a process's clock steps back, unless indexes order them", () => {
+    const stale = [
+      ...operation('time', 0, 'write', '7', 10, 11),
+      ...operation('time', 0, 'read', 'nil', 5, 6),
+    ];
+    expect(() => verdictOf(stale)).toThrow(
+      'line 3: expected a :time no earlier than that of process 0 in line 2, found an earlier one. Its clock stepped back',
+    );
+    expect(() => verdictOf(joined('time', '7', [2, 1, 3, 4]))).toThrow('line 4: expected a :time no earlier');
+    expect(verdictOf(stale.map((line, at) => line.replace('}', `, :index ${at}}`)))).toBe('failed');
   });
 
   it('are rejected if a time is missing or unreadable', () => {
@@ -118,5 +131,91 @@ describe('a call at the time of a response', () => {
     ];
     expect(verdictOf([...own(0, 1), ...own(1, 0)])).toBe('passed');
     expect(verdictOf([...own(1, 0), ...own(0, 1)])).toBe('passed');
+  });
+});
+
+describe('two processes that both call again at one time', () => {
+  /** Each process runs its first operation until time 2, and its second from then on. */
+  const tied = (f: [string, string], ...values: [string, string][]): string =>
+    values
+      .flatMap(([first, second], process) => [
+        ...operation('time', process, f[0], first, 1, 2),
+        ...operation('time', process, f[1], second, 2, 3),
+      ])
+      .join('\n');
+
+  it("cannot both miss the other's write", () => {
+    const { verdict, violations } = checkRecording(
+      tied(['write', 'read'], ['[0 7]', '[1 nil]'], ['[1 7]', '[0 nil]']),
+    );
+    expect(verdict).toBe('failed');
+    expect(violations[0]).toMatchObject({ id: 'history/linearizability', operations: { length: 4 } });
+  });
+
+  it.each([
+    ['[]', '[]', 'failed'],
+    ['[]', '[7]', 'passed'],
+    ['[7]', '[]', 'passed'],
+  ])('in transactions that read %s and %s have %s', (first, second, verdict) => {
+    const text = tied(
+      ['txn', 'txn'],
+      ['[[:append 0 7]]', `[[:r 1 ${first}]]`],
+      ['[[:append 1 7]]', `[[:r 0 ${second}]]`],
+    );
+    expect(checkRecording(text).verdict).toBe(verdict);
+    expect(checkRecording(text, { model: 'strong-session-serializable' }).verdict).toBe(verdict);
+    expect(checkRecording(text, { model: 'serializable' }).verdict).toBe('passed');
+  });
+
+  it('leave the bounds of a counter undecided if each read misses an add', () => {
+    expect(verdictOf(tied(['add', 'read'], ['1', '1'], ['1', '1']))).toBe('inconclusive');
+    expect(verdictOf(tied(['add', 'read'], ['1', '1'], ['1', '2']))).toBe('passed');
+  });
+
+  interface Call {
+    readonly key: number;
+    readonly isWrite: boolean;
+    readonly value: number | null;
+    readonly start: number;
+    readonly end: number;
+  }
+
+  /** Tries every interleaving of the logs that their times allow. */
+  function isLinearizable(logs: Call[][], values: (number | null)[]): boolean {
+    if (logs.every((log) => log.length === 0)) return true;
+    return logs.some(([call, ...rest], process) => {
+      if (call === undefined || logs.flat().some(({ end }) => end < call.start)) return false;
+      if (!call.isWrite && values[call.key] !== call.value) return false;
+      return isLinearizable(logs.with(process, rest), values.with(call.key, call.value));
+    });
+  }
+
+  function randomLog(draw: Draw): Call[] {
+    let now = 0;
+    return Array.from({ length: 2 + draw(2) }, (_, at) => {
+      const isWrite = draw(4) < (at === 0 ? 3 : 1);
+      const value = isWrite || draw(2) === 0 ? 1 + Math.floor(draw(4) / 3) : null;
+      return { key: draw(2), isWrite, value, start: now, end: (now += Math.floor(draw(4) / 3)) };
+    });
+  }
+
+  it('get the verdict of a brute-force search', () => {
+    const seen = { passed: 0, failed: 0, byTies: 0 };
+    for (let seed = 0; seed < 1500; seed++) {
+      const draw = drawFrom(seed);
+      const logs = Array.from({ length: 2 + draw(2) }, () => randomLog(draw));
+      const lines = logs.flatMap((log, process) =>
+        log.flatMap(({ key, isWrite, value, start, end }) =>
+          operation('time', process, isWrite ? 'write' : 'read', `[${key} ${value ?? 'nil'}]`, start, end),
+        ),
+      );
+      const { verdict, violations } = checkRecording(lines.join('\n'));
+      const expected = isLinearizable(logs, [null, null]) ? 'passed' : 'failed';
+      expect(verdict, lines.join('\n')).toBe(expected);
+      seen[expected]++;
+      if (violations[0]?.message.includes('both the times') === true) seen.byTies++;
+    }
+    expect(Math.min(seen.passed, seen.failed)).toBeGreaterThan(200);
+    expect(seen.byTies).toBeGreaterThan(5);
   });
 });

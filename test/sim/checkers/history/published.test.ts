@@ -10,12 +10,12 @@ import {
   parseRecorded,
 } from '../../../../sim/files/history_file.ts';
 
-type Example = readonly [name: string, isRight: boolean, ...events: readonly string[]];
+type Example = readonly [name: string, isRight: boolean | 'unknown', ...events: readonly string[]];
 
 const lists: readonly Example[] = [
   ['appends only', true, '0 ok [:append 1 1]', '0 ok [:append 1 2]'],
   ['a read without a response', true, '0 ok [:append 1 1]', '0 info [:r 1 nil]'],
-  ['nothing there', true, '0 ok [:r 1 []]'],
+  ['nothing there', 'unknown', '0 ok [:r 1 []]'],
   ['three processes', true, '0 ok [:append 1 1]', '1 ok [:append 1 2]', '2 ok [:r 1 [1 2]]'],
   [
     'G0',
@@ -68,7 +68,7 @@ const registers: readonly Example[] = [
   ['a value that was never written', false, '0 ok [:w :x 2]', '0 ok [:r :x 3]', '0 ok [:r :x 2]'],
   ['its own write', true, '0 ok [:w :x 1]', '1 ok [:r :x 1] [:r :x 1]'],
   ['the last write', true, '0 ok [:w :x 1]', '0 ok [:w :x 2]', '0 ok [:r :x 2]'],
-  ['nothing', true, '0 ok [:r :x nil]'],
+  ['nothing', 'unknown', '0 ok [:r :x nil]'],
   [
     'writes that follow reads, then a value that was never written',
     false,
@@ -116,7 +116,9 @@ function textOf(events: readonly string[]): string {
 }
 
 it.each(examples)('$name: $isRight, $events', ({ isRight, events }) => {
-  expect(verdictOf(textOf(events))).toBe(isRight ? 'passed' : 'failed');
+  expect(verdictOf(textOf(events))).toBe(
+    isRight === 'unknown' ? 'inconclusive' : isRight ? 'passed' : 'failed',
+  );
 });
 
 const [linearizable, sequential, wfr] = [

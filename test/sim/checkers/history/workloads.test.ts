@@ -183,8 +183,12 @@ describe('a history of', () => {
     ],
     [
       'kafka',
-      ['0 done send [[:send 7 [5 1]]]', '1 done send [[:send 7 [4 2]]]'],
-      '0 done send [[:send 7 [3 3]]]',
+      [
+        '0 done send [[:send 7 [5 1]]]',
+        '1 done send [[:send 7 [4 2]]]',
+        '2 done poll [[:poll {7 [[4 2] [5 1]]}]]',
+      ],
+      '0 done send [[:send 7 [3 3]]]\n3 done poll [[:poll {7 [[3 3]]}]]',
     ],
     [
       'watch',

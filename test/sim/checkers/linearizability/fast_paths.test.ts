@@ -1,4 +1,4 @@
-/** Compares the fast paths of registers and strings with the general search, on seeded random histories. */
+/** Compares the fast paths of the models with the general search, on seeded random histories. */
 import { describe, expect, it } from 'vitest';
 import type { Operation, TextOperation } from '../../../../sim/checkers/history/operation.ts';
 import type { KvOperation } from '../../../../sim/checkers/history/registers.ts';
@@ -6,8 +6,9 @@ import { checkLinearizability, kvModelFor } from '../../../../sim/checkers/linea
 import { type Model, partsOf } from '../../../../sim/checkers/linearizability/model.ts';
 import { checkTextStore, textModel } from '../../../../sim/checkers/linearizability/texts.ts';
 import { searchByModel } from '../../../../sim/checkers/linearizability/wing_gong_lowe.ts';
-import { registerModel } from '../../../../sim/checkers/objects/models.ts';
+import { growingIdsModel, registerModel } from '../../../../sim/checkers/objects/models.ts';
 import { runs } from '../../../support/runs.ts';
+import { legalHistory, type SampleObject, sampleObjects } from '../objects/legal_histories.ts';
 import { type Draw, drawFrom, realHistory } from './histories.ts';
 
 const pick = <Item>(items: readonly Item[], draw: Draw): Item => items[draw(items.length)] as Item;
@@ -125,6 +126,79 @@ it.each(subjects)('the fast path of %s agrees with the general search', { tags: 
   expect(seen.linearizable).toBeGreaterThan(histories / 4);
   expect(seen.violation).toBeGreaterThan(histories / 10);
   expect(seen.unknown).toBe(0);
+});
+
+const growingIds: SampleObject = {
+  model: growingIdsModel,
+  create: () => (serial) => [{ f: 'generate' }, serial],
+};
+
+/** Generates an object's history. A third of them repeat values, and most are then damaged. */
+function smallObject({ model, create }: SampleObject, draw: Draw): Operation<unknown, unknown>[] {
+  const values = pick([3, Infinity, Infinity], draw);
+  const repeating: SampleObject['create'] = (own) => {
+    const perform = create(own);
+    // More pushes than pops make a deep stack.
+    const bias = draw(2) * 3;
+    const biased =
+      model === sampleObjects.stack.model
+        ? create((bound) => Math.min(own(bound + bias), bound - 1))
+        : perform;
+    return (serial) => biased(serial % values);
+  };
+  const shape = { operations: 2 + draw(12), overlap: draw(6), unknownPer100: draw(2) * 20 };
+  const history = legalHistory({ model, create: repeating }, shape, draw).map((each) => ({
+    ...each,
+    returnNs: each.returnNs ?? each.callNs + 5000,
+  }));
+  const [at, other] = [draw(history.length), pick(history, draw)];
+  const own = history[at] as (typeof history)[number];
+  if (
+    draw(2) === 0 ||
+    own.input.f !== other.input.f ||
+    own.outcome.status !== 'ok' ||
+    other.outcome.status !== 'ok'
+  )
+    return draw(4) === 0 ? history : withTimesExchanged(history, draw);
+  return history.with(at, { ...own, outcome: other.outcome });
+}
+
+const { queue, stack, bag, set, counter } = sampleObjects;
+
+it.each(Object.entries({ queue, stack, bag, set, counter, growingIds }))(
+  'the fast path of a %s agrees with the general search',
+  { tags: 'slow' },
+  (name, object) => {
+    const histories = runs(4000, 40_000);
+    const seen = { linearizable: 0, violation: 0, unknown: 0, left: 0 };
+    const budget = { stepsMax: 10_000_000 };
+    const model: AnyModel = object.model;
+    for (let seed = 0; seed < histories; seed++) {
+      const operations = [...partsOf(smallObject(object, drawFrom(seed)), model).values()].flat();
+      const fast = model.fast?.(operations, budget)?.verdict;
+      seen[fast ?? 'left']++;
+      if (fast === undefined) continue;
+      const { verdict } = searchByModel(model)(operations, budget);
+      if (verdict !== fast)
+        expect({ seed, operations, verdict: fast }).toEqual({ seed, operations, verdict });
+    }
+    // A counter's fast path finds only violations.
+    if (name !== 'counter') expect(seen.linearizable).toBeGreaterThan(histories / 10);
+    expect(seen.violation).toBeGreaterThan(histories / 20);
+    expect(seen.unknown).toBe(0);
+  },
+);
+
+it('a stack of 20,000 values passes without a search', { tags: 'slow' }, () => {
+  const depth = 20_000;
+  const create: SampleObject['create'] = () => (serial) =>
+    serial < depth ? [{ f: 'push', value: serial }, null] : [{ f: 'pop' }, 2 * depth - 1 - serial];
+  const history = legalHistory(
+    { ...stack, create },
+    { operations: 2 * depth, overlap: 2, unknownPer100: 0 },
+    drawFrom(1),
+  );
+  expect(stack.model.fast?.(history, { stepsMax: history.length })?.verdict).toBe('linearizable');
 });
 
 describe('a key whose 50 clients compare revisions', { tags: 'slow' }, () => {

@@ -249,7 +249,7 @@ describe('small histories get the verdict that the definition of the guarantee g
         inTurn &&
         all.every((a) => all.every((b) => (a.offset === b.offset) === (a.value === b.value))) &&
         polled.every(({ value }) => sent.some((each) => each.value === value)) &&
-        sent.every(({ offset }) => seen(offset) || polled.every((each) => each.offset < offset));
+        sent.every(({ offset }) => seen(offset));
       const history = all.map(({ process, offset, value }, at) =>
         process < 2
           ? operationOf(at, process, 'send', null, [[':send', 'k', [offset, value]]])
