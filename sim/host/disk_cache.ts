@@ -73,7 +73,9 @@ export function ownCodeHash(): string {
 export function codeHashOf(root: URL): string {
   const folder = fileURLToPath(new URL('dist/program', root));
   const hash = createHash('sha256').update(readFileSync(new URL('package.json', root)));
-  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' });
+  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((name) =>
+    name.replaceAll('\\', '/'),
+  );
   for (const name of names.filter((each) => /\.(?:c?js|wasm)$/.test(each)).sort((a, b) => (a < b ? -1 : 1)))
     hash.update(`${name}\0`).update(readFileSync(join(folder, name)));
   return hash.digest('hex');

@@ -20,6 +20,7 @@ import { performance } from 'node:perf_hooks';
 import thread from 'node:process';
 import { getOrInsert } from '../../core/base/maps.ts';
 import { BoundedMap } from '../base/bounded_map.ts';
+import { Spelling } from './spelling.ts';
 
 const buildKinds = ['go', 'patched', 'engine'] as const;
 type BuildKind = (typeof buildKinds)[number];
@@ -88,12 +89,23 @@ function statOf(path: string): real.Stats | undefined {
   }
 }
 
+const spelling = new Spelling();
+
+/** Like `statOf`, but a name in the wrong case is missing on every host. */
+function entryOf(path: string): real.Stats | undefined {
+  const stats = statOf(path);
+  return stats !== undefined && spelling.isExact(path, stats.dev) ? stats : undefined;
+}
+
+/** Windows lists a directory in another order than Linux and macOS. */
+const namesIn = (path: string): string[] => real.readdirSync(path).sort((a, b) => (a < b ? -1 : 1));
+
 const describeEntry = (stats: real.Stats | undefined): string =>
   stats === undefined ? 'missing' : stats.isDirectory() ? 'directory' : `file ${stats.size}`;
 
 const readers = new Map<HostInput['kind'], (subject: string) => string>([
-  ['entry', (path) => describeEntry(statOf(path))],
-  ['names', (path) => stringify(real.readdirSync(path))],
+  ['entry', (path) => describeEntry(entryOf(path))],
+  ['names', (path) => stringify(namesIn(path))],
   ['content', (path) => hashOf(readBytes(path))],
   ['link', (path) => real.realpathSync(path)],
 ]);
@@ -134,7 +146,7 @@ function tracked<Result>(
   };
 }
 
-const readStats = tracked('entry', statOf, describeEntry);
+const readStats = tracked('entry', entryOf, describeEntry);
 const readAndHash = tracked('content', readBytes, hashOf);
 /** The last read of each data file. Programs read those in every run, and a hash costs more than a read. */
 const lastReads = new Map<string, HostInput>();
@@ -147,11 +159,7 @@ export const hostFiles = {
     if (stats === undefined) return null;
     return { isDirectory: stats.isDirectory(), size: stats.isDirectory() ? 0 : stats.size };
   },
-  names: tracked(
-    'names',
-    (path) => real.readdirSync(path),
-    (names) => stringify(names),
-  ),
+  names: tracked('names', namesIn, (names) => stringify(names)),
   /** Reads source code, in which Node accepts invalid UTF-8. For other files, use `readText`. */
   text: (path: string): string => lenientUtf8.decode(readAndHash(path)),
   realPath: tracked('link', (path) => real.realpathSync(path), String),
@@ -209,6 +217,7 @@ let generation = 0;
 /** Makes the next use of each cached result check its inputs. Call it before each run. */
 export function lookAgain(): void {
   generation++;
+  spelling.forget();
   stamps.clear();
 }
 

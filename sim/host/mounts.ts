@@ -11,6 +11,9 @@ import { cacheEntriesMax, hostFiles, type InputLog, recordIn } from './inputs.ts
 export const isWithin = (path: string, ancestor: string): boolean =>
   path === ancestor || path.startsWith(`${ancestor}/`);
 
+/** Whether a simulated path has a backslash, which is a part of a name on Linux and a separator on Windows. */
+export const hasHostSeparator = (path: string): boolean => sep !== '/' && path.includes(sep);
+
 /** Returns the nearest directory above `file` that has a package.json, or else the file's own directory. */
 export const { packageOf } = hostFiles;
 
@@ -107,6 +110,7 @@ export class Mounts implements LowerLayer {
   realPathOf(path: string): string | null {
     const known = this.realPaths.get(path);
     if (known !== undefined) return known;
+    if (hasHostSeparator(path)) return null;
     for (const [mountPoint, folder] of this.folders)
       if (isWithin(path, mountPoint)) return join(folder, path.slice(mountPoint.length));
     return null;

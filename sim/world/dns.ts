@@ -14,6 +14,19 @@ const formerAddressOf = (machine: number): string => `10.1.${machine >> 8}.${mac
 /** Whether a stale lookup may have returned this address. */
 export const isFormerAddress = (address: string): boolean => address.startsWith('10.1.');
 
+/** Returns the address that a name spells in a notation of inet_aton(3), such as `127.1`, or else null. */
+export function numericAddressOf(name: string): string | null {
+  const parts = name.split('.');
+  if (parts.length > 4 || !parts.every((part) => /^(?:0x[\da-f]+|0[0-7]*|[1-9]\d*)$/i.test(part)))
+    return null;
+  const bytes = parts.map((part) => (/^0\d/.test(part) ? Number.parseInt(part, 8) : Number(part)));
+  // The last part fills all remaining bytes.
+  let rest = bytes.pop() as number;
+  const low: number[] = [];
+  for (; bytes.length + low.length < 4; rest = Math.floor(rest / 256)) low.unshift(rest % 256);
+  return rest === 0 && bytes.every((byte) => byte < 256) ? [...bytes, ...low].join('.') : null;
+}
+
 /** The name service of one simulation. Names are case-insensitive. */
 export class Dns {
   private readonly records = new Map<string, readonly number[]>();

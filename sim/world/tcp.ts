@@ -27,6 +27,7 @@ import {
   sourceFor,
 } from './ports.ts';
 import type { RandomStream } from './random.ts';
+import { splitGapNs } from './tcp_reads.ts';
 import type {
   ConnectionTap,
   PathFault,
@@ -37,7 +38,7 @@ import type {
   TcpPath,
   TcpSegment,
 } from './tcp_segment.ts';
-import { type Binding, splitGapNs, TcpSocket } from './tcp_socket.ts';
+import { type Binding, TcpSocket } from './tcp_socket.ts';
 
 /** A listening port. */
 export interface TcpListener {
@@ -341,7 +342,7 @@ export class TcpSockets {
     this.owner = owner;
     owner.onEnd(() => {
       for (const listener of this.listeners) listener.close();
-      for (const socket of this.open) socket.release('close');
+      for (const socket of this.open) socket.onProcessEnd();
     });
   }
 

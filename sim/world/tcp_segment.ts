@@ -4,7 +4,7 @@ import type { DropReason, VirtualNetwork } from './network.ts';
 import type { SocketAddress } from './ports.ts';
 import type { RandomStream } from './random.ts';
 
-/** A TCP segment on a link. A `probe` has no data: it is a keep-alive or a window probe. */
+/** A TCP segment on a link. A `probe` has no data: it is a keep-alive, a window probe or a window update. */
 export interface TcpSegment {
   readonly type: 'connect' | 'accept' | 'data' | 'close' | 'reset' | 'probe';
   readonly from: number;
@@ -78,8 +78,8 @@ export interface TcpOwner {
   readonly drawLoopbackDelayNs?: (() => number) | undefined;
   /** Is called for each new socket, with a function that returns its state at any later time. */
   readonly onSocket?: ((inspect: () => SocketState) => void) | undefined;
-  /** Is called when the keep-alive probes of a socket start. */
-  onKeepAlive?(keepAlive: KeepAlive): void;
+  /** Is called with the time after which keep-alive or a user timeout gives up on a silent peer. */
+  onTimeout?(timeoutNs: number): void;
   /** Observes the bytes that the process writes and reads. */
   onTransfer?(
     local: SocketAddress,
@@ -139,6 +139,20 @@ export interface KeepAlive {
   readonly intervalSeconds: number;
   /** After this many such probes, the connection fails with ETIMEDOUT. */
   readonly probes: number;
+}
+
+/** The effects of a socket's options other than keep-alive (socket(7), tcp(7)). */
+export interface TcpSettings {
+  /** TCP_USER_TIMEOUT: how long data may stay unacknowledged or unsent, or 0 for Linux's own limits. */
+  readonly userTimeoutMs: number;
+  /** TCP_SYNCNT: how often a connection request is retransmitted. */
+  readonly connectRetries: number;
+  /** Whether SO_LINGER is on with a time of zero. */
+  readonly resetsOnClose: boolean;
+  /** The send buffer that SO_SNDBUF gives, or null. */
+  readonly sendBufferBytes: number | null;
+  /** The receive window that SO_RCVBUF gives, or null. */
+  readonly windowBytes: number | null;
 }
 
 /** Observes what a process does with one connection. The bytes are valid only during the call. */

@@ -9,12 +9,16 @@
  * After a loss, the sender retransmits its oldest lost segment with exponential backoff, and sends nothing
  * else until that one arrives. A reset is never retransmitted. So an end that sends nothing may never learn
  * that its peer is gone: the connection is half-open.
+ *
+ * A write that has succeeded may not have left its machine: data beyond the peer's window waits for the peer
+ * to read (tcp_window.ts). A reset, a timeout or a power loss discards that data.
  */
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import type { BoundaryKind } from './boundaries.ts';
 import type { PortTable, SocketAddress } from './ports.ts';
 import { ProtocolStep } from './protocol_step.ts';
 import type { RandomStream } from './random.ts';
+import { drawReadLength, loopbackNs, noBytes, splitGapNs, takeBytes } from './tcp_reads.ts';
 import type {
   ConnectionTap,
   KeepAlive,
@@ -25,7 +29,9 @@ import type {
   TcpOwner,
   TcpPath,
   TcpSegment,
+  TcpSettings,
 } from './tcp_segment.ts';
+import { SendWindow } from './tcp_window.ts';
 
 /** The error code of a failed connection. */
 export type TcpErrorCode = 'ECONNREFUSED' | 'ECONNRESET' | 'EHOSTUNREACH' | 'EPIPE' | 'ETIMEDOUT';
@@ -68,18 +74,26 @@ interface Kernels {
 /** Linux's defaults for a socket that only enables SO_KEEPALIVE. */
 export const defaultKeepAlive: KeepAlive = { idleSeconds: 7200, intervalSeconds: 75, probes: 9 };
 
-/** The most bytes that the send buffer and the peer's receive buffer hold together. */
+/** The most bytes that the send buffer and the peer's receive buffer hold together, without SO_SNDBUF. */
 export const tcpBufferBytes = 1024 * 1024;
 const segmentBytesMax = 64 * 1024;
-const noBytes = new Uint8Array(0);
-/** How long it takes to wake a process for a socket whose peer is on the same machine. */
-const loopbackNs = 50_000;
 /** A missing host is given up after three ARP requests, one second apart (arp(7)). */
 const unreachableNs = 3 * nsPerSecond;
-/** tcp_syn_retries, tcp_retries2 and tcp_orphan_retries. */
-const retriesMax = { connect: 6, data: 15, released: 8 };
+/** tcp_retries2 and tcp_orphan_retries. */
+const retriesMax = { data: 15, released: 8 };
 const retryNsMin = 200 * nsPerMs;
 const retryNsMax = 120 * nsPerSecond;
+/** Linux frees a released socket once the backoff of its window probes has reached `retryNsMax`. */
+const releasedProbingNs = (2 ** 10 - 1) * retryNsMin + retryNsMax;
+
+/** The settings of a socket on which no option is set. */
+export const defaultSettings: TcpSettings = {
+  userTimeoutMs: 0,
+  connectRetries: 6,
+  resetsOnClose: false,
+  sendBufferBytes: null,
+  windowBytes: null,
+};
 
 /** One end of a connection. `TcpStream` adds a write queue and callbacks to it. */
 export class TcpSocket {
@@ -115,14 +129,20 @@ export class TcpSocket {
   private isNewlyConnected = false;
   /** The trace event of the last thing that happened to the socket. */
   private lastEvent = -1;
+  private settings = defaultSettings;
 
   private sentCount = 0;
   private inFlightCount = 0;
   /** The segments that were lost or are waiting behind a lost one. */
   private unsent: TcpSegment[] = [];
   private retries = 0;
-  /** The bytes that were written and that the peer has not read. */
-  private bufferedBytes = 0;
+  private readonly window: SendWindow;
+  /** When the peer last acknowledged new data, or when this end began to wait for that. */
+  private progressNs = 0;
+  /** When `watchProgress` looks again, or Infinity. */
+  private watchNs = Infinity;
+  /** Whether the connection ended here while the peer's window was closed. */
+  private awaitedWindow = false;
   private isBlocked = false;
   private isShutDown = false;
 
@@ -149,6 +169,7 @@ export class TcpSocket {
     this.sockets = sockets;
     this.local = local;
     this.remote = remote;
+    this.window = new SendWindow(typeof local.port === 'string' || typeof remote.port === 'string');
     sockets.open.add(this);
     tcp.live.add(this);
     sockets.owner.onSocket?.(() => this.inspect());
@@ -196,12 +217,26 @@ export class TcpSocket {
 
   /** The number of bytes that `write` would accept now. */
   get writableBytes(): number {
-    return this.state === 'established' && !this.isShutDown ? tcpBufferBytes - this.bufferedBytes : 0;
+    if (this.state !== 'established' || this.isShutDown) return 0;
+    return Math.max(0, this.capacityBytes - this.window.bufferedBytes);
+  }
+
+  /**
+   * Whether a third of the buffer is free. Only then does Linux wake a blocked writer.
+   * @internal
+   */
+  get hasRoom(): boolean {
+    return 3 * this.writableBytes >= this.capacityBytes;
+  }
+
+  private get capacityBytes(): number {
+    const { sendBufferBytes } = this.settings;
+    return sendBufferBytes === null ? tcpBufferBytes : sendBufferBytes + this.window.bytes;
   }
 
   /** Whether poll(2) reports the established socket as writable. If not, the watcher is called once it is. */
   pollWritable(): boolean {
-    if (3 * this.writableBytes >= tcpBufferBytes) return true;
+    if (this.hasRoom) return true;
     if (this.isBlocked) return false;
     this.isBlocked = true;
     this.probeWindow();
@@ -257,7 +292,7 @@ export class TcpSocket {
     this.drawnBytes = 0;
     this.sockets.owner.onTransfer?.(local, this.remote, 'read', bytes);
     this.tap?.onRead(bytes);
-    if (peer !== null) peer.onPeerRead(bytes.length);
+    if (peer !== null) peer.onPeerRead(bytes.length, this.unread.length === 0);
     if (this.isReadable) this.wake(delayNs);
     return bytes;
   }
@@ -269,15 +304,15 @@ export class TcpSocket {
   write(bytes: Uint8Array): number | TcpErrorCode {
     if (this.state === 'over' || this.isShutDown) return this.takeError() ?? 'EPIPE';
     const count = Math.min(bytes.length, this.writableBytes);
-    this.bufferedBytes += count;
     this.isBlocked = count < bytes.length;
     if (count > 0) {
       this.step.onWrite(this.isAccepted ? 'server' : 'client', bytes, this.tcp.host.nowNs());
       this.tap?.onWrite(bytes.subarray(0, count));
       this.sockets.owner.onTransfer?.(this.local, this.remote, 'write', bytes.subarray(0, count));
     }
-    for (let at = 0; at < count; at += segmentBytesMax)
-      this.send('data', new Uint8Array(bytes.subarray(at, Math.min(count, at + segmentBytesMax))));
+    const segmentBytes = Math.min(segmentBytesMax, this.window.bytes);
+    for (let at = 0; at < count; at += segmentBytes)
+      this.send('data', new Uint8Array(bytes.subarray(at, Math.min(count, at + segmentBytes))));
     this.probeWindow();
     if (count > 0) this.boundary('send');
     return count;
@@ -290,8 +325,8 @@ export class TcpSocket {
 
   /**
    * Releases the socket. The peer gets what was written and then the end of the stream. With `reset`, or if
-   * there are unread bytes (RFC 1122, section 4.2.2.13), it gets a reset instead, and lost segments stay
-   * lost.
+   * there are unread bytes (RFC 1122, section 4.2.2.13), it gets a reset instead, and never gets the data
+   * that was lost on the way or that its window had no room for.
    */
   close(how: 'close' | 'reset' = 'close'): void {
     const hasEffect = this.isEstablished && !this.isShutDown;
@@ -304,24 +339,47 @@ export class TcpSocket {
     const own = keepAlive && { ...keepAlive };
     this.keepAlive = own;
     if (own === null || this.state !== 'established') return;
-    this.sockets.owner.onKeepAlive?.(own);
+    this.sockets.owner.onTimeout?.((own.idleSeconds + own.probes * own.intervalSeconds) * nsPerSecond);
     this.awaitIdle(own, own.idleSeconds * nsPerSecond, 0);
   }
 
+  /**
+   * Applies the socket options other than keep-alive.
+   * @internal
+   */
+  configure(settings: TcpSettings): void {
+    this.settings = settings;
+    if (settings.userTimeoutMs > 0) this.sockets.owner.onTimeout?.(settings.userTimeoutMs * nsPerMs);
+    if (settings.windowBytes !== null) this.peer?.window.fix(settings.windowBytes);
+    this.peer?.sendHeld();
+    this.wakeWriter();
+    this.watchProgress();
+  }
+
   // --- What the kernel and the faults do
+
+  /**
+   * Closes the socket for a process that has ended. A connection that it never accepted is reset.
+   * @internal
+   */
+  onProcessEnd(): void {
+    this.release(this.isAccepted && this.onReady === null ? 'reset' : 'close');
+  }
 
   /** @internal */
   release(how: 'close' | 'reset'): void {
     if (this.sockets.open.delete(this)) this.tap?.onClose();
     this.isReleased = true;
     this.onReady = null;
-    if (this.state === 'established' && (how === 'reset' || this.unread.length > 0)) {
+    const resets = how === 'reset' || this.settings.resetsOnClose || this.unread.length > 0;
+    if (this.state === 'established' && resets) {
       this.sendReset(this.sockets.owner.machine.cause);
       this.forget();
     } else if (this.state === 'connecting') this.forget();
     else this.sendEnd();
     this.unread = [];
     this.forgetIfDone();
+    this.watchProgress();
   }
 
   /**
@@ -332,11 +390,13 @@ export class TcpSocket {
     this.state = 'over';
     this.endedNs ??= this.tcp.host.nowNs();
     this.unsent = [];
+    this.awaitedWindow ||= this.window.isClosed;
+    this.window.discard();
     this.retransmitNs = 0;
     this.tcp.live.delete(this);
     // Later, because after a power loss the machine's other sockets must be gone first.
     const { peer } = this;
-    if (peer?.isBlocked === true) this.tcp.host.after(retryNsMin, () => peer.probeWindow());
+    if (peer?.awaitsWindow === true) this.tcp.host.after(retryNsMin, () => peer.probeWindow());
   }
 
   /** @internal */
@@ -362,8 +422,9 @@ export class TcpSocket {
   /** @internal */
   startHandshake(retries = 0, cause = this.sockets.owner.machine.cause): void {
     const { tcp, local, remote, path } = this;
+    if (retries === 0) this.progressNs = tcp.host.nowNs();
     if (remote.machine === 0) return tcp.host.after(unreachableNs, () => this.fail('EHOSTUNREACH', cause));
-    const delayNs = nsPerSecond * (1 << retries);
+    const delayNs = Math.min(nsPerSecond * (1 << Math.min(retries, 7)), retryNsMax);
     const dueNs = tcp.host.nowNs() + delayNs;
     const onLoss = (): void => {
       if (this.isConnecting) this.retransmitNs = Math.max(this.retransmitNs, dueNs);
@@ -378,7 +439,7 @@ export class TcpSocket {
     if (!this.isConnecting) return;
     tcp.host.after(delayNs, () => {
       if (!this.isConnecting) return;
-      if (retries < retriesMax.connect) this.startHandshake(retries + 1, cause);
+      if (retries < this.settings.connectRetries) this.startHandshake(retries + 1, cause);
       else this.fail('ETIMEDOUT', cause);
     });
   }
@@ -408,6 +469,7 @@ export class TcpSocket {
 
   private establish(peer: TcpSocket, event: number): void {
     this.peer = peer;
+    if (this.settings.windowBytes !== null) peer.window.fix(this.settings.windowBytes);
     this.state = 'established';
     this.retransmitNs = 0;
     this.lastEvent = event;
@@ -431,7 +493,18 @@ export class TcpSocket {
     const { owner, decoder } = this.sockets;
     const segment = this.createSegment(type, owner.machine.cause, this.sentCount++, bytes);
     const messages = type === 'data' ? decoder?.(this, bytes) : undefined;
-    this.enqueue(messages === undefined ? segment : { ...segment, messages });
+    if (!this.isWaiting) this.progressNs = this.tcp.host.nowNs();
+    this.window.add(messages === undefined ? segment : { ...segment, messages });
+    this.sendHeld();
+    this.watchProgress();
+  }
+
+  /** Sends the segments that the peer's window has room for. */
+  private sendHeld(): void {
+    for (let next = this.window.take(); next !== undefined; next = this.window.take()) {
+      if (!this.hasUnacknowledged) this.progressNs = this.tcp.host.nowNs();
+      this.enqueue(next);
+    }
   }
 
   /** Returns false if the stream has ended already. */
@@ -452,6 +525,7 @@ export class TcpSocket {
     const onArrival = (event: number): void => {
       this.inFlightCount--;
       const isAcknowledged = peer.receive(segment, event);
+      if (isAcknowledged && segment.sequence < peer.receivedCount) this.progressNs = this.tcp.host.nowNs();
       if (isAcknowledged) this.onAcknowledged(isRetransmission);
       // The peer responded with a reset, which may get lost.
       else this.onLoss(segment);
@@ -476,6 +550,7 @@ export class TcpSocket {
       for (const segment of this.unsent.splice(0)) this.transmit(segment);
     }
     this.forgetIfDone();
+    if (this.isReleased) this.watchProgress();
   }
 
   private onLoss(segment: TcpSegment): void {
@@ -484,13 +559,14 @@ export class TcpSocket {
     const later = this.unsent.findIndex(({ sequence }) => sequence > segment.sequence);
     this.unsent.splice(later < 0 ? this.unsent.length : later, 0, segment);
     if (this.retransmitNs > 0) return;
-    const delayNs = Math.min(retryNsMin * (1 << this.retries), retryNsMax);
+    const delayNs = Math.min(retryNsMin * (1 << Math.min(this.retries, retriesMax.data)), retryNsMax);
     const dueNs = (this.retransmitNs = host.nowNs() + delayNs);
     host.after(delayNs, () => {
       if (this.retransmitNs !== dueNs) return;
       this.retransmitNs = 0;
-      if (this.retries++ >= retriesMax[this.isReleased ? 'released' : 'data'])
-        return this.fail('ETIMEDOUT', segment.cause);
+      const isLast = this.retries++ >= retriesMax[this.isReleased ? 'released' : 'data'];
+      // A user timeout replaces the limit, also if it is longer.
+      if (isLast && this.settings.userTimeoutMs === 0) return this.fail('ETIMEDOUT', segment.cause);
       this.transmit(this.unsent.shift() as TcpSegment, true);
     });
   }
@@ -499,9 +575,45 @@ export class TcpSocket {
     return this.inFlightCount > 0 || this.unsent.length > 0;
   }
 
+  /** Whether the peer has yet to acknowledge the handshake or anything that was written. */
+  private get isWaiting(): boolean {
+    return this.isConnecting || this.hasUnacknowledged || this.window.isClosed;
+  }
+
+  private get awaitsWindow(): boolean {
+    return this.isBlocked || this.window.isClosed;
+  }
+
   /** A released socket is freed once everything that it sent has arrived. */
   private forgetIfDone(): void {
-    if (this.isReleased && this.state === 'established' && !this.hasUnacknowledged) this.forget();
+    if (this.isReleased && this.state === 'established' && !this.isWaiting) this.forget();
+  }
+
+  /** When the socket gives up unless the peer acknowledges something, or Infinity. */
+  private get deadlineNs(): number {
+    const { userTimeoutMs } = this.settings;
+    if (this.state === 'over' || !this.isWaiting) return Infinity;
+    // Once connected, the user timeout counts from the first retransmission or window probe.
+    const userNs = userTimeoutMs * nsPerMs + (this.isConnecting ? 0 : retryNsMin);
+    const isOrphaned = this.isReleased && this.window.isClosed && !this.hasUnacknowledged;
+    return (
+      this.progressNs +
+      Math.min(userTimeoutMs > 0 ? userNs : Infinity, isOrphaned ? releasedProbingNs : Infinity)
+    );
+  }
+
+  /** Fails the connection at its deadline. Progress moves the deadline without setting another timer. */
+  private watchProgress(): void {
+    const { deadlineNs } = this;
+    if (deadlineNs >= this.watchNs) return;
+    const { host } = this.tcp;
+    this.watchNs = deadlineNs;
+    host.after(Math.max(0, deadlineNs - host.nowNs()), () => {
+      if (this.watchNs !== deadlineNs) return;
+      this.watchNs = Infinity;
+      if (this.deadlineNs <= host.nowNs()) this.fail('ETIMEDOUT', this.lastEvent);
+      else this.watchProgress();
+    });
   }
 
   private sendReset(cause: number): void {
@@ -512,21 +624,29 @@ export class TcpSocket {
     });
   }
 
-  private onPeerRead(count: number): void {
-    this.bufferedBytes -= count;
-    // As on Linux, a blocked writer is woken only when a third of the buffer is free.
-    if (!this.isBlocked || 3 * this.writableBytes < tcpBufferBytes) return;
+  private onPeerRead(count: number, isDrained: boolean): void {
+    const peer = this.peer as TcpSocket;
+    // The peer announces that its window has opened, and so learns that this end is gone.
+    if (this.awaitedWindow && peer.isEstablished) peer.sendProbe();
+    this.awaitedWindow = false;
+    this.window.onRead(count, isDrained);
+    this.sendHeld();
+    this.wakeWriter();
+  }
+
+  private wakeWriter(): void {
+    if (!this.isBlocked || !this.hasRoom) return;
     this.isBlocked = false;
     this.wake(loopbackNs);
   }
 
   /**
-   * A blocked writer probes the window, and so learns that its peer is gone, or that the network has
+   * An end that waits for the window probes it, and so learns that its peer is gone, or that the network has
    * forgotten the connection. Other probes are left out.
    * @internal
    */
   probeWindow(): void {
-    if (!this.isBlocked || !this.isEstablished || this.hasUnacknowledged) return;
+    if (!this.awaitsWindow || !this.isEstablished || this.hasUnacknowledged) return;
     const isPathGone = this.path.fault !== null && this.path.fault !== 'stall';
     if (this.peer?.state === 'over' || isPathGone) this.enqueue(this.createSegment('probe', this.lastEvent));
   }
@@ -544,14 +664,26 @@ export class TcpSocket {
         (this.path.fault === null && host.network.isOpen(from, to) && host.network.isOpen(to, from));
       const leftNs = this.lastHeardNs + idleNs - host.nowNs();
       if (leftNs > 0) return this.awaitIdle(keepAlive, leftNs, 0);
-      if (failures >= keepAlive.probes) return this.fail('ETIMEDOUT', this.lastEvent);
-      // A probe that would get its response is left out of the trace.
-      if (this.hasUnacknowledged || (isPathOpen && (peer.isEstablished || this.hasPeerEnded)))
+      const { userTimeoutMs } = this.settings;
+      const silentMs = 1000 * (keepAlive.idleSeconds + failures * keepAlive.intervalSeconds);
+      // A user timeout replaces the count of probes.
+      if (userTimeoutMs > 0 ? failures > 0 && silentMs >= userTimeoutMs : failures >= keepAlive.probes) {
+        this.sendReset(this.lastEvent);
+        return this.fail('ETIMEDOUT', this.lastEvent);
+      }
+      // Linux sends no probe while it has data to send. One that would get its response is left out here.
+      if (this.isWaiting || (isPathOpen && (peer.isEstablished || this.hasPeerEnded)))
         return this.awaitIdle(keepAlive, idleNs, 0);
-      this.tcp.transmit(this.createSegment('probe', this.lastEvent), this.path, (event) => {
-        if (peer.state === 'over') peer.sendReset(event);
-      });
+      this.sendProbe();
       this.awaitIdle(keepAlive, keepAlive.intervalSeconds * nsPerSecond, failures + 1);
+    });
+  }
+
+  /** Sends a segment without data, once. An end that is gone responds with a reset. */
+  private sendProbe(): void {
+    const peer = this.peer as TcpSocket;
+    this.tcp.transmit(this.createSegment('probe', this.lastEvent), this.path, (event) => {
+      if (peer.state === 'over') peer.sendReset(event);
     });
   }
 
@@ -662,58 +794,5 @@ export class TcpSocket {
       this.onReady?.();
     };
     this.sockets.owner.post(notify, delayNs, this.lastEvent);
-  }
-}
-
-/** Removes up to `bytesMax` bytes from the front of `chunks`, and returns them in an array of their own. */
-function takeBytes(chunks: Uint8Array[], bytesMax: number): Uint8Array {
-  const [first = noBytes] = chunks;
-  if (chunks.length === 1 && first.length <= bytesMax && first.byteOffset === 0) return chunks.pop() ?? first;
-  let [length, count] = [0, 0];
-  while (count < chunks.length && length < bytesMax) length += (chunks[count++] as Uint8Array).length;
-  const bytes = new Uint8Array(Math.min(length, bytesMax));
-  let at = 0;
-  for (const chunk of chunks.splice(0, count)) {
-    const part = chunk.subarray(0, bytes.length - at);
-    bytes.set(part, at);
-    at += part.length;
-    if (part.length < chunk.length) chunks.unshift(chunk.subarray(part.length));
-  }
-  return bytes;
-}
-
-/** Draws the time between two parts of a write that is split. */
-export function splitGapNs(random: RandomStream): number {
-  return random.between(loopbackNs, 4 * loopbackNs);
-}
-
-const carriageReturn = 13;
-
-/**
- * Draws how many of at least two available bytes a read returns. Any length is possible, but the ones that
- * break careless parsers are likelier: inside a length prefix, a trailer, a UTF-8 character or a CRLF.
- */
-function drawReadLength(bytes: Uint8Array, random: RandomStream): number {
-  const last = bytes.length - 1;
-  const anywhere = random.between(1, last);
-  const find = (matches: (at: number) => boolean): number | undefined => {
-    for (let i = anywhere; i < anywhere + last; i++) if (matches(1 + (i % last))) return 1 + (i % last);
-    return undefined;
-  };
-  switch (random.pick(['whole', 'whole', 'anywhere', 'prefix', 'trailer', 'sequence'] as const)) {
-    case 'whole':
-      return bytes.length;
-    case 'anywhere':
-      return anywhere;
-    case 'prefix':
-      return random.between(1, Math.min(last, 8));
-    case 'trailer':
-      return bytes.length - random.between(1, Math.min(last, 4));
-    case 'sequence': {
-      const continuesCharacter = (at: number): boolean => (bytes[at] as number) >> 6 === 0b10;
-      const continuesLineEnd = (at: number): boolean => bytes[at - 1] === carriageReturn;
-      const inCharacter = random.chance(3, 4) ? find(continuesCharacter) : undefined;
-      return inCharacter ?? find(continuesLineEnd) ?? anywhere;
-    }
   }
 }

@@ -1,6 +1,7 @@
 /**
- * The timeouts that the programs of a run have set: timers, deadlines and TCP keep-alive. The default nemesis
- * sizes its outages by them, and liveness deadlines allow for them. Observing them never changes a run.
+ * The timeouts that the programs of a run have set: timers, deadlines, and TCP's keep-alive and user timeout.
+ * The default nemesis sizes its outages by them, and liveness deadlines allow for them. Observing them never
+ * changes a run.
  *
  * A timer does not say what it is for. But a heartbeat or a request's timeout is set at the same instant as
  * the I/O that it guards. So a connection counts as monitored if

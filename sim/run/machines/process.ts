@@ -10,7 +10,6 @@
  *
  * No virtual time passes inside a callback.
  */
-import { nsPerSecond } from '../../../core/limits.ts';
 import type { DiskErrorCode, LogLevel, Token } from '../../../core/ports.ts';
 import { UsageError } from '../../base/usage_error.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
@@ -25,7 +24,7 @@ import { CallField, openCall, watched } from '../../world/open_call.ts';
 import type { RandomStream } from '../../world/random.ts';
 import type { SocketAddress } from '../../world/ports.ts';
 import { TcpSockets } from '../../world/tcp.ts';
-import type { ConnectionTap, KeepAlive, TcpOwner } from '../../world/tcp_segment.ts';
+import type { ConnectionTap, TcpOwner } from '../../world/tcp_segment.ts';
 import { copyData, ProgramError, sendMessage, typeNameOf } from './datagrams.ts';
 import { framesAfterMessage, formatUserFrames, locate } from '../world/location.ts';
 import type { CallFacts, Recorder } from '../world/recorder.ts';
@@ -490,8 +489,8 @@ export class ProcessHost {
   }
 
   /** @internal */
-  onKeepAlive({ idleSeconds, intervalSeconds, probes }: KeepAlive): void {
-    this.world.timeouts.add((idleSeconds + probes * intervalSeconds) * nsPerSecond);
+  onTimeout(timeoutNs: number): void {
+    this.world.timeouts.add(timeoutNs);
   }
 
   /** Calls back in an event of its own, after a delay in true time. */

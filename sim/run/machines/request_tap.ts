@@ -13,7 +13,7 @@
 import { type ByteString, fromBytes, toBytes } from '../../../core/base/bytes.ts';
 import { type HttpHead, HttpDecoder, headerValues } from '../../protocols/http1.ts';
 import type { ConnectionTap } from '../../world/tcp_segment.ts';
-import { tcpBufferBytes, type TcpSocket } from '../../world/tcp_socket.ts';
+import type { TcpSocket } from '../../world/tcp_socket.ts';
 import { parseHello } from '../../world/tls.ts';
 import type { World } from '../world/world.ts';
 import { isInterim } from './http_tap.ts';
@@ -201,7 +201,6 @@ export class RequestTap implements ConnectionTap {
     // Even the headers of an event stream may wait for the first event.
     if (acceptsOnlyEvents && !request.hasHead) return false;
     if (!socket.isEstablished) return true;
-    // Linux wakes a blocked writer only when a third of the buffer is free.
-    return (isRead || socket.isReadable) && 3 * socket.writableBytes >= tcpBufferBytes;
+    return (isRead || socket.isReadable) && socket.hasRoom;
   }
 }

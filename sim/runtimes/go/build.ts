@@ -472,7 +472,7 @@ function sourcesOf(files: LinuxFiles, toolchain: Toolchain): unknown {
 function contentsOf(each: GoPackage, { moduleCache }: Toolchain): unknown {
   const { ImportPath, Dir, Standard, Module, GoFiles = [], SFiles = [], EmbedFiles = [] } = each;
   if (Standard === true || Dir === undefined) return ImportPath;
-  if (isInside(moduleCache, Dir)) return relative(moduleCache, Dir);
+  if (isInside(moduleCache, Dir)) return relative(moduleCache, Dir).replaceAll('\\', '/');
   // A new file joins the package, or may match a pattern of `go:embed`.
   for (const folder of new Set(['.', ...EmbedFiles.flatMap(foldersAbove)]))
     hostFiles.names(join(Dir, folder));

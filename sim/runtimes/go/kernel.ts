@@ -2,6 +2,7 @@
  * The state that the system calls of one Go process share: its descriptors, and the way to block a goroutine.
  */
 import type { ProcessHost } from '../../run/machines/process.ts';
+import type { SocketOptions } from '../socket_options.ts';
 import type { Memory } from './wasm.ts';
 
 /** WASI's file types. */
@@ -18,8 +19,8 @@ export interface Descriptor {
   close(): void;
   /** For a socket: like `read`, but the bytes can be read again. */
   peek?(into: Uint8Array, countAt: number): number;
-  /** For a socket: the options that are set, by `level/option`. */
-  readonly options?: ReadonlyMap<string, number>;
+  /** For a socket: its options. */
+  readonly options?: SocketOptions;
 }
 
 /**

@@ -2,11 +2,12 @@
  * The network calls of a Go process (see overlay/net.go and names.go): TCP and Unix stream sockets, and
  * lookups. Sockets never block. Go's poller waits for them.
  */
+import { noLinger, optionName, SocketOptions } from '../socket_options.ts';
 import type { ConnectionAttempt } from '../supervision.ts';
 import { addressOf, isFormerAddress } from '../../world/dns.ts';
 import { isLoopback, isWildcard, type SocketAddress } from '../../world/ports.ts';
 import type { TcpListener } from '../../world/tcp.ts';
-import { defaultKeepAlive, type TcpSocket } from '../../world/tcp_socket.ts';
+import type { TcpSocket } from '../../world/tcp_socket.ts';
 import { destinationIp, formatAddress, isOwnIp, parseAddress } from './addresses.ts';
 import { catchingFileErrors, type Files } from './files.ts';
 import { type Descriptor, FileTypes, type Kernel } from './kernel.ts';
@@ -14,15 +15,6 @@ import { sharedFileOf } from './shared_files.ts';
 import { DatagramSocket } from './udp.ts';
 import { Errno, type Imports } from './wasm.ts';
 
-/** The options that have an effect, as `level/option`. The others only tune performance. */
-const Option = {
-  keepAlive: '1/9',
-  linger: '1/13',
-  reusePort: '1/15',
-  idleSeconds: '6/4',
-  intervalSeconds: '6/5',
-  probes: '6/6',
-} as const;
 /** IP_ADD_MEMBERSHIP, IPV6_JOIN_GROUP and MCAST_JOIN_GROUP. Package net joins groups without them. */
 const membershipOptions = ['0/35', '0/42', '41/20', '41/42'];
 const Shutdown = { read: 1, write: 2 } as const;
@@ -38,7 +30,7 @@ class Socket implements Descriptor {
   readonly isPollable = true;
   readonly number: number;
   readonly network: string;
-  readonly options: Map<string, number>;
+  readonly options: SocketOptions;
   connection: TcpSocket | null = null;
   listener: (TcpListener & { readonly address: SocketAddress }) | null = null;
   /** The connections that wait for `accept`. */
@@ -54,7 +46,8 @@ class Socket implements Descriptor {
   constructor(kernel: Kernel, network: string, inherited?: Socket['options']) {
     this.kernel = kernel;
     this.network = network;
-    this.options = new Map(inherited);
+    this.options = new SocketOptions(kernel.host, { TCP_NODELAY: 1 });
+    if (inherited !== undefined) this.options.inherit(inherited);
     this.number = kernel.descriptors.add(this);
     kernel.host.descriptors.add(this, inherited === undefined ? 'socket' : 'acceptedSocket');
   }
@@ -70,24 +63,7 @@ class Socket implements Descriptor {
   attach(connection: TcpSocket): void {
     this.connection = connection;
     connection.watch(() => this.kernel.notify(this.number));
-    this.applyKeepAlive();
-  }
-
-  setOption(name: string, value: number): void {
-    this.options.set(name, value);
-    this.applyKeepAlive();
-  }
-
-  private applyKeepAlive(): void {
-    const { options } = this;
-    const { idleSeconds, intervalSeconds, probes } = defaultKeepAlive;
-    if ((options.get(Option.keepAlive) ?? 0) === 0) this.connection?.setKeepAlive(null);
-    else
-      this.connection?.setKeepAlive({
-        idleSeconds: options.get(Option.idleSeconds) ?? idleSeconds,
-        intervalSeconds: options.get(Option.intervalSeconds) ?? intervalSeconds,
-        probes: options.get(Option.probes) ?? probes,
-      });
+    this.options.attach(connection);
   }
 
   peek(into: Uint8Array, countAt: number): number {
@@ -120,7 +96,7 @@ class Socket implements Descriptor {
     this.kernel.host.descriptors.remove(this);
     this.listener?.close();
     for (const each of this.backlog) each.close('reset');
-    this.connection?.close(this.options.get(Option.linger) === 0 ? 'reset' : 'close');
+    this.connection?.close(this.peeked.length > 0 ? 'reset' : 'close');
   }
 }
 
@@ -159,8 +135,13 @@ export function socketCalls(
       socket.backlog.push(connection);
       kernel.notify(socket.number);
     };
-    const isShared = (socket.options.get(Option.reusePort) ?? 0) !== 0;
-    const listener = host.tcp.listen(address.port, accept, { ip: address.ip ?? '::', isShared });
+    const { ip = '::' } = address;
+    const isIPv6Only = socket.network === 'tcp6' || socket.options.isOn('IPV6_V6ONLY');
+    const listener = host.tcp.listen(address.port, accept, {
+      // Loopback is a machine's only IPv6 address.
+      ip: ip === '::' && isIPv6Only ? '::1' : ip,
+      isShared: socket.options.isOn('SO_REUSEPORT'),
+    });
     if (listener === null) return Errno.EADDRINUSE;
     socket.listener = { ...listener, address: { ...address, port: listener.port } };
     return 0;
@@ -261,10 +242,12 @@ export function socketCalls(
       return memory.setText(into, room, unixListeners.get(text)?.unixName ?? text);
     }),
     set_socket_option: onAnySocket((socket, level: number, option: number, value: number) => {
-      const name = `${level}/${option}`;
+      const name = optionName(level, option);
       if (membershipOptions.includes(name)) return kernel.unsupported('setsockopt for multicast groups');
-      socket.setOption(name, value);
-      return 0;
+      const error = socket.options.set(name, name === 'SO_LINGER' ? Math.max(value, noLinger) : value);
+      if (socket instanceof DatagramSocket && name.endsWith('_MULTICAST_LOOP') && socket.bound !== null)
+        socket.bound.loopsMulticast = value !== 0;
+      return error === null ? 0 : Errno[error];
     }),
     own_address: (into: number, room: number) => memory.setText(into, room, addressOf(machine)),
     name_of(at: number, length: number, into: number, room: number) {

@@ -1,5 +1,6 @@
 /** The system calls of Linux that are about neither files, mappings nor signals, as on amd64. */
 import { nsPerSecond } from '../../../core/limits.ts';
+import { noLinger, optionName } from '../socket_options.ts';
 import { type Kernel, type SystemCalls, userId } from './kernel.ts';
 import type { GoScheduler } from './scheduler.ts';
 import { Errno, type Imports } from './wasm.ts';
@@ -16,14 +17,6 @@ const nameBytes = 65;
 const netlinkFamily = 16;
 const peekFlag = 2;
 const udpLevel = 17;
-/** The values of the socket options that are not 0 until they are set, by `level/option`. */
-const defaultOptions: Readonly<Record<string, number>> = {
-  '1/3': 1,
-  '1/7': 212_992,
-  '1/8': 212_992,
-  '6/1': 1,
-  '6/2': 1460,
-};
 
 /** Calls one of the process's other imports. */
 const callImport = (imports: Imports, name: string, ...args: number[]): number =>
@@ -134,10 +127,10 @@ export function rawSocketCalls(kernel: Kernel, imports: Imports): SystemCalls {
     // WASI counts from 1.
     shutdown: (fd, how) => callImport(imports, 'sock_shutdown', fd, how + 1),
     setsockopt(fd, level, option, at, length) {
-      const first = length < 4 ? 0 : memory.uint32(at) | 0;
+      const first = length < 4 ? (memory.bytes(at, length)[0] ?? 0) : memory.uint32(at) | 0;
       // A `struct linger` is a switch and a time.
-      const isLinger = level === 1 && option === 13 && length === 8;
-      const value = isLinger ? (first === 0 ? -1 : memory.uint32(at + 4)) : first;
+      const isLinger = optionName(level, option) === 'SO_LINGER' && length === 8;
+      const value = isLinger ? (first === 0 ? noLinger : memory.uint32(at + 4)) : first;
       return callImport(imports, 'set_socket_option', fd, level, option, value);
     },
     getsockopt(fd, level, option, at, lengthAt) {
@@ -145,8 +138,7 @@ export function rawSocketCalls(kernel: Kernel, imports: Imports): SystemCalls {
       if (socket?.isPollable !== true) return errorOf(fd);
       // The options of UDP turn on segmentation offload, which a program must not think that it has.
       if (memory.uint32(lengthAt) !== 4 || level === udpLevel) return Errno.ENOPROTOOPT;
-      const name = `${level}/${option}`;
-      return memory.setUint32(at, socket.options?.get(name) ?? defaultOptions[name] ?? 0);
+      return memory.setUint32(at, socket.options?.get(optionName(level, option)) ?? 0);
     },
     /** Clients of databases peek to learn whether an idle connection was closed. */
     recvfrom(fd, at, length, flags) {

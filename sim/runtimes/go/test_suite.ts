@@ -80,6 +80,7 @@ function treeOf(folder: string): string[] {
   const children = readdirSync(folder, { withFileTypes: true })
     .filter((entry) => entry.isDirectory() && !skippedFolder.test(entry.name))
     .map(({ name }) => join(folder, name))
+    .sort((a, b) => (a < b ? -1 : 1))
     .filter((each) => !existsSync(join(each, 'go.mod')));
   return [folder, ...children.flatMap(treeOf)];
 }

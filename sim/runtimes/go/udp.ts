@@ -8,15 +8,13 @@ import {
   isWildcard,
   type SocketAddress,
   sourceFor,
-  udpBufferBytes,
   udpPayloadBytesMax,
 } from '../../world/ports.ts';
+import { SocketOptions } from '../socket_options.ts';
 import { destinationIp, formatAddress, isOwnIp, parseAddress } from './addresses.ts';
 import { type Descriptor, FileTypes, type Kernel } from './kernel.ts';
 import { Errno, type Imports } from './wasm.ts';
 
-/** The options that matter, as `level/option`. */
-const Option = { type: '1/3', reuseAddress: '1/2', receiveBuffer: '1/8', reusePort: '1/15' } as const;
 /** SOCK_DGRAM. */
 const datagramType = 2;
 /** Linux counts about this much of its own against the receive buffer, for each datagram. */
@@ -32,7 +30,7 @@ export class DatagramSocket implements Descriptor {
   readonly type = FileTypes.socket;
   readonly isPollable = true;
   readonly number: number;
-  readonly options = new Map<string, number>([[Option.type, datagramType]]);
+  readonly options: SocketOptions;
   /** Null until it is bound. */
   bound: UdpSocket | null = null;
   local: SocketAddress | undefined;
@@ -46,16 +44,13 @@ export class DatagramSocket implements Descriptor {
   constructor(kernel: Kernel, network: string) {
     this.kernel = kernel;
     this.network = network;
+    this.options = new SocketOptions(kernel.host, { SO_TYPE: datagramType, SO_BROADCAST: 1 });
     this.number = kernel.descriptors.add(this);
     kernel.host.descriptors.add(this, 'socket');
   }
 
   get remote(): SocketAddress | undefined {
     return this.bound?.peer ?? undefined;
-  }
-
-  setOption(name: string, value: number): void {
-    this.options.set(name, value);
   }
 
   /** Binds the socket, and connects it unless `remote` is empty. */
@@ -71,13 +66,14 @@ export class DatagramSocket implements Descriptor {
     const machine = host.machine.number;
     const everywhere = this.network === 'udp4' || (isGroup && !given.includes(':')) ? '0.0.0.0' : '::';
     const ip = !isAny ? given : peer === null ? everywhere : ipOf(sourceFor(peer, machine, port));
-    const isShared =
-      isGroup || [Option.reuseAddress, Option.reusePort].some((name) => (this.options.get(name) ?? 0) !== 0);
+    const { options } = this;
+    const isShared = isGroup || options.isOn('SO_REUSEADDR') || options.isOn('SO_REUSEPORT');
+    const isIPv6Only = this.network === 'udp6' || options.isOn('IPV6_V6ONLY');
     this.bound = UdpSocket.bind(
       host,
       port,
       // Loopback is a machine's only IPv6 address.
-      { ip: ip === '::' && this.network === 'udp6' ? '::1' : ip, isShared },
+      { ip: ip === '::' && isIPv6Only ? '::1' : ip, isShared },
       {
         onDatagram: (bytes, from) => this.enqueue({ bytes, from }),
         onRefused: () => {
@@ -88,6 +84,7 @@ export class DatagramSocket implements Descriptor {
     );
     if (this.bound === null) return Errno.EADDRINUSE;
     this.bound.peer = peer;
+    this.bound.loopsMulticast = options.isOn('IP_MULTICAST_LOOP') && options.isOn('IPV6_MULTICAST_LOOP');
     this.local = { machine, port: this.bound.port, ip };
     return 0;
   }
@@ -144,11 +141,9 @@ export class DatagramSocket implements Descriptor {
     return wasRefused;
   }
 
-  /** Drops the datagram if the buffer is full. Linux doubles the size that a program sets (socket(7)). */
+  /** Drops the datagram if the buffer is full. */
   private enqueue(datagram: Datagram): void {
-    const wanted = this.options.get(Option.receiveBuffer);
-    if (this.queuedBytes > (wanted === undefined ? udpBufferBytes : 2 * Math.min(wanted, udpBufferBytes)))
-      return;
+    if (this.queuedBytes > this.options.get('SO_RCVBUF')) return;
     this.queue.push(datagram);
     this.queuedBytes += datagram.bytes.length + overheadBytes;
     this.kernel.notify(this.number);

@@ -12,6 +12,7 @@ import type { TcpListener } from '../../world/tcp.ts';
 import type { KeepAlive } from '../../world/tcp_segment.ts';
 import type { TcpErrorCode, TcpSocket } from '../../world/tcp_socket.ts';
 import { TcpStream } from '../../world/tcp_stream.ts';
+import { reportIgnoredOption } from '../socket_options.ts';
 import type { CallbackId } from './protocol.ts';
 import type { RemoteProcess } from './remote_process.ts';
 
@@ -44,6 +45,7 @@ export function networkCalls(process: RemoteProcess) {
     /** Returns the machines with this name or IP address, whatever faults DNS has. */
     machinesAt: (address: string): readonly number[] => world.dns.resolve(address),
     namesOf: (address: string): string[] => world.dns.resolve(address).map((each) => world.nameOf(each)),
+    ignoreOption: (name: string): void => reportIgnoredOption(process.host, name),
     ...tcpCalls(process),
     ...udpCalls(process),
   };

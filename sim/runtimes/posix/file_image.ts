@@ -83,7 +83,7 @@ export function imageOfDirectory(directory: string): FileImage {
     const status = statSync(contents);
     if (status.isDirectory()) {
       entries.push([path, directoryEntry]);
-      for (const name of readdirSync(contents)) visit(`${path}/${name}`);
+      for (const name of readdirSync(contents).sort((a, b) => (a < b ? -1 : 1))) visit(`${path}/${name}`);
     } else
       entries.push([
         path,

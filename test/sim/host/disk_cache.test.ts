@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import {
+import fs, {
   closeSync,
   copyFileSync,
   existsSync,
@@ -11,10 +11,11 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   cachedOnDisk,
   codeHashOf,
@@ -143,6 +144,20 @@ describe('an entry', () => {
     writeEntry(entryIn(folder, 'b'), new Uint8Array(2 ** 20));
     expect(readdirSync(join(folder, 'cache'))).toEqual([entryName('b')]);
   });
+});
+
+it("the hash of detcd's code does not depend on the path separator", () => {
+  // Windows lists the file `a` of the directory `parts` as `parts\a`. It sorts after `partsA` only there.
+  const root = project({ 'dist/program/parts/a.js': '1', 'dist/program/partsA.js': '2' });
+  const own = codeHashOf(pathToFileURL(`${root}/`));
+  const names = ['parts\\a.js', 'partsA.js'];
+  const listing = vi.spyOn(fs, 'readdirSync').mockReturnValue(names as never);
+  syncBuiltinESMExports();
+  const onWindows = codeHashOf(pathToFileURL(`${root}/`));
+  expect(listing).toHaveBeenCalled();
+  listing.mockRestore();
+  syncBuiltinESMExports();
+  expect(onWindows).toBe(own);
 });
 
 it("the hash of detcd's code covers each chunk and package.json, but not the directory", () => {

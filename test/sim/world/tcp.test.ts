@@ -6,7 +6,7 @@ import { World } from '../../../sim/run/world/world.ts';
 import { Dns } from '../../../sim/world/dns.ts';
 import { defaultLinks } from '../../../sim/world/network.ts';
 import { type TcpNetwork, TcpSockets } from '../../../sim/world/tcp.ts';
-import { tcpBufferBytes, type TcpSocket } from '../../../sim/world/tcp_socket.ts';
+import { defaultSettings, tcpBufferBytes, type TcpSocket } from '../../../sim/world/tcp_socket.ts';
 
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -223,6 +223,161 @@ describe('closing', () => {
     }
     expect([tcp.live.size, world.messageTypes]).toEqual([0, ['connect', 'accept', 'close']]);
   });
+});
+
+/** Reads until the stream ends or stays empty. Returns the number of bytes and the last result. */
+function drain(socket: TcpSocket, wait: () => void): [number, string | null] {
+  for (let count = 0; ;) {
+    if (!socket.isReadable) wait();
+    const result = socket.read();
+    if (!(result instanceof Uint8Array)) return [count, result];
+    count += result.length;
+  }
+}
+
+describe("data beyond the peer's window", () => {
+  const [total, windowBytes] = [600_000, 131_072];
+  type Ends = ReturnType<typeof connected>;
+
+  it.for<[string, (ends: Ends) => unknown, [number, string | null]]>([
+    ['a close', ({ client }) => client.close(), [total, null]],
+    ['a close and four minutes', ({ client, wait }) => (client.close(), wait(240)), [total, null]],
+    [
+      'a close and six minutes',
+      ({ client, wait }) => (client.close(), wait(360)),
+      [windowBytes, 'ECONNRESET'],
+    ],
+    ['a reset', ({ client }) => client.close('reset'), [windowBytes, 'ECONNRESET']],
+    [
+      'a close with unread data',
+      ({ client, server, wait }) => (server.write(bytesOf('x')), wait(), client.close()),
+      [windowBytes, 'ECONNRESET'],
+    ],
+    [
+      'a write to the closed socket',
+      ({ client, server }) => (client.close(), server.write(bytesOf('x'))),
+      [windowBytes, 'ECONNRESET'],
+    ],
+    ['the end of the process', ({ client }) => client.onProcessEnd(), [total, null]],
+    [
+      'the end of a process that set SO_LINGER',
+      ({ client }) => (client.configure({ ...defaultSettings, resetsOnClose: true }), client.onProcessEnd()),
+      [windowBytes, 'ECONNRESET'],
+    ],
+    ['a power loss', ({ tcp }) => tcp.powerOff(1), [windowBytes, 'EAGAIN']],
+    ['a reboot', ({ tcp }) => (tcp.powerOff(1), tcp.powerOn(1)), [windowBytes, 'ECONNRESET']],
+  ])('after %s', ([, act, outcome]) => {
+    const ends = connected();
+    expect(ends.client.write(new Uint8Array(total))).toBe(total);
+    ends.wait();
+    act(ends);
+    ends.wait();
+    expect(drain(ends.server, ends.wait)).toEqual(outcome);
+  });
+
+  it('arrives in order on a link that loses and reorders', () => {
+    const { wait, client, server } = connected({ ...defaultLinks, lossPer10k: 2000, reorderPer10k: 5000 });
+    const text = Array.from({ length: 100_000 }, (_, i) => i).join();
+    client.write(bytesOf(text));
+    client.close();
+    let received = '';
+    for (let part; (wait(30), (part = read(server))) !== null;) received += part;
+    expect(received === text).toBe(true);
+  });
+
+  it('is less once the reader has kept up, and more with a small SO_RCVBUF', () => {
+    const arrivedAfter = (prepare: (ends: Ends) => void): number => {
+      const ends = connected();
+      prepare(ends);
+      ends.client.write(new Uint8Array(total));
+      ends.client.close('reset');
+      ends.wait();
+      return drain(ends.server, ends.wait)[0];
+    };
+    const grown = arrivedAfter(({ client, server, wait }) => {
+      client.write(new Uint8Array(tcpBufferBytes));
+      drain(server, wait);
+    });
+    const small = arrivedAfter(({ server }) => server.configure({ ...defaultSettings, windowBytes: 6144 }));
+    expect([grown > 2 * windowBytes, small]).toEqual([true, 6144]);
+  });
+});
+
+describe('a user timeout', () => {
+  /** Returns the client's error, and the time until it, to a tenth of a second. */
+  function failureOf({
+    world,
+    wait,
+    client,
+  }: Pick<ReturnType<typeof connected>, 'world' | 'wait' | 'client'>) {
+    const startNs = world.scheduler.nowNs;
+    while (client.isEstablished || client.isConnecting) wait(0.05);
+    return [client.takeError(), Math.floor((world.scheduler.nowNs - startNs) / (100 * nsPerMs)) / 10];
+  }
+  function withTimeout(userTimeoutMs: number) {
+    const ends = connected();
+    ends.client.configure({ ...defaultSettings, userTimeoutMs });
+    return ends;
+  }
+
+  it.for([1, 2000])('of %i s ends a write without an acknowledgement', (seconds) => {
+    const ends = withTimeout(1000 * seconds);
+    ends.wait(100);
+    ends.tcp.powerOff(2);
+    ends.client.write(bytesOf('x'));
+    expect(failureOf(ends)).toEqual(['ETIMEDOUT', seconds + 0.2]);
+  });
+
+  it('ends a write to a peer that does not read, which then gets a reset', () => {
+    const ends = withTimeout(1000);
+    ends.client.write(new Uint8Array(600_000));
+    expect(failureOf(ends)).toEqual(['ETIMEDOUT', 1.2]);
+    expect(drain(ends.server, ends.wait)).toEqual([131_072, 'ECONNRESET']);
+  });
+
+  it('spares an idle connection, a slow reader and a shorter outage', () => {
+    const { world, wait, client, server } = withTimeout(1000);
+    client.write(bytesOf('x'));
+    wait(100);
+    expect(read(server)).toBe('x');
+    client.write(new Uint8Array(tcpBufferBytes));
+    for (wait(); server.isReadable; wait(0.9)) server.read();
+    world.network.partition(1, 2);
+    client.write(bytesOf('y'));
+    wait(0.5);
+    world.network.heal(1, 2);
+    wait(100);
+    expect([read(server), client.isEstablished]).toEqual(['y', true]);
+  });
+
+  // The times are those of Linux 6.18.
+  it.for([
+    { userTimeoutMs: 500, probes: 5, seconds: 2 },
+    { userTimeoutMs: 3500, probes: 1, seconds: 4 },
+  ])("of $userTimeoutMs ms replaces keep-alive's $probes probes", ({ userTimeoutMs, probes, seconds }) => {
+    const ends = withTimeout(userTimeoutMs);
+    ends.client.setKeepAlive({ idleSeconds: 1, intervalSeconds: 1, probes });
+    ends.tcp.powerOff(2);
+    expect(failureOf(ends)).toEqual(['ETIMEDOUT', seconds]);
+  });
+
+  it.for([
+    [{ userTimeoutMs: 1500 }, 1.5],
+    [{ connectRetries: 1 }, 3],
+  ] as const)('or TCP_SYNCNT limits a handshake: %j', ([settings, seconds]) => {
+    const ends = connected();
+    ends.tcp.powerOff(2);
+    const client = ends.connect();
+    client.configure({ ...defaultSettings, ...settings });
+    expect(failureOf({ ...ends, client })).toEqual(['ETIMEDOUT', seconds]);
+  });
+});
+
+it('a process that ends resets the connections that it has not accepted', () => {
+  const { wait, client, server } = connected();
+  server.onProcessEnd();
+  wait();
+  expect(read(client)).toBe('ECONNRESET');
 });
 
 describe('after a power loss', () => {

@@ -29,9 +29,10 @@ import { overrideBuiltin } from '../builtins.ts';
 import { installBuffers } from './buffers.ts';
 import { installSeededCrypto, subtleMethods } from './crypto.ts';
 import { currentLocale, installDates, installLocale, installTemporal } from './dates.ts';
+import { setGzipSystem, type ZlibBinding } from './gzip.ts';
 import { installPerformance } from './performance.ts';
 import { installUtil } from './util.ts';
-import { requireInternal } from '../internals.ts';
+import { internalBinding, requireInternal } from '../internals.ts';
 import { addressOf } from '../../../world/dns.ts';
 
 const fraction = (): number => {
@@ -162,6 +163,9 @@ function installContexts(): void {
   );
 }
 
+/** The number for Unix in a gzip header. */
+const gzipUnix = 3;
+
 function installThreadPool(): void {
   const keyAgreements = ['diffieHellman', 'encapsulate', 'decapsulate'];
   for (const name of ['pbkdf2', 'scrypt', 'hkdf', 'argon2', 'verify', 'checkPrime', ...keyAgreements]) {
@@ -192,6 +196,7 @@ function installThreadPool(): void {
     const sample = (Reflect.get(zlib, `create${name}`) as (() => { _handle: object }) | undefined)?.();
     if (sample !== undefined) compressInTurns(Object.getPrototypeOf(sample._handle));
   }
+  if (zlib.gzipSync('')[9] !== gzipUnix) setGzipSystem(internalBinding('zlib') as ZlibBinding, gzipUnix);
   installWebAssembly();
 }
 

@@ -173,7 +173,7 @@ class Planner implements Translator {
     const declared = [stringsOf(manifest)['main'] ?? [], Object.values(binsOf(manifest))].flat();
     const entry =
       [...declared, 'server.js', 'index'].find((each) => findModule(join(folder, each))) ?? declared[0];
-    if (entry !== undefined) return relative(this.root, join(folder, entry));
+    if (entry !== undefined) return relative(this.root, join(folder, entry)).replaceAll(sep, '/');
     const scripts = Object.keys(stringsOf(manifest['scripts']));
     throw new Rejection(
       `${folder} has no package.json with a \`start\` script, \`main\` or \`bin\`. ` +

@@ -19,7 +19,7 @@ import { createPathsMatcher } from 'get-tsconfig';
 import { getOrInsert } from '../../../../core/base/maps.ts';
 import { BoundedMap } from '../../../base/bounded_map.ts';
 import { isBuiltin } from '../builtins.ts';
-import type { Mounts } from '../../../host/mounts.ts';
+import { hasHostSeparator, type Mounts } from '../../../host/mounts.ts';
 import {
   addInputs,
   cacheEntriesMax,
@@ -404,6 +404,7 @@ export class Resolver implements FileView {
   }
 
   private findReal(request: string, from: string, rules: SearchRules): Edge | null {
+    if (hasHostSeparator(request) && !isAbsolute(request)) return null;
     const realFrom = this.mounts.realPathOf(from);
     const target = posix.isAbsolute(request) ? this.realTargetOf(request) : request;
     if (target === null || (realFrom === null && isRelative(request))) return null;

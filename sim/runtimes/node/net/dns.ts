@@ -2,8 +2,9 @@
  * The functions beneath Node's `dns` module, in place of getaddrinfo(3) and c-ares. Both ask the world's
  * resolver, which has only IPv4 addresses and their names.
  */
+import { nsPerMs } from '../../../../core/limits.ts';
 import { msg } from '../../../base/message.ts';
-import type { Lookup } from '../../../world/dns.ts';
+import { type Lookup, numericAddressOf } from '../../../world/dns.ts';
 import { isLoopback } from '../../../world/ports.ts';
 import { captureStack, current, locationOf, type NodeProcess, notSimulatedStub } from '../process.ts';
 import { errno, isIP, normalize } from './addresses.ts';
@@ -35,7 +36,9 @@ function namesOf(process: NodeProcess, address: string): string[] {
 
 export function getaddrinfo(query: Query, name: string, family: number): number {
   const process = current();
-  const { delayNs, result } = lookUp(process, name, family);
+  const numeric = family === 6 ? null : numericAddressOf(name);
+  const { delayNs, result }: ReturnType<typeof lookUp> =
+    numeric === null ? lookUp(process, name, family) : { result: [numeric] };
   process.later(
     () => (typeof result === 'string' ? query.oncomplete(errno(result)) : query.oncomplete(0, [...result])),
     delayNs,
@@ -69,6 +72,13 @@ const refuseServer = notSimulatedStub(
 
 /** The handle beneath a `dns.Resolver`. */
 export class ChannelHandle {
+  /** The time after which a query fails. c-ares doubles the timeout with each try. */
+  private readonly timeoutNs: number;
+
+  constructor(timeoutMs = -1, tries = 4) {
+    this.timeoutNs = timeoutMs > 0 ? timeoutMs * nsPerMs * ((1 << Math.min(tries, 20)) - 1) : Infinity;
+  }
+
   getServers(): Server[] {
     return (current().own(serversOf).get(this) ?? defaultServers).map((server) => [...server]);
   }
@@ -97,6 +107,7 @@ export class ChannelHandle {
 
   queryA(query: Query, name: string): number {
     const { delayNs, result } = lookUp(this.begin(query), name, 4);
+    if ((delayNs ?? 0) > this.timeoutNs) return this.end(query, this.timeoutNs, 'ETIMEOUT');
     if (typeof result === 'string')
       return this.end(query, delayNs, result === 'EAI_AGAIN' ? 'ESERVFAIL' : 'ENOTFOUND');
     return this.end(

@@ -203,6 +203,8 @@ export class UdpHandle implements ActiveHandle {
   }
 
   setMulticastTTL(hops: number): number {
+    // A multicast without hops would stay on its machine.
+    if (hops === 0 && this.local !== null) this.process.system.send.ignoreOption('IP_MULTICAST_TTL');
     return inRange(hops, -1, 255) || (this.unboundError ?? 0);
   }
 
@@ -258,6 +260,8 @@ export class UdpHandle implements ActiveHandle {
     }
     const name = isReceive ? 'receive' : 'send';
     if (bytes > 0) this.bufferBytes[name] = 2 * Math.min(bytes, udpBufferBytes);
+    if (isReceive && bytes > 0 && 2 * bytes < udpBufferBytes)
+      this.process.system.send.ignoreOption('SO_RCVBUF');
     return this.bufferBytes[name];
   }
 

@@ -5,12 +5,13 @@ import { tcpOf } from '../../../run/world/tcp_bridge.ts';
 import { addressOf } from '../../../world/dns.ts';
 import { ipOf, isLoopback, type SocketAddress } from '../../../world/ports.ts';
 import { OpenFlag } from '../../../world/disk/open_flags.ts';
+import { noLinger, optionName } from '../../socket_options.ts';
 import { Errno, hasFlag, SystemError } from '../kernel/abi.ts';
 import { type OpenFile, PipeBuffer, PipeEnd } from '../kernel/descriptors.ts';
 import { failUnsupported, type SystemCalls } from '../kernel/executor.ts';
 import type { Kernel } from '../kernel/kernel.ts';
 import type { Blocking } from '../kernel/process.ts';
-import { Family, optionKey, Socket, SocketOption, streamType } from '../kernel/sockets.ts';
+import { Family, Socket, streamType } from '../kernel/sockets.ts';
 import { absolutePath, openFile } from './files.ts';
 import { addPair, awaitEvent, buffersAt, receive, send } from './io.ts';
 
@@ -18,12 +19,8 @@ const anyAddress = '0.0.0.0';
 const loopback = '127.0.0.1';
 const typeMask = 0xf;
 const Shutdown = { read: 0, write: 1 } as const;
-const keepAliveOptions: readonly number[] = [
-  SocketOption.keepAlive,
-  SocketOption.keepIdle,
-  SocketOption.keepInterval,
-  SocketOption.keepCount,
-];
+/** SO_RCVTIMEO and SO_SNDTIMEO, with a 64-bit time. */
+const timeoutOptions: Readonly<Record<string, 'read' | 'write'>> = { '1/66': 'read', '1/67': 'write' };
 
 const bytesOfIp = (ip: string): number[] => ip.split('.').map(Number);
 const isPair = (file: OpenFile): file is PipeEnd =>
@@ -110,7 +107,8 @@ function bind(kernel: Kernel, fd: number, at: number): number {
   }
   const { ports } = tcpOf(host.world);
   const isTaken = address.ip === anyAddress ? host.tcp.isListening(port) : ports.find(address).length > 0;
-  if (isTaken) return -Errno.EADDRINUSE;
+  // listen(2) finds out whether the port's other listeners share it too.
+  if (isTaken && !socket.options.isOn('SO_REUSEPORT')) return -Errno.EADDRINUSE;
   socket.bound = port === 0 ? { ...address, port: ports.allocate(machine) } : address;
   return 0;
 }
@@ -128,7 +126,7 @@ function listen(kernel: Kernel, fd: number): number {
       socket.backlog.push(connection);
       scheduler.wakeUp();
     },
-    { ip: bound.ip ?? addressOf(bound.machine) },
+    { ip: bound.ip ?? addressOf(bound.machine), isShared: socket.options.isOn('SO_REUSEPORT') },
   );
   if (socket.listener === null) return -Errno.EADDRINUSE;
   socket.bound = { ...bound, port: socket.listener.port };
@@ -143,10 +141,11 @@ function* accept4(kernel: Kernel, fd: number, at: number, size: number, flags: n
     const error = yield* awaitEvent(kernel, listener, 'read');
     if (error < 0) return error;
   }
-  const socket = new Socket(kernel.scheduler.wakeUp, listener.family, flags);
+  const socket = new Socket(kernel.host, kernel.scheduler.wakeUp, listener.family, flags);
   const accepted = kernel.addDescriptor(() => socket, flags);
   listener.backlog.shift();
-  socket.options = new Map(listener.options);
+  socket.options.inherit(listener.options);
+  Object.assign(socket.timeoutsNs, listener.timeoutsNs);
   socket.attach(connection);
   storeAddress(kernel, socket, connection.remote, at, size);
   return accepted;
@@ -184,38 +183,39 @@ function shutdown(kernel: Kernel, fd: number, how: number): number {
   return 0;
 }
 
-// --- Options. Those that are not named here are only stored. TCP_NODELAY is one: segments never wait.
+// --- Options
 
-function setsockopt(kernel: Kernel, fd: number, level: number, name: number, at: number): number {
+function setsockopt(kernel: Kernel, fd: number, level: number, option: number, at: number): number {
   const { memory } = kernel;
   const socket = socketOf(kernel, fd);
-  const key = optionKey(level, name);
-  if (key === SocketOption.receiveTimeout || key === SocketOption.sendTimeout) {
-    const timeoutNs = memory.long(at) * nsPerSecond + memory.int(at + 8) * 1000;
-    socket.timeoutsNs[key === SocketOption.sendTimeout ? 'write' : 'read'] = timeoutNs || Infinity;
+  const name = optionName(level, option);
+  const direction = timeoutOptions[name];
+  if (direction !== undefined) {
+    socket.timeoutsNs[direction] = memory.long(at) * nsPerSecond + memory.int(at + 8) * 1000 || Infinity;
     return 0;
   }
-  const value = memory.int(at);
-  const isKeepAlive = keepAliveOptions.includes(key);
-  if (isKeepAlive && key !== SocketOption.keepAlive && value < 1) return -Errno.EINVAL;
-  socket.options.set(key, value);
-  if (key === SocketOption.linger) socket.resetsOnClose = value !== 0 && memory.int(at + 4) === 0;
-  if (isKeepAlive) socket.applyKeepAlive();
-  return 0;
+  const first = memory.int(at);
+  // A `struct linger` is a switch and a time.
+  const value = name === 'SO_LINGER' ? (first === 0 ? noLinger : memory.int(at + 4) >>> 0) : first;
+  const error = socket.options.set(name, value);
+  return error === null ? 0 : -Errno[error];
 }
 
 function getsockopt(
   kernel: Kernel,
   fd: number,
   level: number,
-  name: number,
+  option: number,
   at: number,
   size: number,
 ): number {
   const socket = socketOf(kernel, fd);
-  const key = optionKey(level, name);
-  kernel.memory.setInts(at, key === SocketOption.error ? socket.takeErrno() : (socket.options.get(key) ?? 0));
-  kernel.memory.setInts(size, 4);
+  const name = optionName(level, option);
+  const value = name === 'SO_ERROR' ? socket.takeErrno() : socket.options.get(name);
+  const fields = name === 'SO_LINGER' ? [Number(value !== noLinger), Math.max(value, 0)] : [value];
+  const count = kernel.memory.int(size) < 4 * fields.length ? 1 : fields.length;
+  kernel.memory.setInts(at, ...fields.slice(0, count));
+  kernel.memory.setInts(size, 4 * count);
   return 0;
 }
 
@@ -228,7 +228,7 @@ export const networkCalls = {
   socket(kernel: Kernel, family: number, type: number) {
     if (family !== Family.ipv4 && family !== Family.unix) return -Errno.EAFNOSUPPORT;
     if ((type & typeMask) !== streamType) failUnsupported(kernel, 'a datagram socket');
-    return kernel.addDescriptor(() => new Socket(kernel.scheduler.wakeUp, family, type), type);
+    return kernel.addDescriptor(() => new Socket(kernel.host, kernel.scheduler.wakeUp, family, type), type);
   },
   socketpair(kernel: Kernel, _family: number, type: number, _protocol: number, result: number) {
     if ((type & typeMask) !== streamType) failUnsupported(kernel, 'a datagram socket');

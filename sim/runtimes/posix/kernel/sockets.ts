@@ -2,38 +2,17 @@
  * Stream sockets over the world's TCP, for IPv4 and for Unix paths. The world's sockets are already
  * non-blocking sockets with Linux's results. This adds the states before a connection, options and peeking.
  */
+import type { ProcessHost } from '../../../run/machines/process.ts';
 import type { SocketAddress } from '../../../world/ports.ts';
 import type { TcpListener } from '../../../world/tcp.ts';
-import {
-  defaultKeepAlive,
-  type TcpErrorCode,
-  tcpBufferBytes,
-  type TcpSocket,
-} from '../../../world/tcp_socket.ts';
+import type { TcpErrorCode, TcpSocket } from '../../../world/tcp_socket.ts';
 import { OpenFlag } from '../../../world/disk/open_flags.ts';
+import { SocketOptions } from '../../socket_options.ts';
 import { Errno, hasFlag, Poll } from './abi.ts';
 import { endOfFile, OpenFile } from './descriptors.ts';
 
 /** The address families. IPv6 is absent, as in a kernel that was built without it. */
 export const Family = { unix: 1, ipv4: 2 } as const;
-
-/** Returns the key of a socket option in `Socket.options`. */
-export const optionKey = (level: number, name: number): number => level * 1000 + name;
-
-/** The options that have an effect or a default other than 0 (socket(7), tcp(7)). */
-export const SocketOption = {
-  type: optionKey(1, 3),
-  error: optionKey(1, 4),
-  sendBuffer: optionKey(1, 7),
-  receiveBuffer: optionKey(1, 8),
-  keepAlive: optionKey(1, 9),
-  linger: optionKey(1, 13),
-  receiveTimeout: optionKey(1, 66),
-  sendTimeout: optionKey(1, 67),
-  keepIdle: optionKey(6, 4),
-  keepInterval: optionKey(6, 5),
-  keepCount: optionKey(6, 6),
-} as const;
 
 /** SOCK_STREAM, the only type of socket. */
 export const streamType = 1;
@@ -47,16 +26,7 @@ export class Socket extends OpenFile {
   /** The connections that a listener has not accepted yet. */
   readonly backlog: TcpSocket[] = [];
   connection: TcpSocket | null = null;
-  options = new Map<number, number>([
-    [SocketOption.type, streamType],
-    [SocketOption.sendBuffer, tcpBufferBytes / 2],
-    [SocketOption.receiveBuffer, tcpBufferBytes / 2],
-    [SocketOption.keepIdle, defaultKeepAlive.idleSeconds],
-    [SocketOption.keepInterval, defaultKeepAlive.intervalSeconds],
-    [SocketOption.keepCount, defaultKeepAlive.probes],
-  ]);
-  /** Whether SO_LINGER is on with a time of zero. */
-  resetsOnClose = false;
+  readonly options: SocketOptions;
   readonly isShutDown = { read: false, write: false };
   private readonly onChange: () => void;
   /** An error that poll(2) has seen, and that no call has reported yet. */
@@ -65,28 +35,18 @@ export class Socket extends OpenFile {
   private peeked: Uint8Array = endOfFile;
 
   /** `onChange` is called when the connection may have new events. */
-  constructor(onChange: () => void, family: number, flags: number) {
+  constructor(host: ProcessHost, onChange: () => void, family: number, flags: number) {
     super(OpenFlag.readWrite | (flags & OpenFlag.nonBlocking));
     this.onChange = onChange;
     this.family = family;
+    this.options = new SocketOptions(host);
   }
 
   /** Makes it the local end of a connection. */
   attach(connection: TcpSocket): void {
     this.connection = connection;
     connection.watch(this.onChange);
-    this.applyKeepAlive();
-  }
-
-  /** Passes the keep-alive options on to the connection. */
-  applyKeepAlive(): void {
-    const option = (key: number): number => this.options.get(key) ?? 0;
-    if (option(SocketOption.keepAlive) === 0) return this.connection?.setKeepAlive(null);
-    this.connection?.setKeepAlive({
-      idleSeconds: option(SocketOption.keepIdle),
-      intervalSeconds: option(SocketOption.keepInterval),
-      probes: option(SocketOption.keepCount),
-    });
+    this.options.attach(connection);
   }
 
   /** Returns the pending errno or 0, and clears it. */
@@ -143,6 +103,6 @@ export class Socket extends OpenFile {
     const { connection } = this;
     this.listener?.close();
     for (const waiting of this.backlog.splice(0)) waiting.close('reset');
-    connection?.close(this.resetsOnClose || this.peeked.length > 0 ? 'reset' : 'close');
+    connection?.close(this.peeked.length > 0 ? 'reset' : 'close');
   }
 }

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { hasGo, hostFolder, hostProbe, outputOf } from './support.ts';
 
 describe.runIf(hasGo && process.platform === 'linux')('a simulated Go program', () => {
-  it.each(['udp', 'settings'])(
+  it.each(['udp', 'tcp', 'settings'])(
     'observes the same in %s as on Linux',
     (experiment) => {
       const env = { TZ: 'America/New_York' };

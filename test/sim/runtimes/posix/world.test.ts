@@ -112,6 +112,20 @@ describe('the network', () => {
     expect(lines).toEqual([`${tcpBufferBytes}`, 'reading', 'writable 1', `${size}`]);
   });
 
+  it('applies TCP_USER_TIMEOUT', () => {
+    const engine = scriptedEngine({
+      server: (guest) => (accept(guest), guest.sleep(forever)),
+      client(guest) {
+        const [fd, at] = [connect(guest), guest.call('grow_heap', tcpBufferBytes)];
+        for (const ms of [-1, 300])
+          guest.print(named(guest.call('__syscall_setsockopt', fd, 6, 18, guest.ints(ms))));
+        guest.call('__syscall_sendto', fd, at, tcpBufferBytes, 0);
+        guest.print(named(guest.call('__syscall_recvfrom', fd, at, 1, 0)));
+      },
+    });
+    expect(runPrograms(engine, ['server', 'client']).lines).toEqual(['EINVAL', '0', 'ETIMEDOUT']);
+  });
+
   it.each([
     ['a reset', (nemesis: Nemesis) => nemesis.resetConnections(['client'], ['server']), ['ECONNRESET', '3']],
     ['a killed server', (nemesis: Nemesis) => nemesis.kill('server'), ['', 'ECONNREFUSED']],

@@ -9,6 +9,8 @@ import (
 
 var experiments = map[string]func(){
 	"udp":       udp,
+	"tcp":       tcpOptions,
+	"ignored":   ignoredOptions,
 	"settings":  settings,
 	"names":     names,
 	"records":   records,
