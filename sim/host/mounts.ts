@@ -11,7 +11,7 @@ import { cacheEntriesMax, hostFiles, type InputLog, recordIn } from './inputs.ts
 export const isWithin = (path: string, ancestor: string): boolean =>
   path === ancestor || path.startsWith(`${ancestor}/`);
 
-/** Whether a simulated path has a backslash, which is a part of a name on Linux and a separator on Windows. */
+/** Whether a simulated path has a backslash, which only Windows takes for a separator. */
 export const hasHostSeparator = (path: string): boolean => sep !== '/' && path.includes(sep);
 
 /** Returns the nearest directory above `file` that has a package.json, or else the file's own directory. */

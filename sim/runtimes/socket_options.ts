@@ -1,5 +1,5 @@
 /**
- * Linux's socket options, for the runtimes whose programs call setsockopt(2). An option is one of three kinds:
+ * Linux's socket options, for the runtimes whose programs call setsockopt(2). There are three kinds:
  *
  *     simulated    it has its effect
  *     a hint       it changes only speed or packet headers, or Linux ignores it here too
@@ -119,7 +119,7 @@ const ranges: Readonly<Record<string, readonly [min: number, max: number]>> = {
   TCP_KEEPCNT: [1, 127],
   TCP_SYNCNT: [1, 127],
   TCP_USER_TIMEOUT: [0, Infinity],
-} satisfies Partial<Record<OptionName, unknown>>;
+} satisfies Partial<Record<OptionName, [number, number]>>;
 
 const bufferBytesMin: Readonly<Record<string, number>> = { SO_SNDBUF: 4608, SO_RCVBUF: 2304 };
 

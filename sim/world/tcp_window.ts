@@ -1,6 +1,6 @@
 /**
- * Flow control for one direction of a connection. The receiver's kernel takes only as many unread bytes as its
- * window has room for, and the sender's kernel holds the rest:
+ * Flow control for one direction of a connection. The receiver's kernel takes only as many unread bytes as
+ * its window has room for, and the sender's kernel holds the rest:
  *
  *     written   [ read by the peer | sent, and not yet read | held ]
  *                                   <------- window ------->

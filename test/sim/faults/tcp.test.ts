@@ -192,6 +192,16 @@ it.for([
   expect(lines).toEqual(['10.0.0.2 false', line, '10.0.0.1 false']);
 });
 
+it("a resolver's timeout ends a slow query", () => {
+  const client = `setTimeout(() => {
+    const { Resolver } = require('dns').promises;
+    for (const options of [{ timeout: 50, tries: 1 }, { timeout: 50 * 1000, tries: 1 }])
+      new Resolver(options).resolve4('server').then(String, ({ code }) => code).then(console.log);
+  }, 1500); setInterval(() => {}, 1000)`;
+  const { lines } = withFault(client, (nemesis) => nemesis.dns('client', 'slow'));
+  expect(lines).toEqual(['ETIMEOUT', '10.0.0.2']);
+});
+
 it('a connection to a stale address fails, and is not a wrong address', () => {
   const client = `setTimeout(() => require('net').connect({ port: 7, host: 'server', autoSelectFamily: false })
     .on('error', ({ code }) => console.log(code)), 1500); setInterval(() => {}, 1000)`;
