@@ -199,7 +199,7 @@ it("a resolver's timeout ends a slow query", () => {
       new Resolver(options).resolve4('server').then(String, ({ code }) => code).then(console.log);
   }, 1500); setInterval(() => {}, 1000)`;
   const { lines } = withFault(client, (nemesis) => nemesis.dns('client', 'slow'));
-  expect(lines).toEqual(['ETIMEOUT', '10.0.0.2']);
+  expect(lines).toEqual(['ETIMEOUT', '10.0.0.1']);
 });
 
 it('a connection to a stale address fails, and is not a wrong address', () => {
