@@ -494,8 +494,8 @@ export class TcpSocket {
     const segment = this.createSegment(type, owner.machine.cause, this.sentCount++, bytes);
     const messages = type === 'data' ? decoder?.(this, bytes) : undefined;
     if (!this.isWaiting) this.progressNs = this.tcp.host.nowNs();
-    this.window.add(messages === undefined ? segment : { ...segment, messages });
-    this.sendHeld();
+    const described = messages === undefined ? segment : { ...segment, messages };
+    if (this.window.admit(described)) this.enqueue(described);
     this.watchProgress();
   }
 

@@ -41,19 +41,23 @@ export class SendWindow {
     this.isFixed = true;
   }
 
-  add(segment: TcpSegment): void {
+  /** Adds a new segment. Returns true if it may be sent now, and otherwise holds it. */
+  admit(segment: TcpSegment): boolean {
+    const { length } = segment.bytes;
+    const isHeld = this.isClosed || !this.hasRoomFor(length);
+    this.bufferedBytes += length;
+    if (!isHeld) return true;
     this.held.push(segment);
-    this.heldBytes += segment.bytes.length;
-    this.bufferedBytes += segment.bytes.length;
+    this.heldBytes += length;
+    return false;
   }
 
-  /** Returns the next segment if it may be sent. An empty window takes one of any size. */
+  /** Returns the next held segment if it may be sent now. */
   take(): TcpSegment | undefined {
-    const segment = this.held[this.first];
-    if (segment === undefined) return undefined;
+    if (!this.isClosed) return undefined;
+    const segment = this.held[this.first] as TcpSegment;
     const { length } = segment.bytes;
-    const usedBytes = this.bufferedBytes - this.heldBytes;
-    if (usedBytes > 0 && length > 0 && usedBytes + length > this.bytes && !this.isUnix) return undefined;
+    if (!this.hasRoomFor(length)) return undefined;
     this.heldBytes -= length;
     // Removing each segment by itself would take quadratic time for many small writes.
     if (2 * ++this.first >= this.held.length) {
@@ -73,5 +77,11 @@ export class SendWindow {
   discard(): void {
     this.held = [];
     this.first = 0;
+  }
+
+  /** An empty window takes a segment of any size. */
+  private hasRoomFor(length: number): boolean {
+    const usedBytes = this.bufferedBytes - this.heldBytes;
+    return usedBytes === 0 || length === 0 || usedBytes + length <= this.bytes || this.isUnix;
   }
 }
