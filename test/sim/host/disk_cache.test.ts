@@ -148,12 +148,12 @@ describe('an entry', () => {
 
 it("the hash of detcd's code does not depend on the path separator", () => {
   // Windows lists the file `a` of the directory `parts` as `parts\a`. It sorts after `partsA` only there.
-  const root = project({ 'dist/program/parts/a.js': '1', 'dist/program/partsA.js': '2' });
-  const own = codeHashOf(pathToFileURL(`${root}/`));
+  const folder = project({ 'dist/program/parts/a.js': '1', 'dist/program/partsA.js': '2' });
+  const own = codeHashOf(pathToFileURL(`${folder}/`));
   const names = ['parts\\a.js', 'partsA.js'];
   const listing = vi.spyOn(fs, 'readdirSync').mockReturnValue(names as never);
   syncBuiltinESMExports();
-  const onWindows = codeHashOf(pathToFileURL(`${root}/`));
+  const onWindows = codeHashOf(pathToFileURL(`${folder}/`));
   expect(listing).toHaveBeenCalled();
   listing.mockRestore();
   syncBuiltinESMExports();
