@@ -36,7 +36,7 @@ import { changesBetween, isOfBuiltIn, recordedRequest } from '../load/recorded_r
 import { overridesSchema, type RunOverrides } from '../load/run_overrides.ts';
 import { type SimTest, simTestOf } from '../testing/sim_test.ts';
 import { callerOf } from '../load/user_code.ts';
-import { divergenceOf } from '../explain/divergence.ts';
+import { divergenceOf } from '../explain/explain.ts';
 import { explained, explainedShrunk } from '../report/explained_run.ts';
 import { formatMarkdown, formatText } from '../report/failure_document.ts';
 import type { Explanation } from '../trace/explanation.ts';

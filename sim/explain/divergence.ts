@@ -7,7 +7,6 @@ import type { Replay } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { differentCode } from '../trace/fingerprint.ts';
 import { firstDifferentEvent } from '../trace/first_different_event.ts';
-import type { RunInfo } from '../trace/run_info.ts';
 import { hintDetail } from '../trace/violation.ts';
 
 /** Says how a replay differs from its run. `edited` names the code that has changed between the two. */
@@ -36,11 +35,6 @@ function describeReplay(run: RunFile, { file, error }: Replay): StructuredMessag
     'its replay {difference}. Does the scenario keep state in a variable outside its programs? If not, this is a bug in detcd.',
     { difference },
   );
-}
-
-/** Returns why a failure has no explanation, if its replay has diverged. */
-export function divergenceOf({ verdict }: RunInfo): StructuredMessage | undefined {
-  return verdict.violations[0]?.details.find(({ messageId }) => messageId === 'explain/diverged');
 }
 
 /** Returns the run with the divergence as the first detail of its first violation, or else as a warning. */

@@ -14,7 +14,7 @@
  * group. The detail is extra data for the viewer's timeline. `endNs` is the violation's time in the diagram.
  */
 import type { LaneId } from '../base/lane.ts';
-import { messageOf } from '../base/message.ts';
+import { messageOf, type StructuredMessage } from '../base/message.ts';
 import { faultsOf } from '../faults/registry.ts';
 import { isAnnotation, isSetting, type ScheduledFault, withoutRecovery } from '../faults/schedule.ts';
 import { noLivelock } from '../run/normal/traffic.ts';
@@ -24,6 +24,7 @@ import { type Outcome, Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { CapturedDetail, EventDetail } from '../trace/detail.ts';
 import type { ExplainedFault, Explanation, PassingRun, SourceExcerpt, Step } from '../trace/explanation.ts';
+import type { RunInfo } from '../trace/run_info.ts';
 import { type SourceFile, type SourceLine, type Violation, violationKey } from '../trace/violation.ts';
 import {
   type Action,
@@ -105,6 +106,12 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   };
   const detail = detailOf(failure.run, selection.endNs, code);
   return { ...file, info: { ...info, explanation, detail } };
+}
+
+/** Returns why `explainRun` has not explained a run, if its replay has diverged. */
+export function divergenceOf(info: RunInfo): StructuredMessage | undefined {
+  const wasReplayed = eventsOf(info) <= explainedEventsMax;
+  return wasReplayed && info.explanation === undefined ? info.verdict.violations[0]?.details[0] : undefined;
 }
 
 /**
