@@ -1,12 +1,13 @@
 /**
  * Plots throughput, latency and errors below the fault lane, with the faults shaded behind them. The data
- * comes from model/metrics.ts.
+ * comes from model/metrics.ts, and latency.ts draws the chart in the middle.
  */
 import { tickStep } from 'd3';
 import { formatSpan } from '../../sim/trace/summary/service_text.ts';
 import { formatCount, t } from '../model/text.ts';
 import { addCounts, lowerBound } from '../model/trace.ts';
 import { font, type Frame, stretch, xOf } from './frame.ts';
+import { drawLatency } from './latency.ts';
 import { firstFitting, Stretches } from './pen.ts';
 import type { ChartName, Row } from './rows.ts';
 import { alpha } from './theme.ts';
@@ -56,10 +57,7 @@ function formatRate(count: number, { lengthNs }: Bins): string {
 
 /** Describes a chart's vertical range, such as "0–120/s". */
 export function describeScale(frame: Frame, chart: ChartName): string {
-  if (chart === 'latency') {
-    const { latencyNs, latencyRangeNs } = frame.model.metrics;
-    return latencyNs.length === 0 ? '' : latencyRangeNs.map(formatSpan).join('\u2013');
-  }
+  if (chart === 'latency') return t`log scale`;
   const bins = binsOf(frame);
   const most = Math.max(...bins[chart]);
   if (most === 0) return t`none`;
@@ -136,38 +134,6 @@ function drawRate(frame: Frame, row: Row, chart: 'throughput' | 'errors'): void 
     const right = Math.round(xOf(frame, bins.startNs + (at + 1) * bins.lengthNs));
     const height = Math.max(1, Math.round(count * scale));
     context.fillRect(left, base - height, right - left, height);
-  });
-}
-
-const dotSize = 2;
-/** A column of dots is the bits of one integer. */
-const levelsMax = 31;
-
-/** Draws a dot for each success, on a logarithmic scale. Dots that would overlap are drawn once. */
-function drawLatency(frame: Frame, row: Row): void {
-  const { context, palette, window } = frame;
-  const { servedNs, latencyNs, latencyRangeNs } = frame.model.metrics;
-  // A local response takes no time, which has no logarithm.
-  const [low = 0, high = 0] = latencyRangeNs.map((each) => Math.log(Math.max(100_000, each)));
-  const levels = Math.min(levelsMax, Math.floor((row.height - margin.top - margin.bottom) / dotSize));
-  const perLog = (levels - 1) / Math.max(1, high - low);
-  const columns = new Int32Array(Math.ceil(frame.width / dotSize) + 1);
-  const end = lowerBound(servedNs, window.endNs);
-  for (let at = lowerBound(servedNs, window.startNs); at < end; at++) {
-    const column = Math.floor(xOf(frame, servedNs[at] as number) / dotSize);
-    const level = Math.max(0, Math.round((Math.log(latencyNs[at] as number) - low) * perLog));
-    columns[column] = (columns[column] as number) | (1 << level);
-  }
-  const base = row.y + row.height - margin.bottom - 1;
-  context.fillStyle = alpha(palette.ink, 0.6);
-  columns.forEach((bits, column) => {
-    for (let level = 0; bits >>> level !== 0; level++) {
-      const from = level;
-      while (((bits >>> level) & 1) === 1) level++;
-      if (level > from)
-        context.fillRect(column * dotSize, base - level * dotSize, dotSize, (level - from) * dotSize);
-      if (level >= levelsMax) break;
-    }
   });
 }
 

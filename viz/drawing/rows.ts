@@ -40,7 +40,9 @@ export const faultLineHeight = 18;
 const faultLines = { min: 3, max: 6 };
 /** The space for the ticks below the bars. */
 const ticksHeight = 8;
-const chartHeight = { min: 32, max: 60 };
+const chartHeight = { min: 28, max: 48 };
+/** The latency chart is higher than the others by this factor, to fit the labels of its axis. */
+const latencyFactor = 2;
 /** In a lower viewport, as in a comparison, the charts would leave no space for the machines. */
 const chartsFromHeight = 340;
 const memberHeight = { min: 40, max: 128 };
@@ -80,8 +82,10 @@ export function layOutRows(
   const shared = availableHeight - fixed - [...calls.values()].flat().length * callHeight;
   const shownCharts = availableHeight < chartsFromHeight ? [] : charts;
   // A chart is about half as high as a machine.
-  const chartShare = clamp(shared / (2 * members.length + clients.length / 2 + charts.length), chartHeight);
-  const free = shared - shownCharts.length * chartShare;
+  const sharesOf = ({ chart }: LowerLane): number => (chart === 'latency' ? latencyFactor : 1);
+  const chartShares = shownCharts.reduce((sum, chart) => sum + sharesOf(chart), 0);
+  const chartShare = clamp(shared / (2 * members.length + clients.length / 2 + chartShares), chartHeight);
+  const free = shared - chartShares * chartShare;
   const clientShare = clamp((free * 0.28) / Math.max(1, clients.length), lowerHeight(lower[0]));
   const memberShare = clamp(
     (free - clients.length * clientShare) / Math.max(1, members.length),
@@ -94,7 +98,7 @@ export function layOutRows(
     y += height;
   };
   for (const lane of worlds) place({ lane }, worldHeight);
-  for (const chart of shownCharts) place(chart, chartShare);
+  for (const chart of shownCharts) place(chart, sharesOf(chart) * chartShare);
   for (const lane of members) {
     place({ lane }, lane.kind === 'machine' ? clamp(memberShare, machineHeight) : memberShare);
     for (const track of calls.get(lane.id) ?? []) place(track, callHeight);

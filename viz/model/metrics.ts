@@ -9,7 +9,9 @@ import type { TraceView } from './trace.ts';
 export interface Metrics extends OperationSeries {
   /** The first of these that the run has: the workload's operations, the programs' calls, or messages. */
   readonly subject: 'operations' | 'calls' | 'messages';
-  /** The lowest and the highest of `latencyNs`. Both are 0 if it is empty. */
+  /** For each entry of `errorNs`, how long the operation waited. Empty for messages, which get no response. */
+  readonly errorLatencyNs: Float64Array;
+  /** The lowest and the highest latency, of served and failed operations. Both are 0 if there is none. */
   readonly latencyRangeNs: readonly [number, number];
   /** When the recovery phase starts. The workload's clients stop then. */
   readonly faultsEndNs: number;
@@ -24,11 +26,14 @@ export function metricsOf(
   const { attempts } = readServiceEvents(trace, lanes, faultsEndNs);
   const operations = attempts.filter(({ isOfWorkload }) => isOfWorkload);
   const subject = operations.length > 0 ? 'operations' : attempts.length > 0 ? 'calls' : 'messages';
-  const series =
-    subject === 'messages' ? messageSeries(messages) : seriesOf(subject === 'calls' ? attempts : operations);
-  let [low, high] = [series.latencyNs[0] ?? 0, 0];
-  for (const each of series.latencyNs) [low, high] = [Math.min(low, each), Math.max(high, each)];
-  return { subject, ...series, latencyRangeNs: [low, high], faultsEndNs };
+  const charted = subject === 'calls' ? attempts : operations;
+  const series = subject === 'messages' ? messageSeries(messages) : seriesOf(charted);
+  const failed = charted.filter(({ result }) => result === 'error').sort((a, b) => a.endNs - b.endNs);
+  const errorLatencyNs = Float64Array.from(failed, ({ startNs, endNs }) => endNs - startNs);
+  let [low, high] = [series.latencyNs[0] ?? errorLatencyNs[0] ?? 0, 0];
+  for (const latencies of [series.latencyNs, errorLatencyNs])
+    for (const each of latencies) [low, high] = [Math.min(low, each), Math.max(high, each)];
+  return { subject, ...series, errorLatencyNs, latencyRangeNs: [low, high], faultsEndNs };
 }
 
 /** A message counts when it is sent. */
