@@ -13,8 +13,8 @@ const done = all.filter(({ status, returnEvent }) => status === 0 && returnEvent
 
 function stepsOf(operation: Operation): Map<string, number[]> {
   const steps = new Map<string, number[]>();
-  for (const { event, step } of operationPath(model, operation).events)
-    steps.set(step, [...(steps.get(step) ?? []), event]);
+  for (const { event, kind } of operationPath(model, operation).steps)
+    steps.set(kind, [...(steps.get(kind) ?? []), event]);
   return steps;
 }
 
@@ -25,7 +25,6 @@ describe("an operation's path through the cluster", () => {
     const majority = Math.floor(model.members.length / 2) + 1;
     const lanesOf = (events: readonly number[]): number =>
       new Set(events.map((event) => trace.lanes[event])).size;
-    let whole = 0;
     for (const write of writes) {
       const steps = stepsOf(write);
       const response = steps.get('response')?.at(-1) ?? -1;
@@ -38,16 +37,13 @@ describe("an operation's path through the cluster", () => {
         );
       expect(until('append').length).toBeGreaterThan(0);
       expect(until('apply').some((event) => trace.lanes[event] === trace.lanes[response])).toBe(true);
-      if (lanesOf(until('append')) >= majority && lanesOf(until('fsync')) >= majority) whole++;
+      expect(lanesOf(until('sync'))).toBeGreaterThanOrEqual(majority);
     }
-    // Only most writes have a complete path. If an entry is batched with an earlier one, part of its path is
-    // attributed to that earlier entry.
-    expect(whole).toBeGreaterThan(writes.length * 0.7);
   });
 
   it('shows a ReadIndex round and no append for a linearizable read', () => {
     const reads = done.filter(({ label: words }) => words.startsWith('get '));
-    const passedOn = reads.filter((read) => (stepsOf(read).get('read index') ?? []).length > 0);
+    const passedOn = reads.filter((read) => (stepsOf(read).get('readIndex') ?? []).length > 0);
     expect(passedOn.length).toBeGreaterThan(0);
     for (const read of passedOn.slice(0, 40)) expect(stepsOf(read).get('append')).toBeUndefined();
   });

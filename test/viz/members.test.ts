@@ -1,12 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { RunFacts } from '../../sim/trace/facts/facts.ts';
 import {
   type LaneSyncs,
   Role,
   type SyncSpan,
   diskWork,
   memberLives,
-  memberStateAt,
-  progressByLane,
   spanAt,
   syncSpan,
 } from './page_model.ts';
@@ -15,6 +14,9 @@ import { etcdLanes } from './lanes.ts';
 
 const ms = 1_000_000;
 const endNs = 1000 * ms;
+
+const livesOf = ({ trace }: TraceBuilder) =>
+  memberLives(new RunFacts(trace, etcdLanes(), endNs), etcdLanes());
 
 describe('role spans', () => {
   it('follow a member through boot, candidacy, leadership, crash and restart', () => {
@@ -25,14 +27,14 @@ describe('role spans', () => {
     const crash = builder.at(300, 1, 'crash', { mode: 1 });
     builder.at(500, 1, 'boot', { incarnation: 2 });
     builder.at(600, 1, 'role', { role: 0, term: 2, leader: 3 });
-    const life = memberLives(builder.trace, etcdLanes(), endNs).get(1);
+    const life = livesOf(builder).get(1);
     expect(
       life?.roles.map(({ startNs, endNs: end, role, term }) => [startNs / ms, end / ms, role, term]),
     ).toEqual([
-      [0, 100, Role.follower, 0],
+      [0, 100, Role.none, 0],
       [100, 110, Role.candidate, 1],
       [110, 300, Role.leader, 1],
-      [500, 600, Role.follower, 1],
+      [500, 600, Role.none, 0],
       [600, 1000, Role.follower, 2],
     ]);
     expect(life?.gaps).toEqual([
@@ -43,11 +45,12 @@ describe('role spans', () => {
   it('keep the role under a pause, and end the pause with a crash', () => {
     const builder = new TraceBuilder();
     builder.at(0, 1, 'boot', { incarnation: 1 });
+    builder.at(0, 1, 'role', { role: 0, term: 1 });
     const first = builder.at(100, 1, 'pause');
     builder.at(200, 1, 'resume');
     const second = builder.at(300, 1, 'pause');
     const crash = builder.at(400, 1, 'crash');
-    const life = memberLives(builder.trace, etcdLanes(), endNs).get(1);
+    const life = livesOf(builder).get(1);
     expect(life?.gaps.map((gap) => [gap.kind, gap.event, gap.startNs / ms, gap.endNs / ms])).toEqual([
       ['paused', first, 100, 200],
       ['paused', second, 300, 400],
@@ -55,26 +58,6 @@ describe('role spans', () => {
     ]);
     expect(spanAt(life?.roles ?? [], 150 * ms)?.role).toBe(Role.follower);
     expect(spanAt(life?.roles ?? [], 500 * ms)).toBeUndefined();
-  });
-});
-
-describe('a member at an event', () => {
-  it('has the latest commit and applied indexes up to that event', () => {
-    const builder = new TraceBuilder();
-    builder.at(0, 1, 'boot', { incarnation: 1 });
-    const before = builder.at(5, 1, 'role', { role: 0, term: 4, leader: 2 });
-    builder.at(10, 2, 'commit', { index: 99, term: 4 });
-    builder.at(10, 1, 'commit', { index: 7, term: 4 });
-    const after = builder.at(11, 1, 'apply', { index: 6, revision: 3 });
-    builder.at(12, 1, 'commit', { index: 8, term: 4 });
-    const life = memberLives(builder.trace, etcdLanes(), endNs).get(1);
-    const progress = progressByLane(builder.trace).get(1);
-    const at = (event: number): readonly unknown[] => {
-      const state = memberStateAt(builder.trace, life, progress, event);
-      return [state.role?.term, state.commit, state.applied, state.revision];
-    };
-    expect(at(before)).toEqual([4, 0, 0, 0]);
-    expect(at(after)).toEqual([4, 7, 6, 3]);
   });
 });
 

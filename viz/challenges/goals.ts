@@ -3,12 +3,10 @@
  * derived from the run. Whether a run violates the property is for the checkers alone to decide.
  */
 import type { LaneId } from '../../sim/base/lane.ts';
-import { argument } from '../../sim/trace/kinds.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import type { CardText, GoalBar, GoalPicture, StageFocus } from '../drawing/ring_frame.ts';
 import { parseClientLog } from '../model/logs.ts';
 import { Role } from '../model/members.ts';
-import { operationPath } from '../model/operation_path.ts';
 import { formatAssignment, formatValue, type Operation, Status } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
@@ -111,14 +109,9 @@ export const staleRead: GoalView = {
   },
 };
 
-const [appendFirst, appendCount] = [argument('append', 'firstIndex'), argument('append', 'count')];
-
-/** Whether an operation was first appended to a log at this index. */
-function hasIndex(model: RunModel, operation: Operation, index: number): boolean {
-  const append = operationPath(model, operation).events.find(({ step }) => step === 'append')?.event;
-  if (append === undefined) return false;
-  const first = model.trace.arg(append, appendFirst);
-  return first <= index && index < first + model.trace.arg(append, appendCount);
+/** Whether a log entry at this index has carried an operation. */
+function hasIndex({ facts }: RunModel, { id }: Operation, index: number): boolean {
+  return facts.pathOf(id).entries?.some((entry) => entry.index === index) === true;
 }
 
 export const lostWrite: GoalView = {

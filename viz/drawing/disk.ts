@@ -2,6 +2,7 @@
  * Draws a member's disk activity below its band on the timeline, when zoomed in. The data comes from
  * model/disk.ts.
  */
+import { isFalseSync } from '../../sim/trace/facts/files.ts';
 import { type SyncSpan, syncSpan } from '../model/disk.ts';
 import { lowerBound } from '../model/trace.ts';
 import { type Frame, showsSyncs, xOf } from './frame.ts';
@@ -11,7 +12,7 @@ import { alpha } from './theme.ts';
 
 /**
  * Draws each fsync: a thin line from the first write that it covers, a thick line while it runs, and a dot
- * when it completes. An fsync that failed or never completed ends in a cross.
+ * when it completes. An fsync that failed or never completed ends in a cross, and one that lied in a ring.
  */
 export function drawDisk(frame: Frame): void {
   if (!showsSyncs(frame)) return;
@@ -55,10 +56,15 @@ function drawSync(frame: Frame, row: Row, span: SyncSpan): void {
     cross(context, done, y, 3.5);
     return;
   }
-  context.fillStyle = palette.disk;
+  const isFalse = isFalseSync(frame.model.trace, span.doneEvent);
+  context.fillStyle = isFalse ? palette.background : palette.disk;
   context.beginPath();
   context.arc(done, y, 3.2, 0, 2 * Math.PI);
   context.fill();
+  if (!isFalse) return;
+  frame.drawn.add('falseSync');
+  Object.assign(context, { strokeStyle: palette.cause, lineWidth: 2 });
+  context.stroke();
 }
 
 /** Returns the sync drawn within 5 pixels of `x`, if any. */

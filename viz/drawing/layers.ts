@@ -9,11 +9,12 @@ import { drawCharts } from './charts.ts';
 import { drawDisk } from './disk.ts';
 import { drawCuts, drawFlags } from './faults.ts';
 import { type Detail, drawCone, type Frame } from './frame.ts';
+import { drawLags, drawLogMarks } from './lag.ts';
 import type { LegendKey } from './legend_keys.ts';
 import { drawBands } from './members.ts';
 import { drawArrows, drawSelectedMessage } from './messages.ts';
 import { drawLogs, drawOperationPath, drawOperations } from './operations.ts';
-import { addCross, type Pen, roundedRect } from './pen.ts';
+import { addCross, addTriangle, roundedRect } from './pen.ts';
 import type { Row } from './rows.ts';
 import { drawServiceEvents } from './service_events.ts';
 import { drawWatches } from './watches.ts';
@@ -25,8 +26,10 @@ const layers: readonly ((frame: Frame) => void)[] = [
   drawGrid,
   drawCuts,
   drawCharts,
+  drawLags,
   drawBands,
   drawRareMarks,
+  drawLogMarks,
   drawDisk,
   drawLogs,
   drawOperations,
@@ -168,11 +171,4 @@ function paintMarks({ context, palette }: Frame, sort: RareSort): void {
   const group = groups[sort as keyof typeof groups] as number | undefined;
   context.fillStyle = group === undefined ? palette.cause : (palette.groups[group] as string);
   context.fill();
-}
-
-function addTriangle(context: Pen, x: number, y: number, radius: number): void {
-  context.moveTo(x - radius, y - radius);
-  context.lineTo(x + radius, y - radius);
-  context.lineTo(x, y + radius);
-  context.closePath();
 }

@@ -15,9 +15,16 @@ export type LegendKey =
   | 'serviceEvent'
   | 'snapshotMark'
   | 'diskFault'
+  | 'lyingDisk'
+  | 'lostEntries'
+  | 'overwrittenEntries'
+  | 'logLag'
+  | 'diskLag'
+  | 'appliedLag'
   // Operations
   | 'activeFault'
   | 'outage'
+  | 'failed'
   | 'served'
   | 'unserved'
   | 'call'
@@ -42,4 +49,5 @@ export type LegendKey =
   | 'preVote'
   | 'copy'
   | 'peer'
-  | 'fsync';
+  | 'fsync'
+  | 'falseSync';

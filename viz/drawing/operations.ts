@@ -2,10 +2,10 @@
  * Draws the client lanes: operations as bars, the selected operation's path through the cluster, and a tick
  * mark for each line that the workload logged. The data comes from model/operations.ts and model/logs.ts.
  */
+import type { PathStepKind } from '../../sim/trace/facts/paths.ts';
 import { hasEtcdClients } from '../model/lanes.ts';
 import { Group } from '../model/messages.ts';
 import { formatLogLine } from '../model/logs.ts';
-import type { PathStep } from '../model/operation_path.ts';
 import { firstEndingAfter, isWrite, type Operation, Status } from '../model/operations.ts';
 import { type TimeIndex, visitColumns } from '../model/trace.ts';
 import { font, type Frame, stretch, xOf } from './frame.ts';
@@ -293,14 +293,19 @@ function drawLinearizationPoint(frame: Frame, operation: Operation, y: number, h
 }
 
 /** The marker for each step of an operation's path. The inspector describes the steps. */
-const shapes: Readonly<Record<PathStep, 'square' | 'dot' | 'diamond' | 'ring'>> = {
+const shapes: Readonly<Record<PathStepKind, 'square' | 'dot' | 'diamond' | 'ring' | 'cross'>> = {
   request: 'ring',
-  proposal: 'ring',
-  'read index': 'ring',
+  unreachable: 'cross',
+  forward: 'ring',
+  readWait: 'ring',
+  readIndex: 'ring',
   append: 'square',
-  fsync: 'dot',
+  gain: 'square',
+  sync: 'dot',
+  falseSync: 'dot',
   commit: 'diamond',
   apply: 'diamond',
+  lose: 'cross',
   response: 'ring',
 };
 
@@ -308,7 +313,7 @@ const size = 5;
 
 /** Highlights the selected operation's path: thick arrows for its messages and a marker for each step. */
 export function drawOperationPath(frame: Frame): void {
-  const { path, context, palette, model } = frame;
+  const { path, context, palette } = frame;
   if (path === null) return;
   for (const row of path.messages) {
     const line = arrowLine(frame, row);
@@ -317,22 +322,23 @@ export function drawOperationPath(frame: Frame): void {
   }
   context.setLineDash([]);
   context.lineWidth = 2;
-  for (const { event, step } of path.events) {
-    const row = frame.rows.byLane.get(model.trace.lanes[event] as number);
-    const x = xOf(frame, model.trace.timesNs[event] as number);
+  const fills: Partial<Record<PathStepKind, string>> = { sync: palette.disk, falseSync: palette.cause };
+  for (const { lane, atNs, kind } of path.steps) {
+    const [row, x] = [frame.rows.byLane.get(lane), xOf(frame, atNs)];
     if (row === undefined || x < -size || x > frame.width + size) continue;
-    context.strokeStyle = palette.background;
-    context.fillStyle = step === 'fsync' ? palette.disk : groupColor(palette, Group.append);
-    drawShape(frame, shapes[step], x, row.center);
+    context.strokeStyle = shapes[kind] === 'cross' ? palette.faultText : palette.background;
+    context.fillStyle = fills[kind] ?? groupColor(palette, Group.append);
+    drawShape(frame, shapes[kind], x, row.center);
   }
 }
 
 function drawShape(
   { context, palette }: Frame,
-  shape: (typeof shapes)[PathStep],
+  shape: (typeof shapes)[PathStepKind],
   x: number,
   y: number,
 ): void {
+  if (shape === 'cross') return cross(context, x, y, size);
   context.beginPath();
   if (shape === 'square') {
     context.moveTo(x - size, y - size);

@@ -82,6 +82,14 @@ export function addCross(context: Pen, x: number, y: number, radius: number): vo
   context.lineTo(x - radius, y + radius);
 }
 
+/** Adds a triangle that points down to the current path. */
+export function addTriangle(context: Pen, x: number, y: number, radius: number): void {
+  context.moveTo(x - radius, y - radius);
+  context.lineTo(x + radius, y - radius);
+  context.lineTo(x, y + radius);
+  context.closePath();
+}
+
 export function roundedRect(
   context: Pen,
   x: number,

@@ -4,13 +4,12 @@
  */
 import type { Lane } from '../../sim/base/lane.ts';
 import { roleNames } from '../../sim/trace/kinds.ts';
-import type { MachineView } from '../../sim/trace/machine_view.ts';
 import { isEtcdMember } from '../model/lanes.ts';
 import { Role } from '../model/members.ts';
 import { Group } from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
 import type { NetworkState } from '../model/sides.ts';
-import { viewAt } from '../model/views.ts';
+import { type StageView, viewAt } from '../model/views.ts';
 import type { RingCanvas } from './ring_canvas.ts';
 import type { RingLayout } from './ring_layout.ts';
 import { groupColor, type Palette } from './theme.ts';
@@ -105,7 +104,9 @@ export interface MachineState {
   readonly term: number;
   /** Whether it is down, stopped, paused or not started. */
   readonly isAway: boolean;
-  readonly view: MachineView;
+  /** Whether its fsync reports success without persisting anything. */
+  readonly isDiskLying: boolean;
+  readonly view: StageView;
 }
 
 /** One instant of a run, before it is laid out. */
@@ -172,6 +173,7 @@ export function machineState(
     state: away ?? role ?? '',
     term: plain === null || plain === 'terms' ? (span?.term ?? 0) : 0,
     isAway: away !== undefined,
+    isDiskLying: life?.lies.some(isNow) === true,
     view: model.machines.length > detailedMax ? {} : viewAt(model, lane, atNs),
   };
 }

@@ -26,6 +26,7 @@ export function drawMachines(frame: RingFrame): void {
       drawTimer(frame, machine, centre);
       if (machine.view.monitor === undefined) drawVotes(frame, machine, centre);
       else drawMonitor(frame, machine, centre);
+      drawLyingDisk(frame, machine, centre);
       drawChips(frame, chips, centre);
     });
   }
@@ -45,7 +46,13 @@ function drawCircle(frame: RingFrame, machine: MachineState, centre: Point, chip
     stroke,
     'stroke-width': isAway || radius < 20 ? 2 : 2.5,
     ...(isAway && { 'stroke-dasharray': '5 6' }),
-    'aria-label': [`${lane.name}:`, role, termLabel, ...chips.map(({ text }) => text)]
+    'aria-label': [
+      `${lane.name}:`,
+      role,
+      termLabel,
+      machine.isDiskLying && t`fsync lies`,
+      ...chips.map(({ text }) => text),
+    ]
       .filter(Boolean)
       .join(' '),
     ...(plain === null || plain === 'glance'
@@ -175,6 +182,19 @@ function drawVotes(
     canvas.add('pips', { cx: box.x + 5 + pitch * (at + 0.5), cy: y, r: pitch * 0.33, fill, stroke });
   }
   canvas.write(text, { x: box.x + 9 + pips * pitch, y }, { size, weight: 600, anchor: 'start' });
+}
+
+/** Marks a lying disk above the machine, or above its votes or its monitor. */
+function drawLyingDisk({ canvas, radius }: RingFrame, machine: MachineState, centre: Point): void {
+  if (!machine.isDiskLying) return;
+  const { palette } = canvas;
+  const [text, size] = [t`fsync lies`, Math.max(11, canvas.font - 2)];
+  const isTaken = !machine.isAway && (machine.view.votes ?? machine.view.monitor) !== undefined;
+  const width = canvas.chipWidth(text, size);
+  const x = Math.max(width / 2 + 1, Math.min(canvas.width - width / 2 - 1, centre.x));
+  const y = Math.max(size / 2 + 4, centre.y - radius - 4 - (isTaken ? size + 7 : 0));
+  const chip = { text, fill: tint(palette, palette.cause), stroke: palette.cause, ink: palette.causeText };
+  canvas.chip(chip, boxAround({ x, y }, width, size + 6), size);
 }
 
 /** Draws the process that decides on a failover, with how far it has got. */

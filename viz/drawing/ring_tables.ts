@@ -4,7 +4,7 @@
  */
 import type { LogEntryView, LogView } from '../../sim/trace/machine_view.ts';
 import { formatCount, t, translated } from '../model/text.ts';
-import { remainingMs } from '../model/views.ts';
+import { remainingMs, type StageLog } from '../model/views.ts';
 import { type Attributes, type Box, type RingCanvas, textWidth, tint } from './ring_canvas.ts';
 import { watchProgress } from './ring_clients.ts';
 import { colorsOf, type Instant, type MachineState, type Subject } from './ring_frame.ts';
@@ -171,6 +171,7 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
   const { markedEntry } = focus;
   const { palette, isSmall, font } = canvas;
   const logs = machines.flatMap(({ view }) => view.log ?? []);
+  const withLost = logs.map((log) => ({ ...log, entries: [...log.entries, ...(log.lost ?? [])] }));
   const size = Math.max(11, font - 1);
   // The first term of a user's protocol is 1, and not 2 as in etcd.
   const termShift = Number(machines.some(({ lane }) => lane.hasTerms));
@@ -180,7 +181,7 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
     const slots = Math.max(1, Math.min(16, Math.floor((width - overflow) / wanted)));
     const indexes =
       markedEntry === undefined
-        ? indexesInSight(logs, slots, plain !== null)
+        ? indexesInSight(withLost, slots, plain !== null)
         : countFrom(Math.max(1, markedEntry - Math.floor(slots / 5)), slots);
     return { indexes, slots, pitch: (width - overflow) / slots };
   };
@@ -189,7 +190,15 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
     stroke: color,
     ...(!isDurable && { 'stroke-dasharray': '3 3' }),
   });
+  const lostLooks = { fill: tint(palette, palette.faultText), stroke: palette.faultText };
+  const drawLost = (cell: Box): void => {
+    canvas.add('logs', { ...cell, rx: 5, 'stroke-width': 1.5, ...lostLooks });
+    const point = { x: cell.x + cell.width / 2, y: middleOf(cell) };
+    const style = { size, fill: palette.faultText, weight: 700, widthMax: cell.width - 4 };
+    canvas.write(hasCommands ? t`lost` : '\u00d7', point, style);
+  };
   const drawEntry = ({ index, term, command, isInternal }: LogEntryView, log: LogView, cell: Box): void => {
+    const termText = term === 0 ? '?' : String(term);
     const color = plain === null ? entryColor(palette, term + termShift) : colorsOf(palette).data;
     const isCommitted = index <= log.commitIndex;
     // Beginners only learn whether an entry is committed.
@@ -197,10 +206,10 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
     canvas.add('logs', { ...cell, rx: 5, 'stroke-width': 1.5, ...looksOf(color, isCommitted, isDurable) });
     const [fill, y] = [palette.ink, middleOf(cell)];
     if (!hasCommands)
-      return void canvas.write(String(term), { x: cell.x + cell.width / 2, y }, { size, fill, weight: 700 });
+      return void canvas.write(termText, { x: cell.x + cell.width / 2, y }, { size, fill, weight: 700 });
     const termWidth =
       plain === null
-        ? 5 + canvas.write(String(term), { x: cell.x + 4, y }, { size, fill, weight: 700, anchor: 'start' })
+        ? 5 + canvas.write(termText, { x: cell.x + 4, y }, { size, fill, weight: 700, anchor: 'start' })
         : 0;
     const [text, widthMax] = [translated(command), cell.width - termWidth - 4];
     const tight = textWidth(text, size, 600) > widthMax - 4 ? text.replace(/ (\+?=) /, '$1') : text;
@@ -215,16 +224,20 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
     const point = { x: cell.x + cell.width / 2, y: middleOf(cell) };
     if (hasCommands) canvas.write(t`snapshot`, point, { size, fill: palette.ink, widthMax: cell.width - 4 });
   };
-  const drawLog = (log: LogView, box: Box): void => {
+  const drawLog = (log: StageLog, box: Box): void => {
     const { indexes, slots, pitch } = gridOf(box);
     const [last, y] = [lastIndexOf(log), middleOf(box)];
     const quiet = { size, fill: palette.muted, anchor: 'start' } as const;
-    if (plain === null && last > 0 && last < (indexes[0] ?? 0))
+    if (log.isUnknown === true) return void canvas.write(t`unknown`, { x: box.x, y }, quiet);
+    const isLost = (index: number | undefined): boolean =>
+      log.lost?.some((entry) => entry.index === index) === true;
+    if (plain === null && last > 0 && last < (indexes[0] ?? 0) && !indexes.some(isLost))
       return void canvas.write(t`← ends at ${last}`, { x: box.x, y }, { ...quiet, widthMax: box.width });
     for (let at = 0; at < slots; at++) {
       const cell = { ...box, x: box.x + pitch * at, width: pitch - 4 };
       const entry = log.entries.find(({ index }) => index === indexes[at]);
       if (entry !== undefined) drawEntry(entry, log, cell);
+      else if (isLost(indexes[at])) drawLost(cell);
       else if (plain === null && (indexes[at] as number) <= (log.compactedIndex ?? 0)) drawCompacted(cell);
       else canvas.add('logs', { ...cell, rx: 5, fill: tint(palette, palette.faint) });
     }
@@ -245,6 +258,9 @@ function logTable(instant: Instant, hasCommands: boolean): Table {
             { text: t`on disk`, looks: looksOf(sample, false, true) },
           ]),
       { text: t`committed`, looks: looksOf(sample, true, true) },
+      ...(!hasCommands && logs.some(({ lost = [] }) => lost.length > 0)
+        ? [{ text: t`lost`, looks: lostLooks }]
+        : []),
     ],
     rows,
     drawColumns(box) {

@@ -286,7 +286,7 @@ const onIsolated =
     return -1;
   };
 const isolatedCampaigns = onIsolated(becomes('candidate'));
-const termOf = (run: RunModel, lane: LaneId, at: number): number => stateOf(run, lane, at).role?.term ?? 0;
+const termOf = (run: RunModel, lane: LaneId, at: number): number => stateOf(run, lane, at).term ?? 0;
 
 export const preVote: Lesson = {
   id: 'prevote',
@@ -431,7 +431,7 @@ export const preVote: Lesson = {
 
 /** Returns the leader on the majority side of the partition. */
 function reachableLeader(run: RunModel, at: number): number {
-  const found = run.members.find(({ id }) => id !== isolated(run) && stateOf(run, id, at).role?.role === 3);
+  const found = run.members.find(({ id }) => id !== isolated(run) && stateOf(run, id, at).role === 'leader');
   return found?.id ?? 0;
 }
 

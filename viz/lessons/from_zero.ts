@@ -7,7 +7,6 @@
  */
 import type { LaneId } from '../../sim/base/lane.ts';
 import { plainCall } from '../drawing/ring_clients.ts';
-import { Role } from '../model/members.ts';
 import { Status } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
@@ -78,8 +77,8 @@ const isolated = (run: RunModel): number => minority(run)[0] ?? 0;
 const names = (run: RunModel, lanes: readonly LaneId[]): string =>
   lanes.map((lane) => nameOf(run, lane)).reduce((before, name) => t`${before} and ${name}`);
 const alive = (run: RunModel, at: number): number =>
-  run.members.filter(({ id }) => stateOf(run, id, at).gap?.kind !== 'down').length;
-const termOf = (run: RunModel, lane: LaneId, at: number): number => stateOf(run, lane, at).role?.term ?? 0;
+  run.members.filter(({ id }) => stateOf(run, id, at).status !== 'down').length;
+const termOf = (run: RunModel, lane: LaneId, at: number): number => stateOf(run, lane, at).term ?? 0;
 const succeeded = (run: RunModel, at: number): boolean => operationOf(run, at)?.status === Status.ok;
 
 // --- Lesson: why machines must agree
@@ -356,7 +355,7 @@ const term: Lesson = {
         claim:
           'Two machines acted as the leader. The one from term 2 is now a follower in term 3, and the other still leads.',
         holds: ({ run, at, shown }) =>
-          run.members.filter(({ id }) => stateOf(run, id, at).role?.role === Role.leader).length === 2 &&
+          run.members.filter(({ id }) => stateOf(run, id, at).role === 'leader').length === 2 &&
           laneOf(run, shown) === isolated(run) &&
           termOf(run, isolated(run), at) === 2 &&
           arg(run, shown, 'role', 'term') === 3 &&

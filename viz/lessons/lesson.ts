@@ -8,9 +8,9 @@
 import type { LaneId } from '../../sim/base/lane.ts';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { type MessageTypeName, messageTypeNames } from '../../core/raft/message_names.ts';
+import type { MemberState } from '../../sim/trace/facts/facts.ts';
 import { argument, Kind, type KindName, type RoleName, roleNames } from '../../sim/trace/kinds.ts';
 import type { BeginnerLevel, StageFocus } from '../drawing/ring_frame.ts';
-import { type MemberState, memberStateAt } from '../model/members.ts';
 import { logLane } from '../model/logs.ts';
 import type { Operation } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
@@ -380,9 +380,14 @@ export function between(run: RunModel, first: number, last: number): string {
   return formatShortDuration(nsOf(run, last) - nsOf(run, first));
 }
 
-/** Returns a member's state right after an event. */
+/** Returns a member's state as the stage shows it at an event: after all events of that instant. */
 export function stateOf(run: RunModel, lane: LaneId, at: number): MemberState {
-  return memberStateAt(run.trace, run.lives.get(lane), run.progress.get(lane), at);
+  return run.facts.stateAt(lane, run.facts.eventAt(nsOf(run, at)));
+}
+
+/** Returns a member's commit index right after an event, or 0 if it is not running. */
+export function commitOf(run: RunModel, lane: LaneId, at: number): number {
+  return run.facts.stateAt(lane, at).commit ?? 0;
 }
 
 /** Counts the events that `find` matches in the range (after, last]. */
@@ -405,10 +410,10 @@ export function leaderAt(run: RunModel, at: number): number {
   let leader = 0;
   let term = -1;
   for (const { id } of run.machines) {
-    const { role, gap } = stateOf(run, id, at);
-    if (role?.role !== 3 || gap?.kind === 'down' || role.term <= term) continue;
+    const state = stateOf(run, id, at);
+    if (state.role !== 'leader' || (state.term ?? 0) <= term) continue;
     leader = id;
-    term = role.term;
+    term = state.term ?? 0;
   }
   return leader;
 }

@@ -26,6 +26,7 @@ import {
   onItsLane,
   returns,
   sent,
+  commitOf,
   stateOf,
   thereafter,
   laneNameAt,
@@ -132,8 +133,8 @@ export const replication: Lesson = {
         claim: 'The follower’s commit index did not exceed the leader’s.',
         holds: ({ run, shown }) => {
           const leader = leaderAt(run, shown);
-          const { commit } = stateOf(run, leader, shown);
-          return leader !== laneOf(run, shown) && commit >= stateOf(run, laneOf(run, shown), shown).commit;
+          const commit = commitOf(run, leader, shown);
+          return leader !== laneOf(run, shown) && commit >= commitOf(run, laneOf(run, shown), shown);
         },
       },
     },
@@ -155,7 +156,7 @@ export const replication: Lesson = {
       assert: {
         claim: 'The put was acknowledged, and the partitioned member has not committed it.',
         holds: ({ run, shown }) => {
-          const states = run.members.map(({ id }) => stateOf(run, id, shown).commit);
+          const states = run.members.map(({ id }) => commitOf(run, id, shown));
           return run.trace.arg(shown, 1) === 0 && Math.min(...states) < Math.max(...states);
         },
       },
@@ -190,7 +191,7 @@ export const replication: Lesson = {
           return (
             run.trace.kinds[shown] === Kind.append &&
             nameOf(run, leader) !== laneNameAt(run, shown) &&
-            last >= stateOf(run, leader, shown).commit &&
+            last >= commitOf(run, leader, shown) &&
             count(run, event('append'), shown - 1, shown) === 1
           );
         },
@@ -547,7 +548,7 @@ export const figure8: Lesson = {
 };
 
 function firstLeaderAt(run: RunModel, at: number): number {
-  const found = run.members.find(({ id }) => stateOf(run, id, at).role?.role === 3);
+  const found = run.members.find(({ id }) => stateOf(run, id, at).role === 'leader');
   return found?.id ?? 0;
 }
 

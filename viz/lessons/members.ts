@@ -15,6 +15,7 @@ import {
   type Lesson,
   nameOf,
   sent,
+  commitOf,
   stateOf,
   thereafter,
   laneNameAt,
@@ -45,8 +46,7 @@ function compactedUpTo(run: RunModel, at: number): number {
 
 /** Returns the last log index of the partitioned member. */
 function logEnd(run: RunModel, at: number): number {
-  const append = lastBefore(run, 'append', isolated(run), at);
-  return arg(run, append, 'append', 'firstIndex') + arg(run, append, 'append', 'count') - 1;
+  return run.facts.stateAt(isolated(run), at).lastIndex ?? 0;
 }
 
 export const snapshotInstall: Lesson = {
@@ -88,7 +88,7 @@ export const snapshotInstall: Lesson = {
       when: injected('heal'),
       camera: { beforeMs: 150, afterMs: 20 },
       text: ({ run, at }) =>
-        t`${nameOf(run, isolated(run))} is back. Its log ends at ${logEnd(run, at)}. The leader has committed ${stateOf(run, leaderAt(run, at), at).commit} entries, and its log begins at ${compactedUpTo(run, at) + 1}.`,
+        t`${nameOf(run, isolated(run))} is back. Its log ends at ${logEnd(run, at)}. The leader has committed ${commitOf(run, leaderAt(run, at), at)} entries, and its log begins at ${compactedUpTo(run, at) + 1}.`,
       question: {
         prompt:
           'The follower rejects the next append and reports where its log ends. What can the leader send?',
@@ -220,7 +220,7 @@ export const membershipChange: Lesson = {
         claim: 'The other members kept committing while it caught up.',
         holds: ({ run, at, shown }) => {
           const leader = leaderAt(run, at);
-          return stateOf(run, leader, shown).commit > stateOf(run, leader, at).commit;
+          return commitOf(run, leader, shown) > commitOf(run, leader, at);
         },
       },
     },
@@ -247,7 +247,7 @@ export const membershipChange: Lesson = {
       assert: {
         claim: 'The learner had nearly caught up with the leader when it was promoted.',
         holds: ({ run, at, shown }) =>
-          stateOf(run, leaderAt(run, at), at).commit - stateOf(run, laneOf(run, shown), at).commit < 10,
+          commitOf(run, leaderAt(run, at), at) - commitOf(run, laneOf(run, shown), at) < 10,
       },
     },
     {
@@ -256,7 +256,7 @@ export const membershipChange: Lesson = {
       when: requested('removeMember'),
       camera: { beforeMs: 150, afterMs: 120 },
       text: ({ run, at }) =>
-        t`An operator requests the removal of n${memberOf(run, 'removeMember')}, which is the leader of term ${stateOf(run, leaderAt(run, at), at).role?.term ?? 0}.`,
+        t`An operator requests the removal of n${memberOf(run, 'removeMember')}, which is the leader of term ${stateOf(run, leaderAt(run, at), at).term ?? 0}.`,
       question: {
         prompt: 'What happens?',
         choices: [

@@ -115,7 +115,7 @@ export const watchResume: Lesson = {
         holds: ({ run, at, shown }) =>
           count(run, receives(1), at, shown) === 0 &&
           nsOf(run, shown) - nsOf(run, at) >= 10e9 &&
-          stateOf(run, laneOf(run, at), shown).gap?.kind === 'down',
+          stateOf(run, laneOf(run, at), shown).status === 'down',
       },
     },
     {

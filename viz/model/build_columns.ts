@@ -4,11 +4,13 @@
  */
 import type { LaneId } from '../../sim/base/lane.ts';
 import type { TraceColumns } from '../../sim/trace/codec.ts';
+import { RunFacts } from '../../sim/trace/facts/facts.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import { type RunInfo, TraceFormatError } from '../../sim/trace/run_info.ts';
 import { diskWork } from './disk.ts';
 import { appliedFaults, cutSpans, flagEvents } from './faults.ts';
-import { memberLives, progressByLane } from './members.ts';
+import { memberLags } from './lag.ts';
+import { memberLives } from './members.ts';
 import { messageTable } from './messages.ts';
 import { metricsOf } from './metrics.ts';
 import { logsByLane } from './logs.ts';
@@ -60,8 +62,9 @@ export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<v
   const durationNs = Math.max(1, columns.timesNs.at(-1) ?? 0, info.summary.virtualNs);
   const messages = messageTable(trace, durationNs, info.lanes);
   yield;
-  const lives = memberLives(trace, info.lanes, durationNs);
-  const progress = progressByLane(trace);
+  const facts = new RunFacts(trace, info.lanes, durationNs);
+  const lives = memberLives(facts, info.lanes);
+  const lags = memberLags(trace, facts, info.lanes);
   yield;
   const rare = rareEvents(trace, messages);
   const flagged = flagEvents(trace);
@@ -73,7 +76,8 @@ export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<v
     trace: columns,
     durationNs,
     lives,
-    progress,
+    lags,
+    losses: facts.losses,
     messages,
     operations,
     metrics: metricsOf(trace, info, messages),

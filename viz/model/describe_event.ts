@@ -1,6 +1,7 @@
 /** Formats events and their arguments for tooltips, the inspector and screen readers. */
 import type { LaneId } from '../../sim/base/lane.ts';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
+import { isFalseSync } from '../../sim/trace/facts/files.ts';
 import {
   argument,
   argumentNames,
@@ -13,6 +14,7 @@ import {
   roleNames,
   textArguments,
 } from '../../sim/trace/kinds.ts';
+import { describeLoss, describeStorage } from './describe_log.ts';
 import { isEtcdMember } from './lanes.ts';
 import { type GapSpan, Role, type RoleSpan, spanAt } from './members.ts';
 import { describeMessageRow, isOwn, typeOf } from './messages.ts';
@@ -200,6 +202,8 @@ function describeDiskEvent(model: RunModel, event: number, lane: string): string
       return t`${lane} syncs ${file()} (${arg(1)} bytes), ${took}`;
     }
     case Kind.syncDone:
+      if (arg(1) === 0 && isFalseSync(trace, event))
+        return t`sync of ${file()} reports success on ${lane}, but it is not durable`;
       return arg(1) === 0
         ? t`${file()} is durable on ${lane}`
         : t`sync of ${file()} failed on ${lane}: ${diskErrorNames[arg(1)] ?? t`error`}`;
@@ -293,8 +297,14 @@ function shortPath(path: string): string {
   return path === '' ? t`its directory` : path.split('/').slice(-2).join('/');
 }
 
-/** Describes a member's state at a time, such as "n2 is follower of n1 in term 3 for 1.2 s". */
+/** Describes a member's state at a time, such as "n2 is follower of n1 in term 3 for 1.2 s; log 8 behind". */
 export function describeSpan(model: RunModel, lane: LaneId, atNs: number, name: string): string {
+  const down = spanAt(model.lives.get(lane)?.gaps ?? [], atNs);
+  const losses = (model.losses ?? []).filter(({ event }) => event === down?.event).map(describeLoss);
+  return [describeLife(model, lane, atNs, name), ...losses, ...describeStorage(model, lane, atNs)].join('; ');
+}
+
+function describeLife(model: RunModel, lane: LaneId, atNs: number, name: string): string {
   const life = model.lives.get(lane);
   const gap = life?.gaps.find((candidate) => candidate.startNs <= atNs && candidate.endNs > atNs);
   if (gap !== undefined)

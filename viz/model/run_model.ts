@@ -1,12 +1,15 @@
 /** The viewer's model of a run: the trace and everything derived from it. */
 import type { TraceColumns } from '../../sim/trace/codec.ts';
+import { RunFacts } from '../../sim/trace/facts/facts.ts';
+import type { EntryLoss } from '../../sim/trace/facts/losses.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { isMachine, type Lane } from '../../sim/base/lane.ts';
 import type { LaneSyncs } from './disk.ts';
 import type { CutSpan } from './faults.ts';
 import { measureRun, type RunFigures } from '../../sim/trace/summary/run_figures.ts';
 import { faultGroupsIn, type Flag, flagsOf, withFaultEnds, withViolations } from './flags.ts';
-import { hasRoles, type LaneProgress, type MemberLife } from './members.ts';
+import type { MemberLag } from './lag.ts';
+import { hasRoles, type MemberLife } from './members.ts';
 import type { MessageTable } from './messages.ts';
 import type { Metrics } from './metrics.ts';
 import { type OperationColumns, OperationTable } from './operations.ts';
@@ -25,7 +28,9 @@ export interface RunColumns {
   readonly trace: TraceColumns;
   readonly durationNs: number;
   readonly lives: ReadonlyMap<number, MemberLife>;
-  readonly progress: ReadonlyMap<number, LaneProgress>;
+  readonly lags: ReadonlyMap<number, MemberLag>;
+  /** `RunFacts.losses`, read in advance because the first frame needs them. */
+  readonly losses: readonly EntryLoss[] | null;
   readonly messages: MessageTable;
   readonly metrics: Metrics;
   readonly syncs: ReadonlyMap<number, LaneSyncs>;
@@ -49,6 +54,8 @@ export interface RunColumns {
 export interface RunModel extends Omit<RunColumns, 'trace' | 'operations' | 'flagged' | 'byKind'> {
   readonly flags: readonly Flag[];
   readonly trace: ColumnTrace;
+  /** The reader of a member's state at any moment, and of each operation's path. */
+  readonly facts: RunFacts;
   /** The machines of all services. */
   readonly machines: readonly Lane[];
   /** The machines that run etcd. */
@@ -96,6 +103,7 @@ export function modelOfColumns(columns: RunColumns): RunModel {
     },
     info: { ...info, summary: { ...info.summary, ...figures } },
     trace,
+    facts: new RunFacts(trace, info.lanes, derived.durationNs),
     flags: withViolations(
       withFaultEnds(flagsOf(trace, info, flagged), figures.faults, derived.metrics.faultsEndNs),
       info.verdict,

@@ -28,12 +28,18 @@ function arrow(group: string, isOpen = false): Element[] {
 
 const cross = 'M7 4 L15 12 M15 4 L7 12';
 const triangle = 'M7 4 H15 L11 12 Z';
+const ramp = 'M1 14 L20 3 V14';
+
+function loss(name: string): Element[] {
+  return [path('M7 3 H15 V11 H11.5 V15 H10.5 V11 H7 Z', name), path('M8.5 7 H13.5', 'loss-bar')];
+}
 
 /** Returns the entries in the order of the lanes. */
 function entries(): Record<LegendKey, LegendEntry> {
   return {
     activeFault: [t`active fault`, rect(1, 14, 'fill active-fault')],
     outage: [t`outage`, path('M2 4 V12 M2 8 H20 M20 4 V12', 'stroke fault')],
+    failed: [t`failed operation`, path('M8 5 L14 11 M14 5 L8 11', 'stroke thin fault')],
     running: [t`running`, rect(5, 6, 'fill running')],
     leader: [t`leader`, rect(2, 12, 'leader-band')],
     candidate: [t`candidate`, rect(4, 8, 'candidate-band')],
@@ -44,8 +50,14 @@ function entries(): Record<LegendKey, LegendEntry> {
     stopped: [t`stopped`, path('M11 2 V14', 'stroke thick disk')],
     log: [t`log line`, path('M8 4 V12 M14 4 V12', 'stroke thin group-client')],
     serviceEvent: [t`service event`, path('M11 4 L15 8 L11 12 L7 8 Z', 'fill place')],
-    snapshotMark: [t`snapshot sent or saved`, path(triangle, 'fill group-snapshot')],
+    snapshotMark: [t`snapshot sent, saved or installed`, path(triangle, 'fill group-snapshot')],
     diskFault: [t`disk fault`, path(triangle, 'fill disk-fault')],
+    lyingDisk: [t`fsync lies`, path('M1 13 H21', 'lying-disk')],
+    lostEntries: [t`lost entries`, ...loss('lost-entries')],
+    overwrittenEntries: [t`overwritten entries`, ...loss('overwritten-entries')],
+    logLag: [t`log lag`, path(ramp, 'lag of-log')],
+    diskLag: [t`disk lag`, path(ramp, 'lag of-disk')],
+    appliedLag: [t`apply lag`, path(ramp, 'lag of-store')],
     served: [t`served`, rect(6, 4, 'fill succeeded')],
     unserved: [t`not served`, rect(6, 4, 'fill fault')],
     call: [t`call`, rect(3, 10, 'fill group-client')],
@@ -73,6 +85,11 @@ function entries(): Record<LegendKey, LegendEntry> {
       t`fsync`,
       path('M2 4 V12 M2 8 H17', 'stroke disk'),
       svg('circle', { cx: 17, cy: 8, r: 3.4, class: 'fill disk' }),
+    ],
+    falseSync: [
+      t`false fsync`,
+      path('M2 4 V12 M2 8 H14', 'stroke disk'),
+      svg('circle', { cx: 17, cy: 8, r: 3, class: 'stroke false-sync' }),
     ],
   };
 }

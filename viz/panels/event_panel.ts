@@ -2,7 +2,6 @@
  * The inspector's view of the selected event: its arguments, causes, effects and causal cone, and the state
  * of its member, the disk, the network and the clocks.
  */
-import type { LaneId } from '../../sim/base/lane.ts';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import type { MessageFate } from '../../sim/trace/explanation.ts';
 import { Kind, kindSchemas } from '../../sim/trace/kinds.ts';
@@ -10,27 +9,23 @@ import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { type Child, h } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import { countCone } from '../model/cone.ts';
-import { diskStateAt, type Durability, type FileState, type LogEntry, raftLogAt } from '../model/disk.ts';
 import {
   argumentRows,
-  describeGap,
   describeRequestAndResult,
-  describeRole,
   describeTraceEvent,
   laneName,
 } from '../model/describe_event.ts';
+import { describeCarriers, describePathStep } from '../model/describe_log.ts';
 import { appliedFaults, clockAt, isAccurate } from '../model/faults.ts';
-import { memberStateAt, Role } from '../model/members.ts';
 import { inFlightAt, type LinkTraffic, messageChip, otherEnd, Outcome } from '../model/messages.ts';
 import { logLane } from '../model/logs.ts';
-import { operationPath, type PathEvent } from '../model/operation_path.ts';
 import type { Operation } from '../model/operations.ts';
 import { formatCount, translatable, plainName, t, translated, translatedMessage } from '../model/text.ts';
 import { detailOf, serviceEventsAt, sourceOfEvent } from '../model/detail.ts';
 import { describeFate } from '../report/describe_step.ts';
 import { payloadSections, sourceSection } from '../report/step_details.ts';
 import { facts, jump, section } from '../drawing/parts.ts';
-import { isEtcdMember } from '../model/lanes.ts';
+import { machineSections } from './machine_sections.ts';
 
 const effectsMax = 24;
 const siblingsMax = 8;
@@ -87,7 +82,7 @@ export function eventPanel(session: Session, go: (event: number) => void, inside
     ...(rows.length === 0 ? [] : [section(t`Arguments`, facts(rows))]),
     chainSection(session, event, go),
     coneSection(session),
-    ...memberSection(session, event, go),
+    ...machineSections(session, event, go),
     inside,
     linksSection(session, event, go),
     clocksSection(session, event),
@@ -203,41 +198,7 @@ function chainSection(session: Session, event: number, go: (event: number) => vo
   );
 }
 
-function memberSection(session: Session, event: number, go: (event: number) => void): HTMLElement[] {
-  const { model } = session;
-  const lane = model.trace.lanes[event] as number;
-  const life = model.lives.get(lane);
-  const machine = model.machines.find(({ id }) => id === lane);
-  if (life === undefined || machine === undefined) return [];
-  const { role, gap, commit, applied, revision } = memberStateAt(
-    model.trace,
-    life,
-    model.progress.get(lane),
-    event,
-  );
-  const hasRole = role !== undefined && role.role !== Role.none;
-  const state =
-    gap === undefined
-      ? role === undefined
-        ? t`not started`
-        : describeRole(role)
-      : describeGap(model, lane, gap);
-  const rows: [string, string][] = [[hasRole ? t`role` : t`state`, state]];
-  if (hasRole) {
-    if (isEtcdMember(machine) || role.term > 0)
-      rows.push([isEtcdMember(machine) || machine.hasTerms === true ? t`term` : t`epoch`, String(role.term)]);
-    rows.push([t`leader`, role.leader === 0 ? t`unknown` : laneName(model, role.leader)]);
-  }
-  if (isEtcdMember(machine))
-    rows.push(
-      [t`commit index`, String(commit)],
-      [t`applied index`, String(applied)],
-      [t`revision`, String(revision)],
-    );
-  return [section(t`${machine.name} at this moment`, facts(rows)), storageSections(session, lane, event, go)];
-}
-
-const eventsMax = 40;
+const stepsMax = 40;
 
 /**
  * Lists the steps that members performed for an operation, in order. Returns null for a call over TCP, whose
@@ -251,46 +212,22 @@ function pathSection(
   const { model } = session;
   if (!model.effects.of(operation.invokeEvent).some((event) => model.trace.kinds[event] === Kind.requestSend))
     return null;
-  const { events } = session.path ?? operationPath(model, operation);
-  const rows = events.slice(0, eventsMax).map((one) => {
-    const tookNs = (model.trace.timesNs[one.event] as number) - operation.startNs;
-    return jump(describeStep(session, one), `+${formatShortDuration(tookNs)}`, () => go(one.event));
-  });
-  const more = events.length - rows.length;
+  const path = model.facts.pathOf(operation.id);
+  const rows = path.steps
+    .slice(0, stepsMax)
+    .map((step) =>
+      jump(describePathStep(model, step), `+${formatShortDuration(step.atNs - operation.startNs)}`, () =>
+        go(step.event),
+      ),
+    );
+  const more = path.steps.length - rows.length;
+  const isForEtcd = model.members.some(({ id }) => id === path.steps[0]?.lane);
   return section(
     t`Path through the cluster`,
+    ...(isForEtcd ? describeCarriers(path).map((text) => h('p', {}, text)) : []),
     ...(rows.length === 0 ? [h('p', { class: 'quiet' }, t`its request reached no member`)] : rows),
     more > 0 ? h('p', { class: 'quiet' }, t`and ${more} more`) : null,
   );
-}
-
-function describeStep({ model }: Session, { event, step }: PathEvent): string {
-  const { trace } = model;
-  const name = laneName(model, trace.lanes[event] as number);
-  switch (step) {
-    case 'request':
-      return t`${name} gets the request`;
-    case 'proposal':
-      return t`${name} forwards the proposal to ${laneName(model, trace.arg(event, 0))}`;
-    case 'read index':
-      return t`${name}: ReadIndex, to ${laneName(model, trace.arg(event, 0))}`;
-    case 'append':
-      return t`${name} appends ${entryRange(trace.arg(event, 0), trace.arg(event, 1))}, term ${trace.arg(event, 2)}`;
-    case 'fsync':
-      return trace.arg(event, 1) === 0 ? t`${name} has it on its disk` : t`${name}: the sync failed`;
-    case 'commit':
-      return t`${name} knows index ${trace.arg(event, 0)} committed`;
-    case 'apply':
-      return t`${name} has applied index ${trace.arg(event, 0)}, revision ${trace.arg(event, 1)}`;
-    case 'response':
-      return t`${name} responds`;
-    default:
-      return name;
-  }
-}
-
-function entryRange(first: number, count: number): string {
-  return count === 1 ? t`entry ${first}` : t`entries ${first} to ${first + count - 1}`;
 }
 
 const depths = [
@@ -368,124 +305,6 @@ export function describeCone({ cone, model }: Session): string {
   if (cone === null) return t`Every event is shown again`;
   const { past, future } = countCone(model.trace, cone.order, cone.cone);
   return t`The causal cone: it follows from ${formatCount(past)} events and leads to ${formatCount(future)}`;
-}
-
-const durabilityLabels: Readonly<Record<Durability, string>> = {
-  durable: translatable('durable'),
-  syncing: translatable('sync under way'),
-  cached: translatable('page cache only'),
-};
-
-const restMs = 80;
-
-/**
- * Shows a member's log and disk at an event. Computing them takes a pass over the whole trace up to that
- * event, so it starts only after the event has stayed selected for `restMs`.
- */
-function storageSections(
-  session: Session,
-  lane: LaneId,
-  event: number,
-  go: (event: number) => void,
-): HTMLElement {
-  const place = h('div', { class: 'storage' });
-  setTimeout(() => {
-    if (!place.isConnected) return;
-    if (session.model.members.some(({ id }) => id === lane))
-      place.append(logSection(session, lane, event, go));
-    place.append(diskSection(session, lane, event));
-  }, restMs);
-  return place;
-}
-
-/**
- * Shows the tail of a member's log. Durable entries are solid, and those only in the page cache are hatched.
- */
-function logSection(session: Session, lane: LaneId, event: number, go: (event: number) => void): HTMLElement {
-  const entries = raftLogAt(session.model, lane, event);
-  if (entries.length === 0)
-    return section(t`Log`, h('p', { class: 'quiet' }, t`no entries in the trace yet`));
-  const volatile = entries.filter(({ durability }) => durability !== 'durable').length;
-  const cells = entries.toReversed().map((entry) => cell(entry, go));
-  return section(
-    t`Log, its last entries`,
-    h('div', { class: 'log-cells' }, ...cells),
-    h(
-      'p',
-      { class: 'quiet' },
-      t`up to index ${entries[0]?.index ?? 0}; `,
-      volatile === 0 ? t`all durable` : t`${volatile} would not survive a crash now`,
-    ),
-  );
-}
-
-function cell(entry: LogEntry, go: (event: number) => void): HTMLElement {
-  const progress = entry.applied ? t`applied` : entry.committed ? t`committed` : t`not committed`;
-  const text = t`entry ${entry.index}, term ${entry.term}: ${translated(durabilityLabels[entry.durability])}, ${progress}`;
-  return h(
-    'button',
-    {
-      type: 'button',
-      class: `log-cell ${entry.durability} ${entry.committed ? 'committed' : ''}`,
-      title: text,
-      'aria-label': text,
-      onclick: () => go(entry.event),
-    },
-    h('span', {}, String(entry.index % 1000)),
-  );
-}
-
-const bytesText = (bytes: number): string =>
-  bytes >= 10_000 ? `${(bytes / 1000).toFixed(0)} kB` : `${bytes.toLocaleString('en-US')} B`;
-
-/** Lists the member's files, with the unsynced bytes that a crash could lose. */
-function diskSection(session: Session, lane: LaneId, event: number): HTMLElement {
-  const { files, lyingSyncs, looseNames } = diskStateAt(session.model, lane, event);
-  const lost = files.filter((file) => file.cachedBytes > 0);
-  const sum = lost.reduce((total, file) => total + file.cachedBytes, 0);
-  const verdict =
-    sum === 0 && looseNames.length === 0
-      ? t`A crash now would lose nothing that was written.`
-      : t`A crash now could lose ${bytesText(sum)} in ${lost.length} files${looseNames.length === 0 ? '' : t` and ${looseNames.length} renames or removals`}.`;
-  return section(
-    t`Disk`,
-    h('p', { class: sum > 0 ? 'at-risk' : '' }, verdict),
-    lyingSyncs === 0
-      ? null
-      : h(
-          'p',
-          { class: 'illegal' },
-          t`${lyingSyncs} syncs falsely reported success: more than shown may be lost.`,
-        ),
-    files.length === 0
-      ? h('p', { class: 'quiet' }, t`no files`)
-      : h('ul', { class: 'files' }, ...files.map(fileRow)),
-  );
-}
-
-function fileRow(file: FileState): HTMLElement {
-  const { path, bytes, cachedBytes, syncingBytes } = file;
-  const share = bytes === 0 ? 0 : Math.min(1, cachedBytes / bytes);
-  const cached =
-    cachedBytes === 0
-      ? t`durable`
-      : t`${bytesText(cachedBytes)} in the page cache${syncingBytes > 0 ? t`, sync under way` : ''}`;
-  const bar = h('span', { class: 'file-bar', 'aria-hidden': 'true' }, h('span', { class: 'file-cached' }));
-  // Use a minimum width, so that even a few unsynced bytes are visible.
-  (bar.firstChild as HTMLElement).style.width = cachedBytes === 0 ? '0' : `${Math.max(8, share * 100)}%`;
-  return h(
-    'li',
-    { title: path },
-    h('span', { class: 'file-name' }, shortName(path)),
-    h('span', { class: 'file-size' }, bytesText(bytes)),
-    bar,
-    h('span', { class: cachedBytes > 0 ? 'at-risk' : 'quiet' }, cached),
-  );
-}
-
-/** Abbreviates the runs of zeros in WAL segment names. */
-function shortName(path: string): string {
-  return path.replace(/^member\//, '').replaceAll(/0{6,}/g, '0\u2026');
 }
 
 const perLinkMax = 4;

@@ -4,7 +4,6 @@ import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
-import { memberStateAt } from '../model/members.ts';
 import { specOf, startWorker } from '../model/run_source.ts';
 import { plainName, reasonOf, t, translated } from '../model/text.ts';
 import { prefixHash } from '../model/trace.ts';
@@ -100,8 +99,8 @@ export class MemberStatePanel {
     const own = model.members.findIndex(({ id }) => id === lane);
     if (own >= 0) return own + 1;
     for (const { id } of model.members) {
-      const { role } = memberStateAt(model.trace, model.lives.get(id), model.progress.get(id), selected);
-      if (role !== undefined && role.leader > 0) return role.leader;
+      const { leader } = model.facts.stateAt(id, selected);
+      if (leader !== null && leader > 0) return leader;
     }
     return 1;
   }

@@ -7,9 +7,10 @@
  *     playing            at the question     playing            at the answer
  *     "n2 crashes"       the step's title    "n2 starts again"  the step's outcome
  *
- * Other runs also report violations, goals and the remaining faults, in the simulator's words. Nothing that a
+ * Other runs also report lost entries, violations, goals and the remaining faults, in the simulator's words. Nothing that a
  * program or a script has logged is ever a headline.
  */
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import type { LaneId } from '../../sim/base/lane.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { headlineOf } from '../../sim/trace/summary/headline.ts';
@@ -17,13 +18,16 @@ import { Kind, roleNames } from '../../sim/trace/kinds.ts';
 import { plainCall, plainResponse } from '../drawing/ring_clients.ts';
 import type { BeginnerLevel } from '../drawing/ring_frame.ts';
 import { describeRole, describeTerm, laneName } from '../model/describe_event.ts';
+import { describeEntries } from '../model/describe_log.ts';
 import type { Flag } from '../model/flags.ts';
+import { lostEverywhere } from '../model/member_log.ts';
 import { Role } from '../model/members.ts';
 import { fieldsOf, formatAssignment } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { networkAt } from '../model/sides.ts';
 import { t, translated, translatedMessage } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
+import { logBefore } from '../model/views.ts';
 
 /** The parts of a lesson's step that decide its headlines. Times are virtual. */
 export interface StepNews {
@@ -53,10 +57,45 @@ export function newsAt(
   const step = lesson === 'over' ? undefined : lesson;
   if (step?.outcome !== undefined && atNs >= step.endNs) return step.outcome;
   if (plain !== null) return beginnerNews(model, atNs, plain);
+  const loss = lesson === undefined ? lossNews(model, atNs) : undefined;
+  if (loss !== undefined) return loss;
   if (step === undefined) return latestNews(model, 0, atNs, lesson) ?? t`The machines start`;
   if (atNs >= step.endNs) return step.title;
   const sinceNs = atNs < step.questionNs ? step.sinceNs : step.questionNs;
   return latestNews(model, sinceNs, atNs, step) ?? step.title;
+}
+
+/** The loss of a committed entry stays the headline for this long, over the restarts and the election after it. */
+const lossNewsNs = 5e9;
+
+/** Describes a recent loss of committed entries that the member had synced, unless a violation has followed. */
+function lossNews(model: RunModel, atNs: number): string | undefined {
+  const violationNs =
+    model.flags.findLast((flag) => flag.kind === 'violation' && flag.atNs <= atNs)?.atNs ?? -1;
+  const recent = (model.losses ?? []).filter(
+    (loss) =>
+      loss.atNs <= atNs &&
+      loss.atNs > Math.max(violationNs, atNs - lossNewsNs) &&
+      Math.min(loss.committedCount, loss.syncedCount) > 0,
+  );
+  for (const loss of recent.toReversed()) {
+    const { firstIndex, lastIndex } = lostEverywhere(loss) ?? {};
+    if (firstIndex === undefined || lastIndex === undefined) continue;
+    const write = logBefore(model, loss)?.entries.findLast(
+      ({ index, isInternal }) => index >= firstIndex && index <= lastIndex && isInternal !== true,
+    );
+    const entries = describeEntries(firstIndex, lastIndex);
+    return write === undefined
+      ? t`No member has the committed ${entries} any more`
+      : t`The committed write ${translated(write.command)} is lost: no member has ${entries}`;
+  }
+  const last = recent.at(-1);
+  if (last === undefined) return undefined;
+  const index = last.firstIndex + last.committedCount - 1;
+  const names = recent
+    .filter((loss) => loss.atNs === last.atNs && loss.firstIndex <= index && index <= loss.lastIndex)
+    .map(({ lane }) => laneName(model, lane));
+  return t`The committed entry ${index} was lost on ${names.join(', ')} at ${formatVirtualTime(Math.round(last.atNs / 1e6) * 1e6)}`;
 }
 
 /** Describes the last fault or election from `sinceNs` to `atNs` that has a description. */

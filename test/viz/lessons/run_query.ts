@@ -12,7 +12,7 @@ import { formatShortDuration } from '../../../sim/faults/fault.ts';
 import { argumentNames, Kind, type KindName, kindSchemas, roleNames } from '../../../sim/trace/kinds.ts';
 import type { MachineView } from '../../../sim/trace/machine_view.ts';
 import * as lesson from '../../../viz/lessons/lesson.ts';
-import { raftLogAt } from '../../../viz/model/disk.ts';
+import { newestEntries } from '../../../viz/model/member_log.ts';
 import { typeOf } from '../../../viz/model/messages.ts';
 import type { RunModel } from '../../../viz/model/run_model.ts';
 import { valueAt } from '../../../viz/model/views.ts';
@@ -131,8 +131,8 @@ export class RunQuery {
 
   /** Returns a member's role, or 'down', 'paused' or 'off'. */
   role(name: string, event = this.at): string {
-    const { gap, role } = this.state(name, event);
-    return gap?.kind ?? (role === undefined ? 'off' : (roleNames[role.role] ?? ''));
+    const { status, role } = lesson.stateOf(this.run, this.laneOf(name), event);
+    return status === 'up' ? (role ?? '') : status === 'notStarted' ? 'off' : status;
   }
 
   inRole(role: string, event = this.at): string[] {
@@ -140,11 +140,17 @@ export class RunQuery {
   }
 
   term(name: string, event = this.at): number {
-    return this.state(name, event).role?.term ?? 0;
+    return lesson.stateOf(this.run, this.laneOf(name), event).term ?? 0;
   }
 
-  state(name: string, event = this.at): ReturnType<typeof lesson.stateOf> {
-    return lesson.stateOf(this.run, this.laneOf(name), event);
+  /** Returns a member's positions right after an event. They are NaN while it is down. */
+  state(name: string, event = this.at): Record<'commit' | 'applied' | 'revision', number> {
+    const { commit, applied, revision } = this.run.facts.stateAt(this.laneOf(name), event);
+    return { commit: commit ?? NaN, applied: applied ?? NaN, revision: revision ?? NaN };
+  }
+
+  private entries(name: string, event: number, count: number) {
+    return newestEntries(this.run.facts.stateAt(this.laneOf(name), event), count) ?? [];
   }
 
   /** Returns what the stage draws of a machine. */
@@ -154,15 +160,14 @@ export class RunQuery {
 
   /** Returns a member's last log entry. */
   top(name: string, event = this.at): { readonly index: number; readonly term: number } {
-    return raftLogAt(this.run, this.laneOf(name), event, 1)[0] ?? { index: 0, term: 0 };
+    const [last] = this.entries(name, event, 1);
+    return { index: last?.index ?? 0, term: last?.term ?? 0 };
   }
 
   /** The members whose logs have this entry. */
   having(entry: { readonly index: number; readonly term: number }, event = this.at): string[] {
     return this.members.filter((name) =>
-      raftLogAt(this.run, this.laneOf(name), event, 100).some(
-        ({ index, term }) => index === entry.index && term === entry.term,
-      ),
+      this.entries(name, event, 100).some(({ index, term }) => index === entry.index && term === entry.term),
     );
   }
 
