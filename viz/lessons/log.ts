@@ -2,7 +2,6 @@
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import type { LaneId } from '../../sim/base/lane.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
-import { raftLogAt } from '../model/disk.ts';
 import { insideView } from './inside_view.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
@@ -374,7 +373,8 @@ const contestedIndex = (run: RunModel): number =>
 /** Returns the term of a member's entry at that index right after an event. */
 function contestedTerm(run: RunModel, lane: LaneId, at: number): number | undefined {
   const contested = contestedIndex(run);
-  return raftLogAt(run, lane, at, Infinity).find(({ index }) => index === contested)?.term;
+  const { log } = run.facts.stateAt(lane, at);
+  return log?.find(({ lastIndex }) => lastIndex >= contested)?.term ?? undefined;
 }
 
 export const figure8: Lesson = {

@@ -86,7 +86,8 @@ function sortOf(trace: TraceView, event: number): RareSort | null {
     case Kind.fault:
       return 'fault';
     case Kind.diskFault:
-      return 'diskFault';
+      // A disk that lies does so at every fsync, and its lane shows that as one period.
+      return trace.text(event, 0) === 'lying sync' ? null : 'diskFault';
     case Kind.send:
     case Kind.snapshotSaved:
     case Kind.snapshotInstalled:

@@ -4,6 +4,7 @@
  * are known, from sim/trace/facts.
  */
 import type { Lane, LaneId } from '../../sim/base/lane.ts';
+import { positionAt } from '../../sim/trace/facts/events.ts';
 import type { EntryLoss } from '../../sim/trace/facts/losses.ts';
 import type { Countdown, LogEntryView, LogView, MachineView } from '../../sim/trace/machine_view.ts';
 import { isEtcdMember } from './lanes.ts';
@@ -52,7 +53,7 @@ export function viewAt(model: RunModel, lane: Lane, atNs: number): StageView {
   const durableIndex = state.status === 'notStarted' ? 0 : state.durable;
   const isRunning = state.commit !== null;
   if (isRunning && view.log !== undefined) return { ...view, log: { ...view.log, durableIndex, lost } };
-  const lastCommit = view.log?.commitIndex ?? 0;
+  const lastCommit = view.log?.commitIndex ?? lastCommitOf(model, lane.id, event);
   const compactedIndex = Math.min(view.log?.compactedIndex ?? 0, lastIndex);
   const log: StageLog = {
     entries: (newestEntries(state, entriesMax) ?? [])
@@ -65,7 +66,15 @@ export function viewAt(model: RunModel, lane: Lane, atNs: number): StageView {
     isUnknown: state.log === null && state.status !== 'notStarted',
   };
   // Its last values may be the effects of entries that it has lost.
-  return lastCommit > lastIndex ? { ...view, data: undefined, history: undefined, log } : { ...view, log };
+  return lastCommit > (state.lastIndex ?? Infinity) ? { ...view, data: undefined, history: undefined, log } : { ...view, log };
+}
+
+/** Returns the commit index that a member had when it last ran. */
+function lastCommitOf({ facts }: RunModel, lane: LaneId, event: number): number {
+  const points = facts.progressOf(lane);
+  let at = positionAt(points, event);
+  while (points[at]?.commit === null) at--;
+  return points[at]?.commit ?? 0;
 }
 
 /** Returns the view of a member's log right before a loss, which has the commands of the lost entries. */

@@ -1,4 +1,5 @@
 /** The inspector's sections on the selected event's machine: its state, its log and its disk. */
+import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import type { Lane, LaneId } from '../../sim/base/lane.ts';
 import type { MemberState } from '../../sim/trace/facts/facts.ts';
 import { type DiskState, type FileState, readDisk } from '../../sim/trace/facts/files.ts';
@@ -18,7 +19,6 @@ import {
 } from '../model/member_log.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { formatCount, plainName, t, translatable, translated } from '../model/text.ts';
-import { formatVirtualTime } from '../../sim/base/format_values.ts';
 
 /** Reading a disk takes a pass over the trace, so it waits until an event has stayed selected this long. */
 const restMs = 80;
@@ -178,7 +178,7 @@ function fileRow(file: FileState): HTMLElement {
     { title: path },
     h('span', { class: 'file-name' }, shortName(path)),
     h('span', { class: 'file-size' }, bytes === null ? t`size unknown` : bytesText(bytes)),
-    volatileBytes === null ? null : h('span', { class: 'file-bar', 'aria-hidden': 'true' }, cached),
+    volatileBytes === null || bytes === null ? null : h('span', { class: 'file-bar', 'aria-hidden': 'true' }, cached),
     h('span', { class: volatileBytes === 0 ? 'quiet' : 'at-risk' }, describeFile(file)),
   );
 }

@@ -9,7 +9,7 @@
  * event's text.
  */
 import { formatShortDuration } from '../../../sim/faults/fault.ts';
-import { argumentNames, Kind, type KindName, kindSchemas, roleNames } from '../../../sim/trace/kinds.ts';
+import { argumentNames, Kind, type KindName, kindSchemas } from '../../../sim/trace/kinds.ts';
 import type { MachineView } from '../../../sim/trace/machine_view.ts';
 import * as lesson from '../../../viz/lessons/lesson.ts';
 import { newestEntries } from '../../../viz/model/member_log.ts';

@@ -53,7 +53,8 @@ describe("a member's lag", { tags: 'slow' }, () => {
 
   it('ends when the member is removed', () => {
     const model = storageRun(2000, function* (nemesis) {
-      yield* nemesis.removeMember('n3');
+      nemesis.removeMember('n3');
+      yield* nemesis.sleep(500);
     });
     expect(lagsAt(model, 3, model.durationNs)).toEqual([NaN, NaN, NaN]);
   });
