@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Kind } from '../../sim/trace/kinds.ts';
+import { Kind, kindSchemas } from '../../sim/trace/kinds.ts';
 import { inFlightAt } from '../../viz/model/messages.ts';
 import { operationPath } from '../../viz/model/operation_path.ts';
 import type { Operation } from '../../viz/model/operations.ts';
@@ -67,7 +67,7 @@ describe('the network at a moment', () => {
       const kind = trace.kinds[event] as number;
       const cause = trace.causes[event] as number;
       if (kind === Kind.send || kind === Kind.requestSend || kind === Kind.responseSend) open.add(event);
-      else if (kind !== Kind.duplicate) open.delete(cause);
+      else if (kind !== Kind.duplicate && kindSchemas[kind]?.cause === 'send') open.delete(cause);
       if (event % 7 !== 0) continue;
       const sends = inFlightAt(model, event).flatMap(({ rows }) =>
         rows.map((row) => model.messages.sendEvents[row]),

@@ -62,8 +62,9 @@ describe('after two lying disks have committed writes', { tags: 'slow' }, () => 
 
   it('the stage has them as lost, and on no member, when the next leader is elected', () => {
     const atNs = (model.facts.elections.find(({ event }) => event > loss.event)?.atNs ?? NaN) - 1;
+    const { views: _views, ...withoutViews } = model;
     for (const lane of model.members)
-      for (const shown of [model, { ...model, views: undefined } as unknown as RunModel])
+      for (const shown of [model, withoutViews])
         expect(viewAt(shown, lane, atNs).log?.entries.at(-1)?.index).toBeLessThanOrEqual(loss.firstIndex);
     const { state, isDiskLying, view } = machineState(model, n1Of(model), atNs, null);
     expect([state, isDiskLying, view.data]).toEqual(['down', true, undefined]);
@@ -105,7 +106,7 @@ it(
     });
     const { firstIndex, atNs } = lossOf(model, 1);
     // An fsync of n2 may have covered the first entry before its disk began to lie.
-  const has = (entries: readonly { index: number }[] = []): boolean =>
+    const has = (entries: readonly { index: number }[] = []): boolean =>
       entries.some(({ index }) => index === firstIndex + 1);
     const shown = model.members.map((lane) => machineState(model, lane, atNs, null));
     expect(

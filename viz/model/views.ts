@@ -66,7 +66,9 @@ export function viewAt(model: RunModel, lane: Lane, atNs: number): StageView {
     isUnknown: state.log === null && state.status !== 'notStarted',
   };
   // Its last values may be the effects of entries that it has lost.
-  return lastCommit > (state.lastIndex ?? Infinity) ? { ...view, data: undefined, history: undefined, log } : { ...view, log };
+  return lastCommit > (state.lastIndex ?? Infinity)
+    ? { ...view, data: undefined, history: undefined, log }
+    : { ...view, log };
 }
 
 /** Returns the commit index that a member had when it last ran. */

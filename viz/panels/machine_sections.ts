@@ -178,7 +178,9 @@ function fileRow(file: FileState): HTMLElement {
     { title: path },
     h('span', { class: 'file-name' }, shortName(path)),
     h('span', { class: 'file-size' }, bytes === null ? t`size unknown` : bytesText(bytes)),
-    volatileBytes === null || bytes === null ? null : h('span', { class: 'file-bar', 'aria-hidden': 'true' }, cached),
+    volatileBytes === null || bytes === null
+      ? null
+      : h('span', { class: 'file-bar', 'aria-hidden': 'true' }, cached),
     h('span', { class: volatileBytes === 0 ? 'quiet' : 'at-risk' }, describeFile(file)),
   );
 }
