@@ -30,6 +30,14 @@ it.runIf(hasGo)('a system call that is not simulated is named, with the line of 
   ]);
 });
 
+it.runIf(hasGo)('O_DIRECT refuses unaligned transfers, as ext4 does', () => {
+  expect(linesOf(alone('direct'))).toEqual([`<nil>${' invalid argument'.repeat(3)}`]);
+});
+
+it.runIf(hasGo)('a directory is not listed in order', () => {
+  expect(linesOf(alone('listing'))).toEqual(['20 false']);
+});
+
 describe.runIf(hasGo)('a writable mapping', () => {
   const unsyncedBytes = 8 * 4096;
 
@@ -70,6 +78,10 @@ describe.runIf(hasGo)('a writable mapping', () => {
 
   it('keeps a synced store that an unsynced write or truncation replaces, and all that sync(2) covers', () => {
     expect(survivorsOf((nemesis) => nemesis.crash('app', 'drop'), '1', 'replaced')).toEqual([1, 1, 3]);
+  });
+
+  it('loses a write outside the pages of msync and of O_DSYNC', () => {
+    expect(survivorsOf((nemesis) => nemesis.crash('app', 'drop'), '1', 'ranges')).toEqual([0, 1, 1]);
   });
 
   it('can be torn by a power loss', () => {

@@ -15,6 +15,7 @@ import (
 func calls() {
 	show("numbers", runtime.GOOS, int(syscall.ENOENT), int(unix.EAGAIN), int(syscall.SIGCHLD), syscall.ENOTSUP, unix.Getpagesize())
 	status()
+	flags()
 	older()
 	descriptions()
 	locks()

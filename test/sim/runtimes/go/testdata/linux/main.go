@@ -13,6 +13,9 @@ var experiments = map[string]func(){
 	"unknown":  unknown,
 	"pages":    pages,
 	"replaced": replaced,
+	"direct":   direct,
+	"ranges":   ranges,
+	"listing":  listing,
 	"share":    share,
 	"append":   appendForever,
 }
