@@ -226,6 +226,7 @@ export class Invariants {
     this.local = new LocalInvariants(members, nameOf, report, this.checkCounts);
     this.health = new HealthInvariants(nameOf, report, this.checkCounts);
     this.ordering = new OrderingInvariants(nameOf, report, this.checkCounts, timing);
+    this.ordering.hasSyncedNames = (member) => this.logs.hasSyncedNames(member);
     this.responses = new ResponseInvariants(nameOf, report, this.checkCounts);
     this.audit = new Audit(nameOf, report, this.checkCounts);
     this.acknowledgedStates = Array.from({ length: members + 1 }, () => ({

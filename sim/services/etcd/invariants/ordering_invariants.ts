@@ -206,6 +206,8 @@ export class OrderingInvariants {
   private leasesMax = 0;
   /** The log indexes of the membership changes that any member has applied. */
   readonly changes = new Set<number>();
+  /** Whether a member has synced the directories of its log since it started. */
+  hasSyncedNames: (member: number) => boolean = () => true;
   private readonly nameOf: (member: number) => string;
   private readonly report: ReportViolation;
   private readonly checkCounts: Record<OrderingInvariant, number>;
@@ -502,11 +504,11 @@ export class OrderingInvariants {
 
   /**
    * Called when a member first relies on the log that it found at startup. Checks that it has synced the log
-   * first.
+   * and its directories first.
    */
   onLogUsed(member: number, does: StructuredMessage, isSynced: boolean): void {
     this.checkCounts.syncedStart++;
-    if (isSynced) return;
+    if (isSynced && this.hasSyncedNames(member)) return;
     const description = msg(
       'storage/unsynced-log-used',
       '{member} {action} before syncing the log that it found at startup',

@@ -14,6 +14,7 @@
  */
 import { assertDefined } from '../../../../core/base/assert.ts';
 import { compareNumbers, compareStrings } from '../../../../core/base/bytes.ts';
+import { memberDirectory, walDirectory } from '../../../../core/server/boot.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { consensusGuarantees } from '../../../checkers/consensus/guarantees.ts';
 import type { Property } from '../../../trace/violation.ts';
@@ -95,6 +96,8 @@ interface LogState {
    * counts as durable until each of these files is synced successfully.
    */
   readonly lostPaths: Set<string>;
+  /** The directories on the way to the log that the member has not synced since it started. */
+  unsyncedDirectories: readonly string[];
 }
 
 /** A placeholder member number for which no log is tracked. */
@@ -121,11 +124,17 @@ export class DurableLogs {
       durableVotedTerm: 0,
       syncs: [],
       lostPaths: new Set<string>(),
+      unsyncedDirectories: [],
     }));
   }
 
   private log(member: number): LogState {
     return this.logs[member] as LogState;
+  }
+
+  /** Whether a member has synced the names of its log, which a killed process may have renamed last. */
+  hasSyncedNames(member: number): boolean {
+    return this.log(member).unsyncedDirectories.length === 0;
   }
 
   // --- Tracking a member's appends, snapshots and restarts
@@ -192,6 +201,7 @@ export class DurableLogs {
     log.written = log.appended;
     log.hasUnreportedWrite = false;
     log.syncs.length = 0;
+    log.unsyncedDirectories = [memberDirectory, walDirectory];
     // The member may have found its vote, and then repeats it without a write.
     log.durableVotedTerm = Math.max(log.durableVotedTerm, log.votedTerm);
     // Forget failed syncs that no longer matter: all of them if the whole log is known to be durable, and
@@ -224,6 +234,8 @@ export class DurableLogs {
   /** Called when a sync completes. `failed` is true if it reported an error to the member. */
   onSyncDone(member: number, id: number, path: string, failed: boolean): void {
     const log = this.log(member);
+    if (log.unsyncedDirectories.includes(path))
+      log.unsyncedDirectories = log.unsyncedDirectories.filter((each) => each !== path);
     const sync = log.syncs.find((each) => each.id === id);
     if (sync === undefined) return;
     sync.donePath = path;

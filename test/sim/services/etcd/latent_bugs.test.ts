@@ -57,6 +57,7 @@ import type { Script } from '../../../../sim/world/script.ts';
 import { scenarioWith } from './fault_scenario.ts';
 import type { Workload } from '../../../../sim/services/etcd/workload/scenario.ts';
 import { earlyEtcd } from './early_etcd.ts';
+import { VirtualDisk } from '../../../../sim/world/disk/disk.ts';
 
 const calm = scenarioWith(
   function* () {
@@ -186,6 +187,23 @@ describe('the invariants detect a latent bug', () => {
       yield* nemesis.bounce(1, 10);
     });
     expect(found(3, { nemesis: bounced.nemesis })).toMatch(/^syncedStart: n1 applies an entry before/);
+  });
+
+  it("a start that does not sync its log's directory", () => {
+    // oxlint-disable-next-line typescript/unbound-method
+    const { syncDirectory } = VirtualDisk.prototype;
+    vi.spyOn(VirtualDisk.prototype, 'syncDirectory').mockImplementation(function (
+      this: VirtualDisk,
+      path,
+      token,
+    ) {
+      syncDirectory.call(this, path === 'member/wal' ? '' : path, token);
+    });
+    const bounced = scenarioWith(function* (nemesis) {
+      yield* nemesis.sleep(50);
+      yield* nemesis.bounce(1, 10);
+    });
+    expect(found(3, { nemesis: bounced.nemesis })).toMatch(/^syncedStart: n1 /);
   });
 
   it.each([
