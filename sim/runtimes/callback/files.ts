@@ -32,7 +32,7 @@ export interface Files {
   readonly remove: (path: string) => void;
   /** Returns the paths of all files, sorted. */
   readonly list: () => readonly string[];
-  /** Syncs a file and its directory, which makes its contents and all names durable. Calls back with null or an error code. */
+  /** Makes a file's contents, and the names of all files, durable. Calls back with null or an error code. */
   readonly sync: (path: string, then: (error: string | null) => void) => void;
 }
 

@@ -184,7 +184,7 @@ export class VirtualFile {
   private resizedTo = 0;
   /** The end of the last block that has been written. A write beyond it allocates or initializes a block. */
   private writtenEnd = 0;
-  /** Whether the size or the blocks have changed since the last sync began. Even fdatasync must commit that. */
+  /** Whether the size or the blocks have changed since the last sync began. Any sync commits that. */
   hasNewLayout = false;
   /** The contents of sectors before their last sync. Recorded only while the stale read fault is on. */
   private older = new Map<number, Uint8Array>();

@@ -22,8 +22,8 @@ export interface CrashOutcome {
 }
 
 /**
- * Something that a power loss has undone. `leftBytes` is the size of the file that is at `path` afterwards, or
- * null if there is none. For a removal, it is the size of the removed file, if that is back.
+ * Something that a power loss has undone. `leftBytes` is the size of the file at `path` afterwards, or null
+ * if there is none. For a removal, it is the size of the removed file, if that is back.
  */
 export type Loss = { readonly path: string } & Readonly<
   | { kind: 'contents'; bytes: number; leftBytes: number | null; isTorn: boolean }
