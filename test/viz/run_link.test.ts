@@ -15,7 +15,8 @@ import {
 } from '../../viz/model/run_link.ts';
 import { specOf } from '../../viz/model/run_source.ts';
 import type { RunSpec } from '../../viz/model/worker_protocol.ts';
-import { applyLink, linkTo, runOfLink } from '../../viz/page/link.ts';
+import { withParams } from '../../viz/model/address.ts';
+import { restoreView, runOfLink, viewParams } from '../../viz/page/link.ts';
 import { requestOf } from '../../viz/worker/requests.ts';
 import { linkParams, modelOf } from './page_model.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
@@ -111,15 +112,25 @@ describe('a link to a run', () => {
     session.select(40);
     session.setSearchResults(Int32Array.of(40), 'node:n1');
     session.showLanes('keys');
-    const link = new URL(linkTo(address, session, 'dark'));
+    session.showCone(2);
+    session.showTable(true);
+    session.filterTable({ lane: 2, kind: 3, onlyHits: true });
+    const link = withParams(address, { ...viewParams(session), theme: 'dark' });
     expect(runOfLink(link)).toBe(runOfLink(address));
     const other = new Session(model);
-    applyLink(link, other);
+    restoreView(linkParams(link), other);
+    expect(viewParams(other)).toEqual({ ...viewParams(session), filter: null });
+    expect([other.cone?.cone.hopsMax, other.tableShown, other.tableFilter]).toEqual([
+      2,
+      true,
+      session.tableFilter,
+    ]);
     expect(other.window).toEqual(session.window);
     expect(other.selected).toBe(40);
     expect(other.lowerLanes).toBe('keys');
     expect(linkParams(link).get('filter')).toBe('node:n1');
-    expect(linkParams(link).get('theme')).toBe('dark');
+    restoreView(linkParams(address), other);
+    expect(viewParams(other)).toEqual(viewParams(new Session(model)));
   });
 
   it('warns if the digest differs', () => {

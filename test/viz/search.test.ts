@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Kind } from '../../sim/trace/kinds.ts';
+import { Kind, roleNames } from '../../sim/trace/kinds.ts';
 import {
   Finder,
   inChinese,
@@ -22,9 +22,17 @@ const append = builder.message(5, 6, 1, 2, 3);
 const vote = builder.message(7, 8, 2, 3, 5);
 const lost = builder.at(9, 3, 'send', { to: 1, type: 3, term: 4 });
 const drop = builder.at(10, 1, 'drop', { from: 3, type: 3, reason: 1 }, lost);
+const leads = builder.at(11, 1, 'role', { role: roleNames.indexOf('leader'), term: 2, leader: 1 });
+const leadsAgain = builder.at(12, 1, 'role', { role: roleNames.indexOf('leader'), term: 12, leader: 1 });
+const logged = builder.at(13, 2, 'log', { text: 'evicted key:7 at t:x' });
 const run = modelOf({ info: headOf(), trace: builder.trace });
-const finder = new Finder(run);
-const find = (text: string): number[] => [...finder.find(parseQuery(text))];
+
+function find(text: string, finder = new Finder(run)): number[] {
+  const search = finder.find(parseQuery(text));
+  let step = search.next();
+  while (step.done !== true) step = search.next();
+  return [...step.value];
+}
 
 describe('search', () => {
   it.each([
@@ -39,7 +47,20 @@ describe('search', () => {
     ['kind:send term:4', [lost]],
     ['drop:true', [drop]],
     ['t:6.5ms..8ms', [vote, vote + 1]],
-    ['t:9ms', [lost, drop]],
+    ['t:9ms..10ms', [lost, drop]],
+    ['t:12ms', [leadsAgain, logged]],
+    ['t:1ms..1ms t:13ms', [note, logged]],
+    ['n1 is leader in term 2', [leads]],
+    ['leader 2 term', [leads]],
+    ['n1 is leader in term 9', []],
+    ['link  was\tCUT', [lost, drop]],
+    ['lost', [lost, drop]],
+    ['lane:n1 kind:role', [leads, leadsAgain]],
+    ['drop:yes', [drop]],
+    ['drop:no t:9ms..10ms', [lost]],
+    ['node:n1 node:n3 t:9ms..10ms', [lost, drop]],
+    ['evicted key:7', [logged]],
+    ['at t:x', [logged]],
     [`event:${get}`, [get]],
     ['"x"', [put]],
     ['nothing-like-it', []],
@@ -64,6 +85,23 @@ describe('search', () => {
     expect(find('note{')).toEqual([]);
   });
 
+  it.each(['drop:maybe', 'op:x', 'term:1.5'])('reports the invalid filter %s', (text) => {
+    expect(parseQuery(text).error).toContain(`"${text.split(':')[1]}"`);
+    expect(find(text)).toEqual([]);
+  });
+
+  it('finds every cell of every row, whichever language shows it', { tags: 'long' }, () => {
+    const model = modelOf(syntheticRun({ events: 1500 }));
+    const cellsOf = (event: number): string[] =>
+      [-1, model.trace.kinds[event] as number].flatMap((kind) => tableCells(model, event, kind));
+    const finder = inChinese(() => new Finder(model));
+    for (let event = 0; event < model.trace.length; event += 13) {
+      const cells = new Set([...cellsOf(event), ...inChinese(() => cellsOf(event))]);
+      for (const cell of [...cells, tableCells(model, event, -1).join('\t')].filter(Boolean))
+        expect(find(cell, finder).includes(event), cell).toBe(true);
+    }
+  });
+
   it('reports an invalid time', () => {
     expect(parseQuery('t:soon').error).toContain('"soon"');
     expect(parseQuery('t:1s..').error).toBe('');
@@ -76,15 +114,28 @@ describe('search', () => {
     for (let i = 0; i < trace.length; i++)
       if (trace.kinds[i] === Kind.invoke && trace.text(i, 3).includes('value')) expected.push(i);
     expect(expected.length).toBeGreaterThan(10);
-    expect([...new Finder(model).find(parseQuery('value kind:invoke'))]).toEqual(expected);
+    expect(find('value kind:invoke', new Finder(model))).toEqual(expected);
   });
 });
 
 describe('the table of events', () => {
   it('is filtered by lane, kind and search hits', () => {
-    expect([...tableEvents(run, { lane: 1, kind: -1, among: null })]).toEqual([append, drop]);
+    expect([...tableEvents(run, { lane: 1, kind: -1, among: null })]).toEqual([
+      append,
+      drop,
+      leads,
+      leadsAgain,
+    ]);
     expect([...tableEvents(run, { lane: -1, kind: Kind.invoke, among: null })]).toEqual([put, get]);
     expect([...tableEvents(run, { lane: 1, kind: -1, among: Int32Array.of(note, drop) })]).toEqual([drop]);
+  });
+
+  it('keeps each value under its heading if an argument does not apply', () => {
+    const own = new TraceBuilder();
+    const send = own.at(1, 1, 'send', { to: 2, type: 255, bytes: 77 });
+    const cells = tableCells(modelOf({ info: headOf(), trace: own.trace }), send, Kind.send);
+    const row = Object.fromEntries(tableColumns(Kind.send).map((name, at) => [name, cells[at]]));
+    expect(row).toMatchObject({ to: 'n2', term: '', bytes: '77' });
   });
 
   it('has a column per argument for one kind, and a description otherwise', () => {

@@ -27,12 +27,13 @@ import type { Session } from './session.ts';
 import type { Timeline } from './timeline.ts';
 
 /**
- * Attaches the timeline's pointer controls: the wheel zooms, dragging pans, hovering shows a tooltip and
- * clicking selects.
+ * Attaches the timeline's pointer controls: the wheel scrolls or zooms, dragging pans and scrolls, hovering
+ * shows a tooltip and clicking selects.
  */
 export function attachPointer(timeline: Timeline, session: Session, tooltip: Tooltip): void {
   const { overlay } = timeline;
   attachZoom(timeline, session);
+  attachScrolling(timeline);
   overlay.addEventListener('pointermove', (event) => {
     if (event.buttons !== 0) {
       tooltip.hide();
@@ -97,7 +98,8 @@ function attachZoom(timeline: Timeline, session: Session): void {
   const root = select(overlay);
   let applying = false;
   const behaviour = zoom<SVGSVGElement, unknown>()
-    .filter((event: WheelEvent) => !isPanWheel(event) && !event.button)
+    .filter((event: WheelEvent) => !isPanWheel(event) && !isScrollWheel(timeline, event) && !event.button)
+    .wheelDelta(zoomStep)
     .on('zoom', (event: D3ZoomEvent<SVGSVGElement, unknown>) => {
       if (applying) return;
       const source = event.sourceEvent as MouseEvent | null;
@@ -140,9 +142,54 @@ function attachZoom(timeline: Timeline, session: Session): void {
     },
     { passive: false },
   );
-  timeline.element.addEventListener('wheel', (event) => {
-    if (event.target instanceof Element && event.target.closest('.gutter')) timeline.scrollBy(event.deltaY);
+}
+
+/** Scrolls the lanes by the wheel and by one finger, over the lanes and over their names. */
+function attachScrolling(timeline: Timeline): void {
+  const { element } = timeline;
+  element.addEventListener(
+    'wheel',
+    (event) => {
+      if (!isScrollWheel(timeline, event)) return;
+      event.preventDefault();
+      timeline.scrollBy(wheelPixels(event));
+    },
+    { passive: false },
+  );
+  const fingerYs = new Map<number, number>();
+  element.style.touchAction = 'none';
+  element.addEventListener('pointerdown', ({ pointerType, pointerId, clientY }) => {
+    if (pointerType === 'touch') fingerYs.set(pointerId, clientY);
   });
+  element.addEventListener('pointermove', ({ pointerId, clientY }) => {
+    const lastY = fingerYs.get(pointerId);
+    if (lastY === undefined) return;
+    fingerYs.set(pointerId, clientY);
+    // Two fingers zoom.
+    if (fingerYs.size === 1) timeline.scrollBy(lastY - clientY);
+  });
+  for (const end of ['pointerup', 'pointercancel'] as const)
+    element.addEventListener(end, ({ pointerId }) => fingerYs.delete(pointerId));
+}
+
+/**
+ * Whether a turn of the wheel scrolls the lanes. It zooms instead if they all fit, or with Ctrl or Command. A
+ * pinch on a touchpad arrives as the wheel with Ctrl.
+ */
+function isScrollWheel({ rows, height }: Timeline, event: Event): boolean {
+  if (!(event instanceof WheelEvent) || isPanWheel(event)) return false;
+  return rows.height > height && !event.ctrlKey && !event.metaKey;
+}
+
+/** Returns the distance of a turn of the wheel. A browser may report it in pixels, lines or pages. */
+function wheelPixels({ deltaY, deltaMode }: WheelEvent): number {
+  return deltaY * ([1, 25, 500][deltaMode] ?? 1);
+}
+
+/** Returns the base-2 logarithm of a zoom's factor. A pinch reports much smaller distances than a wheel. */
+function zoomStep(event: WheelEvent): number {
+  const step = -0.002 * wheelPixels(event);
+  return event.ctrlKey ? Math.max(-0.5, Math.min(0.5, 10 * step)) : step;
 }
 
 function isPanWheel(event: Event): boolean {

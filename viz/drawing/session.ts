@@ -21,11 +21,20 @@ export type SessionChange =
   | 'playhead'
   | 'search'
   | 'table'
+  | 'tableFilter'
   | 'cone'
   | 'inside'
   | 'lanes'
   | 'model'
   | 'rest';
+
+/** The filters of the event table. A `lane` or `kind` of -1 matches all. */
+export interface TableFilter {
+  readonly lane: number;
+  readonly kind: number;
+  /** Whether only the hits of the search are shown. */
+  readonly onlyHits: boolean;
+}
 
 /** The default length of the time window while a run is being simulated in the browser (a live run). */
 const liveWindowNs = 3_000_000_000;
@@ -56,6 +65,7 @@ export class Session {
   hits: Int32Array = new Int32Array(0);
   /** Whether the table of events is shown. */
   tableShown = false;
+  tableFilter: TableFilter = { lane: -1, kind: -1, onlyHits: false };
   /** Whether the inspector replays the run to show a member's internal state. */
   insideShown = false;
   /** The mode of the lanes below the machines. */
@@ -160,6 +170,11 @@ export class Session {
     if (shown === this.tableShown) return;
     this.tableShown = shown;
     this.emit('table');
+  }
+
+  filterTable(filter: TableFilter): void {
+    this.tableFilter = filter;
+    this.emit('tableFilter');
   }
 
   /** Returns the search hit after or before the selection, wrapping around, or -1 if there are no hits. */

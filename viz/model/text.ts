@@ -33,9 +33,26 @@ export interface Language {
 
 let currentLanguage: Language = { messages: {} };
 
+const loadedLanguages = new Set<Language>();
+
 /** Sets the current language. The caller must re-render anything already displayed. */
 export function setLanguage(language: Language): void {
   currentLanguage = language;
+  loadedLanguages.add(language);
+}
+
+/** Calls `render` once in each language that has been set, and returns the results. */
+export function inEachLanguage<Result>(render: () => Result): Result[] {
+  if (loadedLanguages.size < 2) return [render()];
+  const current = currentLanguage;
+  try {
+    return [...loadedLanguages].map((language) => {
+      currentLanguage = language;
+      return render();
+    });
+  } finally {
+    currentLanguage = current;
+  }
 }
 
 const keys = new WeakMap<TemplateStringsArray, string>();

@@ -21,8 +21,9 @@ import {
   workerClass,
 } from '../model/run_source.ts';
 import { type Language, reasonOf, setLanguage, t } from '../model/text.ts';
+import { pageAddress, withParams } from '../model/address.ts';
 import { reportPage } from './report_page.ts';
-import { isReportLink, runOfLink } from './link.ts';
+import { isReportLink, runOfLink, viewParams } from './link.ts';
 import type { SectionHost, SectionRouter } from './section_router.ts';
 import { fetchControls, type OpenRun, openRun } from './run_page.ts';
 import type { LoadFailure } from './start_page.ts';
@@ -50,8 +51,22 @@ export async function startApp(root: HTMLElement): Promise<void> {
   addEventListener('language', (event) => {
     const { detail: tag } = event as CustomEvent<string>;
     writeStored('detcd-language', tag);
+    // The address would override the stored choice at the next reload.
+    if (linkParams(new URL(location.href)).has('lang')) pageAddress.set({ lang: tag });
     void useLanguage(tag).then(() => app.showAgain());
   });
+  // The history's entry must be up to date before a link or a key leaves it.
+  addEventListener(
+    'click',
+    ({ target }) => target instanceof Element && target.closest('a') && pageAddress.flush(),
+    true,
+  );
+  addEventListener(
+    'keydown',
+    ({ key, altKey, ctrlKey, metaKey }) =>
+      (key === 'F5' || altKey || ctrlKey || metaKey) && pageAddress.flush(),
+    true,
+  );
 }
 
 // --- Language
@@ -70,7 +85,9 @@ const [fetchChinese] = Object.values(
  */
 async function useLanguage(tag = ''): Promise<void> {
   const chinese = tag.startsWith('zh') ? ((await fetchChinese?.().catch(() => null)) ?? null) : null;
-  setLanguage(chinese ?? (english as Language));
+  // The search matches English in either language.
+  setLanguage(english as Language);
+  if (chinese !== null) setLanguage(chinese);
   document.documentElement.lang = chinese === null ? 'en' : 'zh-Hans';
 }
 
@@ -92,7 +109,7 @@ class App {
     'aria-label': t`Trace file`,
   });
   private readonly workspace = new Workspace({
-    display: (model) => this.displayTimeline(model),
+    display: (model) => void this.displayTimeline(model),
     moveTo: (params) => {
       const link = new URL(location.href);
       // A fork of an attempt at a challenge is another attempt.
@@ -158,7 +175,7 @@ class App {
     const { model, shown } = this;
     if (model === null || runOfLink(address) !== this.run) this.fromAddress();
     else if (shown === null || explanationToShow(model) !== undefined) this.display(model);
-    else shown.follow(address);
+    else pageAddress.restore();
   }
 
   /**
@@ -166,9 +183,12 @@ class App {
    */
   showAgain(): void {
     this.closeDock();
-    if (this.shown !== null) this.displayTimeline(this.shown.parts.session.model);
-    else if (this.model !== null) this.display(this.model);
-    else this.fromAddress();
+    const before = this.shown?.parts.session;
+    if (before === undefined) return this.model === null ? this.fromAddress() : this.display(this.model);
+    const { view, parts } = this.displayTimeline(before.model, false);
+    // The address does not hold the view of a live run, or the time window of a lesson.
+    if (before.live) view.restore(linkParams(withParams(new URL(location.href), viewParams(before))));
+    else parts.session.show(before.window);
   }
 
   /** Reloads the run whenever the user's scenario file is saved. */
@@ -179,6 +199,12 @@ class App {
 
   fromAddress(isReload = false): void {
     const address = new URL(location.href);
+    const file = linkParams(address).get('file');
+    if (file !== null)
+      return void this.showStart({
+        name: file,
+        reason: t`the viewer no longer has the file: drop it here again`,
+      });
     const results = embeddedResults(document);
     if (results !== null) return this.sections.openEmbedded(results);
     const source = sourceOf(address, document);
@@ -215,7 +241,16 @@ class App {
     else this.openFile(first);
   }
 
+  /** Opens a trace file under an address of its own, so that nothing mistakes it for the run before it. */
   private openFile(file: File): void {
+    pageAddress.unbindAll();
+    const params = linkParams(new URL(location.href));
+    // After a reload, the address still has the view of this file.
+    if (params.get('file') !== file.name || this.model !== null) {
+      const kept = [...params].filter(([name]) => name === 'theme' || name === 'lang');
+      const own = new URLSearchParams([['file', file.name], ...kept]);
+      history.pushState(null, '', `${location.pathname}#${own.toString()}`);
+    }
     this.load(file.name, async () => new Uint8Array(await file.arrayBuffer()), { isDropped: true });
   }
 
@@ -265,9 +300,11 @@ class App {
 
   private display(model: RunModel): void {
     const explanation = explanationToShow(model);
-    if (explanation === undefined) return this.displayTimeline(model);
+    if (explanation === undefined) return void this.displayTimeline(model);
     this.enter(model);
-    replaceChildren(this.root, reportPage(model, explanation, this.theme, this.dock));
+    const { element, view } = reportPage(model, explanation, this.theme, this.dock);
+    replaceChildren(this.root, element);
+    pageAddress.bind(view);
   }
 
   private enter(model: RunModel): void {
@@ -277,16 +314,22 @@ class App {
     document.title = t`${explanation?.test ?? scenario} \u00b7 seed ${seed} \u00b7 detcd`;
     this.model = model;
     this.run = runOfLink(new URL(location.href));
+    // The address would override the stored choice at the next reload.
+    this.theme.onChange(() => {
+      if (linkParams(new URL(location.href)).has('theme')) pageAddress.set({ theme: this.theme.name });
+    });
   }
 
-  private displayTimeline(model: RunModel): void {
-    const window = this.shown?.window();
+  /** With `keepsWindow`, the time window of the timeline before stays, as when switching between forks. */
+  private displayTimeline(model: RunModel, keepsWindow = true): OpenRun {
+    const window = keepsWindow ? this.shown?.parts.session.window : undefined;
     this.enter(model);
-    this.shown = openRun(this.root, model, this.theme, () => this.picker.click(), this.workspace, this.dock);
-    // Keep the time window when switching between forks.
-    if (window === undefined) this.shown.follow(new URL(location.href));
-    else this.shown.show(window);
-    this.sections.guide(this.shown.parts, new URL(location.href));
+    const shown = openRun(this.root, model, this.theme, () => this.picker.click(), this.workspace, this.dock);
+    this.shown = shown;
+    pageAddress.bind(shown.view, window === undefined);
+    if (window !== undefined) shown.parts.session.show(window);
+    this.sections.guide(shown.parts, new URL(location.href));
+    return shown;
   }
 
   private closeDock(): void {
@@ -295,6 +338,7 @@ class App {
   }
 
   private leave(next?: RunModel): void {
+    pageAddress.unbindAll();
     if (next !== this.model) this.closeDock();
     this.starting.abort();
     this.shown?.close();

@@ -22,6 +22,7 @@ interface Command {
 interface CommandContext {
   readonly session: Session;
   readonly go: (event: number) => void;
+  readonly timeline: { readonly height: number; scrollBy(pixels: number): void };
   readonly toggleTheme: () => void;
   readonly help: () => void;
   readonly open: () => void;
@@ -83,6 +84,18 @@ export const commands: readonly Command[] = [
     pan(session, 0.15),
   ),
   command('Shift+ArrowLeft', 'Shift \u2190', translatable('move left'), ({ session }) => pan(session, -0.15)),
+  command(
+    'Shift+ArrowDown PageDown',
+    'Shift \u2193',
+    translatable('scroll the lanes down (also Page Down)'),
+    (context) => scroll(context, 1),
+  ),
+  command(
+    'Shift+ArrowUp PageUp',
+    'Shift \u2191',
+    translatable('scroll the lanes up (also Page Up)'),
+    (context) => scroll(context, -1),
+  ),
   command('+ =', '+', translatable('zoom in'), ({ session }) => zoom(session, 1.6)),
   command('- _', '\u2212', translatable('zoom out'), ({ session }) => zoom(session, 1 / 1.6)),
   command('z Z', 'Z', translatable('zoom to the selected message, sync or operation'), ({ session }) =>
@@ -177,6 +190,10 @@ function pan(session: Session, share: number): void {
   session.show({ startNs: startNs + shift, endNs: endNs + shift });
 }
 
+function scroll({ timeline }: CommandContext, direction: 1 | -1): void {
+  timeline.scrollBy(direction * Math.round(timeline.height * 0.6));
+}
+
 function zoom(session: Session, factor: number): void {
   const { window, model, selected } = session;
   const selectedNs = selected < 0 ? -1 : (model.trace.timesNs[selected] as number);
@@ -264,7 +281,7 @@ function isTaken(target: Element, key: string): boolean {
   if (key === 'Enter' || key === ' ') {
     if (target.closest('button, a, summary') !== null) return true;
   }
-  const scrolls = key === ' ' || key === 'ArrowUp' || key === 'ArrowDown';
+  const scrolls = [' ', 'ArrowUp', 'ArrowDown', 'PageUp', 'PageDown'].includes(key);
   return scrolls && target.closest('.side, .table-scroller, .violation') !== null;
 }
 

@@ -197,7 +197,8 @@ export function attachBugPanel(parts: RunParts, english: Exhibit): void {
   );
   parts.page.classList.add('with-bug-panel');
   parts.side.prepend(panel);
-  if (seen !== undefined) show();
+  // The address may have restored a selection.
+  if (seen !== undefined && session.selected < 0) show();
   parts.announce(`${exhibit.title}. ${translatedMessage(seen)}`);
 }
 

@@ -1,10 +1,11 @@
 /** The help dialog. Loaded on first use. */
 import { h } from '../drawing/dom.ts';
+import { fieldNames } from '../model/search_query.ts';
 import { t, translated } from '../model/text.ts';
 import { commands, setSingleKeys, singleKeysOn } from './commands.ts';
 import { fullLegend } from './legend.ts';
 
-/** Creates the dialog with the keyboard shortcuts, pointer controls and legend. */
+/** Creates the dialog with the keyboard shortcuts, pointer controls, search syntax and legend. */
 export function helpDialog(): {
   readonly element: HTMLDialogElement;
   readonly toggle: () => void;
@@ -23,8 +24,9 @@ export function helpDialog(): {
     h(
       'p',
       { class: 'quiet' },
-      t`Wheel: zoom. Drag, or Shift and wheel: pan. Click: select. Drag in the bottom strip to choose a time range.`,
+      t`Wheel: scroll the lanes, or zoom if they all fit. Ctrl and wheel, or pinch: zoom. Drag or swipe: pan and scroll. Shift and wheel: pan. Click: select. Drag in the bottom strip to choose a time range.`,
     ),
+    ...searchHelp(),
     h('h2', {}, t`Legend`),
     h(
       'p',
@@ -37,6 +39,34 @@ export function helpDialog(): {
     if (event.target === dialog) dialog.close();
   });
   return { element: dialog, toggle: () => (dialog.open ? dialog.close() : dialog.showModal()) };
+}
+
+function searchHelp(): HTMLElement[] {
+  const { node, kind, type, key, op, term, drop, event } = fieldNames();
+  const filters = [
+    [`${node}:n1,n2`, t`on these lanes`],
+    [`${kind}:send`, t`of this kind of event`],
+    [`${type}:MsgVote`, t`messages of this type`],
+    [`${key}:/a*`, t`operations on these keys; * is any text`],
+    [`${op}:17`, t`the events of this operation`],
+    [`${term}:3`, t`with this term`],
+    [`${drop}:${t`yes`}`, t`where a message is dropped`],
+    [`${event}:120`, t`the event with this number`],
+    ['t:1s..2s', t`in this range of time`],
+  ];
+  return [
+    h('h2', {}, t`Search syntax`),
+    h(
+      'p',
+      { class: 'quiet' },
+      t`Type any text of an event\u2019s row. If no row has it as a phrase, rows with all of its words match. Filters narrow the search. Commas, or the same filter twice, give alternatives.`,
+    ),
+    h(
+      'ul',
+      { class: 'keys search-syntax' },
+      ...filters.map(([example, meaning]) => h('li', {}, h('code', {}, example), h('span', {}, meaning))),
+    ),
+  ];
 }
 
 function keysChoice(): HTMLElement {

@@ -1,21 +1,38 @@
-/** Stores view state in the URL: the time window, selection, search and lanes. */
+/** The URL parameters that hold the view of a run, and the links between its report and its timeline. */
+import { kindSchemas } from '../../sim/trace/kinds.ts';
 import type { TimeWindow } from '../drawing/frame.ts';
 import { lowerLaneNames } from '../drawing/rows.ts';
 import type { Session } from '../drawing/session.ts';
-import type { ThemeName } from '../drawing/theme.ts';
+import type { ViewParams } from '../model/address.ts';
 import { linkParams } from '../model/run_source.ts';
 import { windowOfSteps } from '../report/rows.ts';
 
-/** The URL parameters that hold view state. */
-const viewNames = ['sel', 'from', 'to', 'filter', 'lanes'] as const;
+/** The URL parameters that hold the view of the timeline. */
+const viewNames = [
+  'from',
+  'to',
+  'sel',
+  'filter',
+  'lanes',
+  'violation',
+  'cone',
+  'internals',
+  'table',
+  'tableLane',
+  'tableKind',
+] as const;
+
+/** The URL parameters that ask for the report, and name its selected step. */
+const reportNames = ['report', 'row'];
 
 /** The URL parameters that record the link's format version, and the original run's build and digest. */
-const originNames = ['v', 'build', 'digest'] as const;
+const originNames = ['v', 'build', 'digest'];
 
 /** Returns a URL's parameters without view state. Two URLs with the same result show the same run. */
 export function runOfLink(address: URL): string {
   const params = linkParams(address);
-  for (const name of [...viewNames, ...originNames, 'theme', 'lang', 'cmp', 'report']) params.delete(name);
+  for (const name of [...viewNames, ...reportNames, ...originNames, 'stage', 'theme', 'lang', 'cmp'])
+    params.delete(name);
   params.sort();
   return params.toString();
 }
@@ -32,10 +49,16 @@ export function isReportLink(address: URL): boolean {
   return params.has('report') || ![...timelineNames, 'scenario', 'live'].some((name) => params.has(name));
 }
 
+/** Returns the parameters of a URL's fragment, without those of the report and the timeline. */
+function withoutView(address: URL): URLSearchParams {
+  const params = new URLSearchParams(address.hash.slice(1));
+  for (const name of [...timelineNames, ...reportNames]) params.delete(name);
+  return params;
+}
+
 /** Returns the fragment that opens the report of the run at `address`. */
 export function reportLink(address: URL): string {
-  const params = new URLSearchParams(address.hash.slice(1));
-  for (const name of timelineNames) params.delete(name);
+  const params = withoutView(address);
   params.set('report', 'on');
   return `#${params.toString()}`;
 }
@@ -44,49 +67,61 @@ export function reportLink(address: URL): string {
  * Returns the fragment that opens the timeline of the run at `address`, optionally with an event selected.
  */
 export function timelineLink(address: URL, window: TimeWindow, event?: number): string {
-  const params = new URLSearchParams(reportLink(address).slice(1));
-  params.delete('report');
+  const params = withoutView(address);
   params.set('from', String(Math.floor(window.startNs)));
   params.set('to', String(Math.ceil(window.endNs)));
   if (event !== undefined) params.set('sel', String(event));
   return `#${params.toString()}`;
 }
 
-/**
- * Applies a URL's view state. Times are in nanoseconds. Missing or invalid values are ignored. A failing
- * run's timeline opens on the failure's steps, unless the URL asks for something else.
- */
-export function applyLink(address: URL, session: Session): void {
-  const params = linkParams(address);
-  const number = (name: string): number => {
-    const text = params.get(name);
-    return text === null || text === '' ? Number.NaN : Number(text);
-  };
-  const lanes = lowerLaneNames.find((name) => name === params.get('lanes'));
-  if (lanes !== undefined) session.showLanes(lanes);
-  const [from, to, event] = [number('from'), number('to'), number('sel')];
-  const { explanation } = session.model.info;
-  if (to > from) session.show({ startNs: from, endNs: to });
-  else if (explanation !== undefined && !timelineNames.some((name) => params.has(name)))
-    session.show(windowOfSteps(explanation, session.model));
-  if (Number.isInteger(event) && event >= 0 && event < session.model.trace.length) {
-    if (!(to > from)) session.reveal(event);
-    session.select(event);
-  }
+/** Returns a session's view as URL parameters. Times are in nanoseconds. */
+export function viewParams(session: Session): ViewParams {
+  const { window, selected, query, lowerLanes, violation, cone, tableShown, tableFilter, model } = session;
+  const table = tableShown ? tableFilter : null;
+  const hops = cone?.cone.hopsMax;
+  return {
+    from: String(Math.floor(window.startNs)),
+    to: String(Math.ceil(window.endNs)),
+    sel: selected < 0 ? null : String(selected),
+    filter: query === '' ? null : query,
+    lanes: lowerLanes === 'clients' ? null : lowerLanes,
+    violation: violation < 0 ? null : String(violation + 1),
+    cone: hops === Infinity ? 'all' : (hops?.toString() ?? null),
+    internals: session.insideShown ? 'on' : null,
+    table: table && (table.onlyHits ? 'hits' : 'all'),
+    tableLane: model.info.lanes.find(({ id }) => id === table?.lane)?.name ?? null,
+    tableKind: kindSchemas[table?.kind ?? -1]?.name ?? null,
+  } satisfies Record<(typeof viewNames)[number], string | null>;
 }
 
-/** Returns the URL of the current view. */
-export function linkTo(address: URL, session: Session, theme: ThemeName): string {
-  const params = new URLSearchParams(address.hash.slice(1));
-  for (const name of viewNames) params.delete(name);
-  const { window, selected, query, lowerLanes } = session;
-  params.set('from', String(Math.floor(window.startNs)));
-  params.set('to', String(Math.ceil(window.endNs)));
-  if (selected >= 0) params.set('sel', String(selected));
-  if (query !== '') params.set('filter', query);
-  if (lowerLanes !== 'clients') params.set('lanes', lowerLanes);
-  params.set('theme', theme);
-  const link = new URL(address);
-  link.hash = params.toString();
-  return link.href;
+/**
+ * Shows the view that URL parameters describe, except for its search. A missing or invalid value stands for
+ * its default. A failing run's timeline opens on the failure's steps, unless the URL asks for something else.
+ */
+export function restoreView(params: URLSearchParams, session: Session): void {
+  const { model } = session;
+  const { explanation, lanes, verdict } = model.info;
+  const number = (name: string): number => Number(params.get(name) || Number.NaN);
+  const index = (value: number, count: number): number =>
+    Number.isInteger(value) && value >= 0 && value < count ? value : -1;
+  const [from, to, event] = [number('from'), number('to'), index(number('sel'), model.trace.length)];
+  session.showLanes(lowerLaneNames.find((name) => name === params.get('lanes')) ?? 'clients');
+  if (to > from) session.show({ startNs: from, endNs: to });
+  else if (event >= 0) session.reveal(event);
+  else if (explanation !== undefined && !timelineNames.some((name) => params.has(name)))
+    session.show(windowOfSteps(explanation, model));
+  else if (!session.live) session.show({ startNs: 0, endNs: model.durationNs });
+  const violation = index(number('violation') - 1, verdict.violations.length);
+  if (violation !== session.violation) session.turnToViolation(violation);
+  const hops = params.get('cone') === 'all' ? Infinity : index(number('cone'), Infinity);
+  if (session.cone !== null) session.showCone(null);
+  session.select(event);
+  if (hops >= 0) session.showCone(hops);
+  session.showInside(params.has('internals'));
+  session.filterTable({
+    lane: lanes.find(({ name }) => name === params.get('tableLane'))?.id ?? -1,
+    kind: kindSchemas.findIndex(({ name }) => name === params.get('tableKind')),
+    onlyHits: params.get('table') === 'hits',
+  });
+  session.showTable(params.has('table'));
 }

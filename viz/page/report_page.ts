@@ -14,6 +14,7 @@ import type { DebuggerDock } from '../debugger/dock.ts';
 import { button, h, replaceChildren } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
 import type { Theme } from '../drawing/theme.ts';
+import { type AddressedView, pageAddress } from '../model/address.ts';
 import { describeRole, describeTerm } from '../model/describe_event.ts';
 import { Role, spanAt } from '../model/members.ts';
 import type { RunModel } from '../model/run_model.ts';
@@ -30,13 +31,13 @@ import { stepDetails } from '../report/step_details.ts';
 /** Below this width the page is one column, as in style/report.css. */
 const narrow = '(width < 1000px)';
 
-/** Builds the report of a run. */
+/** Builds the report of a run. Its view is the selected step. */
 export function reportPage(
   model: RunModel,
   explained: Explanation,
   theme: Theme,
   dock: DebuggerDock | null,
-): HTMLElement {
+): { readonly element: HTMLElement; readonly view: AddressedView } {
   const { failure } = summaryOf(model.info);
   const explanation = failure?.message === undefined ? withoutMessageRow(explained) : explained;
   const fitted = windowOfSteps(explanation, model);
@@ -56,7 +57,12 @@ export function reportPage(
     faultSummary(explanation, dock?.run.replays.canReplay ? () => dock.openWhatIf() : undefined),
     details,
   );
+  const steps = [...explanation.steps, ...(explanation.passing?.steps ?? [])];
+  const first = firstSelection(explanation);
+  let selected = first;
   const show = (step: Step): void => {
+    if (step !== selected) pageAddress.update();
+    selected = step;
     replaceChildren(details, ...stepDetails(explanation, step, linkTo(step)));
     details.scrollTop = 0;
   };
@@ -66,8 +72,8 @@ export function reportPage(
     if (explanation.steps.includes(step)) dock?.followStep(step);
     // In one column, the details would be out of sight below the diagram.
     (matchMedia(narrow).matches ? row : side).append(details);
+    details.scrollIntoView({ block: 'nearest' });
   });
-  const first = firstSelection(explanation);
   if (first !== undefined) {
     diagram.mark(first);
     show(first);
@@ -79,7 +85,16 @@ export function reportPage(
     diagram.mark(step);
     show(step);
   });
-  return h(
+  const view: AddressedView = {
+    read: () => ({
+      row: selected === undefined || selected === first ? null : String(steps.indexOf(selected) + 1),
+    }),
+    restore: (params) => {
+      const step = steps[Number(params.get('row')) - 1];
+      if (step !== undefined) diagram.choose(step);
+    },
+  };
+  const element = h(
     'div',
     { class: 'report' },
     h(
@@ -104,6 +119,7 @@ export function reportPage(
     h('main', {}, failure ? reportHeadline(model.info, failure) : null, diagram.element, side),
     dock?.element,
   );
+  return { element, view };
 }
 
 /** Describes the role of each column's machine when the violation occurred, or '' if it has none. */

@@ -5,7 +5,6 @@
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import type { DebuggerDock } from '../debugger/dock.ts';
 import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
-import type { TimeWindow } from '../drawing/frame.ts';
 import { attachPointer, Tooltip } from '../drawing/pointer.ts';
 import { Session } from '../drawing/session.ts';
 import type { Theme } from '../drawing/theme.ts';
@@ -13,6 +12,7 @@ import { Timeline } from '../drawing/timeline.ts';
 import type { RunParts } from '../lessons/player.ts';
 import type { ControlledRun, RunControls } from '../live/run_controls.ts';
 import type { Workspace } from '../live/workspace.ts';
+import type { AddressedView } from '../model/address.ts';
 import { describeTraceEvent } from '../model/describe_event.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { linkParams } from '../model/run_source.ts';
@@ -29,17 +29,13 @@ import { violationPanel } from '../panels/violation_panel.ts';
 import { attachKeys, adjacentEvent } from './commands.ts';
 import { header } from './header.ts';
 import { legend } from './legend.ts';
-import { applyLink, linkTo, reportLink } from './link.ts';
+import { reportLink } from './link.ts';
+import { copyLink, runAddress, runView } from './run_address.ts';
 
 /** A handle to the displayed run. */
 export interface OpenRun {
-  /**
-   * Applies the view state (time window, selection, search and lanes) from a URL that names this same run.
-   */
-  readonly follow: (address: URL) => void;
-  /** Returns the visible time range. */
-  readonly window: () => TimeWindow;
-  readonly show: (window: TimeWindow) => void;
+  /** The state of the page that the address holds. */
+  readonly view: AddressedView;
   /** The parts of the page that a lesson, or the panel that describes an injected bug, attaches to. */
   readonly parts: RunParts;
   /** Removes the page's global listeners and stops its background work. */
@@ -92,24 +88,23 @@ export function openRun(
   };
   announceChanges(session, announce);
   attachPointer(timeline, session, tooltip);
-  const detach = attachKeys({ session, go, ...actions });
+  const detach = attachKeys({ session, go, timeline, ...actions });
   const below = belowLanes(session, transport, actions.stage);
   const lanes = [pair, legend(session, timeline), lazyTable(session, go, announce), below, overview.element];
   const violations = violationPanel(session, reportLink(new URL(location.href)));
   const above = [header(session, actions, search.element), violations, ...controls.top, top];
   const layers = [tooltip.element, live, dialogs];
-  replaceChildren(root, page(above, lanes, [splitter(), side, ...controls.layers], dock?.element), ...layers);
+  const element = page(above, lanes, [splitter(), side, ...controls.layers], dock?.element);
+  replaceChildren(root, element, ...layers);
   if (dock !== null) attachDock(dock, session, go);
   timeline.request();
   return {
-    follow: (address) => followLink(address, session, search, compare),
-    window: () => session.window,
-    show: (window) => session.show(window),
+    view: runView({ page: element, session, search, compare, stage }),
     parts: {
       session,
       timeline,
       side,
-      page: root.querySelector('.run') ?? root,
+      page: element,
       announce,
       setStage: (setup, isShown) => stage((made) => made.set(setup, isShown)),
       playStage: () => new Promise((done) => stage((made) => void made.playToEnd().then(done))),
@@ -131,14 +126,6 @@ function attachDock(dock: DebuggerDock, session: Session, go: (event: number) =>
     const isSettled = (change === 'selection' || change === 'playhead') && session.playheadNs < 0;
     if (isSettled && session.selected >= 0) dock.follow(session.selected);
   });
-}
-
-/** Applies all view state from a URL. */
-function followLink(address: URL, session: Session, search: SearchBar, compare: CompareControl): void {
-  const params = linkParams(address);
-  applyLink(address, session);
-  search.follow(params.get('filter'));
-  compare.follow(params.get('cmp'));
 }
 
 function goIn(session: Session): (event: number) => void {
@@ -182,13 +169,11 @@ function lazyStage(
 ): (use: (stage: Stage) => void) => void {
   let stage: Promise<Stage> | null = null;
   const requested = linkParams(new URL(location.href));
-  const address = async (): Promise<URL | null> =>
-    workspace.isDropped && (await workspace.whyNot()) !== null ? null : runAddress(workspace);
   const host = {
     lanes,
     live: workspace.underway?.live ?? null,
     actOn: controls.actOn.bind(controls),
-    address,
+    address: () => runAddress(workspace),
   };
   const withStage = (use: (stage: Stage) => void): void => {
     stage ??= import('../panels/stage.ts').then((module) => new module.Stage(session, theme, host));
@@ -244,39 +229,6 @@ function announceChanges(session: Session, announce: (message: string) => void):
     else if (change === 'cone') announce(describeCone(session));
     else if (change === 'lanes') announce(describeLanes(session));
   });
-}
-
-/** Returns a URL that reproduces the run, or the current URL if that is not possible. */
-async function runAddress(workspace: Workspace): Promise<URL> {
-  const address = new URL(location.href);
-  const params = await workspace.linkParams();
-  if (params !== null) {
-    address.search = '';
-    address.hash = params.toString();
-  }
-  return address;
-}
-
-/** Briefly shows "Link copied". It is hidden from screen readers, which get a separate announcement. */
-function showCopied(): void {
-  const note = h('p', { class: 'copied', 'aria-hidden': 'true' }, t`\u2713 Link copied`);
-  document.querySelector('.run')?.append(note);
-  setTimeout(() => note.remove(), 2500);
-}
-
-/** Copies a link to the current view, and also puts it in the address bar unless the run is live. */
-async function copyLink(
-  session: Session,
-  workspace: Workspace,
-  theme: Theme,
-  announce: (message: string) => void,
-): Promise<void> {
-  const link = linkTo(await runAddress(workspace), session, theme.name);
-  if (!session.live) history.replaceState(null, '', link);
-  // The clipboard needs a secure origin, which the network address of `detcd view --host` is not.
-  if (!isSecureContext) return void prompt(t`Copy link`, link);
-  navigator.clipboard.writeText(link).then(showCopied, () => undefined);
-  announce(session.live ? t`Copied a link to the run so far` : t`The address is a link to this view`);
 }
 
 function announcement(session: Session): string {

@@ -4,10 +4,9 @@
  */
 import type { LaneId } from '../../sim/base/lane.ts';
 import { kindSchemas } from '../../sim/trace/kinds.ts';
-import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
-import { argumentRows, describeTraceEvent, laneName } from '../model/describe_event.ts';
+import { argumentColumns, tableCells, tableColumns } from '../model/event_rows.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { plainName, t, translated } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
@@ -79,7 +78,13 @@ export class EventTable {
   private listen(): void {
     const { session, scroller } = this;
     for (const field of [this.lane, this.kind, this.onlyHits])
-      field.addEventListener('change', () => this.refill());
+      field.addEventListener('change', () =>
+        session.filterTable({
+          lane: Number(this.lane.value),
+          kind: Number(this.kind.value),
+          onlyHits: this.onlyHits.checked,
+        }),
+      );
     scroller.addEventListener('scroll', () => this.render());
     scroller.addEventListener('keydown', (event) => this.key(event));
     this.body.addEventListener('click', (event) => {
@@ -96,8 +101,8 @@ export class EventTable {
       if (change === 'table') this.toggle();
       else if (change === 'search') {
         this.stale = true;
-        if (this.onlyHits.checked) this.refill();
-      } else if (change === 'rest') this.refill();
+        if (session.tableFilter.onlyHits) this.refill();
+      } else if (change === 'rest' || change === 'tableFilter') this.refill();
       else if (change === 'selection') this.reveal(session.selected);
       else if (change === 'cursor') this.render();
     });
@@ -107,7 +112,6 @@ export class EventTable {
   toggle(): void {
     this.element.hidden = !this.session.tableShown;
     if (this.element.hidden) return;
-    if (this.kind.options.length === 1) this.offerKinds();
     if (this.stale) this.refill();
     this.reveal(this.session.selected);
     this.scroller.focus({ preventScroll: true });
@@ -135,14 +139,13 @@ export class EventTable {
       this.stale = true;
       return;
     }
-    this.events = tableEvents(this.session.model, {
-      lane: Number(this.lane.value),
-      kind: Number(this.kind.value),
-      among: this.onlyHits.checked ? this.session.hits : null,
-    });
-    const columns = tableColumns(Number(this.kind.value));
-    this.scroller.style.setProperty('--columns', gridOf(columns));
-    this.scroller.classList.toggle('has-descriptions', columns.includes(t`what happened`));
+    if (this.kind.options.length === 1) this.offerKinds();
+    const { lane, kind, onlyHits } = this.session.tableFilter;
+    [this.lane.value, this.kind.value, this.onlyHits.checked] = [String(lane), String(kind), onlyHits];
+    this.events = tableEvents(this.session.model, { lane, kind, among: onlyHits ? this.session.hits : null });
+    const columns = tableColumns(kind);
+    this.scroller.style.setProperty('--columns', gridOf(kind));
+    this.scroller.classList.toggle('has-descriptions', argumentColumns(kind).length === 0);
     replaceChildren(this.head, ...columns.map((name) => h('span', { role: 'columnheader' }, name)));
     this.scroller.setAttribute('aria-rowcount', String(this.events.length + 1));
     this.count.textContent = t`${this.events.length} events`;
@@ -183,7 +186,7 @@ export class EventTable {
     if (this.element.hidden) return;
     const { session, events } = this;
     const { model, selected, cursorNs } = session;
-    const kind = Number(this.kind.value);
+    const { kind } = session.tableFilter;
     const first = this.firstRow;
     const last = Math.min(events.length, first + this.visibleRows + 1);
     // The row of the last event at or before the timeline's cursor.
@@ -257,20 +260,20 @@ function select(name: string, choices: readonly (readonly [string, string])[]): 
   );
 }
 
-function gridOf(columns: readonly string[]): string {
-  const widths: Readonly<Record<string, string>> = {
-    [t`event`]: '76px',
-    [t`time`]: '96px',
-    [t`lane`]: '76px',
-    [t`kind`]: '112px',
-    [t`what happened`]: 'minmax(220px, 1fr)',
-    file: 'minmax(160px, 1fr)',
-  };
-  return columns.map((name) => widths[name] ?? 'minmax(56px, 110px)').join(' ');
+/**
+ * Returns the grid's tracks for a table that is filtered to `kind`. Each row is a grid of its own, so only the
+ * last track may depend on the row's width.
+ */
+function gridOf(kind: number): string {
+  const widths: Readonly<Record<string, number>> = { file: 260, from: 96, to: 96, type: 124, reason: 96 };
+  const args = argumentColumns(kind).map((name) => widths[name] ?? Math.max(64, 8 * plainName(name).length));
+  const own = args.length === 0 ? [112, 220] : args;
+  const fixed = [76, 96, 76, ...own.slice(0, -1)].map((width) => `${width}px`);
+  return [...fixed, `minmax(${own.at(-1)}px, 1fr)`].join(' ');
 }
 
-/** The table's filters. A `lane` or `kind` of -1 matches all. */
-interface TableFilter {
+/** The criteria for the table's rows. A `lane` or `kind` of -1 matches all. */
+interface RowCriteria {
   readonly lane: LaneId;
   readonly kind: number;
   /**
@@ -280,7 +283,7 @@ interface TableFilter {
 }
 
 /** The events that the table shows, ascending. */
-export function tableEvents(model: RunModel, filter: TableFilter): Int32Array {
+export function tableEvents(model: RunModel, filter: RowCriteria): Int32Array {
   const { kinds, lanes, length } = model.trace;
   const { lane, kind, among } = filter;
   const count = among?.length ?? length;
@@ -292,33 +295,4 @@ export function tableEvents(model: RunModel, filter: TableFilter): Int32Array {
     kept[filled++] = event;
   }
   return kept.slice(0, filled);
-}
-
-/**
- * Returns the column names. When the table is filtered to one kind of event, each of its arguments gets a
- * column, unless the kind has no arguments or has a `text` argument.
- */
-export function tableColumns(kind: number): readonly string[] {
-  const schema = kindSchemas[kind];
-  const args = schema === undefined ? [] : (schema.args as readonly string[]);
-  if (args.length === 0 || args.includes('text'))
-    return [t`event`, t`time`, t`lane`, t`kind`, t`what happened`];
-  return [t`event`, t`time`, t`lane`, ...args.map(plainName)];
-}
-
-export function tableCells(model: RunModel, event: number, kind: number): readonly string[] {
-  const { trace } = model;
-  const own = trace.kinds[event] as number;
-  const head = [
-    String(event),
-    formatVirtualTime(trace.timesNs[event] as number),
-    laneName(model, trace.lanes[event] as number),
-  ];
-  if (tableColumns(kind).at(-1) === t`what happened`)
-    return [
-      ...head,
-      translated(plainName(kindSchemas[own]?.name ?? 'event')),
-      describeTraceEvent(model, event),
-    ];
-  return [...head, ...argumentRows(model, event).map(([, value]) => value)];
 }

@@ -13,53 +13,65 @@ import type { Violation } from '../../sim/trace/violation.ts';
  */
 export function violationPanel(session: Session, reportHref: string): HTMLElement | null {
   if (session.model.info.verdict.violations.length === 0) return null;
-  const panel = h('section', { class: 'violation', 'aria-label': t`Violation` });
-  const render = (): void => replaceChildren(panel, ...content(session, reportHref));
+  const { verdict, explanation } = session.model.info;
+  const { length } = verdict.violations;
+  const at = (): number => Math.max(0, session.violation);
+  const text = h('div', { class: 'violation-text' });
+  const position = h('span', {});
+  // The buttons are never replaced, so that they keep the focus.
+  const render = (): void => {
+    replaceChildren(text, ...describeViolation(verdict.violations, at()));
+    position.textContent = t`${at() + 1} of ${length}`;
+  };
   session.onChange((change) => {
     if (change === 'violation') render();
   });
   render();
-  return panel;
+  const show = (offset: number): void => showViolation(session, (at() + offset + length) % length);
+  const turn = (label: string, sign: string, offset: number): HTMLElement =>
+    h('button', { type: 'button', class: 'plain', 'aria-label': label, onclick: () => show(offset) }, sign);
+  return h(
+    'section',
+    { class: 'violation', 'aria-label': t`Violation` },
+    h('span', { class: 'violation-mark', 'aria-hidden': 'true' }, '\u2717'),
+    text,
+    length === 1
+      ? null
+      : h(
+          'div',
+          { class: 'turner' },
+          turn(t`previous violation`, '\u2039', -1),
+          position,
+          turn(t`next violation`, '\u203a', 1),
+        ),
+    explanation === undefined ? null : h('a', { class: 'plain to-report', href: reportHref }, t`Report`),
+    h('button', { type: 'button', class: 'strong', onclick: () => show(0) }, t`Show it`),
+  );
 }
 
-function content(session: Session, reportHref: string): Child[] {
-  const {
-    verdict: { violations },
-    explanation,
-  } = session.model.info;
-  const at = Math.max(0, session.violation);
+function describeViolation(violations: readonly Violation[], at: number): Child[] {
   const shown = violations[at] as Violation;
   const headline = headlineOf(shown, violations);
   const limits = shown.details.filter(({ role }) => role === 'beyondLimits');
   const details = shown.details.filter((line) => !limits.includes(line));
   return [
-    h('span', { class: 'violation-mark', 'aria-hidden': 'true' }, '\u2717'),
+    headline === undefined ? null : h('strong', { class: 'violation-headline' }, translatedMessage(headline)),
     h(
-      'div',
-      { class: 'violation-text' },
-      headline === undefined
-        ? null
-        : h('strong', { class: 'violation-headline' }, translatedMessage(headline)),
-      h(
-        'p',
-        {},
-        h(headline === undefined ? 'strong' : 'span', {}, `${shown.id}: `),
-        translatedMessage(shown),
-        locationOf(shown),
-      ),
-      ...limits.map((line) => h('p', {}, translatedMessage(line))),
-      details.length === 0
-        ? null
-        : h(
-            'details',
-            {},
-            h('summary', {}, t`Why`),
-            h('ul', {}, ...details.map((line) => h('li', {}, translatedMessage(line)))),
-          ),
+      'p',
+      {},
+      h(headline === undefined ? 'strong' : 'span', {}, `${shown.id}: `),
+      translatedMessage(shown),
+      locationOf(shown),
     ),
-    violations.length > 1 ? turner(session, at, violations.length) : null,
-    explanation === undefined ? null : h('a', { class: 'plain to-report', href: reportHref }, t`Report`),
-    h('button', { type: 'button', class: 'strong', onclick: () => showViolation(session, at) }, t`Show it`),
+    ...limits.map((line) => h('p', {}, translatedMessage(line))),
+    details.length === 0
+      ? null
+      : h(
+          'details',
+          {},
+          h('summary', {}, t`Why`),
+          h('ul', {}, ...details.map((line) => h('li', {}, translatedMessage(line)))),
+        ),
   ];
 }
 
@@ -67,27 +79,6 @@ function locationOf({ location }: Violation): Child {
   return location === undefined
     ? null
     : h('code', { class: 'violation-location' }, ` (${location.file}:${location.line})`);
-}
-
-function turner(session: Session, at: number, count: number): HTMLElement {
-  const turn = (label: string, sign: string, to: number): HTMLElement =>
-    h(
-      'button',
-      {
-        type: 'button',
-        class: 'plain',
-        'aria-label': label,
-        onclick: () => showViolation(session, (to + count) % count),
-      },
-      sign,
-    );
-  return h(
-    'div',
-    { class: 'turner' },
-    turn(t`previous violation`, '\u2039', at - 1),
-    h('span', {}, t`${at + 1} of ${count}`),
-    turn(t`next violation`, '\u203a', at + 1),
-  );
 }
 
 /** The causes that are at most this long before the evidence are shown with it. */

@@ -22,6 +22,7 @@ interface ObservedState {
   readonly choosers: number;
   readonly address: string;
   readonly count: string;
+  readonly scroll: string;
   readonly liveGo: string;
   readonly liveNow: string;
 }
@@ -36,6 +37,8 @@ interface Check {
   readonly changes: readonly (keyof ObservedState)[];
   /** How often to press the key. One step of a live run may be too short to change the displayed time. */
   readonly times?: number;
+  /** Whether the lanes must not fit, and be scrolled to their middle. */
+  readonly isLow?: boolean;
   /** The expected values afterwards. */
   readonly shows?: Partial<Record<keyof ObservedState, RegExp | boolean | string>>;
 }
@@ -55,6 +58,8 @@ const checks: Readonly<Record<string, Check>> = {
   Space: { on: 'trace', changes: ['playing'], shows: { playing: 'Pause (Space)' } },
   'Shift+ArrowRight': moved,
   'Shift+ArrowLeft': moved,
+  'Shift+ArrowDown': { on: 'trace', changes: ['scroll'], isLow: true },
+  'Shift+ArrowUp': { on: 'trace', changes: ['scroll'], isLow: true },
   '+': moved,
   '-': moved,
   z: moved,
@@ -112,6 +117,7 @@ function see(page: Page): Promise<ObservedState> {
       choosers: window.choosers,
       address: location.hash,
       count: text('.search-count'),
+      scroll: document.querySelector('.lane-label')?.style.top ?? '',
       liveGo: text('.live-go'),
       liveNow: text('.live-now'),
     };
@@ -168,11 +174,9 @@ describePage('the keyboard', (stage) => {
     if (on === 'trace') {
       await page.locator('.stage').focus();
       await page.keyboard.press('Escape');
-      await page.fill('.search-input', 'kind:deliver type:append');
-      await page.keyboard.press('Enter');
       await page.evaluate(`new Promise((followed) => {
         addEventListener('hashchange', followed, { once: true });
-        location.hash = 'trace=traces/small.detcd&${nextLink()}';
+        location.hash = 'trace=traces/small.detcd&filter=kind:deliver+type:append&${nextLink()}';
       })`);
     } else if (on === 'live' && (await page.locator('.live-go').textContent()) === 'Pause') {
       await page.locator('.live-go').click();
@@ -197,6 +201,13 @@ describePage('the keyboard', (stage) => {
     const check = checks[keys[0] ?? ''] as Check;
     for (const key of keys) {
       const page = await prepare(check.on);
+      if (check.isLow === true) {
+        await page.setViewportSize({ width: 1600, height: 420 });
+        await drawn(page);
+        await page.locator('.stage').hover();
+        for (const pixels of [-1000, 40]) await page.mouse.wheel(0, pixels);
+        await expect.poll(async () => (await see(page)).scroll).toBe('-10px');
+      }
       const before = await see(page);
       for (let i = 0; i < (check.times ?? 1); i++) await page.keyboard.press(key);
       const changed = async (): Promise<void> => {
@@ -209,6 +220,7 @@ describePage('the keyboard', (stage) => {
         }
       };
       await vi.waitFor(changed, waitMsMax);
+      if (check.isLow === true) await page.setViewportSize({ width: 1600, height: 900 });
       if (keys[0] === 'b') await page.keyboard.press('b');
     }
     expect(errors.flat()).toEqual([]);

@@ -142,7 +142,8 @@ export function measureSearches(page: Page, queries: readonly string[]): Promise
     for (const query of ${JSON.stringify(queries)}) {
       input.value = query;
       input.dispatchEvent(new KeyboardEvent('keydown', { key: 'Enter', bubbles: true }));
-      await new Promise((done) => requestAnimationFrame(done));
+      do await new Promise((done) => requestAnimationFrame(done));
+      while (document.querySelector('.search-count').ariaBusy === 'true');
     }
     return performance.getEntriesByName('detcd search', 'measure').map(({ duration }) => duration);
   })()`);

@@ -17,7 +17,7 @@ describePage('search and the table of events', (stage) => {
   it('steps through the hits by keyboard and shows the position', async () => {
     const { page, errors } = await open();
     await page.keyboard.press('/');
-    await page.keyboard.type('kind:role leader');
+    await page.keyboard.type('kind:role nobody');
     await page.waitForFunction(`document.querySelector('.search-count').textContent === '0'`);
     await page.fill('.search-input', 'kind:role term:1');
     await page.keyboard.press('Enter');

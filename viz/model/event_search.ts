@@ -1,0 +1,196 @@
+/**
+ * Finds the events that match a query. Filters read the trace's columns. Words are looked up in an event's
+ * text: its cells in the event table, in each language that has been loaded, with its strings and its
+ * captured detail. The result is the first of these that is not empty:
+ *
+ *     1. the events that pass the filters, and have the words as one phrase
+ *     2. the events that pass the filters, and have each of the words
+ *     3. the events that have the whole query as a phrase, because a log line may contain `key:7` or `t:x`
+ */
+import { getOrInsert } from '../../core/base/maps.ts';
+import { matchesWildcards } from '../../sim/base/wildcards.ts';
+import { argument, Kind, kindSchemas, textPositions } from '../../sim/trace/kinds.ts';
+import { searchableDetail } from './detail.ts';
+import { argumentCells, tableCells } from './event_rows.ts';
+import { groupNames, isOwn, typeOf } from './messages.ts';
+import { keyIn } from './operations.ts';
+import type { RunModel } from './run_model.ts';
+import { normalized, type Query, type QueryField } from './search_query.ts';
+import { inEachLanguage, plainName, translated } from './text.ts';
+
+type EventTest = (event: number) => boolean;
+
+/** The number of events between two pauses of a search. */
+const stepEvents = 1024;
+const messageTypesMax = 256;
+const termPositions = kindSchemas.map((kind) => (kind.args as readonly string[]).indexOf('term'));
+/** For each event kind, the position of the argument that holds an operation id, or -1 if it has none. */
+const operationPositions = kindSchemas.map((kind) => (kind.args as readonly string[]).indexOf('operation'));
+const invokeText = argument('invoke', 'text');
+
+/** Searches one run. It formats an event's text when a search first needs it, and keeps it. */
+export class Finder {
+  private readonly model: RunModel;
+  private texts: (string | undefined)[] | null = null;
+  private detail: ReadonlyMap<number, string> | null = null;
+
+  constructor(model: RunModel) {
+    this.model = model;
+  }
+
+  /**
+   * Returns the matching events, ascending. Formatting a million events takes seconds, so it often yields the
+   * share of the run that it has read. The caller may pause there, or abandon the search.
+   */
+  *find(query: Query): Generator<number, Int32Array> {
+    const { text, words, error } = query;
+    if (text === '') return new Int32Array(0);
+    const phrase = words.join(' ');
+    const tests = this.filterTests(query);
+    const wordTests = words.map(wordTest);
+    const passes: EventTest = (event) => tests.every((test) => test(event));
+    const hasEachWord: EventTest = (event) => wordTests.every((test) => test(this.textOf(event)));
+    const attempts: (EventTest | false)[] = [
+      error === '' && ((event) => passes(event) && (phrase === '' || this.textOf(event).includes(phrase))),
+      error === '' && words.length > 1 && ((event) => passes(event) && hasEachWord(event)),
+      phrase !== text && ((event) => this.textOf(event).includes(text)),
+    ];
+    for (const attempt of attempts) {
+      const hits = attempt === false ? null : yield* this.scan(attempt);
+      if (hits !== null && hits.length > 0) return hits;
+    }
+    return new Int32Array(0);
+  }
+
+  private *scan(test: EventTest): Generator<number, Int32Array> {
+    const { length } = this.model.trace;
+    // Preallocate for all events, because growing an array would take longer than the search.
+    const hits = new Int32Array(length);
+    let count = 0;
+    for (let event = 0; event < length; event++) {
+      if (test(event)) hits[count++] = event;
+      if ((event + 1) % stepEvents === 0) yield event / length;
+    }
+    return hits.slice(0, count);
+  }
+
+  private textOf(event: number): string {
+    this.texts ??= Array.from<string | undefined>({ length: this.model.trace.length });
+    return (this.texts[event] ??= this.format(event));
+  }
+
+  private format(event: number): string {
+    const { model } = this;
+    const { trace } = model;
+    this.detail ??= searchableDetail(model);
+    const parts = [
+      ...inEachLanguage(() => [
+        tableCells(model, event, -1).join(' '),
+        argumentCells(model, event).join(' '),
+      ]).flat(),
+      ...(textPositions[trace.kinds[event] as number] ?? []).map((position) => trace.text(event, position)),
+      this.detail.get(event) ?? '',
+    ];
+    // A query has no line break, so a phrase cannot span two parts.
+    return [...new Set(parts)].map(normalized).join('\n');
+  }
+
+  private filterTests({ fields, rangesNs }: Query): EventTest[] {
+    const { timesNs } = this.model.trace;
+    const isInRange: EventTest = (event) =>
+      rangesNs.some(
+        ([fromNs, toNs]) => (timesNs[event] as number) >= fromNs && (timesNs[event] as number) <= toNs,
+      );
+    const tests = [...fields].map(([field, values]) => this.fieldTest(field, values));
+    return rangesNs.length === 0 ? tests : [isInRange, ...tests];
+  }
+
+  private fieldTest(field: QueryField, values: readonly string[]): EventTest {
+    const { trace, messages, info } = this.model;
+    switch (field) {
+      case 'node': {
+        const named = new Set(
+          info.lanes.filter(({ name }) => matchesAny(values, [name])).map(({ id }) => id),
+        );
+        return (event) => named.has(trace.lanes[event] as number);
+      }
+      case 'kind': {
+        const named = kindSchemas.map(({ name }) =>
+          matchesAny(values, [name, ...translations(plainName(name))]),
+        );
+        return (event) => named[trace.kinds[event] as number] === true;
+      }
+      case 'type': {
+        const named = Array.from({ length: messageTypesMax }, (_, type) =>
+          matchesAny(values, namesOfType(type, messages.ownTypes)),
+        );
+        return (event) => {
+          const row = messages.rowOfEvent[event] as number;
+          return row >= 0 && named[messages.types[row] as number] === true;
+        };
+      }
+      case 'drop':
+        return (event) =>
+          values.includes(
+            String(trace.kinds[event] === Kind.drop || trace.kinds[event] === Kind.requestDrop),
+          );
+      case 'event': {
+        const events = new Set(values.map(Number));
+        return (event) => events.has(event);
+      }
+      case 'key':
+        return this.argumentTest(operationPositions, this.keyTest(values));
+      default: {
+        const numbers = new Set(values.map(Number));
+        return this.argumentTest(field === 'op' ? operationPositions : termPositions, (value) =>
+          numbers.has(value),
+        );
+      }
+    }
+  }
+
+  /** Tests the argument at the position that `positions` has for the event's kind. */
+  private argumentTest(positions: readonly number[], accepts: (value: number) => boolean): EventTest {
+    const { trace } = this.model;
+    return (event) => {
+      const position = positions[trace.kinds[event] as number] as number;
+      return position >= 0 && accepts(trace.arg(event, position));
+    };
+  }
+
+  /** Returns a test of whether an operation's key matches. */
+  private keyTest(patterns: readonly string[]): (operation: number) => boolean {
+    const { trace, operations } = this.model;
+    const known = new Map<number, boolean>();
+    return (id) =>
+      getOrInsert(known, id, () => {
+        const event = operations.invokeEventOf(id);
+        const key = event < 0 ? null : keyIn(trace.text(event, invokeText));
+        return key !== null && matchesAny(patterns, [key]);
+      });
+  }
+}
+
+/** Returns a test of whether a text has a word. A number must not be part of a longer number or of a name. */
+function wordTest(word: string): (text: string) => boolean {
+  if (!/^\d+$/.test(word)) return (text) => text.includes(word);
+  const alone = new RegExp(String.raw`(?<![a-z\d]|\d[.,])${word}(?![.,]?\d)`);
+  return (text) => alone.test(text);
+}
+
+/** Whether a pattern matches one of the names as a whole. In a pattern, `*` is a wildcard. */
+function matchesAny(patterns: readonly string[], names: readonly string[]): boolean {
+  return names.some((name) => {
+    const text = name.toLowerCase();
+    return patterns.some((pattern) =>
+      pattern.includes('*') ? matchesWildcards(pattern, text) : pattern === text,
+    );
+  });
+}
+
+const translations = (english: string): string[] => inEachLanguage(() => translated(english));
+
+function namesOfType(type: number, own?: readonly string[]): string[] {
+  const { name, label, group } = typeOf(type, own);
+  return [name, ...translations(label), ...(isOwn(type) ? [] : translations(groupNames[group] ?? ''))];
+}
