@@ -18,6 +18,7 @@ import type {
 } from '../trace/summary/results.ts';
 import { type CampaignResults, commandFor, neverArmed } from './swarm_report.ts';
 import type { MetricRow } from '../trace/summary/comparison.ts';
+import { withServedShare } from '../trace/summary/service_text.ts';
 
 const limits = { seeds: 100, findings: 20, examples: 8, points: 60, notes: 200 };
 
@@ -159,7 +160,7 @@ function gridCells(runs: readonly SwarmResult[]): GridCell[] {
 
 function distributionOf(row: MetricRow, runs: readonly SwarmResult[], list: ListRun): Distribution {
   const ranked = runs
-    .map((run) => ({ run, value: run.metrics?.[row.metric] ?? NaN }))
+    .map((run) => ({ run, value: withServedShare(run).metrics?.[row.metric] ?? NaN }))
     .filter(({ value }) => Number.isFinite(value))
     .sort((a, b) => a.value - b.value);
   const step = Math.max(1, (ranked.length - 1) / (limits.points - 1));

@@ -6,7 +6,8 @@ import { failpointSites } from '../../core/server/config.ts';
 import { failureReasons, type SwarmResult, type SwarmTally, tally } from '../search/swarm.ts';
 import { grouped } from '../base/format_values.ts';
 import { plural } from './format.ts';
-import { type MetricTable, tabulateMetrics } from '../trace/summary/comparison.ts';
+import { type MetricRow, type MetricTable, tabulateMetrics } from '../trace/summary/comparison.ts';
+import { withServedShare } from '../trace/summary/service_text.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { reproduceCommand } from './command_lines.ts';
 import {
@@ -108,7 +109,7 @@ export function collect(
   // Each shard lists all of them.
   const counts = files[0]?.sessions.at(-1)?.singleFaults;
   const singleFaults = counts && Object.values(counts).reduce((sum, count) => sum + count, 0);
-  const metrics = tabulateMetrics(counted.results, variants);
+  const metrics = tabulateMetrics(counted.results.map(withServedShare), variants);
   const uncompared = variants
     .slice(1)
     .filter((label) => !metrics.rows.some((row) => row.scenario === label && row.difference));
@@ -235,7 +236,7 @@ export function reportJson(collected: CampaignResults) {
     goalRuns,
     ...(counted.canary.runs > 0 && { canary: counted.canary }),
     scenarios: counted.scenarios,
-    metrics: collected.metrics,
+    metrics: withHiddenMetrics(collected),
     ...(collected.variants.length > 0 && {
       variants: collected.variants,
       results: counted.results.map((run) => {
@@ -266,4 +267,12 @@ export function reportJson(collected: CampaignResults) {
 export function neverArmed({ failpoints, results }: CampaignResults['counted']): string[] {
   if (results.some(({ etcd }) => etcd !== undefined)) return [];
   return failpointSites.filter((site) => failpoints[site] === undefined);
+}
+
+/** Adds the rows that only JSON has: see `withServedShare`. */
+function withHiddenMetrics({ metrics, counted, variants }: CampaignResults): MetricTable {
+  const isHidden = (row: MetricRow): boolean =>
+    !metrics.rows.some(({ metric, scenario }) => metric === row.metric && scenario === row.scenario);
+  const hidden = tabulateMetrics(counted.results, variants).rows.filter(isHidden);
+  return { ...metrics, rows: [...metrics.rows, ...hidden] };
 }

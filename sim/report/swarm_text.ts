@@ -12,6 +12,7 @@ import { groupBy } from '../base/group_by.ts';
 import { hasSubject } from '../run/verdict/tested_something.ts';
 import { type FailureGroup, isGoalFailed, type SwarmResult } from '../search/swarm.ts';
 import { hasOnlyKnownFailures } from '../trace/known_failure.ts';
+import { describeServedShares } from '../trace/summary/comparison.ts';
 import type { Note } from '../trace/summary/notes.ts';
 import { injectedBugsOf } from '../trace/summary/summary.ts';
 import { describeTried } from './pass_summary.ts';
@@ -57,7 +58,10 @@ export function formatSwarmReport(collected: CampaignResults, style: Style, verb
     ...(answer === undefined
       ? []
       : [
-          ...hanging(opensWithAnswer ? '' : '  ', answer).map((line) => style(line, 'bold')),
+          ...[describeServedShares(metrics.rows)?.message ?? [], answer]
+            .flat()
+            .flatMap((sentence) => hanging(opensWithAnswer ? '' : '  ', sentence))
+            .map((line) => style(line, 'bold')),
           ...comparisonLines(metrics, variants, verbose),
           ...lowerBoundLines(collected),
         ]),
@@ -166,7 +170,7 @@ function figureRows({
   const where = outage === undefined || runs === 1 ? '' : ` (${name}seed ${outage.seed})`;
   return indented([
     faultsLine(results),
-    ...(service ? serviceLines(service, [], where) : []),
+    ...(service ? serviceLines(service, where) : []),
     ...emptyReadLines(results),
   ]);
 }

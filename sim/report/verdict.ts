@@ -8,7 +8,7 @@ import type { Outcome, Reason } from '../trace/summary/outcome.ts';
 import { type RunInfo, type ServiceSummary, type Verdict, verdictNameOf } from '../trace/run_info.ts';
 import { exitCodes } from './exit_codes.ts';
 import { formatRow, hanging, plural, type Style } from './format.ts';
-import { formatLongestOutage, formatService } from '../trace/summary/service_text.ts';
+import { describeLongestOutage, formatService } from '../trace/summary/service_text.ts';
 import { describeWarning, warningsBesidesObstacles } from './warnings.ts';
 import { templateKey } from '../base/message.ts';
 
@@ -89,7 +89,7 @@ export function noteLines(
     ];
   };
   return [
-    ...(service ? serviceLines(service, [], service.longestOutage ? where(service.longestOutage) : '') : []),
+    ...(service ? serviceLines(service, service.longestOutage ? where(service.longestOutage) : '') : []),
     ...Object.entries(labels).flatMap(([kind, label]) =>
       [
         ...groupBy(notes, (note) =>
@@ -107,14 +107,12 @@ export function noteLines(
   ].map((line) => printable(line));
 }
 
-/**
- * Formats the rows of a workload without indentation. `figures` follow its counts, and `where` its outage.
- */
-export function serviceLines(service: ServiceSummary, figures: readonly string[], where = ''): string[] {
+/** Formats the rows of the workload of several runs, without indentation. `where` follows its outage. */
+export function serviceLines(service: ServiceSummary, where: string): string[] {
   const { longestOutage } = service;
   return [
-    formatRow('operations', [formatService(service), ...figures].join(', ')),
-    formatRow('outage', `${longestOutage ? 'longest: ' : ''}${formatLongestOutage(longestOutage)}${where}`),
+    formatRow('operations', formatService(service)),
+    formatRow('outage', `${longestOutage ? 'longest: ' : ''}${describeLongestOutage(longestOutage).message}${where}`),
   ].map((row) => row.trimStart());
 }
 

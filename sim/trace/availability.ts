@@ -10,6 +10,7 @@
  *
  * A gap between served operations is an outage from `outageNsMin` on. Only an objective sees shorter ones,
  * because it must not hold on account of a threshold. No figure depends on when the faults were injected.
+ * A member without a quorum still answers a local request, such as `status`, so that ends no outage.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
@@ -81,6 +82,8 @@ export interface Attempt {
   readonly event: number;
   readonly lane: LaneId;
   readonly isOfWorkload: boolean;
+  /** Set if one member of etcd answers it without the others. */
+  readonly isLocal?: boolean;
   readonly startNs: number;
   /** When it returned, or else the last time at which it was known to be pending. */
   endNs: number;
@@ -100,6 +103,15 @@ export function isServedReturn(trace: TraceEvents, event: number): boolean {
   return statusNames[trace.arg(event, returnStatus)] === 'ok'
     ? !text.includes('"isError":true')
     : text.includes('"isError":false');
+}
+
+const invokeText = argument('invoke', 'text');
+
+/** Whether an `invoke` event is a serializable range, or a call of etcd that concerns only one member. */
+function isLocalRequest(trace: TraceEvents, event: number): boolean {
+  const text = trace.text(event, invokeText);
+  if (text.includes('"serializable":true')) return !text.includes('"kind":"txn"');
+  return /"method":"(?:status|hash|hash_kv|defragment)"/.test(text);
 }
 
 /** The events of a run from which its measurements follow. */
@@ -132,6 +144,7 @@ export function readServiceEvents(
         event,
         lane: trace.lanes[event] as number,
         isOfWorkload: lanes[trace.lanes[event] as number]?.kind === 'client',
+        isLocal: isLocalRequest(trace, event),
         startNs: timesNs[event] as number,
         endNs: Math.min(faultsEndNs, timesNs[length - 1] as number),
         result: 'none',
@@ -177,7 +190,7 @@ function findLeaderChanges(trace: TraceEvents, lanes: readonly Lane[], roleEvent
 
 /**
  * Keeps the workload's operations in a range of time, which leaves out the setup and the final reads. An
- * operation that ended later counts as pending.
+ * operation that ended later counts as pending. The leader changes count from the start of that range.
  */
 export function workloadEventsOf(
   events: ServiceEvents,
@@ -186,7 +199,7 @@ export function workloadEventsOf(
   const attempts = events.attempts
     .filter(({ isOfWorkload, startNs }) => isOfWorkload && startNs >= fromNs && startNs < toNs)
     .map((each): Attempt => (each.endNs > toNs ? { ...each, endNs: toNs, result: 'none' } : each));
-  return { ...events, attempts };
+  return { ...events, attempts, leaderChanges: events.leaderChanges?.filter(({ atNs }) => atNs >= fromNs) };
 }
 
 /** Returns the attempts with this result, in the order of their returns. */
@@ -227,8 +240,10 @@ interface Gap extends Interruption {
   readonly isOutage: boolean;
 }
 
-/** Returns the gaps from `upNs` on that may last `nsMin`. `attempts` are in the order of invocation. */
-function gapsOf(attempts: readonly Attempt[], upNs: number, nsMin: number, usualNs = 0): Gap[] {
+/** Returns the gaps from `upNs` on that may last `nsMin`. `all` are in the order of invocation. */
+function gapsOf(all: readonly Attempt[], upNs: number, nsMin: number, usualNs = 0): Gap[] {
+  const needingQuorum = all.filter(({ isLocal }) => isLocal !== true);
+  const attempts = needingQuorum.length > 0 ? needingQuorum : all;
   const served = having('served', attempts);
   const stallNs = stallFactor * Math.max(usualNs, median(latenciesOf(served)));
   const gaps: Gap[] = [];
@@ -321,12 +336,9 @@ export interface MeasuredOperations {
   readonly slowest: Attempt | undefined;
 }
 
-/** Returns the outages and the leader changes that `measureOperations` counts without a filter. */
-export function findIncidents({ attempts, usualNs, leaderChanges }: ServiceEvents) {
-  const upNs = attempts[0]?.startNs ?? 0;
-  const gaps = gapsOf(attempts, upNs, outageNsMin, usualNs);
-  const outages: Interruption[] = gaps.filter(({ isOutage }) => isOutage);
-  return { outages, leaderChanges: leaderChanges?.filter(({ atNs }) => atNs >= upNs) };
+/** Returns the outages that `measureOperations` counts without a filter. */
+export function findOutages({ attempts, usualNs }: ServiceEvents): Interruption[] {
+  return gapsOf(attempts, attempts[0]?.startNs ?? 0, outageNsMin, usualNs).filter(({ isOutage }) => isOutage);
 }
 
 /**
@@ -371,7 +383,7 @@ export function measureOperations(
     p50Ms: inMs(percentile(50)),
     p99Ms: inMs(percentile(99)),
     maxMs: inMs(percentile(100)),
-    leaderChanges: leaderChanges?.filter(({ atNs }) => isInRange(atNs)).length ?? NaN,
+    leaderChanges: leaderChanges?.filter(({ atNs }) => atNs >= (fromMs ?? 0) * nsPerMs && atNs < toNs).length ?? NaN,
   };
   return { figures, longestOutage, openOutage, slowest: percentile(100) };
 }

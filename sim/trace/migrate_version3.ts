@@ -12,7 +12,7 @@ import { type StructuredMessage, verbatim } from '../base/message.ts';
 import { faultsEndNsOf, isAnnotation } from '../faults/schedule.ts';
 import { isSuiteRun } from './activity.ts';
 import {
-  findIncidents,
+  findOutages,
   finiteOf,
   longestLatencyNs,
   measureOperations,
@@ -224,8 +224,8 @@ function usualLatencyNs(
 ): number | undefined {
   if (faultSchedule.length === 0) return longestLatencyNs(workload.attempts);
   if (outages === undefined) return undefined;
-  const waitsNs = findIncidents(workload)
-    .outages.filter(
+  const waitsNs = findOutages(workload)
+    .filter(
       (gap) => !outages.some(({ startNs, endNs }) => startNs < gap.endNs && gap.startNs < endNs),
     )
     .map(({ startNs, endNs }) => endNs - startNs);

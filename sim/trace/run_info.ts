@@ -332,7 +332,7 @@ export interface OutageSummary extends Pick<Outage, 'end'> {
 
 /** The longest outage of a run. */
 export interface LongestOutage extends OutageSummary, Pick<Outage, 'startNs'> {
-  /** The labels of the faults that were active in it. Those that began just before it come first. */
+  /** The labels of the faults that were active in it, in time order. Any of them may be harmless. */
   readonly faults: readonly StructuredMessage[];
   /** Set if nothing was served before it, so that it may include the system's startup. */
   readonly isFromStart?: true;
@@ -354,10 +354,6 @@ export interface RunFault {
   readonly targets: readonly number[];
   /** Whether its only target was a leader. */
   readonly isOnLeader: boolean;
-  /** The longest outage during it. An outage counts only for its first fault: see `LongestOutage.faults`. */
-  readonly outage?: OutageSummary;
-  /** The first machine that took over as a leader before the next fault. Absent if none did. */
-  readonly elected?: string;
 }
 
 /** The totals of a run: its length in virtual time, and counts of events, operations, messages and faults. */

@@ -24,14 +24,12 @@ export function withoutFigures(info: RunInfo): RunInfo {
   const isComputed = (name: string): boolean =>
     info.measurement?.hasDefaultMetrics === true && Object.hasOwn(defaultMetrics, name);
   const ownMetrics = Object.entries(metrics).filter(([name]) => !isComputed(name));
-  const keptFaults =
-    info.faultDescriptions && faults?.map(({ outage: _outage, elected: _elected, ...fault }) => fault);
   return {
     ...info,
     summary: {
       ...totals,
       ...(ownMetrics.length > 0 && { metrics: Object.fromEntries(ownMetrics) }),
-      ...(keptFaults && { faults: keptFaults }),
+      ...(info.faultDescriptions && faults && { faults }),
     },
   };
 }

@@ -1,7 +1,7 @@
 /** The notes next to a verdict, for the pages of a run, a swarm and a fleet. */
 import type { Note, RunName, VerdictNotes } from '../../sim/trace/summary/notes.ts';
 import type { ServiceSummary } from '../../sim/trace/run_info.ts';
-import { describeLongestOutage } from '../../sim/trace/summary/service_text.ts';
+import { describeLongestOutage, formatShare } from '../../sim/trace/summary/service_text.ts';
 import { h } from '../drawing/dom.ts';
 import { formatCount, t, translatable, translated, translatedMessage } from '../model/text.ts';
 
@@ -22,8 +22,10 @@ const notesShown = 50;
 /** States the operations that were served, and the longest outage. */
 export function describeService(service: ServiceSummary | undefined): string[] {
   if (service === undefined) return [];
+  const { served, attempts } = service;
+  const counts = t`${formatCount(served)} of ${formatCount(attempts)} operations were served.`;
   return [
-    t`${formatCount(service.served)} of ${formatCount(service.attempts)} operations were served.`,
+    attempts === 0 ? counts : `${formatShare(served / attempts)}: ${counts}`,
     t`Longest outage: ${translatedMessage(describeLongestOutage(service.longestOutage))}.`,
   ];
 }

@@ -9,7 +9,7 @@ import { t, translated } from '../model/text.ts';
 import { openRun, runAt, runName, type TalliedSubject } from './open_run.ts';
 import { folded, positionAfter, section } from './parts.ts';
 import { isClear, isSettled } from '../../sim/trace/summary/comparison.ts';
-import { formatDifference, formatMetric, metricLabel } from '../../sim/trace/summary/service_text.ts';
+import { formatDifference, formatMetric, isShare, metricLabel } from '../../sim/trace/summary/service_text.ts';
 
 type Row = Distribution & { readonly subject: TalliedSubject };
 /** Maps a value to a percentage of the width, so that a chart needs no redrawing when the window changes. */
@@ -130,9 +130,9 @@ function dotPlot(row: Row, x: Scale, readout: HTMLElement): SVGElement {
     .attr('cy', ({ y }) => y)
     .attr('r', dotSize / 2);
   let selected = last;
-  const worst = metric === 'availability' ? 0 : last;
+  const worst = isShare(metric) ? 0 : last;
   // For a metric of the scenario's own, a high value may be good.
-  const isKnown = ['availability', 'leaderChanges'].includes(metric) || metric.endsWith('Ms');
+  const isKnown = isShare(metric) || metric === 'leaderChanges' || metric.endsWith('Ms');
   const choose = (position: number): void => {
     selected = position;
     const { run = 0, value = 0 } = dots[position] ?? {};

@@ -14,7 +14,7 @@ import type { LoadedResults } from './load_results.ts';
 import type { TalliedSubject } from './open_run.ts';
 import { countTable, folded, section, statusLabels, table } from './parts.ts';
 import { coverageSections, figuresOf, findingCard, gridSection } from './subject.ts';
-import { answerOf } from '../../sim/trace/summary/comparison.ts';
+import { answerOf, describeServedShares } from '../../sim/trace/summary/comparison.ts';
 import { formatSize, metricLabel } from '../../sim/trace/summary/service_text.ts';
 import '../style/results.css';
 
@@ -56,14 +56,14 @@ function resultsParts({ campaign }: Results, subjects: readonly Subject[]): Chil
     .map((status) => ({ status, count: subjects.filter((each) => each.status === status).length }))
     .filter(({ count }) => count > 0);
   const many = campaign ? t`${subjects.length} scenarios` : t`${subjects.length} tests`;
-  const title = campaign?.isComparison
-    ? (describeAnswer(tallied) ?? subjects.map(({ name }) => name).join(t` vs. `))
-    : (only?.name ?? many);
+  const [title = many, ...answers] = campaign?.isComparison
+    ? describeComparison(subjects, tallied)
+    : [only?.name];
   const lines = campaign?.reasons.map((each) =>
     [each.scenario, each.id, translatedMessage(each)].filter(Boolean).join(': '),
   ) ?? [counts.map(({ status, count }) => `${count} ${translated(statusLabels[status])}`).join(' \u00b7 ')];
   return [
-    heading(campaign?.outcome ?? counts[0]?.status ?? 'inconclusive', title, lines),
+    heading(campaign?.outcome ?? counts[0]?.status ?? 'inconclusive', title, [...answers, ...lines]),
     only && isTallied(only) ? figuresOf(only) : null,
     findingsSection(tallied),
     campaign?.isComparison ? distributionSection(tallied) : null,
@@ -81,6 +81,13 @@ function heading(status: Status, title: string, lines: readonly string[]): HTMLE
     h('h1', {}, statusTag(status), ' ', title),
     ...lines.map((line) => h('p', {}, line)),
   );
+}
+
+/** Returns the sentences that open a comparison: the share of the requests served, and then its answer. */
+function describeComparison(subjects: readonly Subject[], tallied: readonly TalliedSubject[]): string[] {
+  const served = describeServedShares(tallied.flatMap(({ tally }) => tally.distributions));
+  const answer = describeAnswer(tallied) ?? subjects.map(({ name }) => name).join(t` vs. `);
+  return served === undefined ? [answer] : [translatedMessage(served), answer];
 }
 
 /** States the answer of a comparison, unless nothing was compared. */

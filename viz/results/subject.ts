@@ -19,7 +19,7 @@ export function figuresOf(subject: TalliedSubject): HTMLElement {
   return h(
     'p',
     { class: 'figures' },
-    [t`${faults} faults in ${runs} runs.`, ...describeService(service)].join(' '),
+    [...describeService(service), t`${faults} faults in ${runs} runs.`].join(' '),
     ' ',
     outageRun === undefined
       ? null

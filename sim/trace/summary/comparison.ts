@@ -11,7 +11,9 @@
  *     higher in 9 of 9 seeds    2 / 2^9 = 0.004     higher
  */
 import { groupBy } from '../../base/group_by.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { RunFacts } from './notes.ts';
+import { formatShare, servedMetric } from './service_text.ts';
 
 /** The probability, at most, that noise makes a table report any difference. */
 const level = 0.05;
@@ -78,6 +80,16 @@ export function isClear({ difference }: MetricRow): boolean {
 /** Whether all of a comparison's `variants` have these rows' metric, and none differs clearly in it. */
 export function isSettled(rows: readonly MetricRow[], variants: number): boolean {
   return rows.length === variants && !rows.some(isClear);
+}
+
+/** States the median share of the requests that each variant served, unless none has that metric. */
+export function describeServedShares(rows: readonly MetricRow[]): StructuredMessage | undefined {
+  const shares = rows
+    .filter(({ metric }) => metric === servedMetric)
+    .map(({ scenario, median }) =>
+      msg('served/variant', '{share} with {scenario}', { share: formatShare(median), scenario }),
+    );
+  return shares.length === 0 ? undefined : msg('served/variants', 'Requests served: {shares}', { shares });
 }
 
 /**

@@ -3,7 +3,6 @@
  * that were served. The runner and every reader of a trace compute them here.
  * docs/reference/scenarios.md defines them.
  */
-import { groupBy } from '../../base/group_by.ts';
 import { isMachine } from '../../base/lane.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { familyOf } from '../../faults/classify.ts';
@@ -11,7 +10,7 @@ import type { FaultRegistry } from '../../faults/registry.ts';
 import { faultsEndNsOf, type ScheduledFault } from '../../faults/schedule.ts';
 import {
   type Attempt,
-  findIncidents,
+  findOutages,
   finiteOf,
   type Interruption,
   longestOf,
@@ -23,7 +22,7 @@ import {
 } from '../availability.ts';
 import { type FaultGroup, untrustedFaultGroupsOf } from './fault_groups.ts';
 import { argument, Kind, roleNames } from '../kinds.ts';
-import type { Outage, OutageSummary, RunFault, RunInfo, RunSummary } from '../run_info.ts';
+import type { Outage, RunFault, RunInfo, RunSummary } from '../run_info.ts';
 import { eventsOfKind } from '../trace.ts';
 
 /** The fields of a summary that `measureRun` computes. */
@@ -58,11 +57,13 @@ export function completeSummary(
   return Object.keys(metrics).length === 0 ? summary : { ...summary, metrics };
 }
 
-function serviceEventsOf({ trace, info }: MeasurableRun): ServiceEvents {
+/** Reads all operations and calls of a run. */
+export function serviceEventsOf({ trace, info }: MeasurableRun): ServiceEvents {
   return readServiceEvents(trace, info.lanes, faultsEndOf(info));
 }
 
-function workloadOf(events: ServiceEvents, { measurement }: RunInfo): ServiceEvents {
+/** Selects the operations that a run's figures count. */
+export function workloadOf(events: ServiceEvents, { measurement }: RunInfo): ServiceEvents {
   const { fromNs = 0, toNs = Infinity, usualNs } = measurement ?? {};
   return { ...workloadEventsOf(events, { fromNs, toNs }), usualNs };
 }
@@ -82,7 +83,7 @@ export function measureRun(
   const faultsEndNs = faultsEndOf(info);
   const operations = events.attempts.filter(({ isOfWorkload }) => isOfWorkload);
   const workload = workloadOf(events, info);
-  const { outages: gaps, leaderChanges } = findIncidents(workload);
+  const gaps = findOutages(workload);
   const hasUnknownKind = info.faultSchedule.some((entry) => registry.find(entry) === undefined);
   const faults =
     (hasUnknownKind ? info.summary.faults : undefined) ?? listFaults(trace, info, groups, registry);
@@ -93,44 +94,19 @@ export function measureRun(
     const wasServedLater = operations.some((each) => each.result === 'served' && each.endNs > endNs);
     return wasTriedAgain && !wasServedLater ? 'never' : 'stopped';
   };
-  const summaryOf = (gap: Interruption): OutageSummary => ({ durationNs: lengthOf(gap), end: endOf(gap) });
-  // First come the faults since the last success, and among equals those that cover most of the outage.
-  const faultsIn = (gap: Interruption): RunFault[] => {
-    const isNew = ({ atNs }: RunFault): number => Number(atNs >= gap.workedNs && atNs <= gap.startNs);
-    const coverOf = ({ atNs, endNs }: RunFault): number =>
-      Math.min(endNs, gap.endNs) - Math.max(atNs, gap.startNs);
-    return faults
-      .filter((fault) => overlaps(fault, gap))
-      .sort((a, b) => isNew(b) - isNew(a) || coverOf(b) - coverOf(a));
-  };
-  const gapsByFault = groupBy(
-    gaps,
-    (gap) => faultsIn(gap).find(({ atNs }) => gap.workedNs > -Infinity || atNs <= gap.startNs) ?? null,
-  );
   // An outage that never ended is longer than any other.
   const longest = gaps.find((gap) => endOf(gap) === 'never') ?? longestOf(gaps, lengthOf);
   const longestOutage = longest && {
-    ...summaryOf(longest),
+    durationNs: lengthOf(longest),
+    end: endOf(longest),
     startNs: longest.startNs,
     ...(longest.workedNs === -Infinity && { isFromStart: true as const }),
-    faults: faultsIn(longest).map(({ label }) => label),
+    faults: faults.filter((fault) => overlaps(fault, longest)).map(({ label }) => label),
   };
   const service = { ...countServed(workload.attempts), ...(longestOutage && { longestOutage }) };
   const calls = countServed(events.attempts.filter(({ isOfWorkload }) => !isOfWorkload));
-  // A leader counts for the last fault on its predecessor, or else for the last fault before its election.
-  const changes = leaderChanges ?? [];
-  const electedAfter = groupBy(changes, (change) => {
-    const previousNs = changes[changes.indexOf(change) - 1]?.atNs ?? 0;
-    const before = faults.filter(({ atNs }) => atNs <= change.atNs);
-    const onLeader = before.findLastIndex(({ atNs, isOnLeader }) => isOnLeader && atNs >= previousNs);
-    return onLeader >= 0 ? onLeader : before.length - 1;
-  });
   return {
-    faults: faults.map((fault, at) => {
-      const outage = longestOf(gapsByFault.get(fault) ?? [], lengthOf);
-      const elected = info.lanes[electedAfter.get(at)?.[0].lane ?? -1]?.name;
-      return { ...fault, ...(outage && { outage: summaryOf(outage) }), ...(elected && { elected }) };
-    }),
+    faults,
     outages: gaps.map((gap) => ({
       startNs: gap.startNs,
       endNs: gap.endNs,
@@ -139,7 +115,7 @@ export function measureRun(
     })),
     ...(service.attempts + gaps.length > 0 && { service }),
     ...(calls.attempts > 0 && { calls }),
-    ...(leaderChanges && { leaderChanges: leaderChanges.length }),
+    ...(workload.leaderChanges && { leaderChanges: workload.leaderChanges.length }),
   };
 }
 
@@ -178,7 +154,9 @@ function listFaults(
     .map((group) => {
       const { kind, lanes, atNs, event, targets } = group;
       const key = `${kind} ${lanes.join()} ${targets.join()}`;
-      const endNs = Math.min(upAgainNs.get(group) ?? group.endNs ?? atNs, latest.get(key) ?? Infinity);
+      // A fault ends with its repair, as in an explanation, unless its machines were up again before that.
+      const ownEndNs = Math.min(upAgainNs.get(group) ?? Infinity, group.endNs ?? Infinity);
+      const endNs = Math.min(ownEndNs < Infinity ? ownEndNs : atNs, latest.get(key) ?? Infinity);
       latest.set(key, atNs);
       const isOnLeader = onLeader.has(group);
       const fault = labelOf(group, isOnLeader, info, registry);
