@@ -163,7 +163,7 @@ function reportOtherLogs(
     ),
     ...formatFooter(null, files),
   ];
-  print(formatRunReport(file.info, { verbose: flags.verbose, footer }, styleFor(process.stdout)));
+  print(formatRunReport(file, { verbose: flags.verbose, footer }, styleFor(process.stdout)));
 }
 
 function printComparison(
@@ -183,7 +183,7 @@ function printComparison(
       ...changes,
       formatRow('replay', `identical to ${path}: ${grouped(recorded.trace.length)} events`),
     ];
-    return print(formatRunReport(replayed.info, { verbose, footer }, style));
+    return print(formatRunReport(replayed, { verbose, footer }, style));
   }
   const otherBuild = describeOtherBuild(recorded.info);
   const edited = changed.filter((name) => name !== ownBuildName);
@@ -213,5 +213,5 @@ function printComparison(
   for (const line of [...rows, formatRow('digest', `expected ${digest}, found ${replayed.info.digest}`)])
     print(line);
   if (replayed.info.verdict.violations.length > 0 || verbose === true)
-    print(`\nThe new run:\n${formatRunReport(replayed.info, { verbose, footer: [] }, style)}`);
+    print(`\nThe new run:\n${formatRunReport(replayed, { verbose, footer: [] }, style)}`);
 }

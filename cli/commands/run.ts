@@ -123,7 +123,7 @@ export function finishRun(seeded: RunRequest, flags: SingleRunFlags, labels: Run
   const { verbose } = flags;
   const footer = formatFooter(file.info.verdict.passed && verbose !== true ? null : reproduce, null);
   // The summary comes first, because writing the files can be slow, or can fail.
-  if (!json) print(formatRunReport(file.info, { verbose, footer }, styleFor(process.stdout)));
+  if (!json) print(formatRunReport(file, { verbose, footer }, styleFor(process.stdout)));
   const written = saveRun(file, flags, name, labels.scenario);
   const hasFailed = file.info.verdict.violations.length > 0;
   if (isGoTest && hasFailed && written !== null) recordLastFailure(dirname(written.trace), request.scenario);
@@ -131,7 +131,7 @@ export function finishRun(seeded: RunRequest, flags: SingleRunFlags, labels: Run
   if (json)
     printJson({
       ...labels.json,
-      ...runJson(file.info),
+      ...runJson(file),
       wallMs: Math.round(wallMs),
       files: written,
       reproduce,
@@ -169,10 +169,11 @@ function examine(
 
 /** Runs the scenario once under a debugger, and writes no file. */
 function debugRun(request: RunRequest, { json, verbose }: SingleRunFlags): number {
-  const info = redactedInfo(request.scenario, withVacuityCheck(executeUnderDebugger(request)));
-  if (json === true) printJson(runJson(info));
-  else print(formatRunReport(info, { verbose, footer: [] }, styleFor(process.stdout)));
-  return runExitCode(info.verdict);
+  const file = withVacuityCheck(executeUnderDebugger(request));
+  const run = { ...file, info: redactedInfo(request.scenario, file) };
+  if (json === true) printJson(runJson(run));
+  else print(formatRunReport(run, { verbose, footer: [] }, styleFor(process.stdout)));
+  return runExitCode(run.info.verdict);
 }
 
 /** Runs a scenario under a debugger. Its baseline runs first, so that no breakpoint stops in that. */

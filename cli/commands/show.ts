@@ -84,15 +84,16 @@ function unknownQuestion(word: string): UsageError {
   );
 }
 
-function showRun({ path, file: { info }, scenario }: SavedRun, { json, verbose }: ShowFlags): number {
+function showRun({ path, file, scenario }: SavedRun, { json, verbose }: ShowFlags): number {
+  const { info } = file;
   const reproduce = replayCommand(path, info, { scenario });
   const report = basename(path) === traceFileName ? reportIn(dirname(path)) : undefined;
   const footer = formatFooter(reproduce, report === undefined ? null : { trace: path, report });
   // A swarm explains only its first failure.
   if (info.verdict.violations.length > 0 && info.explanation === undefined)
     footer.push(formatRow('explain', `npx detcd shrink ${shellQuote(path)}`));
-  if (json) printJson({ ...runJson(info), files: { trace: path }, reproduce });
-  else print(formatRunReport(info, { verbose, footer }, styleFor(process.stdout)));
+  if (json) printJson({ ...runJson(file), files: { trace: path }, reproduce });
+  else print(formatRunReport(file, { verbose, footer }, styleFor(process.stdout)));
   return runExitCode(info.verdict);
 }
 

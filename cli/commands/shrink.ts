@@ -180,7 +180,7 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, f
       left: describeShrunkRun(file, after),
       violation,
       withoutFaults,
-      info: runJson(file.info),
+      info: runJson(file),
       files: written,
     });
     return exitCodes.passed;
@@ -196,7 +196,7 @@ function finish(shrunk: ShrinkResult, flags: ShrinkFlags, named: CommandPaths, f
     ...kept.flatMap((part) => wrappedRow('', keptReasons[part])),
     ...formatFooter(written && replayCommand(written.trace, file.info, named), written),
   ];
-  print(formatRunReport(file.info, { word: 'shrunk', footer }, styleFor(process.stdout)));
+  print(formatRunReport(file, { word: 'shrunk', footer }, styleFor(process.stdout)));
   return exitCodes.passed;
 }
 

@@ -113,7 +113,7 @@ export function runFork(
     printJson({
       fork: { digest, atNs, name },
       firstDifference: isSame ? null : event,
-      ...runJson(file.info),
+      ...runJson(file),
       files,
     });
   } else {
@@ -129,7 +129,7 @@ export function runFork(
       ),
     ];
     const footer = [...rows, ...formatFooter(files && replayCommand(files.trace, file.info, paths), files)];
-    print(formatRunReport(file.info, { verbose: flags.verbose, footer }, styleFor(process.stdout)));
+    print(formatRunReport(file, { verbose: flags.verbose, footer }, styleFor(process.stdout)));
   }
   return runExitCode(file.info.verdict);
 }

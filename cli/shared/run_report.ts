@@ -13,7 +13,10 @@ import {
 import { formatSummary } from '../../sim/report/summary_text.ts';
 import { formatVerdict, type VerdictWord } from '../../sim/report/verdict.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { formatMetric, formatService, metricLabel } from '../../sim/trace/summary/service_text.ts';
+import { describeIncident } from '../../sim/trace/summary/incident_text.ts';
+import type { MeasuredRun } from '../../sim/trace/summary/incidents.ts';
+import { outlineOf } from '../../sim/trace/summary/outline.ts';
+import { formatMetric, formatService, metricLabel, withServedShare } from '../../sim/trace/summary/service_text.ts';
 import { summaryOf } from '../../sim/trace/summary/summary.ts';
 
 /** A command's options for a run's report, and the lines that it adds. */
@@ -27,10 +30,10 @@ export interface ReportOptions {
 }
 
 /** Formats a run's report, without a final newline. */
-export function formatRunReport(info: RunInfo, options: ReportOptions, style: Style): string {
+export function formatRunReport({ info, trace }: MeasuredRun, options: ReportOptions, style: Style): string {
   const { outcome, failure } = summaryOf(info);
   const { verbose = false, word = outcome, footer } = options;
-  const { sentence, body } = formatSummary(info, verbose);
+  const { sentence, body } = formatSummary(info, verbose, trace);
   return [
     formatVerdict(word, `${info.explanation?.test ?? info.scenario}, seed ${info.seed}: ${sentence}`, style),
     ...body,
@@ -41,9 +44,11 @@ export function formatRunReport(info: RunInfo, options: ReportOptions, style: St
 }
 
 /** Returns a run's report for `--json`. The fields that only etcd fills are omitted for other systems. */
-export function runJson({ detail: _detail, ...info }: RunInfo): object {
+export function runJson(run: MeasuredRun): object {
+  const { detail: _detail, ...info } = run.info;
   const { lanes, options, summary, linearizations } = info;
-  const json = { ...summaryOf(info), ...info };
+  const incidents = outlineOf(run).incidents.map((each) => ({ ...each, message: describeIncident(each, info).message }));
+  const json = { ...summaryOf(info), incidents, ...info };
   if (lanes.some(({ service }) => service === 'etcd')) return json;
   const hasMembers = lanes.some(({ kind }) => kind === 'member');
   return {
@@ -78,7 +83,7 @@ function verboseLines(info: RunInfo, style: Style): string[] {
 
 function statisticRows(info: RunInfo): string[] {
   const { lanes, options, strategies = [], summary, verdict } = info;
-  const { service, calls, messages, metrics = {}, revision, traceEvents } = summary;
+  const { service, calls, messages, metrics = {}, revision, traceEvents } = withServedShare(summary);
   const rows = {
     size: sizesOf(info).join(', '),
     etcd: options.etcd === undefined ? '' : `upstream ${options.etcd}`,

@@ -11,21 +11,23 @@
  */
 import { isAbsolute, relative } from 'node:path';
 import { printable } from '../../core/base/bytes.ts';
-import { grouped } from '../base/format_values.ts';
 import { verbatimText } from '../base/message.ts';
 import { formatZones } from '../base/lane.ts';
 import type { WrittenFiles } from '../files/run_files.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import { hasOnlyKnownFailures } from '../trace/known_failure.ts';
 import type { ClusterRestore, RunInfo } from '../trace/run_info.ts';
-import { countFaults, faultRows, formatMetric, metricLabel } from '../trace/summary/service_text.ts';
+import type { EventSource } from '../trace/facts/events.ts';
+import { describeHeld } from '../trace/summary/held_text.ts';
+import { formatMetric, metricLabel } from '../trace/summary/service_text.ts';
 import { type FailureSummary, summaryOf } from '../trace/summary/summary.ts';
 import type { CheckResult, ViolationDetail } from '../trace/violation.ts';
 import { isSuiteRun } from '../trace/activity.ts';
 import { countTests, suiteLines } from './suite_text.ts';
 import { stepLines } from './explanation_text.ts';
-import { alignColumns, formatRow, formatStatement, hanging, plural, wrappedRow } from './format.ts';
-import { abridge, runNoteLines, serviceLines } from './verdict.ts';
+import { formatRow, formatStatement, hanging, plural, wrappedRow } from './format.ts';
+import { outlineLines } from './outline_text.ts';
+import { abridge, runNoteLines } from './verdict.ts';
 import { failureObstacleLines } from './warnings.ts';
 
 /** A summary as text. */
@@ -36,8 +38,11 @@ export interface SummaryText {
   readonly body: readonly string[];
 }
 
-/** Formats a run's summary. With `verbose`, it has every detail and note. */
-export function formatSummary(info: RunInfo, verbose = false): SummaryText {
+/**
+ * Formats a run's summary. With `verbose`, it has every detail and note. A run without a violation needs its
+ * `trace` to list what happened.
+ */
+export function formatSummary(info: RunInfo, verbose = false, trace?: EventSource): SummaryText {
   const { outcome, failure } = summaryOf(info);
   const notes = [...failureObstacleLines(info), ...runNoteLines(info, verbose)];
   const restores = (info.summary.restores ?? []).flatMap((restore) => restoreRows(restore, verbose));
@@ -70,7 +75,7 @@ export function formatSummary(info: RunInfo, verbose = false): SummaryText {
   }
   return {
     sentence: outcome === 'passed' ? passSentence(info) : (first ?? 'a check could not decide'),
-    body: [...indented(others), ...figureLines(info), ...restores, ...indented(notes.filter(isNew))],
+    body: [...indented(others), ...(trace ? outlineLines({ info, trace }, verbose) : []), ...figureLines(info), ...restores, ...indented(notes.filter(isNew))],
   };
 }
 
@@ -82,7 +87,7 @@ const checksWith = ({ verdict }: RunInfo, ...statuses: CheckResult['status'][]):
   verdict.checks.filter(({ status }) => statuses.includes(status));
 
 function passSentence(info: RunInfo): string {
-  const held = `${plural(checksWith(info, 'passed').length, 'check')} held for ${formatShortTime(info.summary.virtualNs)}`;
+  const held = describeHeld(info).message;
   const ids = (status: CheckResult['status']): string =>
     abridge(checksWith(info, status).map(({ id }) => id));
   if (hasOnlyKnownFailures(info.verdict))
@@ -91,30 +96,18 @@ function passSentence(info: RunInfo): string {
   return waived === '' ? held : `${held}. These faults are allowed to break ${waived}, and did`;
 }
 
-/** More faults are only counted. The report lists them all. */
-const faultsShown = 3;
-
+/** Formats the scenario's own metrics, and its own checks that had nothing to check. */
 function figureLines(info: RunInfo): string[] {
-  const { service, metrics = {} } = info.summary;
-  const count = countFaults(info);
-  const figures = Object.entries(metrics)
-    .filter(([name]) => !verboseMetrics.includes(name))
-    .map(([name, value]) => `${metricLabel(name)} ${formatMetric(name, value)}`);
+  const metrics = info.measurement?.hasDefaultMetrics === true ? {} : (info.summary.metrics ?? {});
+  const figures = Object.entries(metrics).map(([name, value]) => `${metricLabel(name)} ${formatMetric(name, value)}`);
   const unexercised = checksWith(info, 'not exercised').filter(({ scope }) => scope === 'scenario');
   return [
-    ...(count > 0 && count <= faultsShown
-      ? indented(alignColumns(faultRows(info)))
-      : [formatRow('faults', count === 0 ? 'none' : grouped(count))]),
-    ...(service === undefined ? [] : indented(serviceLines(service, figures))),
-    ...(service === undefined && figures.length > 0 ? wrappedRow('measured', figures.join(', ')) : []),
+    ...(figures.length > 0 ? wrappedRow('measured', figures.join(', ')) : []),
     ...indented(
       unexercised.map(({ id, detail }) => `not exercised: ${id}${detail ? `: ${detail.message}` : ''}`),
     ),
   ];
 }
-
-/** The default metrics that a summary omits, or states in a line of their own. */
-const verboseMetrics = ['longestOutageMs', 'p50Ms', 'maxMs'];
 
 function restoreRows(restore: ClusterRestore, verbose: boolean): string[] {
   const { kind, atMs, revision, bumpRevision, lostWrites, staleWatchers } = restore;

@@ -15,12 +15,10 @@
 import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
 import type { Lane, LaneId } from '../base/lane.ts';
-import { argument, Kind, roleNames, statusNames } from './kinds.ts';
-import type { Trace } from './trace.ts';
-
-/** The part of a trace that measurements read. */
-export type TraceEvents = Readonly<Pick<Trace, 'length' | 'arg' | 'text'>> &
-  Readonly<Record<'timesNs' | 'kinds' | 'lanes', ArrayLike<number>>>;
+import type { EventSource } from './facts/events.ts';
+import { RunFacts } from './facts/facts.ts';
+import type { Election } from './facts/lives.ts';
+import { argument, Kind, statusNames } from './kinds.ts';
 
 /** The operations that have ended, each at the time of its end, in that order. */
 export interface OperationSeries {
@@ -97,7 +95,7 @@ const returnText = argument('return', 'text');
  * Whether a `return` event is that of a served operation. Its status says whether the operation took effect,
  * and `isError` in its JSON marks the exceptions, such as a 503 response or "lease not found".
  */
-export function isServedReturn(trace: TraceEvents, event: number): boolean {
+export function isServedReturn(trace: EventSource, event: number): boolean {
   // Parsing would be slower. A string in the JSON cannot match, because its quotes are escaped.
   const text = trace.text(event, returnText);
   return statusNames[trace.arg(event, returnStatus)] === 'ok'
@@ -108,7 +106,7 @@ export function isServedReturn(trace: TraceEvents, event: number): boolean {
 const invokeText = argument('invoke', 'text');
 
 /** Whether an `invoke` event is a serializable range, or a call of etcd that concerns only one member. */
-function isLocalRequest(trace: TraceEvents, event: number): boolean {
+function isLocalRequest(trace: EventSource, event: number): boolean {
   const text = trace.text(event, invokeText);
   if (text.includes('"serializable":true')) return !text.includes('"kind":"txn"');
   return /"method":"(?:status|hash|hash_kv|defragment)"/.test(text);
@@ -129,14 +127,13 @@ export interface ServiceEvents {
  * client may stop.
  */
 export function readServiceEvents(
-  trace: TraceEvents,
+  trace: EventSource,
   lanes: readonly Lane[],
   faultsEndNs: number,
 ): ServiceEvents {
   const { length, kinds, timesNs } = trace;
   const attempts: Attempt[] = [];
   const pending = new Map<number, Attempt>();
-  const roleEvents: number[] = [];
   for (let event = 0; event < length; event++) {
     const kind = kinds[event];
     if (kind === Kind.invoke) {
@@ -157,35 +154,25 @@ export function readServiceEvents(
       pending.delete(trace.arg(event, 0));
       attempt.endNs = timesNs[event] as number;
       attempt.result = isServedReturn(trace, event) ? 'served' : 'error';
-    } else if (kind === Kind.role) roleEvents.push(event);
-    else if (kind === Kind.stopped || kind === Kind.crash || kind === Kind.failed)
+    } else if (kind === Kind.stopped || kind === Kind.crash || kind === Kind.failed)
       for (const attempt of pending.values())
         if (attempt.lane === trace.lanes[event])
           attempt.endNs = Math.min(attempt.endNs, timesNs[event] as number);
   }
-  const leaderChanges = findLeaderChanges(trace, lanes, roleEvents)?.filter(
-    ({ atNs }) => atNs <= faultsEndNs,
-  );
-  return { attempts, leaderChanges };
+  const { elections } = new RunFacts(trace, lanes);
+  const leaderChanges = leaderChangesOf(elections, lanes).filter(({ atNs }) => atNs <= faultsEndNs);
+  return { attempts, leaderChanges: elections.length === 0 ? undefined : leaderChanges };
 }
 
-function findLeaderChanges(trace: TraceEvents, lanes: readonly Lane[], roleEvents: readonly number[]) {
-  const changes: { atNs: number; lane: LaneId }[] = [];
-  const servicesWithLeader = new Set<string | undefined>();
-  // By machine, while it leads. After a restore, the same machine can win the same term again.
-  const ledTerms = new Map<number, number>();
-  for (const event of roleEvents) {
-    const lane = trace.lanes[event] as number;
-    const term = trace.arg(event, argument('role', 'term'));
-    if (roleNames[trace.arg(event, argument('role', 'role'))] !== 'leader') ledTerms.delete(lane);
-    else if (ledTerms.get(lane) !== term) {
-      if (servicesWithLeader.has(lanes[lane]?.group))
-        changes.push({ atNs: trace.timesNs[event] as number, lane });
-      servicesWithLeader.add(lanes[lane]?.group);
-      ledTerms.set(lane, term);
-    }
-  }
-  return servicesWithLeader.size === 0 ? undefined : changes;
+/** Leaves out each service's first election, and a primary without terms that merely starts again. */
+export function leaderChangesOf(elections: readonly Election[], lanes: readonly Lane[]): Election[] {
+  const latest = new Map<string | undefined, Election>();
+  return elections.filter((election) => {
+    const { lane, term } = election;
+    const previous = latest.get(lanes[lane]?.group);
+    latest.set(lanes[lane]?.group, election);
+    return previous !== undefined && (term > 0 || previous.lane !== lane);
+  });
 }
 
 /**
@@ -229,7 +216,7 @@ export function seriesOf(attempts: readonly Attempt[]): OperationSeries {
 }
 
 /** A shorter gap is no outage. Otherwise every error would be one. */
-const outageNsMin = 250e6;
+export const outageNsMin = 250e6;
 /** An operation that did not fail has stalled if it waited this many times longer than is usual. */
 export const stallFactor = 3;
 

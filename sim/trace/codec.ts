@@ -27,7 +27,7 @@ import { type RecordedEvents, type RecordedRun, type RunInfo, TraceFormatError }
 import { Digest, digestOfParts, Trace } from './trace.ts';
 import { msg } from '../base/message.ts';
 import { findVersionProblem, storedFormats } from '../base/stored_formats.ts';
-import type { TraceEvents } from './availability.ts';
+import type { EventSource } from './facts/events.ts';
 import { migrateVersion3 } from './migrate_version3.ts';
 import { parseRunInfo } from './run_info_schema.ts';
 import { withoutFigures } from './stored_info.ts';
@@ -251,7 +251,7 @@ function readU32(bytes: Uint8Array, at: number, name: string): number {
   return (a | (b << 8) | (c << 16) | (d << 24)) >>> 0;
 }
 
-function readInfo(bytes: Uint8Array, version: number, events: TraceEvents): RunInfo {
+function readInfo(bytes: Uint8Array, version: number, events: EventSource): RunInfo {
   let value: unknown;
   try {
     value = parseUntrustedJson(toText(fromBytes(bytes)));
@@ -261,7 +261,7 @@ function readInfo(bytes: Uint8Array, version: number, events: TraceEvents): RunI
   return version === 3 ? migrateVersion3(value)(events) : parseRunInfo(value);
 }
 
-function eventsIn(columns: TraceColumns): TraceEvents {
+function eventsIn(columns: TraceColumns): EventSource {
   const { kinds, lanes, timesNs, argumentStarts, argumentsFlat, textEnds, textBytes } = columns;
   const arg = (event: number, position: number): number =>
     argumentsFlat[(argumentStarts[event] as number) + position] as number;

@@ -11,24 +11,24 @@
  * An incident is a fact of the trace. Its place in a chapter says when it happened, and not what caused it.
  */
 import { Kind } from '../../sim/trace/kinds.ts';
-import type { Outage, RunFault } from '../../sim/trace/run_info.ts';
-import { describeOutage, formatSpan } from '../../sim/trace/summary/service_text.ts';
-import { describeTerm, laneName } from './describe_event.ts';
+import { describeIncident } from '../../sim/trace/summary/incident_text.ts';
+import type { Incident } from '../../sim/trace/summary/incidents.ts';
+import { type Outline, outlineOf } from '../../sim/trace/summary/outline.ts';
+import type { DetailedOutage } from '../../sim/trace/summary/served_facts.ts';
+import { describeOutage } from '../../sim/trace/summary/service_text.ts';
 import type { Flag } from './flags.ts';
-import { Role } from './members.ts';
 import type { RunModel } from './run_model.ts';
 import { t, translated, translatedMessage } from './text.ts';
 
 /** The families of the faults that stop a machine or partition it. */
 const severeFamilies = new Set(['crash', 'kill', 'stop', 'upgrade', 'pause', 'partition']);
 
-/** A fault, or something that the system did. */
-export interface Incident {
-  /**
-   * An `exit` is the end of a process without a fault at that instant. A `note` is any minor event, such as a
-   * repair.
-   */
-  readonly kind: 'fault' | 'election' | 'outage' | 'exit' | 'violation' | 'note';
+/** An incident of the run's outline, an outage, a violation or a note. */
+export interface ChapterLine {
+  /** A `change` is any incident besides faults and elections. A `note` is a minor event, such as a repair. */
+  readonly kind: 'fault' | 'election' | 'outage' | 'change' | 'violation' | 'note';
+  /** The time that decides its chapter and its place there (default: `atNs`). */
+  readonly placeNs?: number;
   readonly atNs: number;
   /** Equals `atNs` if the incident has no duration. */
   readonly endNs: number;
@@ -46,9 +46,9 @@ export interface Chapter {
   /** When its last incident ended, or else when the next chapter starts. */
   readonly endNs: number;
   /** All of its incidents, in time order. */
-  readonly incidents: readonly Incident[];
+  readonly incidents: readonly ChapterLine[];
   /** The few incidents that stand for it, in time order. */
-  readonly highlights: readonly Incident[];
+  readonly highlights: readonly ChapterLine[];
 }
 
 const chaptersMax = 8;
@@ -56,13 +56,13 @@ const chaptersMax = 8;
 const spacing = { usual: 1 / 20, inOutage: 1 / 4 };
 
 /** Returns the chapters of a run in time order. A run in which nothing notable happened has none. */
-export function chaptersOf(model: RunModel): Chapter[] {
-  const all = incidentsOf(model);
+export function chaptersOf(model: RunModel, outline = outlineOf(model)): Chapter[] {
+  const all = linesOf(model, outline);
   const startsNs = chapterStarts(all, model.durationNs);
-  if (all[0] !== undefined && all[0].atNs < (startsNs[0] ?? Infinity)) startsNs.unshift(0);
+  if (all[0] !== undefined && placeOf(all[0]) < (startsNs[0] ?? Infinity)) startsNs.unshift(0);
   return startsNs.flatMap((startNs, at) => {
     const nextNs = startsNs[at + 1] ?? Infinity;
-    const incidents = all.filter(({ atNs }) => atNs >= startNs && atNs < nextNs);
+    const incidents = all.filter((line) => placeOf(line) >= startNs && placeOf(line) < nextNs);
     const highlights = highlightsOf(incidents);
     const notable = incidents.filter(({ kind }) => kind !== 'note');
     const lastNs = (notable.length > 0 ? notable : incidents).reduce(
@@ -73,13 +73,13 @@ export function chaptersOf(model: RunModel): Chapter[] {
   });
 }
 
-function chapterStarts(incidents: readonly Incident[], durationNs: number): number[] {
+function chapterStarts(incidents: readonly ChapterLine[], durationNs: number): number[] {
   const outages = incidents.filter(({ kind }) => kind === 'outage');
   const faultsNs = incidents.flatMap(({ kind, atNs }) => (kind === 'fault' ? atNs : []));
   const candidates = faultsNs.map((atNs, at) => ({
     atNs,
     calmNs: atNs - (faultsNs[at - 1] ?? -2 * durationNs),
-    isInOutage: at > 0 && outages.some((outage) => outage.atNs < atNs && atNs < outage.endNs),
+    isInOutage: at > 0 && outages.some((outage) => placeOf(outage) < atNs && atNs < outage.endNs),
   }));
   candidates.sort((a, b) => Number(a.isInOutage) - Number(b.isInOutage) || b.calmNs - a.calmNs);
   const startsNs: number[] = [];
@@ -92,9 +92,9 @@ function chapterStarts(incidents: readonly Incident[], durationNs: number): numb
 }
 
 /** The number of incidents of each kind that can stand for a chapter. */
-const highlightsMax = { violation: 1, fault: 2, outage: 1, election: 1, exit: 1, note: 0 } as const;
+const highlightsMax = { violation: 1, fault: 2, outage: 1, election: 1, change: 1, note: 0 } as const;
 
-function highlightsOf(incidents: readonly Incident[]): Incident[] {
+function highlightsOf(incidents: readonly ChapterLine[]): ChapterLine[] {
   const heaviest = incidents.toSorted((a, b) => b.weight - a.weight);
   const chosen = new Set(
     Object.entries(highlightsMax).flatMap(([kind, most]) =>
@@ -107,85 +107,54 @@ function highlightsOf(incidents: readonly Incident[]): Incident[] {
   return notable.length === chosen.size + 1 ? notable : notable.filter((each) => chosen.has(each));
 }
 
-/** Returns all incidents of a run in time order. */
-function incidentsOf(model: RunModel): Incident[] {
-  const { faults, outages } = model.figures;
-  const faultsNs = faults.map(({ atNs }) => atNs);
+const placeOf = ({ atNs, placeNs = atNs }: ChapterLine): number => placeNs;
+
+/** Returns the lines of all chapters in time order. */
+function linesOf(model: RunModel, { incidents, served }: Outline): ChapterLine[] {
+  const faultsNs = model.figures.faults.map(({ atNs }) => atNs);
   return [
-    ...faults.map((fault) => faultIncident(fault, model.durationNs)),
-    ...model.flags.flatMap((flag) => flagIncident(model, flag)),
-    ...outages.map((outage) => outageIncident(outage, faultsNs)),
-    ...leaderChanges(model),
-    ...exits(model, new Set(faultsNs)),
-  ].sort((a, b) => a.atNs - b.atNs);
+    ...incidents.map((incident) => incidentLine(model, incident)),
+    ...model.flags.flatMap((flag) => flagLine(model, flag)),
+    ...(served?.outages ?? []).map((outage) => outageLine(outage, faultsNs)),
+  ].sort((a, b) => placeOf(a) - placeOf(b));
 }
 
-function faultIncident({ atNs, endNs, event, family, label, isOnLeader }: RunFault, runNs: number): Incident {
-  const rank = !severeFamilies.has(family) ? 0 : isOnLeader ? 2 : 1;
-  const describe = (): string =>
-    endNs > atNs ? t`${translatedMessage(label)}, for ${formatSpan(endNs - atNs)}` : translatedMessage(label);
-  return { kind: 'fault', atNs, endNs, event, weight: endNs - atNs + rank * runNs, describe };
+function incidentLine({ info, durationNs }: RunModel, incident: Incident): ChapterLine {
+  const { kind, atNs, endNs, event } = incident;
+  const line = { atNs, endNs, event, describe: () => translatedMessage(describeIncident(incident, info)) };
+  if (incident.kind === 'fault') {
+    const rank = !severeFamilies.has(incident.family) ? 0 : incident.isOnLeader ? 2 : 1;
+    return { kind: 'fault', ...line, weight: endNs - atNs + rank * durationNs };
+  }
+  // Of several elections, the last has the leader that remains.
+  if (kind === 'election') return { kind, ...line, weight: atNs };
+  const isMinor = kind === 'snapshotSaved' || kind === 'stepDown' || (incident.kind === 'overwrite' && incident.committedCount === 0);
+  return { kind: isMinor ? 'note' : 'change', ...line, weight: endNs - atNs };
 }
 
-function flagIncident(model: RunModel, flag: Flag): Incident | [] {
-  const { kind, atNs, event } = flag;
+function flagLine({ info, trace }: RunModel, flag: Flag): ChapterLine | [] {
+  const { kind, event } = flag;
   if (kind === 'fault') return [];
   // A script's notes repeat its faults.
-  if (kind === 'note' && model.trace.kinds[event] !== Kind.fault) return [];
+  if (kind === 'note' && trace.kinds[event] !== Kind.fault) return [];
+  // The trace has a violation of the history where the checker ran, and the verdict where it happened.
+  const atNs = Math.max(0, info.verdict.violations.find((each) => each === flag.description)?.atNs ?? flag.atNs);
   const describe = (): string => translatedMessage(flag.description) || translated(flag.label);
   const weight = flag.isFailure === true ? 1 : -atNs;
   return { kind: kind === 'violation' ? kind : 'note', atNs, endNs: atNs, event, weight, describe };
 }
 
-/** Chapters give times in tenths of a second. */
+/** An outage that starts this little before a fault is listed after that. */
 const simultaneousNs = 50_000_000;
 
-function outageIncident({ startNs, endNs, end, event }: Outage, faultsNs: readonly number[]): Incident {
-  // The fault that interrupts the service may come just after the last success. Listing the outage first
-  // would put it in the chapter before that fault.
-  const atNs =
-    faultsNs.find((faultNs) => faultNs >= startNs && faultNs < startNs + simultaneousNs) ?? startNs;
-  const describe = (): string =>
-    end === 'never'
-      ? t`nothing is served any more`
-      : t`nothing is served for ${translatedMessage(describeOutage({ durationNs: endNs - startNs, end }))}`;
-  return { kind: 'outage', atNs, endNs, event, weight: endNs - startNs, describe };
-}
-
-/** Returns the elections, and a note for each leader that steps down. */
-function leaderChanges(model: RunModel): Incident[] {
-  return [...model.lives].flatMap(([lane, { roles }]) =>
-    roles.flatMap(({ role, term, startNs, endNs, event }, at): Incident | [] => {
-      const before = roles[at - 1];
-      const wasLeader = before?.role === Role.leader && before.endNs === startNs;
-      const incident = { atNs: startNs, endNs: startNs, event, weight: endNs - startNs };
-      const name = (): string => laneName(model, lane);
-      if (wasLeader && role !== Role.leader)
-        return { kind: 'note', ...incident, describe: () => t`${name()} steps down` };
-      // A primary that is configured as such was not elected.
-      const isConfigured =
-        term === 0 &&
-        roles.findIndex((each) => each.role !== Role.none) === at &&
-        startNs - (roles[0]?.startNs ?? 0) < simultaneousNs;
-      if (role !== Role.leader || (wasLeader && before.term === term) || isConfigured) return [];
-      const describe = (): string => {
-        const inTerm = describeTerm(model, lane, term);
-        return inTerm === '' ? t`${name()} becomes the leader` : t`${name()} is elected in ${inTerm}`;
-      };
-      return { kind: 'election', ...incident, describe };
-    }),
-  );
-}
-
-function exits(model: RunModel, faultsNs: ReadonlySet<number>): Incident[] {
-  return [...model.lives].flatMap(([lane, { gaps }]) =>
-    gaps.flatMap(({ kind, isClean, startNs, endNs, event }): Incident | [] => {
-      if (kind !== 'down' || isClean || faultsNs.has(startNs)) return [];
-      const describe = (): string =>
-        endNs >= model.durationNs
-          ? t`${laneName(model, lane)} goes down and stays down`
-          : t`${laneName(model, lane)} goes down for ${formatSpan(endNs - startNs)}`;
-      return { kind: 'exit', atNs: startNs, endNs, event, weight: endNs - startNs, describe };
-    }),
-  );
+function outageLine(outage: DetailedOutage, faultsNs: readonly number[]): ChapterLine {
+  const { startNs, endNs, end, event, servesLocally } = outage;
+  // A request that was sent just before a fault may be the first to fail. Its outage would otherwise be in the
+  // chapter before that fault.
+  const placeNs = faultsNs.find((faultNs) => faultNs >= startNs && faultNs < startNs + simultaneousNs) ?? startNs;
+  const describe = (): string => {
+    const length = translatedMessage(describeOutage({ durationNs: endNs - startNs, end }));
+    return servesLocally ? t`nothing that needs a quorum is served for ${length}` : t`nothing is served for ${length}`;
+  };
+  return { kind: 'outage', atNs: startNs, placeNs, endNs, event, weight: endNs - startNs, describe };
 }

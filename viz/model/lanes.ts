@@ -1,5 +1,7 @@
 /** Classifies lanes. A run can mix services, so the viewer decides what to draw and offer for each lane. */
-import { isMachine, type Lane } from '../../sim/base/lane.ts';
+import { isEtcdMember, isMachine, type Lane } from '../../sim/base/lane.ts';
+
+export { isEtcdMember };
 
 /**
  * Whether the lanes are those of a recorded history, as `detcd check` draws it. A history has no machines,
@@ -7,11 +9,6 @@ import { isMachine, type Lane } from '../../sim/base/lane.ts';
  */
 export function isRecordedHistory(lanes: readonly Lane[]): boolean {
   return !lanes.some(isMachine);
-}
-
-/** Whether the lane is an etcd member, which has a raft log and a store. */
-export function isEtcdMember({ kind, service = 'etcd' }: Lane): boolean {
-  return kind === 'member' && service === 'etcd';
 }
 
 /**

@@ -1,63 +1,18 @@
 /** The top of the inspector while nothing is selected: what happened in the run, in totals and by chapter. */
-import { groupBy } from '../../sim/base/group_by.ts';
-import type { Family } from '../../sim/faults/families.ts';
+import { formatShortTime } from '../../sim/faults/schedule.ts';
+import { describeHeld } from '../../sim/trace/summary/held_text.ts';
+import { type IncidentRow, incidentRows } from '../../sim/trace/summary/incident_text.ts';
+import { type Outline, outlineOf } from '../../sim/trace/summary/outline.ts';
+import { describeServed, describeUncounted } from '../../sim/trace/summary/served_text.ts';
 import { formatSpan } from '../../sim/trace/summary/service_text.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { clampWindow, type TimeWindow } from '../drawing/frame.ts';
 import { section } from '../drawing/parts.ts';
 import type { Session } from '../drawing/session.ts';
-import { type Chapter, chaptersOf, type Incident } from '../model/chapters.ts';
+import { type Chapter, type ChapterLine, chaptersOf } from '../model/chapters.ts';
 import { isRecordedHistory } from '../model/lanes.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { formatCount, plainName, t, tickText, translatable, translated } from '../model/text.ts';
-import { describeService } from './verdict_notes.ts';
-
-/** The kinds of fault that etcd adds, and whose names do not explain themselves. */
-type EtcdKind =
-  'admin' | 'failpoint' | 'flood' | 'forge' | 'hostile' | 'repeat' | 'slowClient' | 'deafClient' | 'vanish';
-
-const familyNames: Readonly<Record<Exclude<Family, 'service'> | EtcdKind, string>> = {
-  crash: translatable('crash'),
-  kill: translatable('kill'),
-  stop: translatable('graceful stop'),
-  upgrade: translatable('upgrade'),
-  pause: translatable('pause'),
-  preemption: translatable('preemption'),
-  partition: translatable('partition'),
-  network: translatable('slow or lossy link'),
-  connection: translatable('broken connection'),
-  segmentation: translatable('TCP segmentation'),
-  dns: translatable('DNS fault'),
-  slowDisk: translatable('slow disk'),
-  fullDisk: translatable('full disk'),
-  diskError: translatable('disk error'),
-  openFiles: translatable('open file limit'),
-  disk: translatable('disk fault'),
-  clock: translatable('clock fault'),
-  admin: translatable('operator’s request'),
-  failpoint: translatable('failpoint'),
-  flood: translatable('burst of requests'),
-  forge: translatable('forged message'),
-  hostile: translatable('invalid request'),
-  repeat: translatable('duplicated messages'),
-  slowClient: translatable('slow client'),
-  deafClient: translatable('client that stops reading'),
-  vanish: translatable('lost client'),
-};
-
-/** Returns the number of faults in each family, most frequent first. */
-export function faultCounts({ figures }: RunModel): (readonly [name: string, count: number])[] {
-  const families = figures.faults.map(({ family }) => family);
-  const nameOf = (family: string): string =>
-    translated(
-      Object.hasOwn(familyNames, family)
-        ? familyNames[family as keyof typeof familyNames]
-        : plainName(family),
-    );
-  return [...groupBy(families, nameOf)]
-    .map(([name, { length }]) => [name, length] as const)
-    .sort((a, b) => b[1] - a[1]);
-}
+import { formatCount, t, translatedMessage } from '../model/text.ts';
 
 /** Lists the run's fault strategies, and the routes and data that its workload exercised. */
 export function exercisedFacts({ info }: RunModel): (readonly [label: string, names: string])[] {
@@ -75,35 +30,30 @@ export function exercisedFacts({ info }: RunModel): (readonly [label: string, na
 }
 
 /** Describes how the system responded, in a few sentences. */
-export function describeResponse(
-  { info, metrics, figures, trace }: RunModel,
-  chapters: readonly Chapter[],
-): string[] {
-  const { service, calls, faults, leaderChanges = 0 } = figures;
-  const all = chapters.flatMap(({ incidents }) => incidents);
-  // A failpoint is armed by one event, and crashes its machine at a later one.
-  const armed = faults.filter(({ family }) => family === 'failpoint');
-  const exits = all.filter(
-    ({ kind, atNs, event }) =>
-      kind === 'exit' &&
-      !armed.some((fault) => fault.atNs <= atNs && fault.targets.includes(trace.lanes[event] as number)),
-  ).length;
+export function describeResponse({ info, metrics, figures }: RunModel, { served }: Outline): string[] {
+  const { calls } = figures;
   const sentences = [
+    served !== undefined && t`Served: ${translatedMessage(describeServed(served, info))}.`,
     ...(info.summary.restores ?? []).map(
       ({ atMs, lostWrites }) =>
-        t`The restore at ${formatSpan(atMs * 1e6)} lost ${lostWrites.length} acknowledged writes.`,
+        t`The restore at ${formatShortTime(atMs * 1e6)} lost ${lostWrites.length} acknowledged writes.`,
     ),
-    // The summary of a recorded history claims nothing about outages.
-    ...describeService(service).slice(0, isRecordedHistory(info.lanes) ? 1 : undefined),
     metrics.subject === 'messages' &&
       info.summary.messages.sent > 0 &&
       t`${formatCount(info.summary.messages.dropped)} of ${formatCount(info.summary.messages.sent)} messages were lost.`,
     calls !== undefined &&
       t`${formatCount(calls.served)} of the programs’ ${formatCount(calls.attempts)} own calls were served.`,
-    leaderChanges > 0 && t`Leader changes: ${leaderChanges}.`,
-    exits > 0 && t`A machine went down ${exits} times apart from those faults.`,
   ];
   return sentences.filter((sentence) => sentence !== false);
+}
+
+function outlineItem({ kind, atNs, text }: IncidentRow): HTMLElement {
+  return h(
+    'li',
+    {},
+    h('span', { class: 'jump-time' }, formatShortTime(atNs)),
+    h('span', { class: kind === 'fault' ? 'fault-incident' : '' }, translatedMessage(text)),
+  );
 }
 
 /** The summary of a run and its chapters. Selecting a chapter zooms to it and lists all of its incidents. */
@@ -125,41 +75,46 @@ export class RunSummary {
 
   /** Renders the two sections. `checks` goes at the end of the first. */
   render(checks: readonly Child[]): HTMLElement[] {
-    this.chapters = chaptersOf(this.session.model);
+    const outline = outlineOf(this.session.model);
+    this.chapters = chaptersOf(this.session.model, outline);
     this.current = this.shownChapter();
     replaceChildren(this.list, ...this.chapters.map((_, at) => this.item(at)));
-    this.totals = this.renderTotals(checks);
+    this.totals = this.renderTotals(outline, checks);
     return this.chapters.length === 0 ? [this.totals] : [this.totals, this.listSection];
   }
 
   /** Brings the rendered sections up to date after a live run has advanced. */
   update(checks: readonly Child[]): void {
-    this.chapters = chaptersOf(this.session.model);
-    const totals = this.renderTotals(checks);
+    const outline = outlineOf(this.session.model);
+    this.chapters = chaptersOf(this.session.model, outline);
+    const totals = this.renderTotals(outline, checks);
     this.totals?.replaceWith(totals);
     this.totals = totals;
     if (this.chapters.length > 0 && !this.listSection.isConnected) totals.after(this.listSection);
     this.updateList();
   }
 
-  private renderTotals(checks: readonly Child[]): HTMLElement {
+  private renderTotals(outline: Outline, checks: readonly Child[]): HTMLElement {
     const { model, live } = this.session;
-    const counts = faultCounts(model);
-    const faults = counts.reduce((sum, [, count]) => sum + count, 0);
+    const { info, figures } = model;
+    const faults = figures.faults.length;
     const length = formatSpan(model.durationNs);
     const lead =
       faults > 0 ? t`${faults} faults in ${length}` : live ? t`No faults yet` : t`No faults in ${length}`;
+    const hasPassed = info.verdict.passed && info.verdict.checks.length > 0;
+    const rows = incidentRows(outline.incidents, info);
+    const uncounted = hasPassed && outline.served && describeUncounted(outline.served);
     const summary = section(
       t`What happened`,
-      isRecordedHistory(model.info.lanes) ? null : h('p', { class: 'summary-lead' }, lead),
-      faults === 0
-        ? null
-        : h(
-            'ul',
-            { class: 'fault-counts' },
-            ...counts.map(([name, count]) => h('li', {}, name, ' ', h('b', {}, `\u00d7${count}`))),
-          ),
-      h('p', { class: 'summary-response' }, describeResponse(model, this.chapters).join(' ')),
+      ...(isRecordedHistory(info.lanes)
+        ? []
+        : [
+            h('p', { class: 'summary-lead' }, lead),
+            hasPassed ? h('p', { class: 'summary-held' }, t`Passed: ${translatedMessage(describeHeld(info))}.`) : null,
+          ]),
+      rows.length === 0 ? null : h('ol', { class: 'incident-rows' }, ...rows.map(outlineItem)),
+      h('p', { class: 'summary-response' }, describeResponse(model, outline).join(' ')),
+      uncounted ? h('p', { class: 'quiet' }, translatedMessage(uncounted)) : null,
       ...checks,
     );
     summary.classList.add('run-summary');
@@ -222,9 +177,8 @@ export class RunSummary {
     const { session } = this;
     const { incidents, highlights } = this.chapters[at] as Chapter;
     const isOpen = at === this.current;
-    const stepNs = session.model.durationNs < 5e9 ? 1e7 : 1e8;
-    const line = ({ kind, atNs, describe }: Incident): Child[] => [
-      h('span', { class: 'jump-time' }, tickText(atNs, stepNs)),
+    const line = ({ kind, atNs, describe }: ChapterLine): Child[] => [
+      h('span', { class: 'jump-time' }, formatShortTime(atNs)),
       h('span', { class: `incident ${kind}-incident` }, describe()),
     ];
     const more = (count: number): Child =>

@@ -10,7 +10,7 @@ import { referencesIn } from '../../faults/fields.ts';
 import type { FaultRegistry } from '../../faults/registry.ts';
 import { type FaultAction, isAnnotation, isSetting, type ScheduledFault } from '../../faults/schedule.ts';
 import { describeTrigger } from '../../faults/trigger.ts';
-import type { TraceEvents } from '../availability.ts';
+import type { EventSource } from '../facts/events.ts';
 import type { ExplainedFault } from '../explanation.ts';
 import type { RunInfo } from '../run_info.ts';
 import type { RunFile } from '../codec.ts';
@@ -73,7 +73,7 @@ export function scheduleGroupsOf({ trace, info }: RunFile, registry: FaultRegist
 
 /** Like `scheduleGroupsOf`, for the `fault` events of a file. It skips those that are malformed. */
 export function untrustedFaultGroupsOf(
-  trace: TraceEvents,
+  trace: EventSource,
   events: Iterable<number>,
   info: RunInfo,
   registry: FaultRegistry,

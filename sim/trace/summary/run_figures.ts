@@ -17,11 +17,11 @@ import {
   measureOperations,
   readServiceEvents,
   type ServiceEvents,
-  type TraceEvents,
   workloadEventsOf,
 } from '../availability.ts';
+import { type EventSource, positionAt } from '../facts/events.ts';
+import { RunFacts } from '../facts/facts.ts';
 import { type FaultGroup, untrustedFaultGroupsOf } from './fault_groups.ts';
-import { argument, Kind, roleNames } from '../kinds.ts';
 import type { Outage, RunFault, RunInfo, RunSummary } from '../run_info.ts';
 import { eventsOfKind } from '../trace.ts';
 
@@ -31,7 +31,7 @@ export type RunFigures = Required<Pick<RunSummary, 'faults' | 'outages'>> &
 
 /** A run whose summary may lack the figures. */
 interface MeasurableRun {
-  readonly trace: TraceEvents;
+  readonly trace: EventSource;
   readonly info: RunInfo;
 }
 
@@ -140,14 +140,14 @@ export function familyOfGroup({ kind, entries }: FaultGroup): string {
 }
 
 function listFaults(
-  trace: TraceEvents,
+  trace: EventSource,
   info: RunInfo,
   all: readonly FaultGroup[],
   registry: FaultRegistry,
 ): RunFault[] {
   const groups = all.filter(({ entries }) => !entries.every((entry) => registry.isRequest(entry)));
-  const { onLeader, upAgainNs } = followMachines(trace, groups, info.summary.virtualNs);
-  const latest = new Map<string, number>();
+  const facts = new RunFacts(trace, info.lanes, info.summary.virtualNs);
+  const [latest, nextEvents] = [new Map<string, number>(), new Map<number, number>()];
   // Go backwards, so that a fault ends where the next one of its kind replaces it on the same lanes.
   return groups
     .toReversed()
@@ -155,10 +155,11 @@ function listFaults(
       const { kind, lanes, atNs, event, targets } = group;
       const key = `${kind} ${lanes.join()} ${targets.join()}`;
       // A fault ends with its repair, as in an explanation, unless its machines were up again before that.
-      const ownEndNs = Math.min(upAgainNs.get(group) ?? Infinity, group.endNs ?? Infinity);
+      const ownEndNs = Math.min(upAgainNsOf(group, facts, nextEvents) ?? Infinity, group.endNs ?? Infinity);
       const endNs = Math.min(ownEndNs < Infinity ? ownEndNs : atNs, latest.get(key) ?? Infinity);
       latest.set(key, atNs);
-      const isOnLeader = onLeader.has(group);
+      if (!group.isOnLinks) for (const lane of lanes) nextEvents.set(lane, event);
+      const isOnLeader = targets.length === 1 && wasLeader(facts, targets[0] as number, event);
       const fault = labelOf(group, isOnLeader, info, registry);
       const label = group.inRecovery
         ? msg('fault/by-recovery', '{fault}, by the recovery phase', { fault })
@@ -168,41 +169,24 @@ function listFaults(
     .toReversed();
 }
 
+/** Whether a machine was a leader when the fault with this event was injected. */
+function wasLeader(facts: RunFacts, lane: number, event: number): boolean {
+  const { roles } = facts.lifeOf(lane);
+  const span = roles[positionAt(roles, event)];
+  return span?.role === 'leader' && event < (span.endEvent ?? Infinity);
+}
+
 /**
- * Finds the faults whose only target was a leader, and when the machines that a fault took down ran again. A
- * process that a supervisor restarts has no repair in the trace.
+ * Returns when the last machine that a fault took down ran again, or undefined if it took none down. A process
+ * that a supervisor restarts has no repair in the trace. `nextEvents` has each machine's next fault.
  */
-function followMachines(trace: TraceEvents, groups: readonly FaultGroup[], runEndNs: number) {
-  const onLeader = new Set<FaultGroup>();
-  const upAgainNs = new Map<FaultGroup, number>();
-  const leaders = new Set<number>();
-  // By lane: the latest fault on it, and the one that it is down from.
-  const [latest, down] = [new Map<number, FaultGroup>(), new Map<number, FaultGroup>()];
-  let next = 0;
-  for (let event = 0; event < trace.length; event++) {
-    const kind = trace.kinds[event];
-    const lane = trace.lanes[event] as number;
-    const group = groups[next];
-    if (group?.event === event) {
-      next++;
-      if (group.targets.length === 1 && leaders.has(group.targets[0] as number)) onLeader.add(group);
-      if (!group.isOnLinks) for (const each of group.lanes) latest.set(each, group);
-    } else if (kind === Kind.role) {
-      if (roleNames[trace.arg(event, argument('role', 'role'))] === 'leader') leaders.add(lane);
-      else leaders.delete(lane);
-    } else if (kind === Kind.crash || kind === Kind.failed || kind === Kind.stopped) {
-      leaders.delete(lane);
-      const fault = latest.get(lane);
-      if (fault !== undefined && fault.atNs === trace.timesNs[event] && !down.has(lane))
-        down.set(lane, fault);
-    } else if (kind === Kind.boot) {
-      const fault = down.get(lane);
-      if (fault !== undefined) upAgainNs.set(fault, trace.timesNs[event] as number);
-      down.delete(lane);
-    }
-  }
-  for (const fault of down.values()) upAgainNs.set(fault, runEndNs);
-  return { onLeader, upAgainNs };
+function upAgainNsOf({ isOnLinks, lanes, event, atNs }: FaultGroup, facts: RunFacts, nextEvents: ReadonlyMap<number, number>): number | undefined {
+  const endsNs = (isOnLinks ? [] : lanes).flatMap((lane) => {
+    const { gaps } = facts.lifeOf(lane);
+    const gap = gaps[positionAt(gaps, event) + 1];
+    return gap?.startNs === atNs && gap.event < (nextEvents.get(lane) ?? Infinity) && gap.kind !== 'paused' ? gap.endNs : [];
+  });
+  return endsNs.length === 0 ? undefined : Math.max(...endsNs);
 }
 
 const labelLengthMax = 200;

@@ -16,7 +16,7 @@ export function formatService({ attempts, served }: Pick<ServiceSummary, 'attemp
 }
 
 /** Describes an outage's length: `960 ms`, `at least 1.2 s` or `130 s, never ended`. */
-function describeOutage({ durationNs, end }: OutageSummary): StructuredMessage {
+export function describeOutage({ durationNs, end }: OutageSummary): StructuredMessage {
   const length = formatSpan(durationNs);
   if (end === 'served') return verbatim(length);
   return end === 'never'
