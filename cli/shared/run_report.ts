@@ -16,7 +16,12 @@ import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { describeIncident } from '../../sim/trace/summary/incident_text.ts';
 import type { MeasuredRun } from '../../sim/trace/summary/incidents.ts';
 import { outlineOf } from '../../sim/trace/summary/outline.ts';
-import { formatMetric, formatService, metricLabel, withServedShare } from '../../sim/trace/summary/service_text.ts';
+import {
+  formatMetric,
+  formatService,
+  metricLabel,
+  withServedShare,
+} from '../../sim/trace/summary/service_text.ts';
 import { summaryOf } from '../../sim/trace/summary/summary.ts';
 
 /** A command's options for a run's report, and the lines that it adds. */
@@ -47,7 +52,10 @@ export function formatRunReport({ info, trace }: MeasuredRun, options: ReportOpt
 export function runJson(run: MeasuredRun): object {
   const { detail: _detail, ...info } = run.info;
   const { lanes, options, summary, linearizations } = info;
-  const incidents = outlineOf(run).incidents.map((each) => ({ ...each, message: describeIncident(each, info).message }));
+  const incidents = outlineOf(run).incidents.map((each) => ({
+    ...each,
+    message: describeIncident(each, info).message,
+  }));
   const json = { ...summaryOf(info), incidents, ...info };
   if (lanes.some(({ service }) => service === 'etcd')) return json;
   const hasMembers = lanes.some(({ kind }) => kind === 'member');

@@ -3,7 +3,8 @@
  *
  *     2.512 s  FAULT  isolate n2 (leader), for 3 s
  *     3.640 s         n1 is elected in term 3
- *     served     260 of 266 (97.7%); nothing for 1.5 s from 2.512 s
+ *     served     260 of 266 (97.7%)
+ *                nothing for 1.5 s from 2.512 s
  */
 import { formatShortTime } from '../faults/schedule.ts';
 import { incidentRows } from '../trace/summary/incident_text.ts';
@@ -19,12 +20,15 @@ export function outlineLines(run: MeasuredRun, verbose: boolean): string[] {
   const width = formatShortTime(rows.at(-1)?.atNs ?? 0).length;
   // Only `verbose` shows the counts of the checks.
   const uncounted = served && verbose ? describeUncounted(served) : undefined;
+  const lines = [served ? describeServed(served, run.info, verbose) : [], uncounted ?? []].flat();
   return [
     ...rows.flatMap(({ kind, atNs, text }) =>
-      hanging(`  ${formatShortTime(atNs).padStart(width)}  ${kind === 'fault' ? 'FAULT' : '     '}  `, text.message),
+      hanging(
+        `  ${formatShortTime(atNs).padStart(width)}  ${kind === 'fault' ? 'FAULT' : '     '}  `,
+        text.message,
+      ),
     ),
     ...(rows.some(({ kind }) => kind === 'fault') ? [] : [formatRow('faults', 'none')]),
-    ...(served ? wrappedRow('served', describeServed(served, run.info, verbose).message) : []),
-    ...(uncounted ? wrappedRow('', uncounted.message) : []),
+    ...lines.flatMap(({ message }, at) => wrappedRow(at === 0 ? 'served' : '', message)),
   ];
 }

@@ -75,7 +75,13 @@ export function formatSummary(info: RunInfo, verbose = false, trace?: EventSourc
   }
   return {
     sentence: outcome === 'passed' ? passSentence(info) : (first ?? 'a check could not decide'),
-    body: [...indented(others), ...(trace ? outlineLines({ info, trace }, verbose) : []), ...figureLines(info), ...restores, ...indented(notes.filter(isNew))],
+    body: [
+      ...indented(others),
+      ...(trace ? outlineLines({ info, trace }, verbose) : []),
+      ...figureLines(info),
+      ...restores,
+      ...indented(notes.filter(isNew)),
+    ],
   };
 }
 
@@ -99,7 +105,9 @@ function passSentence(info: RunInfo): string {
 /** Formats the scenario's own metrics, and its own checks that had nothing to check. */
 function figureLines(info: RunInfo): string[] {
   const metrics = info.measurement?.hasDefaultMetrics === true ? {} : (info.summary.metrics ?? {});
-  const figures = Object.entries(metrics).map(([name, value]) => `${metricLabel(name)} ${formatMetric(name, value)}`);
+  const figures = Object.entries(metrics).map(
+    ([name, value]) => `${metricLabel(name)} ${formatMetric(name, value)}`,
+  );
   const unexercised = checksWith(info, 'not exercised').filter(({ scope }) => scope === 'scenario');
   return [
     ...(figures.length > 0 ? wrappedRow('measured', figures.join(', ')) : []),

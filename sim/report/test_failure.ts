@@ -46,7 +46,11 @@ export function reportFailure(request: RunRequest, run: RunFile, options: Failur
       : shrinkFailure(request, run, options);
   // The shrunk run may end before it meets all obstacles.
   const { obstacles } = redacted(request, run).info;
-  const { sentence, body } = formatSummary({ ...result.file.info, ...(obstacles && { obstacles }) }, false, result.file.trace);
+  const { sentence, body } = formatSummary(
+    { ...result.file.info, ...(obstacles && { obstacles }) },
+    false,
+    result.file.trace,
+  );
   const footer = [
     ...rows,
     formatRow('debug', showCommand(shortPath(directory))),

@@ -112,7 +112,10 @@ export function serviceLines(service: ServiceSummary, where: string): string[] {
   const { longestOutage } = service;
   return [
     formatRow('operations', formatService(service)),
-    formatRow('outage', `${longestOutage ? 'longest: ' : ''}${describeLongestOutage(longestOutage).message}${where}`),
+    formatRow(
+      'outage',
+      `${longestOutage ? 'longest: ' : ''}${describeLongestOutage(longestOutage).message}${where}`,
+    ),
   ].map((row) => row.trimStart());
 }
 

@@ -448,7 +448,9 @@ class RunningTest {
     } catch (error) {
       if (!(error instanceof UsageError)) throw error;
       const { sentence, body } =
-        problem === null ? formatSummary(redactedInfo(scenario, file), false, file.trace) : problemText(problem);
+        problem === null
+          ? formatSummary(redactedInfo(scenario, file), false, file.trace)
+          : problemText(problem);
       const reason = wrappedRow('no report', redactorOf(scenario)(error.message));
       const lines = [`seed ${seed}: ${sentence}`, ...body, ...reason, formatRow('reproduce', reproduce)];
       return new SimTestError(lines.join('\n'));

@@ -370,7 +370,8 @@ export function measureOperations(
     p50Ms: inMs(percentile(50)),
     p99Ms: inMs(percentile(99)),
     maxMs: inMs(percentile(100)),
-    leaderChanges: leaderChanges?.filter(({ atNs }) => atNs >= (fromMs ?? 0) * nsPerMs && atNs < toNs).length ?? NaN,
+    leaderChanges:
+      leaderChanges?.filter(({ atNs }) => atNs >= (fromMs ?? 0) * nsPerMs && atNs < toNs).length ?? NaN,
   };
   return { figures, longestOutage, openOutage, slowest: percentile(100) };
 }

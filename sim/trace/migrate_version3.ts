@@ -225,9 +225,7 @@ function usualLatencyNs(
   if (faultSchedule.length === 0) return longestLatencyNs(workload.attempts);
   if (outages === undefined) return undefined;
   const waitsNs = findOutages(workload)
-    .filter(
-      (gap) => !outages.some(({ startNs, endNs }) => startNs < gap.endNs && gap.startNs < endNs),
-    )
+    .filter((gap) => !outages.some(({ startNs, endNs }) => startNs < gap.endNs && gap.startNs < endNs))
     .map(({ startNs, endNs }) => endNs - startNs);
   return waitsNs.length === 0 ? undefined : Math.ceil(waitsNs.reduce((a, b) => Math.max(a, b)) / stallFactor);
 }

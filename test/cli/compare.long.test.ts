@@ -65,7 +65,7 @@ it('compares the values of a parameter, and each run can be reproduced', () => {
   const { reproduce = '', digest } = results.at(-1) ?? {};
   expect(detcd(reproduce.replaceAll(/npx detcd |'/g, '')).out).toContain(digest);
   expect(detcd('show a').out).toMatch(
-    /^pauseMs=320 lowers the longest outage by 160 ms, .*\(9 of 9 seeds\)\n/,
+    /^Requests served: 100% with pauseMs=480, 100% with pauseMs=320\npauseMs=320 lowers the longest outage by 160 ms, .*\(9 of 9 seeds\)\n/,
   );
   expect(detcd('show a/results.jsonl').code).toBe(3);
 });

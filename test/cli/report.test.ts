@@ -9,6 +9,7 @@ import { subjects } from '../../scenarios/listing/subjects.ts';
 import { runExitCode } from '../../sim/report/verdict.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { Trace } from '../../sim/trace/trace.ts';
 import { createViolation } from '../../sim/trace/violation.ts';
 import { verbatim } from '../../sim/base/message.ts';
 import { detcdHere } from './run_here.ts';
@@ -19,9 +20,9 @@ const short = ['--members', '3', '--clients', '2', '--duration', '2s', '--no-out
 const quickScenarios = new Set(['crash-storm', 'leader-isolated', 'redis-failover']);
 
 /** The report as `detcd run` prints it when it has written its files. */
-function reportLines(info: RunInfo): string[] {
+function reportLines(info: RunInfo, trace = new Trace()): string[] {
   const footer = formatFooter(null, { trace: 'trace.detcd', report: 'report.html' });
-  return formatRunReport(info, { footer }, String).split('\n');
+  return formatRunReport({ info, trace }, { footer }, String).split('\n');
 }
 
 const widthOf = (lines: readonly string[]): number => Math.max(...lines.map(({ length }) => length));
@@ -32,13 +33,18 @@ describe('the report of a run', () => {
     { tags: 'slow' },
     (scenario) => {
       const durationMs = 'etcd' in scenario.machines ? 1000 : 15_000;
-      const { info } = runScenario({ scenario, seed: '1', members: 3, clients: 3, durationMs });
-      const lines = reportLines(info);
-      expect(lines[0]).toMatch(new RegExp(`^PASSED {2}${scenario.name}, seed 1: \\d+ checks held`));
-      expect(lines.length).toBeLessThanOrEqual(quickScenarios.has(scenario.name) ? 8 : 12);
+      const { info, trace } = runScenario({ scenario, seed: '1', members: 3, clients: 3, durationMs });
+      const lines = reportLines(info, trace);
+      expect(lines[0]).toMatch(new RegExp(`^PASSED {2}${scenario.name}, seed 1: .*(?:is linearizable|checks? held)`));
+      expect(lines.length).toBeLessThanOrEqual(quickScenarios.has(scenario.name) ? 20 : 28);
       expect(widthOf(lines)).toBeLessThanOrEqual(100);
     },
   );
+
+  it('of `npm start` has at most 16 lines', { tags: 'slow' }, () => {
+    const { info, trace } = runScenario({ scenario: leaderFailover, seed: '1' });
+    expect(reportLines(info, trace).length).toBeLessThanOrEqual(16);
+  });
 
   it('states the first violation, and names each other property once', () => {
     const { info } = runScenario({ scenario: leaderFailover, seed: '1', durationMs: 1000 });
@@ -84,7 +90,7 @@ describe('the report of a run', () => {
       steps: [step, step],
     };
     const shown = (run: RunInfo, verbose = false) =>
-      formatRunReport(run, { verbose, footer: [] }, String).match(/retold|advice/g);
+      formatRunReport({ info: run, trace: new Trace() }, { verbose, footer: [] }, String).match(/retold|advice/g);
     expect(shown({ ...failed, explanation })).toEqual(['advice']);
     expect(shown({ ...failed, explanation }, true)).toEqual(['retold', 'advice']);
     expect(shown(failed)).toEqual(['retold', 'advice']);

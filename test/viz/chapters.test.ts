@@ -3,6 +3,7 @@ import { findScenario } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
+import { outlineOf } from '../../sim/trace/summary/outline.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { defaultLinks } from '../../sim/world/network.ts';
 import {
@@ -10,7 +11,6 @@ import {
   describeResponse,
   exercisedFacts,
   detailFor,
-  faultCounts,
   inChinese,
   modelOf,
   Role,
@@ -41,10 +41,10 @@ const leads = (atMs: number, lane: number, term: number): Step => [
 
 let nextId = 0;
 /** A put of the client c1. `text` is its response. */
-function call(fromMs: number, toMs: number, status: number = Status.ok, text = ''): Step[] {
+function call(fromMs: number, toMs: number, status: number = Status.ok, text = '', request: object = { key: 'x' }): Step[] {
   const operation = nextId++;
   return [
-    [fromMs, (builder) => builder.at(fromMs, 4, 'invoke', { operation, text: '{"key":"x"}' })],
+    [fromMs, (builder) => builder.at(fromMs, 4, 'invoke', { operation, text: JSON.stringify(request) })],
     [toMs, (builder) => builder.at(toMs, 4, 'return', { operation, status, text })],
   ];
 }
@@ -129,7 +129,6 @@ describe('chapters', () => {
       chapters.flatMap(({ incidents }) => incidents).filter(({ kind }) => kind === 'fault'),
     ).toHaveLength(400);
     expect(chapters.every(({ highlights }) => highlights.length === 2)).toBe(true);
-    expect(faultCounts(model)).toEqual([['pause', 400]]);
   });
 
   it('end a kill when the process runs again, and report an exit that no fault caused', () => {
@@ -141,7 +140,7 @@ describe('chapters', () => {
       fault(3480, { kind: 'restart', member: 1 }),
       [3500, (builder) => builder.at(3500, 1, 'boot')],
     ]);
-    expect(lines(model)).toEqual([['1000 kill n1, for 300 ms', '1500 n1 goes down for 2 s']]);
+    expect(lines(model)).toEqual([['1000 kill n1, for 300 ms', '1500 n1 goes down for 2 s: exit 1']]);
   });
 
   it("count a delay as a fault, and the scenario's own links as its repair", () => {
@@ -191,6 +190,15 @@ describe('an outage', () => {
     expect(twice(Status.fail, { isError: false })).toEqual([]);
   });
 
+  it('is not ended by a request that needs no quorum', () => {
+    const split = (request: object): unknown[] =>
+      inPause(...call(2000, 3000, Status.unknown), ...call(3001, 3002, Status.ok, '', request), ...call(3003, 4000, Status.unknown));
+    const local = { kind: 'range', key: 'x', serializable: true };
+    for (const request of [{ method: 'status' }, local]) expect(split(request)).toEqual([[2000, 4000]]);
+    for (const request of [{ kind: 'range', key: 'x' }, { kind: 'txn', success: [local, { kind: 'put' }] }])
+      expect(split(request)).toHaveLength(2);
+  });
+
   it('is a slow operation', () => {
     const slow = [...isolate(2500), ...call(3000, 4000)];
     expect(inPause(...slow)).toEqual([[3000, 4000]]);
@@ -216,29 +224,17 @@ describe('an outage', () => {
 });
 
 describe('the summary', () => {
-  it('counts operations, outages and elections', () => {
+  it('counts the operations, and gives an outage the time that its chapter has', () => {
     const model = failover();
-    expect(describeResponse(model, chaptersOf(model)).slice(0, 2)).toEqual([
-      '157 of 157 operations were served.',
-      'Longest outage: 1.2 s, during isolate n1 (leader).',
-    ]);
-    expect(faultCounts(model)).toEqual([['partition', 1]]);
+    expect(describeResponse(model, outlineOf(model))).toEqual(['Served: 157 of 157 (100%); nothing for 1.2 s from 3.000 s.']);
   });
 
-  it('does not report the crash at a failpoint as unrelated to the faults', () => {
-    const crash: Step = [2000, (builder) => builder.at(2000, 1, 'crash')];
-    const armed = fault(1000, { kind: 'failpoint', member: 1, site: 'afterCommit', skip: 0 });
-    const said = (model: RunModel): string => describeResponse(model, chaptersOf(model)).join(' ');
-    expect(said(runOf([leads(10, 1, 2), crash]))).toContain('apart from those faults');
-    expect(said(runOf([leads(10, 1, 2), armed, crash]))).not.toContain('apart from those faults');
-  });
-
-  it('starts with the writes that a restore has lost', () => {
+  it('has the writes that a restore has lost', () => {
     const lostWrites = [{ operation: 1, client: 'c1', request: 'put', keys: ['a'], revision: 3, atMs: 900 }];
     const restore = { kind: 'restoreSnapshot', atMs: 2500, revision: 2, bumpRevision: 0 } as const;
     const restores = [{ ...restore, lostWrites, staleWatchers: [] }];
     const model = runOf(steady(0, 3000), { summary: { ...runOf([]).info.summary, restores } });
-    expect(describeResponse(model, [])[0]).toBe('The restore at 2.5 s lost 1 acknowledged write.');
+    expect(describeResponse(model, outlineOf(model))[1]).toBe('The restore at 2.500 s lost 1 acknowledged write.');
   });
 
   it('lists the strategies, and what the workload exercised', () => {
@@ -252,7 +248,7 @@ describe('the summary', () => {
   it('of a recorded history claims nothing about outages', () => {
     const lanes = threeMembers.map((lane) => (lane.id === 0 ? lane : { ...lane, kind: 'client' as const }));
     const model = runOf([...steady(0, 3000), ...call(3000, 4200), ...steady(4200, 9000)], { lanes });
-    expect(describeResponse(model, chaptersOf(model))).toEqual(['157 of 157 operations were served.']);
+    expect(describeResponse(model, outlineOf(model))).toEqual(['Served: 157 of 157 (100%).']);
   });
 
   it('measures the messages of a run without operations', () => {

@@ -6,9 +6,10 @@ import { runScenario } from '../../sim/run/run.ts';
 import { completeScenario } from '../../sim/load/complete_scenario.ts';
 import { resultOf } from '../../sim/search/swarm.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { countFaults, faultRows, formatLongestOutage } from '../../sim/trace/summary/service_text.ts';
+import { describeLongestOutage } from '../../sim/trace/summary/service_text.ts';
+import { outlineOf } from '../../sim/trace/summary/outline.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { chaptersOf, describeResponse, faultCounts, modelOf } from './page_model.ts';
+import { modelOf } from './page_model.ts';
 
 type FaultScript = (nemesis: Nemesis) => Script;
 
@@ -19,15 +20,15 @@ function infoOf(scenario: Scenario): RunInfo {
   const { service, metrics, leaderChanges } = info.summary;
   const model = modelOf(file);
   const total = (counts: readonly number[]): number => counts.reduce((sum, count) => sum + count, 0);
-  expect(total(faultCounts(model).map(([, count]) => count))).toBe(countFaults(info));
   expect(total(Object.values(resultOf(file, { wallMs: 0, endedMs: 0 }).faults))).toBe(countFaults(info));
   expect(metrics?.['longestOutageMs']).toBe((service?.longestOutage?.durationNs ?? 0) / 1e6);
   expect(metrics?.['leaderChanges']).toBe(leaderChanges);
-  expect(describeResponse(model, chaptersOf(model))).toContain(`Longest outage: ${outageOf(info)}.`);
+  expect(outlineOf(model)).toEqual(outlineOf(file));
   return info;
 }
 
-const outageOf = ({ summary }: RunInfo): string => formatLongestOutage(summary.service?.longestOutage);
+const outageOf = ({ summary }: RunInfo): string => describeLongestOutage(summary.service?.longestOutage).message;
+const countFaults = ({ summary }: RunInfo): number | undefined => summary.faults?.length;
 
 /**
  * Two stores respond after 20 ms, and each has its own client. A client sends a request every 100 ms, and
@@ -94,7 +95,7 @@ describe('the figures of two stores', () => {
       calm.summary.service,
       calm.summary.metrics,
     ]);
-    expect(faultRows(info)).toEqual([[`${(atMs / 1000).toFixed(1)} s`, 'pause idle', '', '']]);
+    expect(info.summary.faults).toMatchObject([{ atNs: atMs * 1e6, label: { message: 'pause idle' } }]);
   });
 
   it.each([
@@ -105,30 +106,16 @@ describe('the figures of two stores', () => {
       expect(outageOf(stores(nemesis, options))).toMatch(outage);
   });
 
-  it('name the fault that covers an outage, and not one that is nearer to its start', () => {
-    const info = stores(function* (nemesis) {
-      yield* nemesis.sleep(950);
-      for (const machine of [1, 2]) nemesis.pause(machine);
-      yield* nemesis.sleep(50);
-      yield* nemesis.bounce(3, 10);
-      yield* nemesis.sleep(900);
-      for (const machine of [1, 2]) nemesis.resume(machine);
-    });
-    expect(faultRows(info).map(([, , outage]) => outage !== '')).toEqual([true, false]);
-    expect(outageOf(info)).toMatch(/during pause store-1 store-2 and 1 more$/);
-  });
-
   it('in a total outage of a second', () => {
     const info = stores(pausing(1000, 1, 2));
     expect(info.summary.service).toMatchObject({ attempts: 80, served: 60 });
     expect(info.summary.metrics?.['availability']).toBeCloseTo(0.75, 1);
-    expect(outageOf(info)).toBe('990 ms, during pause store-1 store-2');
-    expect(faultRows(info)).toEqual([['1.0 s', 'pause store-1 store-2', 'outage 990 ms', '']]);
+    expect(outageOf(info)).toBe('990 ms');
   });
 
   it('in an outage before anything was served', () => {
     expect(outageOf(stores(pausing(0, 1, 2)))).toMatch(
-      /^9\d0 ms, from the start, during pause store-1 store-2$/,
+      /^9\d0 ms, from the start$/,
     );
   });
 
@@ -149,7 +136,7 @@ describe('the figures of two stores', () => {
       { failsAfterRestart: true, requests: 60 },
     );
     expect(info.summary.service).toMatchObject({ attempts: 120, served: 20 });
-    expect(outageOf(info)).toBe('4.9 s, never ended, after crash store-1 store-2');
+    expect(outageOf(info)).toBe('4.9 s, never ended');
   });
 });
 
@@ -157,7 +144,7 @@ describe('the figures of etcd', { tags: 'slow' }, () => {
   const cluster = { machines: { etcd: etcd() }, workload: steadyWrites() };
 
   it('count a partition once, and neither its repair nor the first election', () => {
-    let [isolated, elected] = ['', ''];
+    let isolated = '';
     const info = infoOf({
       ...cluster,
       durationMs: 6000,
@@ -167,8 +154,6 @@ describe('the figures of etcd', { tags: 'slow' }, () => {
         nemesis.isolate(nemesis.leader());
         yield* nemesis.sleep(4000);
         nemesis.heal();
-        yield* nemesis.sleep(500);
-        elected = `n${nemesis.leader()}`;
       },
     });
     expect(info.summary.leaderChanges).toBe(1);
@@ -176,8 +161,6 @@ describe('the figures of etcd', { tags: 'slow' }, () => {
       {
         family: 'partition',
         label: { message: `isolate ${isolated} (leader)` },
-        outage: { end: 'served' },
-        elected,
       },
     ]);
   });
@@ -191,6 +174,6 @@ describe('the figures of etcd', { tags: 'slow' }, () => {
         nemesis.pause('etcd');
       },
     });
-    expect(outageOf(info)).toMatch(/^at least (?:9\d0 ms|1 s), during pause n1 n2 n3$/);
+    expect(outageOf(info)).toMatch(/^at least (?:9\d0 ms|1 s)$/);
   });
 });

@@ -29,5 +29,6 @@ it('a link, the flags and the chapters keep the failure of a saved run', { tags:
   const incidents = chaptersOf(model)
     .flatMap((chapter) => chapter.incidents)
     .filter(({ kind }) => kind === 'violation');
-  expect(incidents.sort((a, b) => b.weight - a.weight)[0]?.describe()).toBe(failure.message);
+  const [first] = incidents.sort((a, b) => b.weight - a.weight);
+  expect([first?.atNs, first?.describe()]).toEqual([failure.atNs, failure.message]);
 });

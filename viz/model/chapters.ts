@@ -128,7 +128,10 @@ function incidentLine({ info, durationNs }: RunModel, incident: Incident): Chapt
   }
   // Of several elections, the last has the leader that remains.
   if (kind === 'election') return { kind, ...line, weight: atNs };
-  const isMinor = kind === 'snapshotSaved' || kind === 'stepDown' || (incident.kind === 'overwrite' && incident.committedCount === 0);
+  const isMinor =
+    kind === 'snapshotSaved' ||
+    kind === 'stepDown' ||
+    (incident.kind === 'overwrite' && incident.committedCount === 0);
   return { kind: isMinor ? 'note' : 'change', ...line, weight: endNs - atNs };
 }
 
@@ -138,7 +141,10 @@ function flagLine({ info, trace }: RunModel, flag: Flag): ChapterLine | [] {
   // A script's notes repeat its faults.
   if (kind === 'note' && trace.kinds[event] !== Kind.fault) return [];
   // The trace has a violation of the history where the checker ran, and the verdict where it happened.
-  const atNs = Math.max(0, info.verdict.violations.find((each) => each === flag.description)?.atNs ?? flag.atNs);
+  const atNs = Math.max(
+    0,
+    info.verdict.violations.find((each) => each === flag.description)?.atNs ?? flag.atNs,
+  );
   const describe = (): string => translatedMessage(flag.description) || translated(flag.label);
   const weight = flag.isFailure === true ? 1 : -atNs;
   return { kind: kind === 'violation' ? kind : 'note', atNs, endNs: atNs, event, weight, describe };
@@ -151,10 +157,13 @@ function outageLine(outage: DetailedOutage, faultsNs: readonly number[]): Chapte
   const { startNs, endNs, end, event, servesLocally } = outage;
   // A request that was sent just before a fault may be the first to fail. Its outage would otherwise be in the
   // chapter before that fault.
-  const placeNs = faultsNs.find((faultNs) => faultNs >= startNs && faultNs < startNs + simultaneousNs) ?? startNs;
+  const placeNs =
+    faultsNs.find((faultNs) => faultNs >= startNs && faultNs < startNs + simultaneousNs) ?? startNs;
   const describe = (): string => {
     const length = translatedMessage(describeOutage({ durationNs: endNs - startNs, end }));
-    return servesLocally ? t`nothing that needs a quorum is served for ${length}` : t`nothing is served for ${length}`;
+    return servesLocally
+      ? t`nothing that needs a quorum is served for ${length}`
+      : t`nothing is served for ${length}`;
   };
   return { kind: 'outage', atNs: startNs, placeNs, endNs, event, weight: endNs - startNs, describe };
 }

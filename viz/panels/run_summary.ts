@@ -33,7 +33,7 @@ export function exercisedFacts({ info }: RunModel): (readonly [label: string, na
 export function describeResponse({ info, metrics, figures }: RunModel, { served }: Outline): string[] {
   const { calls } = figures;
   const sentences = [
-    served !== undefined && t`Served: ${translatedMessage(describeServed(served, info))}.`,
+    served !== undefined && t`Served: ${describeServed(served, info).map(translatedMessage).join('; ')}.`,
     ...(info.summary.restores ?? []).map(
       ({ atMs, lostWrites }) =>
         t`The restore at ${formatShortTime(atMs * 1e6)} lost ${lostWrites.length} acknowledged writes.`,
@@ -110,7 +110,9 @@ export class RunSummary {
         ? []
         : [
             h('p', { class: 'summary-lead' }, lead),
-            hasPassed ? h('p', { class: 'summary-held' }, t`Passed: ${translatedMessage(describeHeld(info))}.`) : null,
+            hasPassed
+              ? h('p', { class: 'summary-held' }, t`Passed: ${translatedMessage(describeHeld(info))}.`)
+              : null,
           ]),
       rows.length === 0 ? null : h('ol', { class: 'incident-rows' }, ...rows.map(outlineItem)),
       h('p', { class: 'summary-response' }, describeResponse(model, outline).join(' ')),

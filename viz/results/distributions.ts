@@ -9,7 +9,12 @@ import { t, translated } from '../model/text.ts';
 import { openRun, runAt, runName, type TalliedSubject } from './open_run.ts';
 import { folded, positionAfter, section } from './parts.ts';
 import { isClear, isSettled } from '../../sim/trace/summary/comparison.ts';
-import { formatDifference, formatMetric, isShare, metricLabel } from '../../sim/trace/summary/service_text.ts';
+import {
+  formatDifference,
+  formatMetric,
+  isShare,
+  metricLabel,
+} from '../../sim/trace/summary/service_text.ts';
 
 type Row = Distribution & { readonly subject: TalliedSubject };
 /** Maps a value to a percentage of the width, so that a chart needs no redrawing when the window changes. */

@@ -6,7 +6,12 @@ import { formatShortTime } from '../../faults/schedule.ts';
 import type { RunInfo } from '../run_info.ts';
 
 /** States what a run's passed checks show. It claims linearizability only if that held on some operation. */
-export function describeHeld({ verdict: { checks }, linearizations, lanes, summary }: RunInfo): StructuredMessage {
+export function describeHeld({
+  verdict: { checks },
+  linearizations,
+  lanes,
+  summary,
+}: RunInfo): StructuredMessage {
   const passed = checks.filter(({ status }) => status === 'passed').length;
   const histories = checks.filter(({ id }) => id === 'history/linearizability');
   const isLinearizable =
@@ -23,7 +28,9 @@ export function describeHeld({ verdict: { checks }, linearizations, lanes, summa
   }
   // A program in front of etcd has a check of its own only if the scenario has a `model`.
   const isOnlyEtcds =
-    histories.length === 1 && lanes.some(isEtcdMember) && lanes.some((lane) => isMachine(lane) && !isEtcdMember(lane));
+    histories.length === 1 &&
+    lanes.some(isEtcdMember) &&
+    lanes.some((lane) => isMachine(lane) && !isEtcdMember(lane));
   const claim = isOnlyEtcds
     ? msg('held/etcd-history', "etcd's history is linearizable")
     : msg('held/history', 'the history is linearizable');

@@ -14,12 +14,7 @@ import { formatShortDuration } from '../../faults/fault.ts';
 import { formatShortTime } from '../../faults/schedule.ts';
 import type { MemberActionName } from '../kinds.ts';
 import type { RunInfo } from '../run_info.ts';
-import {
-  type ExitIncident,
-  type FaultIncident,
-  type Incident,
-  type LossIncident,
-} from './incidents.ts';
+import { type ExitIncident, type FaultIncident, type Incident, type LossIncident } from './incidents.ts';
 
 /** One incident, or several of one kind. Its time and event are those of the first. */
 export interface IncidentRow extends Pick<Incident, 'kind' | 'atNs' | 'event'> {
@@ -33,14 +28,22 @@ const rowsMax = 10;
  * Returns the rows that summarize a run, in time order. They leave out the first election, and the leaders
  * that step down. With `isComplete`, no incidents are joined.
  */
-export function incidentRows(incidents: readonly Incident[], info: RunInfo, isComplete = false): IncidentRow[] {
-  const listed = incidents.filter((each) => (each.kind === 'election' ? !each.isStartup : each.kind !== 'stepDown'));
+export function incidentRows(
+  incidents: readonly Incident[],
+  info: RunInfo,
+  isComplete = false,
+): IncidentRow[] {
+  const listed = incidents.filter((each) =>
+    each.kind === 'election' ? !each.isStartup : each.kind !== 'stepDown',
+  );
   const kinds = [...groupBy(isComplete ? [] : listed, groupKeyOf).values()];
   const groups = new Map<Incident, readonly Incident[]>();
   let rows = listed.length;
   // Members save snapshots all the time, so those always share a row.
   const isRoutine = ([{ kind }]: readonly [Incident, ...Incident[]]): boolean => kind === 'snapshotSaved';
-  for (const own of kinds.sort((a, b) => Number(isRoutine(b)) - Number(isRoutine(a)) || b.length - a.length)) {
+  for (const own of kinds.sort(
+    (a, b) => Number(isRoutine(b)) - Number(isRoutine(a)) || b.length - a.length,
+  )) {
     if (own.length === 1 || (rows <= rowsMax && !isRoutine(own))) continue;
     for (const each of own) groups.set(each, own);
     rows -= own.length - 1;
@@ -82,31 +85,31 @@ function describeGroup(first: Incident, all: readonly Incident[], info: RunInfo)
 type EtcdKind = 'admin' | 'flood' | 'forge' | 'hostile' | 'repeat' | 'slowClient' | 'deafClient' | 'vanish';
 
 const familyNames: Readonly<Record<Exclude<Family, 'service'> | EtcdKind, StructuredMessage>> = {
-  crash: msg('family/crash', "crash"),
-  kill: msg('family/kill', "kill"),
-  stop: msg('family/stop', "graceful stop"),
-  upgrade: msg('family/upgrade', "upgrade"),
-  pause: msg('family/pause', "pause"),
-  preemption: msg('family/preemption', "preemption"),
-  partition: msg('family/partition', "partition"),
-  network: msg('family/network', "slow or lossy link"),
-  connection: msg('family/connection', "broken connection"),
-  segmentation: msg('family/segmentation', "TCP segmentation"),
-  dns: msg('family/dns', "DNS fault"),
-  slowDisk: msg('family/slow-disk', "slow disk"),
-  fullDisk: msg('family/full-disk', "full disk"),
-  diskError: msg('family/disk-error', "disk error"),
-  openFiles: msg('family/open-files', "open file limit"),
-  disk: msg('family/disk', "disk fault"),
-  clock: msg('family/clock', "clock fault"),
+  crash: msg('family/crash', 'crash'),
+  kill: msg('family/kill', 'kill'),
+  stop: msg('family/stop', 'graceful stop'),
+  upgrade: msg('family/upgrade', 'upgrade'),
+  pause: msg('family/pause', 'pause'),
+  preemption: msg('family/preemption', 'preemption'),
+  partition: msg('family/partition', 'partition'),
+  network: msg('family/network', 'slow or lossy link'),
+  connection: msg('family/connection', 'broken connection'),
+  segmentation: msg('family/segmentation', 'TCP segmentation'),
+  dns: msg('family/dns', 'DNS fault'),
+  slowDisk: msg('family/slow-disk', 'slow disk'),
+  fullDisk: msg('family/full-disk', 'full disk'),
+  diskError: msg('family/disk-error', 'disk error'),
+  openFiles: msg('family/open-files', 'open file limit'),
+  disk: msg('family/disk', 'disk fault'),
+  clock: msg('family/clock', 'clock fault'),
   admin: msg('family/admin', "operator's request"),
-  flood: msg('family/flood', "burst of requests"),
-  forge: msg('family/forge', "forged message"),
-  hostile: msg('family/hostile', "invalid request"),
-  repeat: msg('family/repeat', "duplicated messages"),
-  slowClient: msg('family/slow-client', "slow client"),
-  deafClient: msg('family/deaf-client', "client that stops reading"),
-  vanish: msg('family/vanish', "lost client"),
+  flood: msg('family/flood', 'burst of requests'),
+  forge: msg('family/forge', 'forged message'),
+  hostile: msg('family/hostile', 'invalid request'),
+  repeat: msg('family/repeat', 'duplicated messages'),
+  slowClient: msg('family/slow-client', 'slow client'),
+  deafClient: msg('family/deaf-client', 'client that stops reading'),
+  vanish: msg('family/vanish', 'lost client'),
 };
 
 function describeKind(incident: Incident): StructuredMessage {
@@ -141,7 +144,8 @@ function describeKind(incident: Incident): StructuredMessage {
 /** Describes one incident, without its time. */
 export function describeIncident(incident: Incident, info: RunInfo): StructuredMessage {
   const [lane] = incident.lanes;
-  const machine = lane === undefined ? msg('incident/unknown-member', 'an unknown member') : nameOf(info, lane);
+  const machine =
+    lane === undefined ? msg('incident/unknown-member', 'an unknown member') : nameOf(info, lane);
   switch (incident.kind) {
     case 'fault':
       return describeFault(incident, info);
@@ -197,7 +201,7 @@ function describeLoss(incident: LossIncident, info: RunInfo): StructuredMessage 
       ? msg('incident/uncommitted', 'the uncommitted {range}', { range })
       : committedCount > last - first
         ? msg('incident/committed', 'the committed {range}', { range })
-        : msg('incident/part-committed', '{range} ({committedCount} committed)', { range, committedCount });
+        : msg('incident/part-committed', '{range}, {committedCount} of them committed', { range, committedCount });
   const fields = { machines: namesOf(info, lanes), entries };
   const loss =
     kind === 'overwrite'
@@ -250,4 +254,3 @@ function namesOf(info: RunInfo, lanes: readonly LaneId[]): StructuredMessage {
   const last = others.pop() ?? '';
   return others.length === 0 ? verbatim(last) : msg('incident/and', '{others} and {last}', { others, last });
 }
-

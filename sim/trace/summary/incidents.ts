@@ -34,9 +34,11 @@ export interface FaultIncident extends IncidentBase, Pick<RunFault, 'family' | '
 
 /** The same entries have left the logs of `lanes` at one instant. */
 export interface LossIncident
-  extends IncidentBase, Pick<EntryLoss, 'firstIndex' | 'lastIndex' | 'committedCount' | 'holders'> {
+  extends IncidentBase, Pick<EntryLoss, 'firstIndex' | 'lastIndex' | 'committedCount'> {
   /** In an `overwrite`, a leader has replaced them. */
   readonly kind: 'loss' | 'overwrite';
+  /** The other members that have the committed ones, or all of them if none is committed. */
+  readonly holders: readonly LaneId[];
 }
 
 /** A process has ended, and no fault ended it at that instant. */
@@ -91,7 +93,9 @@ export function incidentsOf({ lanes, summary: { faults } }: RunInfo, facts: RunF
     ...lanes.flatMap(({ id }) =>
       facts.lifeOf(id).roles.flatMap(({ role, event, startNs }, at, all): Incident | [] => {
         const wasLeader = all[at - 1]?.role === 'leader' && all[at - 1]?.endEvent === event;
-        return wasLeader && role !== 'leader' ? { kind: 'stepDown', ...instantOf({ event, atNs: startNs }, id) } : [];
+        return wasLeader && role !== 'leader'
+          ? { kind: 'stepDown', ...instantOf({ event, atNs: startNs }, id) }
+          : [];
       }),
     ),
     ...lossesOf(facts.losses ?? []),
@@ -120,9 +124,10 @@ function isEndedBy(family: string, { kind }: GapSpan): boolean {
 function lossesOf(losses: readonly EntryLoss[]): LossIncident[] {
   const alike = groupBy(losses, ({ atNs, by, runs, holders }) => JSON.stringify([atNs, by, runs, holders]));
   return [...alike.values()].map((own) => {
-    const [{ event, atNs, by, firstIndex, lastIndex, committedCount, holders }] = own;
+    const [{ event, atNs, by, firstIndex, lastIndex, committedCount, copies, holders: ofAll }] = own;
+    const ofCommitted = copies.flatMap(({ lane, count }) => ((count ?? 0) >= committedCount ? lane : []));
     const kind = by === 'append' || by === 'snapshot' ? 'overwrite' : 'loss';
-    const lanes = own.map(({ lane }) => lane);
+    const [lanes, holders] = [own.map(({ lane }) => lane), committedCount > 0 ? ofCommitted : ofAll];
     return { kind, event, atNs, endNs: atNs, lanes, firstIndex, lastIndex, committedCount, holders };
   });
 }
@@ -142,7 +147,9 @@ function exitsOf(lane: Lane, facts: RunFacts, injected: ReadonlySet<GapSpan>): E
     if (isOrderly || injected.has(gap)) continue;
     const reason = isEtcd ? gap.reason : '';
     const isRepeated =
-      reason !== '' && reason === previous?.reason && failedStarts.get(previous.endEvent ?? -1)?.endEvent === event;
+      reason !== '' &&
+      reason === previous?.reason &&
+      failedStarts.get(previous.endEvent ?? -1)?.endEvent === event;
     const first = (isRepeated ? exits.pop() : undefined) ?? { event, atNs: startNs };
     exits.push({ ...first, kind: endEvent === null ? 'staysDown' : 'exit', endNs, lanes: [lane.id], reason });
     previous = gap;

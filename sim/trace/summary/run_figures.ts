@@ -180,11 +180,17 @@ function wasLeader(facts: RunFacts, lane: number, event: number): boolean {
  * Returns when the last machine that a fault took down ran again, or undefined if it took none down. A process
  * that a supervisor restarts has no repair in the trace. `nextEvents` has each machine's next fault.
  */
-function upAgainNsOf({ isOnLinks, lanes, event, atNs }: FaultGroup, facts: RunFacts, nextEvents: ReadonlyMap<number, number>): number | undefined {
+function upAgainNsOf(
+  { isOnLinks, lanes, event, atNs }: FaultGroup,
+  facts: RunFacts,
+  nextEvents: ReadonlyMap<number, number>,
+): number | undefined {
   const endsNs = (isOnLinks ? [] : lanes).flatMap((lane) => {
     const { gaps } = facts.lifeOf(lane);
     const gap = gaps[positionAt(gaps, event) + 1];
-    return gap?.startNs === atNs && gap.event < (nextEvents.get(lane) ?? Infinity) && gap.kind !== 'paused' ? gap.endNs : [];
+    return gap?.startNs === atNs && gap.event < (nextEvents.get(lane) ?? Infinity) && gap.kind !== 'paused'
+      ? gap.endNs
+      : [];
   });
   return endsNs.length === 0 ? undefined : Math.max(...endsNs);
 }

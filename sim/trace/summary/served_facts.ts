@@ -87,7 +87,12 @@ function targetReader({ trace, info }: MeasuredRun): (attempts: readonly Attempt
   };
 }
 
-function otherLeader({ info }: MeasuredRun, facts: RunFacts, target: LaneId, outage: Outage): LaneId | undefined {
+function otherLeader(
+  { info }: MeasuredRun,
+  facts: RunFacts,
+  target: LaneId,
+  outage: Outage,
+): LaneId | undefined {
   const [first, last] = [facts.eventAt(outage.startNs), facts.eventAt(outage.endNs)];
   return info.lanes.find(({ id, group }) => {
     if (id === target || group !== info.lanes[target]?.group) return false;
@@ -97,4 +102,3 @@ function otherLeader({ info }: MeasuredRun, facts: RunFacts, target: LaneId, out
     return isRunning && role?.role === 'leader' && (role.endEvent ?? Infinity) > last;
   })?.id;
 }
-

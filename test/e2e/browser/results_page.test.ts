@@ -28,7 +28,7 @@ describePage('the results page', (stage) => {
     await page.locator('.subjects summary:visible').press('Enter');
     expect(await page.getByRole('row', { name: /^pause/ }).textContent()).toMatch(/not tested.*2 tries$/);
     const figures = page.locator('.figures');
-    expect(await figures.textContent()).toMatch(/Longest outage: [\d.]+ m?s.*, during pause/);
+    expect(await figures.textContent()).toMatch(/^[\d.]+%: .* served\. Longest outage: [\d.]+ m?s/);
     const [seed = ''] = /seed \d+/.exec((await figures.getByRole('button').textContent()) ?? '') ?? [];
     await figures.getByRole('button').press('Enter');
     await page.waitForSelector('.debugger');
@@ -73,7 +73,7 @@ describePage('the results page', (stage) => {
     expect(await outages.textContent()).toMatch(
       /=500.*=1500.*worst, seed.*higher in 10 of 10 seedspaired difference \+.*\[\+/,
     );
-    expect(await page.locator('h1').textContent()).toMatch(/warmUpMs=1500 raises the longest outage by/);
+    expect(await page.locator('.results-verdict').textContent()).toMatch(/Requests served: [\d.]+% with warmUpMs=500.*warmUpMs=1500 raises the longest outage by/);
     expect(await page.getByRole('figure', { name: 'p50 latency' }).count()).toBe(0);
     const plot = outages.getByRole('slider').last();
     await plot.press('ArrowLeft');

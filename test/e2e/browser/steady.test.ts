@@ -35,7 +35,7 @@ describePage('layout stability', (stage) => {
     const facts = await page.locator('.facts').textContent();
     await page.getByRole('button', { name: 'Resume' }).click();
     await page.locator('.chapter').first().focus();
-    await summary.filter({ hasText: 'Leader changes: 1.' }).waitFor();
+    await summary.filter({ hasText: 'is elected in term' }).waitFor();
     expect(await summary.textContent()).not.toContain('in 1.5 s');
     expect(await page.locator('.facts').textContent()).not.toBe(facts);
     expect(await page.evaluate('document.activeElement.className')).toBe('chapter');

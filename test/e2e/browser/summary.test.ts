@@ -16,7 +16,7 @@ describePage('the first screen of a passing run', (stage) => {
   it('has a summary and charts, and adds detail as a chapter and the keys zoom in', async () => {
     const page = await open();
     expect(await page.locator('.run-summary').innerText()).toMatch(
-      /\d faults in 11\.2 s.*operations were served.*\d+ checks passed/s,
+      /\d faults in 11\.2 s.*is linearizable.*isolate n\d.*is elected.*Served: \d+ of \d+.*\d+ checks passed/s,
     );
     expect(await page.locator('.check:visible').count()).toBe(0);
     expect(await page.locator('.top button:visible').count()).toBe(3);

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { comparisonLines, formatAnswer } from '../../../sim/report/metric_table.ts';
-import { tabulateMetrics } from '../../../sim/trace/summary/comparison.ts';
+import { describeServedShares, tabulateMetrics } from '../../../sim/trace/summary/comparison.ts';
+import { withServedShare } from '../../../sim/trace/summary/service_text.ts';
 
 type Variants = Record<string, (seed: number) => Record<string, number>>;
 
@@ -46,4 +47,19 @@ it('claims no difference that the seeds do not show', () => {
 it('gives long names a line each', () => {
   const lines = linesOf({ ['a'.repeat(40)]: calm, ['b'.repeat(40)]: down(8000) }).slice(1);
   expect(lines.filter((line = '') => line.length > 100)).toEqual([]);
+});
+
+it('shows the share of the requests served instead of the availability, unless the user has picked that', () => {
+  const service = { attempts: 3, served: 2 };
+  const runs = Object.entries({ a: 0.25, b: 0.03 }).map(([scenario, availability]) => {
+    const metrics = { availability, longestOutageMs: 300, p50Ms: 1, p99Ms: 2, maxMs: 3 };
+    return withServedShare({ scenario, seed: '1', service, metrics });
+  });
+  const table = tabulateMetrics(runs, ['a', 'b']);
+  expect(describeServedShares(table.rows)?.message).toBe('Requests served: 66.6% with a, 66.6% with b');
+  const lines = comparisonLines(table, ['a', 'b'], false);
+  expect(lines[1]).toMatch(/^ {2}share served +66\.6% +66\.6%/);
+  expect(lines.join()).not.toContain('availability');
+  const picked = { service, metrics: { availability: 0.5, longestOutageMs: 300 } };
+  expect(withServedShare(picked)).toEqual(picked);
 });

@@ -65,7 +65,7 @@ it('prints a lost subject once', () => {
   const warnings = [{ ...msg('test/lost', 'no quota'), kind: 'lostSubject' as const }];
   const file = runScenario({ scenario: completeScenario(logging(1n), 'test.ts'), seed: '1' });
   const { info } = withVacuityCheck({ ...file, info: { ...file.info, warnings } });
-  const text = formatRunReport(info, { footer: [] }, String);
+  const text = formatRunReport({ ...file, info }, { footer: [] }, String);
   expect(text.match(/no quota|INCONCLUSIVE/g)).toEqual(['INCONCLUSIVE', 'no quota']);
 });
 

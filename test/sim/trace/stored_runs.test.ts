@@ -85,7 +85,14 @@ describe.each(['passed', 'program', 'shrunk'])('the trace "%s"', (run) => {
     const name = `ab28c6a9/${run}.detcd`;
     const { summary, verdict, explanation } = storedInfo(bytesOf(name));
     const { info } = read(name);
-    expect([info.summary, info.verdict, info.explanation]).toEqual([summary, verdict, explanation]);
+    expect([info.verdict, info.explanation]).toEqual([verdict, explanation]);
+    // That build attributed outages to faults, and ended a crash at the next start instead of its repair.
+    const comparable = ({ faults, service, ...totals }: RunInfo['summary']) => ({
+      totals,
+      faults: faults?.map(({ atNs, event, family, label, targets }) => [atNs, event, family, label, targets]),
+      service: { ...service, longestOutage: { ...service?.longestOutage, faults: [] } },
+    });
+    expect(comparable(info.summary)).toEqual(comparable(summary));
   });
 
   it.each(['c9e1ce23', 'ab28c6a9'])('of %s is the same in both forms', (commit) => {

@@ -200,7 +200,7 @@ describe('the text and HTML reports', () => {
     );
   });
 
-  it('of a pass name the longest outage, its fault and its seed', () => {
+  it('of a pass name the longest outage and its seed, and blame no fault', () => {
     const runs = [1, 2].map((seed) => {
       const faults = [verbatim(`pause n${seed}`)];
       const longestOutage = { startNs: 0, durationNs: seed * 1e9, end: 'served', faults } as const;
@@ -215,7 +215,7 @@ describe('the text and HTML reports', () => {
       'PASSED  a: no violation in 2 seeds',
       '  faults     4: pause 4',
       '  operations 8 of 10 served',
-      '  outage     longest: 2 s, during pause n2 (seed 2)',
+      '  outage     longest: 2 s (seed 2)',
     ]);
   });
 

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { formatRunReport } from '../../../../cli/shared/run_report.ts';
+import { formatSummary } from "../../../../sim/report/summary_text.ts";
 import { dbPath, walDirectory } from '../../../../core/server/boot.ts';
 import { Backend } from '../../../../core/storage/backend/backend.ts';
 import { Buckets } from '../../../../core/storage/backend/bucket_names.ts';
@@ -43,7 +43,7 @@ describe('runbook steps', { tags: 'slow' }, () => {
       { database: { sizeBytes: 2e8 } },
     );
     expect(missingKeys().length).toBeGreaterThan(15);
-    expect(formatRunReport(info, { footer: [] }, (text) => text)).toContain(
+    expect(formatSummary(info).body.join("\n")).toContain(
       `writes lost: ${missingKeys().length} (put(k`,
     );
   });
