@@ -262,14 +262,14 @@ function readInfo(bytes: Uint8Array, version: number, events: EventSource): RunI
 }
 
 function eventsIn(columns: TraceColumns): EventSource {
-  const { kinds, lanes, timesNs, argumentStarts, argumentsFlat, textEnds, textBytes } = columns;
+  const { kinds, lanes, timesNs, causes, argumentStarts, argumentsFlat, textEnds, textBytes } = columns;
   const arg = (event: number, position: number): number =>
     argumentsFlat[(argumentStarts[event] as number) + position] as number;
   const text = (event: number, position: number): string => {
     const id = arg(event, position);
     return toText(fromBytes(textBytes.subarray(textEnds[id - 1] ?? 0, textEnds[id] ?? 0)));
   };
-  return { length: kinds.length, kinds, lanes, timesNs, arg, text };
+  return { length: kinds.length, kinds, lanes, timesNs, causes, arg, text };
 }
 
 /** The number of sections before the argument columns: run info, kinds, lanes, times and causes. */

@@ -35,7 +35,9 @@ describe('the report of a run', () => {
       const durationMs = 'etcd' in scenario.machines ? 1000 : 15_000;
       const { info, trace } = runScenario({ scenario, seed: '1', members: 3, clients: 3, durationMs });
       const lines = reportLines(info, trace);
-      expect(lines[0]).toMatch(new RegExp(`^PASSED {2}${scenario.name}, seed 1: .*(?:is linearizable|checks? held)`));
+      expect(lines[0]).toMatch(
+        new RegExp(`^PASSED {2}${scenario.name}, seed 1: .*(?:is linearizable|checks? held)`),
+      );
       expect(lines.length).toBeLessThanOrEqual(quickScenarios.has(scenario.name) ? 20 : 28);
       expect(widthOf(lines)).toBeLessThanOrEqual(100);
     },
@@ -90,7 +92,9 @@ describe('the report of a run', () => {
       steps: [step, step],
     };
     const shown = (run: RunInfo, verbose = false) =>
-      formatRunReport({ info: run, trace: new Trace() }, { verbose, footer: [] }, String).match(/retold|advice/g);
+      formatRunReport({ info: run, trace: new Trace() }, { verbose, footer: [] }, String).match(
+        /retold|advice/g,
+      );
     expect(shown({ ...failed, explanation })).toEqual(['advice']);
     expect(shown({ ...failed, explanation }, true)).toEqual(['retold', 'advice']);
     expect(shown(failed)).toEqual(['retold', 'advice']);

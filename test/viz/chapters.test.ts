@@ -41,7 +41,13 @@ const leads = (atMs: number, lane: number, term: number): Step => [
 
 let nextId = 0;
 /** A put of the client c1. `text` is its response. */
-function call(fromMs: number, toMs: number, status: number = Status.ok, text = '', request: object = { key: 'x' }): Step[] {
+function call(
+  fromMs: number,
+  toMs: number,
+  status: number = Status.ok,
+  text = '',
+  request: object = { key: 'x' },
+): Step[] {
   const operation = nextId++;
   return [
     [fromMs, (builder) => builder.at(fromMs, 4, 'invoke', { operation, text: JSON.stringify(request) })],
@@ -192,10 +198,17 @@ describe('an outage', () => {
 
   it('is not ended by a request that needs no quorum', () => {
     const split = (request: object): unknown[] =>
-      inPause(...call(2000, 3000, Status.unknown), ...call(3001, 3002, Status.ok, '', request), ...call(3003, 4000, Status.unknown));
+      inPause(
+        ...call(2000, 3000, Status.unknown),
+        ...call(3001, 3002, Status.ok, '', request),
+        ...call(3003, 4000, Status.unknown),
+      );
     const local = { kind: 'range', key: 'x', serializable: true };
     for (const request of [{ method: 'status' }, local]) expect(split(request)).toEqual([[2000, 4000]]);
-    for (const request of [{ kind: 'range', key: 'x' }, { kind: 'txn', success: [local, { kind: 'put' }] }])
+    for (const request of [
+      { kind: 'range', key: 'x' },
+      { kind: 'txn', success: [local, { kind: 'put' }] },
+    ])
       expect(split(request)).toHaveLength(2);
   });
 
@@ -226,7 +239,9 @@ describe('an outage', () => {
 describe('the summary', () => {
   it('counts the operations, and gives an outage the time that its chapter has', () => {
     const model = failover();
-    expect(describeResponse(model, outlineOf(model))).toEqual(['Served: 157 of 157 (100%); nothing for 1.2 s from 3.000 s.']);
+    expect(describeResponse(model, outlineOf(model))).toEqual([
+      'Served: 157 of 157 (100%); nothing for 1.2 s from 3.000 s.',
+    ]);
   });
 
   it('has the writes that a restore has lost', () => {
@@ -234,7 +249,9 @@ describe('the summary', () => {
     const restore = { kind: 'restoreSnapshot', atMs: 2500, revision: 2, bumpRevision: 0 } as const;
     const restores = [{ ...restore, lostWrites, staleWatchers: [] }];
     const model = runOf(steady(0, 3000), { summary: { ...runOf([]).info.summary, restores } });
-    expect(describeResponse(model, outlineOf(model))[1]).toBe('The restore at 2.500 s lost 1 acknowledged write.');
+    expect(describeResponse(model, outlineOf(model))[1]).toBe(
+      'The restore at 2.500 s lost 1 acknowledged write.',
+    );
   });
 
   it('lists the strategies, and what the workload exercised', () => {

@@ -27,7 +27,8 @@ function infoOf(scenario: Scenario): RunInfo {
   return info;
 }
 
-const outageOf = ({ summary }: RunInfo): string => describeLongestOutage(summary.service?.longestOutage).message;
+const outageOf = ({ summary }: RunInfo): string =>
+  describeLongestOutage(summary.service?.longestOutage).message;
 const countFaults = ({ summary }: RunInfo): number | undefined => summary.faults?.length;
 
 /**
@@ -114,9 +115,7 @@ describe('the figures of two stores', () => {
   });
 
   it('in an outage before anything was served', () => {
-    expect(outageOf(stores(pausing(0, 1, 2)))).toMatch(
-      /^9\d0 ms, from the start$/,
-    );
+    expect(outageOf(stores(pausing(0, 1, 2)))).toMatch(/^9\d0 ms, from the start$/);
   });
 
   it('with one hung member', () => {

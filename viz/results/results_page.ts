@@ -56,9 +56,9 @@ function resultsParts({ campaign }: Results, subjects: readonly Subject[]): Chil
     .map((status) => ({ status, count: subjects.filter((each) => each.status === status).length }))
     .filter(({ count }) => count > 0);
   const many = campaign ? t`${subjects.length} scenarios` : t`${subjects.length} tests`;
-  const [title = many, ...answers] = campaign?.isComparison
+  const [title = '', ...answers] = campaign?.isComparison
     ? describeComparison(subjects, tallied)
-    : [only?.name];
+    : [only?.name ?? many];
   const lines = campaign?.reasons.map((each) =>
     [each.scenario, each.id, translatedMessage(each)].filter(Boolean).join(': '),
   ) ?? [counts.map(({ status, count }) => `${count} ${translated(statusLabels[status])}`).join(' \u00b7 ')];

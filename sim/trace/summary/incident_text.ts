@@ -201,7 +201,10 @@ function describeLoss(incident: LossIncident, info: RunInfo): StructuredMessage 
       ? msg('incident/uncommitted', 'the uncommitted {range}', { range })
       : committedCount > last - first
         ? msg('incident/committed', 'the committed {range}', { range })
-        : msg('incident/part-committed', '{range}, {committedCount} of them committed', { range, committedCount });
+        : msg('incident/part-committed', '{range}, {committedCount} of them committed', {
+            range,
+            committedCount,
+          });
   const fields = { machines: namesOf(info, lanes), entries };
   const loss =
     kind === 'overwrite'

@@ -20,7 +20,10 @@ const listedMax = 3;
 /** Returns the counts, and then a line for the outages that are alike. With `isComplete`, each has its own. */
 export function describeServed(facts: ServedFacts, info: RunInfo, isComplete = false): StructuredMessage[] {
   const { outages } = facts;
-  const alike = groupBy(outages, ({ target, leader, startNs }) => `${target} ${leader} ${isComplete && startNs}`);
+  const alike = groupBy(
+    outages,
+    ({ target, leader, startNs }) => `${target} ${leader} ${isComplete && startNs}`,
+  );
   const lines =
     isComplete || alike.size <= listedMax
       ? [...alike.values()].map((own) => withTarget(describeOutages(own), own[0], info))
@@ -53,11 +56,15 @@ function withTarget(outage: StructuredMessage, known: DetailedOutage, { lanes }:
   if (machine === undefined) return outage;
   return leader === undefined
     ? msg('served/at-one', '{outage}, while all requests went to {machine}', { outage, machine })
-    : msg('served/at-follower', '{outage}, while all requests went to {machine} and {leader} stayed the leader', {
-        outage,
-        machine,
-        leader,
-      });
+    : msg(
+        'served/at-follower',
+        '{outage}, while all requests went to {machine} and {leader} stayed the leader',
+        {
+          outage,
+          machine,
+          leader,
+        },
+      );
 }
 
 function describeTimes(outages: readonly Outage[]): StructuredMessage[] {

@@ -73,7 +73,9 @@ describePage('the results page', (stage) => {
     expect(await outages.textContent()).toMatch(
       /=500.*=1500.*worst, seed.*higher in 10 of 10 seedspaired difference \+.*\[\+/,
     );
-    expect(await page.locator('.results-verdict').textContent()).toMatch(/Requests served: [\d.]+% with warmUpMs=500.*warmUpMs=1500 raises the longest outage by/);
+    expect(await page.locator('.results-verdict').textContent()).toMatch(
+      /Requests served: [\d.]+% with warmUpMs=500.*warmUpMs=1500 raises the longest outage by/,
+    );
     expect(await page.getByRole('figure', { name: 'p50 latency' }).count()).toBe(0);
     const plot = outages.getByRole('slider').last();
     await plot.press('ArrowLeft');

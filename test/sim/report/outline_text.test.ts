@@ -1,7 +1,7 @@
 /** Tests the list of facts of a passing run on scripts whose events are known. */
 import { describe, expect, it } from 'vitest';
 import { steadyWrites } from '../../../scenarios/api.ts';
-import { etcd, type Nemesis, type Scenario } from '../../../sim/api/library.ts';
+import { etcd, type EtcdNemesis, type Scenario } from '../../../sim/api/library.ts';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { outlineLines } from '../../../sim/report/outline_text.ts';
 import { runScenario } from '../../../sim/run/run.ts';
@@ -12,13 +12,13 @@ import type { Script } from '../../../sim/world/script.ts';
 import { chaptersOf, modelOf } from '../../viz/page_model.ts';
 
 /** Runs a script once n1 leads. */
-function runOf(script: (nemesis: Nemesis) => Script, scenario: Partial<Scenario> = {}): RunFile {
+function runOf(script: (nemesis: EtcdNemesis) => Script, scenario: Partial<Scenario> = {}): RunFile {
   const whole = {
     machines: { etcd: etcd({ members: 3 }) },
     workload: steadyWrites(),
     clients: 1,
     durationMs: 4000,
-    *nemesis(nemesis: Nemesis) {
+    *nemesis(nemesis: EtcdNemesis) {
       yield* nemesis.moveLeader('n1');
       yield* script(nemesis);
     },
@@ -30,7 +30,8 @@ function runOf(script: (nemesis: Nemesis) => Script, scenario: Partial<Scenario>
 }
 
 /** Returns the text without its wrapping and alignment. */
-const textOf = (file: RunFile, verbose = false): string => outlineLines(file, verbose).join(' ').replaceAll(/ +/g, ' ');
+const textOf = (file: RunFile, verbose = false): string =>
+  outlineLines(file, verbose).join(' ').replaceAll(/ +/g, ' ');
 
 describe('the outline of a pass', { tags: 'slow' }, () => {
   it('has the entries that a lying disk loses and the election, at the times of the chapters', () => {
@@ -45,10 +46,15 @@ describe('the outline of a pass', { tags: 'slow' }, () => {
     );
     const lines = chaptersOf(modelOf(file))
       .flatMap(({ incidents }) => incidents)
-      .filter(({ kind, atNs }) => ['fault', 'election', 'change'].includes(kind) && atNs >= (file.info.bootMs ?? 0) * 1e6);
+      .filter(
+        ({ kind, atNs }) =>
+          ['fault', 'election', 'change'].includes(kind) && atNs >= (file.info.bootMs ?? 0) * 1e6,
+      );
     expect(lines.length).toBeGreaterThan(3);
     for (const { kind, atNs, describe: describeLine } of lines)
-      expect(text).toContain(`${(atNs / 1e9).toFixed(3)} s ${kind === 'fault' ? 'FAULT ' : ''}${describeLine()}`);
+      expect(text).toContain(
+        `${(atNs / 1e9).toFixed(3)} s ${kind === 'fault' ? 'FAULT ' : ''}${describeLine()}`,
+      );
     expect(text.match(/is elected/g)).toHaveLength(file.info.summary.leaderChanges ?? -1);
   });
 
@@ -69,7 +75,9 @@ describe('the outline of a pass', { tags: 'slow' }, () => {
       yield* nemesis.sleep(3000);
       nemesis.resume('n2');
     });
-    expect(textOf(file)).toMatch(/every unserved request went to n2 .* all requests went to n2 and n1 stayed the leader$/);
+    expect(textOf(file)).toMatch(
+      /every unserved request went to n2 .* all requests went to n2 and n1 stayed the leader$/,
+    );
   });
 
   it('says once that a member stays down, with its error', () => {
@@ -79,7 +87,9 @@ describe('the outline of a pass', { tags: 'slow' }, () => {
       nemesis.rotDisk('n2', { under: 'member/wal' });
       nemesis.restart('n2');
     });
-    expect(textOf(file).match(/n2 (?:goes down|exits and stays down: wal)/g)).toEqual(['n2 exits and stays down: wal']);
+    expect(textOf(file).match(/n2 (?:goes down|exits and stays down: wal)/g)).toEqual([
+      'n2 exits and stays down: wal',
+    ]);
   });
 
   it('groups frequent faults, and keeps the rare catch-up by snapshot', () => {
@@ -97,7 +107,9 @@ describe('the outline of a pass', { tags: 'slow' }, () => {
       },
       { machines },
     );
-    expect(textOf(file)).toMatch(/kill n3.* 12x pause, the last at [\d.]+ s: n2 \(12\) .*n3 catches up by a snapshot/);
+    expect(textOf(file)).toMatch(
+      /kill n3.* 12x pause, the last at [\d.]+ s: n2 \(12\) .*n3 catches up by a snapshot/,
+    );
     expect(textOf(file, true).match(/pause n2, for 10 ms/g)).toHaveLength(12);
   });
 
@@ -120,11 +132,18 @@ describe('the outline of a pass', { tags: 'slow' }, () => {
     const program = { id: info.lanes.length, kind: 'machine', name: 'api', service: 'node' } as const;
     expect(held({ lanes: [...info.lanes, program] })).toMatch(/^etcd's history is linearizable/);
     const having = (status: 'not applicable' | 'known failure'): Partial<RunInfo> => {
-      const checks = info.verdict.checks.map((each) => (each.id === 'history/linearizability' ? { ...each, status } : each));
+      const checks = info.verdict.checks.map((each) =>
+        each.id === 'history/linearizability' ? { ...each, status } : each,
+      );
       return { verdict: { ...info.verdict, checks } };
     };
     const restored = { summary: { ...info.summary, restores: [{} as never] } };
-    for (const change of [having('not applicable'), having('known failure'), { linearizations: [] }, restored])
+    for (const change of [
+      having('not applicable'),
+      having('known failure'),
+      { linearizations: [] },
+      restored,
+    ])
       expect(held(change)).toMatch(/^\d+ checks held for/);
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { formatSummary } from "../../../../sim/report/summary_text.ts";
+import { formatSummary } from '../../../../sim/report/summary_text.ts';
 import { dbPath, walDirectory } from '../../../../core/server/boot.ts';
 import { Backend } from '../../../../core/storage/backend/backend.ts';
 import { Buckets } from '../../../../core/storage/backend/bucket_names.ts';
@@ -43,9 +43,7 @@ describe('runbook steps', { tags: 'slow' }, () => {
       { database: { sizeBytes: 2e8 } },
     );
     expect(missingKeys().length).toBeGreaterThan(15);
-    expect(formatSummary(info).body.join("\n")).toContain(
-      `writes lost: ${missingKeys().length} (put(k`,
-    );
+    expect(formatSummary(info).body.join('\n')).toContain(`writes lost: ${missingKeys().length} (put(k`);
   });
 
   it('a member that is wiped after a restore gets the restored keys', () => {
