@@ -48,8 +48,3 @@ export function formatZones(lanes: readonly Lane[]): string {
 export function isMachine({ kind }: Lane): boolean {
   return kind === 'member' || kind === 'machine';
 }
-
-/** Whether the lane is an etcd member, which has a raft log and a store. */
-export function isEtcdMember({ kind, service = 'etcd' }: Lane): boolean {
-  return kind === 'member' && service === 'etcd';
-}

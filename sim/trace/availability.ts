@@ -15,10 +15,12 @@
 import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
 import type { Lane, LaneId } from '../base/lane.ts';
-import type { EventSource } from './facts/events.ts';
-import { RunFacts } from './facts/facts.ts';
-import type { Election } from './facts/lives.ts';
 import { argument, Kind, statusNames } from './kinds.ts';
+import type { Trace } from './trace.ts';
+
+/** The part of a trace that measurements read. */
+export type TraceEvents = Readonly<Pick<Trace, 'length' | 'arg' | 'text'>> &
+  Readonly<Record<'timesNs' | 'kinds' | 'lanes', ArrayLike<number>>>;
 
 /** The operations that have ended, each at the time of its end, in that order. */
 export interface OperationSeries {
@@ -95,7 +97,7 @@ const returnText = argument('return', 'text');
  * Whether a `return` event is that of a served operation. Its status says whether the operation took effect,
  * and `isError` in its JSON marks the exceptions, such as a 503 response or "lease not found".
  */
-export function isServedReturn(trace: EventSource, event: number): boolean {
+export function isServedReturn(trace: TraceEvents, event: number): boolean {
   // Parsing would be slower. A string in the JSON cannot match, because its quotes are escaped.
   const text = trace.text(event, returnText);
   return statusNames[trace.arg(event, returnStatus)] === 'ok'
@@ -106,7 +108,7 @@ export function isServedReturn(trace: EventSource, event: number): boolean {
 const invokeText = argument('invoke', 'text');
 
 /** Whether an `invoke` event is a serializable range, or a call of etcd that concerns only one member. */
-function isLocalRequest(trace: EventSource, event: number): boolean {
+function isLocalRequest(trace: TraceEvents, event: number): boolean {
   const text = trace.text(event, invokeText);
   if (text.includes('"serializable":true')) return !text.includes('"kind":"txn"');
   return /"method":"(?:status|hash|hash_kv|defragment)"/.test(text);
@@ -118,8 +120,8 @@ export interface ServiceEvents {
   readonly attempts: readonly Attempt[];
   /** The longest latency that the workload has without faults (default: unknown, so the median stands in). */
   readonly usualNs?: number | undefined;
-  /** Undefined if no machine was ever a leader. */
-  readonly leaderChanges: readonly { readonly atNs: number; readonly lane: LaneId }[] | undefined;
+  /** Undefined if no machine was ever a leader. `readMeasuredEvents` reads them. */
+  readonly leaderChanges?: readonly { readonly atNs: number; readonly lane: LaneId }[] | undefined;
 }
 
 /**
@@ -127,7 +129,7 @@ export interface ServiceEvents {
  * client may stop.
  */
 export function readServiceEvents(
-  trace: EventSource,
+  trace: TraceEvents,
   lanes: readonly Lane[],
   faultsEndNs: number,
 ): ServiceEvents {
@@ -159,20 +161,7 @@ export function readServiceEvents(
         if (attempt.lane === trace.lanes[event])
           attempt.endNs = Math.min(attempt.endNs, timesNs[event] as number);
   }
-  const { elections } = new RunFacts(trace, lanes);
-  const leaderChanges = leaderChangesOf(elections, lanes).filter(({ atNs }) => atNs <= faultsEndNs);
-  return { attempts, leaderChanges: elections.length === 0 ? undefined : leaderChanges };
-}
-
-/** Leaves out each service's first election, and a primary without terms that merely starts again. */
-export function leaderChangesOf(elections: readonly Election[], lanes: readonly Lane[]): Election[] {
-  const latest = new Map<string | undefined, Election>();
-  return elections.filter((election) => {
-    const { lane, term } = election;
-    const previous = latest.get(lanes[lane]?.group);
-    latest.set(lanes[lane]?.group, election);
-    return previous !== undefined && (term > 0 || previous.lane !== lane);
-  });
+  return { attempts };
 }
 
 /**

@@ -27,7 +27,7 @@ import { type RecordedEvents, type RecordedRun, type RunInfo, TraceFormatError }
 import { Digest, digestOfParts, Trace } from './trace.ts';
 import { msg } from '../base/message.ts';
 import { findVersionProblem, storedFormats } from '../base/stored_formats.ts';
-import type { EventSource } from './facts/events.ts';
+import type { TraceEvents } from './availability.ts';
 import { migrateVersion3 } from './migrate_version3.ts';
 import { parseRunInfo } from './run_info_schema.ts';
 import { withoutFigures } from './stored_info.ts';
@@ -251,7 +251,7 @@ function readU32(bytes: Uint8Array, at: number, name: string): number {
   return (a | (b << 8) | (c << 16) | (d << 24)) >>> 0;
 }
 
-function readInfo(bytes: Uint8Array, version: number, events: EventSource): RunInfo {
+function readInfo(bytes: Uint8Array, version: number, events: TraceEvents): RunInfo {
   let value: unknown;
   try {
     value = parseUntrustedJson(toText(fromBytes(bytes)));
@@ -261,15 +261,15 @@ function readInfo(bytes: Uint8Array, version: number, events: EventSource): RunI
   return version === 3 ? migrateVersion3(value)(events) : parseRunInfo(value);
 }
 
-function eventsIn(columns: TraceColumns): EventSource {
-  const { kinds, lanes, timesNs, causes, argumentStarts, argumentsFlat, textEnds, textBytes } = columns;
+function eventsIn(columns: TraceColumns): TraceEvents {
+  const { kinds, lanes, timesNs, argumentStarts, argumentsFlat, textEnds, textBytes } = columns;
   const arg = (event: number, position: number): number =>
     argumentsFlat[(argumentStarts[event] as number) + position] as number;
   const text = (event: number, position: number): string => {
     const id = arg(event, position);
     return toText(fromBytes(textBytes.subarray(textEnds[id - 1] ?? 0, textEnds[id] ?? 0)));
   };
-  return { length: kinds.length, kinds, lanes, timesNs, causes, arg, text };
+  return { length: kinds.length, kinds, lanes, timesNs, arg, text };
 }
 
 /** The number of sections before the argument columns: run info, kinds, lanes, times and causes. */

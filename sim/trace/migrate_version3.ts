@@ -20,9 +20,9 @@ import {
   seriesOf,
   type ServiceEvents,
   stallFactor,
+  type TraceEvents,
   workloadEventsOf,
 } from './availability.ts';
-import type { EventSource } from './facts/events.ts';
 import { ownBuildName } from './fingerprint.ts';
 import { Kind } from './kinds.ts';
 import { type EarlyActivity, earlyActivitySchema, migrateActivity } from './migrate_activity.ts';
@@ -91,7 +91,7 @@ interface ControlRuns {
  * Validates the run info of a version 3 trace. Returns a function that gives today's run info for the trace's
  * events. Throws TraceFormatError.
  */
-export function migrateVersion3(value: unknown): (trace: EventSource) => RunInfo {
+export function migrateVersion3(value: unknown): (trace: TraceEvents) => RunInfo {
   checkRunInfo(version3, value);
   const old = value as Version3;
   const info = withFindings(parseRunInfo(withRenamedFields(old)), old);
@@ -156,7 +156,7 @@ function withFindings(info: RunInfo, old: Version3): RunInfo {
 }
 
 /** Returns undefined for a run that has never been measured, such as a recorded history. */
-function measurementOf(info: RunInfo, old: Version3, trace: EventSource): MeasurementInputs | undefined {
+function measurementOf(info: RunInfo, old: Version3, trace: TraceEvents): MeasurementInputs | undefined {
   const { service, outages } = old.summary;
   if (service === undefined && outages === undefined && info.activity === undefined) return undefined;
   const faultsEndNs = faultsEndOf(info, trace);
@@ -202,7 +202,7 @@ function measurementOf(info: RunInfo, old: Version3, trace: EventSource): Measur
 }
 
 /** A violation may have ended the phase early. Then faults were healed at that time, or the run is short. */
-function faultsEndOf(info: RunInfo, { length, kinds, timesNs }: EventSource): number {
+function faultsEndOf(info: RunInfo, { length, kinds, timesNs }: TraceEvents): number {
   const { bootMs = 0, options, faultSchedule, verdict, summary } = info;
   const plannedNs = faultsEndNsOf(bootMs + options.durationMs, faultSchedule);
   const earlyNs = verdict.violations
@@ -235,8 +235,12 @@ function usualLatencyNs(
  * names, so the latencies must agree too. A built-in scenario has no fingerprint.
  */
 function hasMetricsOf(workload: ServiceEvents, info: RunInfo): boolean {
-  const names = Object.keys(info.summary.metrics ?? {}).filter((name) => !retiredMetrics.includes(name));
+  const names = Object.keys(info.summary.metrics ?? {}).filter(
+    // `workload` has no leader changes.
+    (name) => !retiredMetrics.includes(name) && name !== 'leaderChanges',
+  );
   const computed = finiteOf(measureOperations(workload, workload.attempts, {}, false).figures);
+  if (info.summary.metrics === undefined && info.summary.elections > 0) return false;
   if (names.join() !== Object.keys(computed).join()) return false;
   return info.fingerprint === undefined || hasLatenciesOf(workload, info);
 }

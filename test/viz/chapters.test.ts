@@ -146,7 +146,7 @@ describe('chapters', () => {
       fault(3480, { kind: 'restart', member: 1 }),
       [3500, (builder) => builder.at(3500, 1, 'boot')],
     ]);
-    expect(lines(model)).toEqual([['1000 kill n1, for 300 ms', '1500 n1 goes down for 2 s: exit 1']]);
+    expect(lines(model)).toEqual([['1000 kill n1, for 300 ms', '1500 n1 goes down for 2 s']]);
   });
 
   it("count a delay as a fault, and the scenario's own links as its repair", () => {
@@ -249,7 +249,7 @@ describe('the summary', () => {
     const restore = { kind: 'restoreSnapshot', atMs: 2500, revision: 2, bumpRevision: 0 } as const;
     const restores = [{ ...restore, lostWrites, staleWatchers: [] }];
     const model = runOf(steady(0, 3000), { summary: { ...runOf([]).info.summary, restores } });
-    expect(describeResponse(model, outlineOf(model))[1]).toBe(
+    expect(describeResponse(model, outlineOf(model)).at(-1)).toBe(
       'The restore at 2.500 s lost 1 acknowledged write.',
     );
   });

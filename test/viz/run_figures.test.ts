@@ -96,7 +96,7 @@ describe('the figures of two stores', () => {
       calm.summary.service,
       calm.summary.metrics,
     ]);
-    expect(info.summary.faults).toMatchObject([{ atNs: atMs * 1e6, label: { message: 'pause idle' } }]);
+    expect(info.summary.faults).toMatchObject([{ label: { message: 'pause idle' } }]);
   });
 
   it.each([

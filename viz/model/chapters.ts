@@ -155,8 +155,8 @@ const simultaneousNs = 50_000_000;
 
 function outageLine(outage: DetailedOutage, faultsNs: readonly number[]): ChapterLine {
   const { startNs, endNs, end, event, servesLocally } = outage;
-  // A request that was sent just before a fault may be the first to fail. Its outage would otherwise be in the
-  // chapter before that fault.
+  // A request that was sent just before a fault may be the first to fail. Its outage would otherwise be in
+  // the chapter before that fault.
   const placeNs =
     faultsNs.find((faultNs) => faultNs >= startNs && faultNs < startNs + simultaneousNs) ?? startNs;
   const describe = (): string => {

@@ -1,7 +1,5 @@
 /** Classifies lanes. A run can mix services, so the viewer decides what to draw and offer for each lane. */
-import { isEtcdMember, isMachine, type Lane } from '../../sim/base/lane.ts';
-
-export { isEtcdMember };
+import { isMachine, type Lane } from '../../sim/base/lane.ts';
 
 /**
  * Whether the lanes are those of a recorded history, as `detcd check` draws it. A history has no machines,
@@ -9,6 +7,11 @@ export { isEtcdMember };
  */
 export function isRecordedHistory(lanes: readonly Lane[]): boolean {
   return !lanes.some(isMachine);
+}
+
+/** Whether the lane is an etcd member, which has a raft log and a store. */
+export function isEtcdMember({ kind, service = 'etcd' }: Lane): boolean {
+  return kind === 'member' && service === 'etcd';
 }
 
 /**

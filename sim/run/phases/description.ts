@@ -1,7 +1,7 @@
 /** Describes a run as the header of its trace. */
 import { version } from '../../../core/version.ts';
-import { readServiceEvents } from '../../trace/availability.ts';
 import { faultGroupsOf } from '../../trace/summary/fault_groups.ts';
+import { readMeasuredEvents } from '../../trace/summary/leader_changes.ts';
 import { completeSummary } from '../../trace/summary/run_figures.ts';
 import type { RunInfo, RunSummary, Verdict } from '../../trace/run_info.ts';
 import { warningsOf } from '../machines/obstacles.ts';
@@ -31,7 +31,7 @@ export function describeRun(
     ...run.workloadPhases.operations,
   ];
   const testStalls = world.testStalls.summarize();
-  const events = readServiceEvents(world.trace, world.lanes, world.faultsEndNs);
+  const events = readMeasuredEvents(world.trace, world.lanes, world.faultsEndNs);
   const { usualNs } = run.objectives.workloadEvents(events);
   const { fromNs } = world.measured;
   // The tests of a suite are not a workload whose service could be measured.

@@ -18,10 +18,10 @@ import {
   type Measurement,
   measureOperations,
   type OperationFilter,
-  readServiceEvents,
   type ServiceEvents,
   workloadEventsOf,
 } from '../../trace/availability.ts';
+import { readMeasuredEvents } from '../../trace/summary/leader_changes.ts';
 import type { PropertyReport } from '../../trace/violation.ts';
 import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
 import type { World } from '../world/world.ts';
@@ -118,7 +118,7 @@ export class Objectives {
 
   /** Reads the workload's operations so far. A run without faults shows its usual latency itself. */
   workloadEvents(
-    all = readServiceEvents(this.world.trace, this.world.lanes, this.world.faultsEndNs),
+    all = readMeasuredEvents(this.world.trace, this.world.lanes, this.world.faultsEndNs),
   ): ServiceEvents {
     const events = workloadEventsOf(all, this.world.measured);
     const usualNs = this.world.hasHadFault ? this.baselineLatencyNs() : longestLatencyNs(events.attempts);

@@ -1,6 +1,6 @@
 /** The sentence with which a passing run opens, in the terminal and in the viewer. */
 import { grouped } from '../../base/format_values.ts';
-import { isEtcdMember, isMachine } from '../../base/lane.ts';
+import { isMachine } from '../../base/lane.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { formatShortTime } from '../../faults/schedule.ts';
 import type { RunInfo } from '../run_info.ts';
@@ -27,10 +27,8 @@ export function describeHeld({
       : msg('held/checks', '{count} checks held for {time}', { count: grouped(passed), time });
   }
   // A program in front of etcd has a check of its own only if the scenario has a `model`.
-  const isOnlyEtcds =
-    histories.length === 1 &&
-    lanes.some(isEtcdMember) &&
-    lanes.some((lane) => isMachine(lane) && !isEtcdMember(lane));
+  const services = new Set(lanes.filter(isMachine).map(({ service }) => service));
+  const isOnlyEtcds = histories.length === 1 && summary.revision > 0 && services.size > 1;
   const claim = isOnlyEtcds
     ? msg('held/etcd-history', "etcd's history is linearizable")
     : msg('held/history', 'the history is linearizable');

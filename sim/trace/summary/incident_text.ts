@@ -7,7 +7,7 @@
  */
 import { grouped } from '../../base/format_values.ts';
 import { groupBy } from '../../base/group_by.ts';
-import { isEtcdMember, type LaneId } from '../../base/lane.ts';
+import type { LaneId } from '../../base/lane.ts';
 import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
 import type { Family } from '../../faults/families.ts';
 import { formatShortDuration } from '../../faults/fault.ts';
@@ -151,9 +151,8 @@ export function describeIncident(incident: Incident, info: RunInfo): StructuredM
       return describeFault(incident, info);
     case 'election': {
       const { term } = incident;
-      const own = info.lanes[lane ?? 0];
       if (term === 0) return msg('incident/leads', '{machine} becomes the leader', { machine });
-      return own !== undefined && (isEtcdMember(own) || own.hasTerms === true)
+      return incident.hasTerms
         ? msg('incident/elected', '{machine} is elected in term {term}', { machine, term })
         : msg('incident/elected-epoch', '{machine} is elected in epoch {term}', { machine, term });
     }

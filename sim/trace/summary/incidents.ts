@@ -5,13 +5,13 @@
  */
 import { assert } from '../../../core/base/assert.ts';
 import { groupBy } from '../../base/group_by.ts';
-import { isEtcdMember, isMachine, type Lane, type LaneId } from '../../base/lane.ts';
-import { leaderChangesOf } from '../availability.ts';
-import type { EventSource, Moment } from '../facts/events.ts';
+import { isMachine, type Lane, type LaneId } from '../../base/lane.ts';
+import { type EventSource, type Moment, selectEvents } from '../facts/events.ts';
 import type { MembershipChange, RunFacts } from '../facts/facts.ts';
 import type { GapSpan } from '../facts/lives.ts';
 import type { EntryLoss } from '../facts/losses.ts';
 import type { RunFault, RunInfo } from '../run_info.ts';
+import { leaderChangesOf } from './leader_changes.ts';
 
 /** A run with the figures of `withFigures`. */
 export interface MeasuredRun {
@@ -56,6 +56,8 @@ export type Incident =
   | (IncidentBase & {
       readonly kind: 'election';
       readonly term: number;
+      /** False if `term` is an epoch that a program has published. */
+      readonly hasTerms: boolean;
       /** Whether it is the first of its service, and precedes all faults. */
       readonly isStartup: boolean;
     })
@@ -64,7 +66,11 @@ export type Incident =
   | (IncidentBase & Pick<MembershipChange, 'action' | 'refusal'> & { readonly kind: 'membership' });
 
 /** Returns the incidents of a run in trace order. */
-export function incidentsOf({ lanes, summary: { faults } }: RunInfo, facts: RunFacts): Incident[] {
+export function incidentsOf({ info, trace }: MeasuredRun, facts: RunFacts): Incident[] {
+  const {
+    lanes,
+    summary: { faults },
+  } = info;
   assert(faults !== undefined, 'a decoded run needs `withFigures` before it is shown');
   const instantOf = ({ event, atNs }: Moment, lane: LaneId | null): IncidentBase => ({
     event,
@@ -72,6 +78,7 @@ export function incidentsOf({ lanes, summary: { faults } }: RunInfo, facts: RunF
     endNs: atNs,
     lanes: lane === null ? [] : [lane],
   });
+  const raftMembers = new Set(selectEvents(trace, 'recovered', 'commit').map((event) => trace.lanes[event]));
   const changes = new Set(leaderChangesOf(facts.elections, lanes));
   const gapsByStart = groupBy(
     lanes.flatMap(({ id }) => facts.lifeOf(id).gaps.map((gap) => ({ lane: id, gap }))),
@@ -88,7 +95,10 @@ export function incidentsOf({ lanes, summary: { faults } }: RunInfo, facts: RunF
     }),
     ...facts.elections.map((each): Incident => {
       const isStartup = !changes.has(each) && each.event < (faults[0]?.event ?? Infinity);
-      return { kind: 'election', ...instantOf(each, each.lane), term: each.term, isStartup };
+      // The lanes of early traces name no service, and are etcd's.
+      const { service, hasTerms = service === undefined || raftMembers.has(each.lane) } =
+        lanes[each.lane] ?? {};
+      return { kind: 'election', ...instantOf(each, each.lane), term: each.term, hasTerms, isStartup };
     }),
     ...lanes.flatMap(({ id }) =>
       facts.lifeOf(id).roles.flatMap(({ role, event, startNs }, at, all): Incident | [] => {
@@ -110,7 +120,7 @@ export function incidentsOf({ lanes, summary: { faults } }: RunInfo, facts: RunF
       action,
       refusal,
     })),
-    ...lanes.filter(isMachine).flatMap((lane) => exitsOf(lane, facts, injected)),
+    ...lanes.filter(isMachine).flatMap((lane) => exitsOf(lane, raftMembers.has(lane.id), facts, injected)),
   ];
   return incidents.sort((a, b) => a.event - b.event);
 }
@@ -133,9 +143,13 @@ function lossesOf(losses: readonly EntryLoss[]): LossIncident[] {
 }
 
 /** Returns a machine's own exits. A member that fails in the same way at every start has only one. */
-function exitsOf(lane: Lane, facts: RunFacts, injected: ReadonlySet<GapSpan>): ExitIncident[] {
+function exitsOf(
+  lane: Lane,
+  isMember: boolean,
+  facts: RunFacts,
+  injected: ReadonlySet<GapSpan>,
+): ExitIncident[] {
   const { roles, gaps } = facts.lifeOf(lane.id);
-  const isEtcd = isEtcdMember(lane);
   // The life of a process that never takes a role is a single span, which starts where a gap ends.
   const failedStarts = new Map(roles.flatMap((span) => (span.role === null ? [[span.event, span]] : [])));
   const exits: ExitIncident[] = [];
@@ -143,9 +157,9 @@ function exitsOf(lane: Lane, facts: RunFacts, injected: ReadonlySet<GapSpan>): E
   for (const gap of gaps) {
     const { kind, event, startNs, endNs, endEvent } = gap;
     // A job may finish, but a member that has stopped for good is missing.
-    const isOrderly = kind === 'paused' || (kind === 'stopped' && !(isEtcd && endEvent === null));
+    const isOrderly = kind === 'paused' || (kind === 'stopped' && !(isMember && endEvent === null));
     if (isOrderly || injected.has(gap)) continue;
-    const reason = isEtcd ? gap.reason : '';
+    const reason = isMember ? gap.reason : '';
     const isRepeated =
       reason !== '' &&
       reason === previous?.reason &&

@@ -15,5 +15,5 @@ export function outlineOf(
   run: MeasuredRun,
   facts = new RunFacts(run.trace, run.info.lanes, run.info.summary.virtualNs),
 ): Outline {
-  return { incidents: incidentsOf(run.info, facts), served: servedFactsOf(run, facts) };
+  return { incidents: incidentsOf(run, facts), served: servedFactsOf(run, facts) };
 }

@@ -15,13 +15,13 @@ import {
   type Interruption,
   longestOf,
   measureOperations,
-  readServiceEvents,
   type ServiceEvents,
   workloadEventsOf,
 } from '../availability.ts';
 import { type EventSource, positionAt } from '../facts/events.ts';
 import { RunFacts } from '../facts/facts.ts';
 import { type FaultGroup, untrustedFaultGroupsOf } from './fault_groups.ts';
+import { readMeasuredEvents } from './leader_changes.ts';
 import type { Outage, RunFault, RunInfo, RunSummary } from '../run_info.ts';
 import { eventsOfKind } from '../trace.ts';
 
@@ -59,7 +59,7 @@ export function completeSummary(
 
 /** Reads all operations and calls of a run. */
 export function serviceEventsOf({ trace, info }: MeasurableRun): ServiceEvents {
-  return readServiceEvents(trace, info.lanes, faultsEndOf(info));
+  return readMeasuredEvents(trace, info.lanes, faultsEndOf(info));
 }
 
 /** Selects the operations that a run's figures count. */
@@ -177,8 +177,8 @@ function wasLeader(facts: RunFacts, lane: number, event: number): boolean {
 }
 
 /**
- * Returns when the last machine that a fault took down ran again, or undefined if it took none down. A process
- * that a supervisor restarts has no repair in the trace. `nextEvents` has each machine's next fault.
+ * Returns when the last machine that a fault took down ran again, or undefined if it took none down. A
+ * process that a supervisor restarts has no repair in the trace. `nextEvents` has each machine's next fault.
  */
 function upAgainNsOf(
   { isOnLinks, lanes, event, atNs }: FaultGroup,

@@ -27,7 +27,7 @@ export interface DetailedOutage extends Outage {
 export interface ServedFacts {
   readonly attempts: number;
   readonly served: number;
-  /** The clients' operations that are not among `attempts`: those of other phases, and those without an end. */
+  /** The clients' operations besides `attempts`: those of other phases, and those without an end. */
   readonly uncounted: number;
   /** The machine to which all unserved requests went, if that is one of several. */
   readonly target: LaneId | undefined;
@@ -73,7 +73,7 @@ function attemptsDuring(outages: readonly Outage[], attempts: readonly Attempt[]
   return during;
 }
 
-/** Returns a function that finds the one machine to which some attempts were sent, if its group has others. */
+/** Returns a function that finds the one machine to which attempts were sent, if its group has others. */
 function targetReader({ trace, info }: MeasuredRun): (attempts: readonly Attempt[]) => LaneId | undefined {
   const [to, operation] = [argument('requestSend', 'to'), argument('requestSend', 'operation')];
   const sends = groupBy(selectEvents(trace, 'requestSend'), (event) => trace.arg(event, operation));

@@ -17,7 +17,7 @@ import { describeOutage, formatShare, formatSpan } from './service_text.ts';
 /** More outages in one line are summed up, and more lines are joined into one. */
 const listedMax = 3;
 
-/** Returns the counts, and then a line for the outages that are alike. With `isComplete`, each has its own. */
+/** Returns the counts, and a line for the outages that are alike. With `isComplete`, each has its own. */
 export function describeServed(facts: ServedFacts, info: RunInfo, isComplete = false): StructuredMessage[] {
   const { outages } = facts;
   const alike = groupBy(

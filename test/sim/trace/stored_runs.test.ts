@@ -33,7 +33,7 @@ describe('a trace of c9e1ce23 in which all members crash', () => {
     const { faults, outages, service, metrics } = read(name).info.summary;
     expect(faults).toMatchObject([
       { family: 'slowDisk', atNs: 0, targets: [1, 2, 3] },
-      { family: 'crash', atNs: 4_570_000_000, endNs: 4_968_000_000, targets: [1, 2, 3] },
+      { family: 'crash', atNs: 4_570_000_000, endNs: 4_948_000_000, targets: [1, 2, 3] },
     ]);
     expect(outages?.map(({ startNs, endNs, end }) => [endNs - startNs, end])).toEqual([
       [1_190_292_339, 'served'],

@@ -1,15 +1,16 @@
 /** Tests the list of facts of a passing run on scripts whose events are known. */
 import { describe, expect, it } from 'vitest';
-import { steadyWrites } from '../../../scenarios/api.ts';
-import { etcd, type EtcdNemesis, type Scenario } from '../../../sim/api/library.ts';
-import { completeScenario } from '../../../sim/load/complete_scenario.ts';
-import { outlineLines } from '../../../sim/report/outline_text.ts';
-import { runScenario } from '../../../sim/run/run.ts';
-import type { RunFile } from '../../../sim/trace/codec.ts';
-import type { RunInfo } from '../../../sim/trace/run_info.ts';
-import { describeHeld } from '../../../sim/trace/summary/held_text.ts';
-import type { Script } from '../../../sim/world/script.ts';
-import { chaptersOf, modelOf } from '../../viz/page_model.ts';
+import { steadyWrites } from '../../scenarios/api.ts';
+import { etcd, type Scenario } from '../../sim/api/library.ts';
+import { completeScenario } from '../../sim/load/complete_scenario.ts';
+import { outlineLines } from '../../sim/report/outline_text.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import type { EtcdNemesis } from '../../sim/services/etcd/service.ts';
+import type { RunFile } from '../../sim/trace/codec.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { describeHeld } from '../../sim/trace/summary/held_text.ts';
+import type { Script } from '../../sim/world/script.ts';
+import { chaptersOf, modelOf } from './page_model.ts';
 
 /** Runs a script once n1 leads. */
 function runOf(script: (nemesis: EtcdNemesis) => Script, scenario: Partial<Scenario> = {}): RunFile {
