@@ -90,7 +90,7 @@ export function describeUncounted({ uncounted }: ServedFacts): StructuredMessage
   if (uncounted <= 0) return undefined;
   return msg(
     'served/uncounted',
-    'This leaves out {count} of the setup, the recovery and the final reads, or without an end. A check counts the operations that it covers.',
+    'Not counted: {count} more in the setup, the recovery or the final reads, or without an end. Each check counts the operations that it covers.',
     { count: grouped(uncounted) },
   );
 }
