@@ -56,7 +56,7 @@ const chaptersMax = 8;
 const spacing = { usual: 1 / 20, inOutage: 1 / 4 };
 
 /** Returns the chapters of a run in time order. A run in which nothing notable happened has none. */
-export function chaptersOf(model: RunModel, outline = outlineOf(model)): Chapter[] {
+export function chaptersOf(model: RunModel, outline = outlineOf(model, model.facts)): Chapter[] {
   const all = linesOf(model, outline);
   const startsNs = chapterStarts(all, model.durationNs);
   if (all[0] !== undefined && placeOf(all[0]) < (startsNs[0] ?? Infinity)) startsNs.unshift(0);

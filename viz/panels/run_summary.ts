@@ -75,7 +75,7 @@ export class RunSummary {
 
   /** Renders the two sections. `checks` goes at the end of the first. */
   render(checks: readonly Child[]): HTMLElement[] {
-    const outline = outlineOf(this.session.model);
+    const outline = outlineOf(this.session.model, this.session.model.facts);
     this.chapters = chaptersOf(this.session.model, outline);
     this.current = this.shownChapter();
     replaceChildren(this.list, ...this.chapters.map((_, at) => this.item(at)));
@@ -85,7 +85,7 @@ export class RunSummary {
 
   /** Brings the rendered sections up to date after a live run has advanced. */
   update(checks: readonly Child[]): void {
-    const outline = outlineOf(this.session.model);
+    const outline = outlineOf(this.session.model, this.session.model.facts);
     this.chapters = chaptersOf(this.session.model, outline);
     const totals = this.renderTotals(outline, checks);
     this.totals?.replaceWith(totals);
