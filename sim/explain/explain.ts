@@ -84,12 +84,16 @@ export function explainRun(request: RunRequest, file: RunFile, options: ExplainO
   const recording = budget.recordFailing();
   if ('divergence' in recording) return withDivergence(file, recording.divergence);
   const faultTypes = faultsOf(request.scenario);
-  const analysis = analyze(recording.capture, violation, faultGroupsOf(file, faultTypes));
+  const analysis = {
+    ...analyze(recording.capture, violation, faultGroupsOf(file, faultTypes)),
+    shrunk: options.shrunk,
+  };
   // Each replay derives the faults of the final recovery phase again, so they are not part of its input.
   const schedule = withoutRecovery(info.faultSchedule);
-  const failure = { ...analysis, passing: findPassing(analysis, schedule, budget) };
-  const withoutFaults = failure.passing ? undefined : runWithoutFaults(failure, schedule, budget);
-  const selection = select(failure);
+  const passing = findPassing(analysis, schedule, budget);
+  const withoutFaults = passing ? undefined : runWithoutFaults(analysis, schedule, budget);
+  const selection = select({ ...analysis, passing, withoutFaults });
+  const failure = { ...analysis, passing, faultGroups: listedFaults(analysis.faultGroups, selection) };
   // A crash may have kept the failing run from reaching a wrapper's other callers.
   const code = codeReaderOf([...failure.run.all, ...(failure.passing?.run.all ?? [])], options.readSource);
   const { accounts, faultGroups } = failure;
@@ -140,7 +144,7 @@ function analyze(capture: Capture, violation: Violation, allFaults: readonly Fau
   const run = new RunActions(capture);
   // A fault of the recovery phase matters only if it came before the violation.
   const faultGroups = allFaults.filter(({ inRecovery, atNs }) => !inRecovery || atNs < violation.atNs);
-  const accounts = serviceAccountsOf(run, violation);
+  const accounts = serviceAccountsOf({ run, violation, faultGroups });
   const isExplainedByService = accounts.steps.length > 0;
   return { run, violation, faultGroups, accounts, isExplainedByService };
 }
@@ -148,6 +152,15 @@ function analyze(capture: Capture, violation: Violation, allFaults: readonly Fau
 /** Selects the actions and faults to show. */
 const select = (failure: Failure): Selection =>
   lacksProgress(failure) ? selectLiveness(failure) : selectSafety(failure);
+
+/**
+ * Returns the explanation's list of faults. One of the recovery phase is listed if it is shown, or if the
+ * run would otherwise seem to have had no fault.
+ */
+function listedFaults(all: readonly FaultGroup[], { faultGroups: shown }: Selection): readonly FaultGroup[] {
+  const listed = all.filter((fault) => !fault.inRecovery || shown.includes(fault));
+  return listed.length > 0 ? listed : all;
+}
 
 /** Returns the fields of a fault that an explanation stores. */
 function explainedFaultOf(faultGroup: FaultGroup): ExplainedFault {
@@ -169,8 +182,12 @@ function findPassing(
   const { faultGroups, actions, endNs } = select(failure);
   // `schedule` does not include the recovery phase, so a fault of that phase cannot be removed from it.
   const suspects = faultGroups.filter(({ inRecovery }) => !inRecovery);
+  const unneeded: FaultGroup[] = [];
   for (const faultGroup of suspects.slice(0, removalsMax)) {
-    const passingCapture = budget.recordIfPassing(withoutFaultGroup(schedule, faultGroup));
+    const { outcome, capture: passingCapture } = budget.recordIfPassing(
+      withoutFaultGroup(schedule, faultGroup),
+    );
+    if (outcome && findViolation(outcome, failure.violation)) unneeded.push(faultGroup);
     if (passingCapture === undefined) continue;
     // Without one fault, the trigger of another may never fire. The pass may then be due to either.
     const wasInjected = ({ kind, atNs }: FaultGroup): boolean =>
@@ -178,9 +195,9 @@ function findPassing(
     if (!suspects.every((other) => other === faultGroup || wasInjected(other))) continue;
     const run = new RunActions(passingCapture);
     // The clients' first difference says nothing about a failure inside a service.
-    if (failure.isExplainedByService) return { run, faultGroup, difference: undefined };
+    if (failure.isExplainedByService) return { run, faultGroup, difference: undefined, unneeded };
     const selectedLanes = new Set(actions.flatMap(lanesOf));
-    return { run, faultGroup, difference: firstDifference(failure.run, run, selectedLanes, endNs) };
+    return { run, faultGroup, difference: firstDifference(failure.run, run, selectedLanes, endNs), unneeded };
   }
   return undefined;
 }
@@ -200,18 +217,21 @@ function runWithoutFaults(
   budget: ReplayBudget,
 ): Explanation['withoutFaults'] {
   if (faultGroups.every(({ inRecovery }) => inRecovery)) return undefined;
-  const sameViolationIn = ({ verdict }: Outcome) =>
-    verdict?.violations.find((each) => violationKey(each) === violationKey(violation));
   // Without its settings, a run that a long outage has extended could end before the failure.
   const outcome = budget.outcomeOf(
     schedule.filter(isSetting),
-    (soFar) => sameViolationIn(soFar) !== undefined,
+    (soFar) => findViolation(soFar, violation) !== undefined,
   );
   if (outcome === undefined) return undefined;
   // The recovery phase may inject faults of its own.
   const { firstFaultNs = Infinity, verdict } = outcome;
   if (verdict?.passed === true) return firstFaultNs === Infinity ? 'passes' : undefined;
-  return (sameViolationIn(outcome)?.atNs ?? Infinity) < firstFaultNs ? 'fails' : undefined;
+  return (findViolation(outcome, violation)?.atNs ?? Infinity) < firstFaultNs ? 'fails' : undefined;
+}
+
+/** Returns a replay's violation that counts as the same bug as `violation`. */
+function findViolation({ verdict }: Outcome, violation: Violation): Violation | undefined {
+  return verdict?.violations.find((each) => violationKey(each) === violationKey(violation));
 }
 
 // --- The diagram

@@ -1,10 +1,11 @@
 /** The results of the analysis of a failing run, from which its explanation is selected. */
 import type { LaneId } from '../base/lane.ts';
+import type { ServiceAccount } from '../run/scenario/service.ts';
+import type { Explanation } from '../trace/explanation.ts';
 import type { FaultGroup } from '../trace/summary/fault_groups.ts';
 import type { Violation } from '../trace/violation.ts';
 import type { Action } from './action.ts';
 import type { RunActions } from './run_actions.ts';
-import type { ServiceAccounts } from './service_accounts.ts';
 
 /** A failing run, and all that is known about its violation. */
 export interface Failure {
@@ -14,7 +15,19 @@ export interface Failure {
   readonly accounts: ServiceAccounts;
   /** Whether a service explains the violation with steps of its own. */
   readonly isExplainedByService: boolean;
+  readonly shrunk?: Explanation['shrunk'];
   readonly passing?: Passing | undefined;
+  readonly withoutFaults?: Explanation['withoutFaults'];
+}
+
+/** The combined accounts of the services that explain a violation. */
+export interface ServiceAccounts extends Pick<ServiceAccount, 'firings' | 'figures'> {
+  /** The services' steps, the operations that they name, and the actions that the property read. */
+  readonly steps: readonly Action[];
+  /** Those of `steps` that break a service's protocol, or that the property read. */
+  readonly evidence: readonly Action[];
+  /** The names of those services. They are shown machine by machine. */
+  readonly owners: readonly string[];
 }
 
 /** A replay that passes, with the one fault that it lacks. */
@@ -22,6 +35,8 @@ export interface Passing {
   readonly run: RunActions;
   readonly faultGroup: FaultGroup;
   readonly difference: Difference | undefined;
+  /** The likelier faults, without each of which a replay still had the same violation. */
+  readonly unneeded: readonly FaultGroup[];
 }
 
 /** The first actions of one program that differ between the two runs. One of them may be absent. */

@@ -8,6 +8,7 @@
  */
 import { groupBy } from '../base/group_by.ts';
 import { argument, Kind, logLevelNames } from '../trace/kinds.ts';
+import { withoutColours } from '../trace/log_formats.ts';
 import type { Trace } from '../trace/trace.ts';
 import {
   abridge,
@@ -46,7 +47,7 @@ export function isWarning(trace: Trace, action: Action): boolean {
 /** Returns a logged error, or the line that a process logged as it exited, without the logger's timestamp. */
 function errorText(run: RunActions, error: Action): string {
   const text = error.kind === 'log' ? textOf(error) : (lineAtExit(run, error) ?? textOf(error));
-  return abridge(text.replace(timestampPrefix, ''), errorLengthMax);
+  return abridge(withoutColours(text).replace(timestampPrefix, ''), errorLengthMax);
 }
 
 function lineAtExit(

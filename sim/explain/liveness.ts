@@ -6,6 +6,9 @@
  *     5.0 s  api        GET archive/: ECONNREFUSED       the failed calls and error lines since
  *     6.0 s  c1 -> api  70 times: GET /export => 429     a repeated one has one row, at its first time
  *     6.0 s  api        waits for a mutex from here on   the waits that began then and never ended (waits.ts)
+ *
+ * A fault can do its damage long before the progress stops. The calls that it interrupted are then shown too,
+ * with their retries.
  */
 import { groupBy } from '../base/group_by.ts';
 import { noFailure } from '../run/machines/process.ts';
@@ -23,17 +26,20 @@ import {
   outcomeOf,
   withoutNumbers,
 } from './action.ts';
+import { findRetry, lossesOfUsedFiles, mainLosses } from './disruptions.ts';
 import type { Failure } from './failure.ts';
 import { isWarning } from './first_error.ts';
+import { valuesIn } from './ids.ts';
 import { lastOfEach, sortByPreference } from './lists.ts';
+import { actionsRead } from './reads.ts';
 import type { RunActions } from './run_actions.ts';
-import { mainLosses, type Selection } from './select.ts';
-import { disrupts } from './suspect_faults.ts';
+import type { Selection } from './select.ts';
+import { disrupts, faultsMax, keptByShrinker, possibleCauses } from './suspect_faults.ts';
 import { endlessWaits } from './waits.ts';
 
 /** The most rows before the violation's. Most calls take one, although they count as two. */
 const rowsMax = 15;
-const faultsMax = 3;
+const interruptedCallsMax = 2;
 /** The rows that the waits get if there are many failures too. */
 const waitRowsMin = 5;
 
@@ -67,7 +73,11 @@ export function selectLiveness(failure: Failure): Selection {
   const errors = new Set(failuresAmong(run, actions, endNs).filter(isSince));
   const failures = seriesOf(run, [...errors]);
   const isLasting = (series: Series): boolean => (series.at(-1) as Action).atNs >= lateNs;
-  const first = progress && failures.find(([action]) => isInvolved(action));
+  // The last progress has succeeded despite the failures that began before its end.
+  const progressNs = progress && endOf(progress);
+  const involved = failures.filter(([action]) => isInvolved(action));
+  const first =
+    progressNs === undefined ? undefined : (involved.find(([{ atNs }]) => atNs >= progressNs) ?? involved[0]);
   // Many programs report their errors on stdout, where a line has no level.
   const lines = actions.filter(
     (action) => action.kind === 'log' && !errors.has(action) && isInvolved(action),
@@ -89,7 +99,7 @@ export function selectLiveness(failure: Failure): Selection {
   const waits = snapshot === undefined ? [] : endlessWaits(run, snapshot, { sinceNs, untilNs, isInvolved });
 
   const symptoms = [series[0]?.[0], waits[0]].filter((action) => action !== undefined);
-  const faultGroups = faultsAround(failure, progress?.atNs, Math.min(endNs, ...symptoms.map(endOf)));
+  const faultGroups = faultsAround(failure, progress, symptoms);
   const failed = series.map(([action]) => action);
   const unsynced = actions.filter(
     (action) => action.kind === 'file' && faultGroups.some((fault) => disrupts(fault, action)),
@@ -98,15 +108,28 @@ export function selectLiveness(failure: Failure): Selection {
     .filter((action) => !isProcessChange(action, 'dataLoss'))
     .map(contentOf)
     .join(' ');
+  const earlier = actions.filter((action) => action !== progress && !isSince(action));
+  const interrupted = neededFaults(failure, faultGroups).flatMap((fault) => interruptedCalls(fault, earlier));
+  const violationText = valuesIn(violation).join(' ');
+  const usedFiles = lossesOfUsedFiles(
+    actions,
+    failed.filter(({ kind }) => kind !== 'process'),
+    violationText,
+  );
+  // Without a last progress, the last lines that the property read show the state that it rejects.
+  const read = progress ? [] : actionsRead(failure, actions).flatMap((list) => list.slice(-1));
   const byImportance = [
-    ...(progress === undefined ? [] : [progress]),
+    ...(progress === undefined ? read : [progress]),
     ...failed.slice(0, 1),
+    ...usedFiles,
+    ...interrupted.slice(0, 1).flat(),
     ...waits.slice(0, waitRowsMin),
     ...mainLosses(unsynced, errorText).slice(0, 1),
+    ...interrupted.slice(1, interruptedCallsMax).flat(),
     ...failed,
     ...waits,
   ];
-  const shown = fitRows([...new Set(byImportance)], rowsMax - faultGroups.length);
+  const shown = fitRows([...new Set(byImportance)], rowsMax - Math.min(faultGroups.length, faultsMax));
   return {
     actions: shown,
     evidence: new Set(shown.filter((action) => action === failed[0] || action === waits[0])),
@@ -130,19 +153,12 @@ function endOf(action: Action): number {
  */
 function findLastProgress(failure: Failure, actions: readonly Action[], lateNs: number): Action | undefined {
   const { run, violation } = failure;
-  const { world, trace, recorder } = run.capture;
+  const { trace, recorder } = run.capture;
   const success = recorder.lastSuccesses.get(String(violation.cause?.['operation']));
   if (success !== undefined) return actions.find(({ operation }) => operation === success);
-  const { topics, files } = run.readsOf(violation);
-  const ofTopics = topics.map((topic) => {
-    const events = new Set(world.logs.eventsOf(topic));
-    return actions.filter((each) => each.kind === 'log' && events.has(each.order) && !isWarning(trace, each));
-  });
-  const ofFiles = files.map(({ lane, path }) =>
-    actions.filter((each) => each.kind === 'file' && each.lane === lane && each.change.path === path),
-  );
-  const stopped = [...ofTopics, ...ofFiles].flatMap((read) => {
-    const lastOfMachines = lastOfEach(read, ({ lane }) => lane).sort(byOrder);
+  const stopped = actionsRead(failure, actions).flatMap((read) => {
+    const successes = read.filter((action) => !isWarning(trace, action));
+    const lastOfMachines = lastOfEach(successes, ({ lane }) => lane).sort(byOrder);
     return lastOfMachines.findLast(({ atNs }) => atNs < lateNs) ?? [];
   });
   return stopped.sort(byOrder)[0];
@@ -215,22 +231,49 @@ function repeatsOf(series: Series) {
 }
 
 /**
- * Returns the few faults that are nearest to the last progress, or else to the first symptom, the nearest
- * first. Of those after that symptom, only the first since the progress may have caused the failure.
+ * Returns the faults to show, the likeliest first: those between the last progress and the first symptom, and
+ * then the nearest earlier ones. After that symptom, only the first fault since the progress can matter.
  */
 function faultsAround(
-  { faultGroups, passing, violation }: Failure,
-  progressNs: number | undefined,
-  symptomNs: number,
+  failure: Failure,
+  progress: Action | undefined,
+  symptoms: readonly Action[],
 ): FaultGroup[] {
-  const anchorNs = progressNs ?? symptomNs;
-  const faults = faultGroups.filter(({ atNs }) => atNs <= violation.atNs);
-  const lastNs = Math.max(symptomNs, faults.find(({ atNs }) => atNs >= (progressNs ?? 0))?.atNs ?? 0);
+  const { passing, violation } = failure;
+  const symptomNs = Math.min(violation.atNs, ...symptoms.map(endOf));
+  const anchorNs = progress?.atNs ?? symptomNs;
+  const progressNs = progress === undefined ? 0 : endOf(progress);
+  const faults = possibleCauses(failure, symptoms, violation.atNs);
+  const lastNs = Math.max(symptomNs, faults.find(({ atNs }) => atNs >= (progress?.atNs ?? 0))?.atNs ?? 0);
   const distanceOf = ({ atNs }: FaultGroup): number => Math.abs(atNs - anchorNs);
   const nearestFirst = faults
     .filter(({ atNs }) => atNs <= lastNs)
     .sort((a, b) => distanceOf(a) - distanceOf(b) || b.event - a.event);
-  return [...new Set([...(passing ? [passing.faultGroup] : []), ...nearestFirst])].slice(0, faultsMax);
+  // The last progress has survived the earlier faults, so they get only one place beside these.
+  const between = nearestFirst.filter(({ atNs }) => atNs >= progressNs).slice(0, faultsMax - 1);
+  const suspects = new Set([...(passing ? [passing.faultGroup] : []), ...between, ...nearestFirst]);
+  const count = between.length === 0 ? faultsMax - 1 : between.length + 1;
+  return [...new Set([...[...suspects].slice(0, count), ...keptByShrinker(failure, faults)])];
+}
+
+/** Returns those of the shown faults that the failure needs, as far as replays have shown that. */
+function neededFaults(failure: Failure, shown: readonly FaultGroup[]): FaultGroup[] {
+  const { passing, withoutFaults, faultGroups } = failure;
+  const isOnlyFault = faultGroups.length === 1 && withoutFaults !== 'fails';
+  const kept = keptByShrinker(failure, shown);
+  return shown.filter((fault) => isOnlyFault || fault === passing?.faultGroup || kept.includes(fault));
+}
+
+/**
+ * Returns the calls that were in flight when a fault disrupted them, or else the first that it disrupted.
+ * Each is followed by its retry, if it has one.
+ */
+function interruptedCalls(fault: FaultGroup, actions: readonly Action[]): Action[][] {
+  const calls = actions.filter((each) => each.kind === 'message' && !each.isSetup && disrupts(fault, each));
+  const inFlight = calls.filter(({ atNs }) => atNs <= fault.atNs);
+  // The innermost call began last. The calls that wait for it only pass its failure on.
+  const shown = inFlight.length > 0 ? inFlight.slice(-interruptedCallsMax).reverse() : calls.slice(0, 1);
+  return shown.map((call) => [call, findRetry(call, actions)].filter((action) => action !== undefined));
 }
 
 /** Returns the first actions that fit the rows, in time order. */

@@ -47,11 +47,12 @@ export class ReplayBudget {
     return { divergence: describeDivergence(this.failing, replay, this.replayer.tested.conflicts) };
   }
 
-  /** Records the run with other faults. Returns undefined unless it passes. */
-  recordIfPassing(faultSchedule: readonly ScheduledFault[]): Capture | undefined {
+  /** Returns the outcome of the run with other faults, if any is made, and its recording if it passes. */
+  recordIfPassing(faultSchedule: readonly ScheduledFault[]): { outcome?: Outcome; capture?: Capture } {
     // `isDecided` stops the replay at its first violation, after which it cannot pass.
     const replay = this.runOptional(faultSchedule, { capture: 'messages', isDecided: () => true });
-    return replay?.outcome.verdict?.passed === true ? captureOf(replay) : undefined;
+    const capture = replay?.outcome.verdict?.passed === true ? captureOf(replay) : undefined;
+    return { ...(replay && { outcome: replay.outcome }), ...(capture && { capture }) };
   }
 
   /** Returns the outcome of the run with other faults, unless the budget is used up. */

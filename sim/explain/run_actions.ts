@@ -14,7 +14,7 @@ import { groupBy } from '../base/group_by.ts';
 import type { LaneId } from '../base/lane.ts';
 import { msg } from '../base/message.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
-import { parseLogLine } from '../trace/log_formats.ts';
+import { parseLogLine, withoutColours } from '../trace/log_formats.ts';
 import type { LogLine } from '../run/world/logs.ts';
 import type { Moment } from '../run/world/snapshot.ts';
 import { argument, Kind, processChangeNames, roleNames } from '../trace/kinds.ts';
@@ -201,7 +201,7 @@ function logActions(capture: Capture): LocalAction[] {
 function summarizeLog(line: LogLine) {
   // `message` is the message field of a JSON line, or else the text without prefixes such as a timestamp.
   const { message, fields } = parseSingleLine(line);
-  const { text } = line;
+  const text = withoutColours(line.text);
   const hasJsonMessage = text.startsWith('{') && message !== text;
   // Of the prefixes, only the level of an error or a warning is worth its room.
   const [level] =

@@ -2,11 +2,12 @@
  * Selects the actions and faults that explain the violation of a safety property. Several rules each nominate
  * actions with a score, and the best ones fill the rows:
  *
- *     evidence      what the violation cites, or else what its property read
+ *     evidence      what the violation cites, or else what its property read (reads.ts)
  *     runtime       what the runtime knows about a crash, a race or a dead connection
  *     errors        each program's first error that lasts (first_error.ts)
  *     causes        the ancestors of the evidence, and what went wrong among its descendants
  *     faults        for each fault, what it interrupted, the first message that it disrupted, and the retry
+ *     files         what a power loss did to a file that a later step uses (disruptions.ts)
  *     services      the services' events that mention an id from a selected action
  *     stalls        the last goroutines that a `preempt` fault stalled
  *     values        the few other actions that mention a value from the violation
@@ -20,15 +21,14 @@
  * only in numbers and ids. A service may explain a failure with steps of its own, its account.
  *
  * `cited` is the actions that the violation itself points to. `evidence` also has the actions that its
- * property read, and an account's faulty steps (`flaws`).
+ * property read, and an account's faulty steps.
  * `internalLanes` are the machines of services such as a database, as opposed to the user's programs.
  * `passing` is a replay that passes because it lacks one fault, or undefined if none was found.
- * `end` is the time and the order at which the violation is complete. An id is a word with a digit, such as
- * `order-17`. A `faultPenalty` lowers the scores of a fault's effects: the less likely the fault, the more.
+ * `end` is the time and the order at which the violation is complete.
+ * A `faultPenalty` lowers the scores of a fault's effects: the less likely the fault, the more.
  */
 import { groupBy } from '../base/group_by.ts';
 import type { LaneId } from '../base/lane.ts';
-import { isMessage, type MessageField } from '../base/message.ts';
 import type { FaultGroup } from '../trace/summary/fault_groups.ts';
 import { Kind } from '../trace/kinds.ts';
 import type { Violation } from '../trace/violation.ts';
@@ -36,23 +36,23 @@ import {
   type Action,
   byOrder,
   contentOf,
-  identityOf,
   isDisrupted,
   isRoutineSetup,
   isProcessChange,
   lanesOf,
   lastEventAt,
-  type MessageAction,
-  outcomeOf,
   shapeOf,
 } from './action.ts';
 import { crashActions, lastWarnings } from './crash.ts';
+import { findRetry, lossesOfUsedFiles, mainLosses } from './disruptions.ts';
 import type { Failure } from './failure.ts';
 import { findLastingError } from './first_error.ts';
+import { actionsMentioning, idsIn, idsOfAction, valuesIn } from './ids.ts';
 import { lastOfEach, sortByPreference } from './lists.ts';
 import { raceActions } from './race.ts';
+import { likelyEvidence } from './reads.ts';
 import type { RunActions } from './run_actions.ts';
-import { disrupts, interruptsProcess, suspectFaults } from './suspect_faults.ts';
+import { disrupts, faultsMax, interruptsProcess, suspectFaults } from './suspect_faults.ts';
 import { isBegin, Transactions } from './transactions.ts';
 import { deadConnections } from './waits.ts';
 
@@ -80,10 +80,6 @@ const chainMax = 3;
 const examplesMax = 2;
 const effectsMax = 6;
 const effectDepthMax = 3;
-/** A value that more actions mention identifies at most the action that introduced it. */
-const rareMentionsMax = 8;
-/** A value that more actions mention identifies nothing. */
-const mentionsMax = 24;
 /** A shorter value, such as a counter, matches a service's event only by accident. */
 const idLengthMin = 4;
 
@@ -141,7 +137,7 @@ class Selector {
     this.failure = failure;
     this.run = failure.run;
     // The rules add the rest of the evidence, including `cited`, when `select` runs.
-    this.evidence = new Set(failure.accounts.flaws);
+    this.evidence = new Set(failure.accounts.evidence);
     this.cited = citedBy(failure.violation, this.run.all);
     this.end = endOfViolation(failure, this.cited);
     this.actions = this.run.all.filter((action) => this.canExplainViolation(action));
@@ -158,22 +154,25 @@ class Selector {
     for (const action of this.cited) this.addEvidence(action, Score.cited);
     if (needsGuesses) this.addLastingErrors();
     // The actions that the property read stand in for cited ones.
-    if (citesNothing) this.addReads();
+    const read = citesNothing && needsGuesses ? likelyEvidence(this.failure, this.actions) : [];
+    for (const action of read) this.addEvidence(action, Score.readByProperty);
     if (needsGuesses) {
       this.addNamedMachines();
       const mentions = this.actionsWithViolationIds();
       this.nominateEach(mentions, Score.mentionsValue);
       this.addTransactions(mentions);
+      this.addUsedFiles();
     }
     const faultGroups = suspectFaults(this.failure, [...this.scores.keys()], this.end.atNs);
     if (needsGuesses) {
-      faultGroups.forEach((fault, position) => this.addConsequences(fault, position * Penalty.perFault));
+      for (const [position, fault] of faultGroups.slice(0, faultsMax).entries())
+        this.addConsequences(fault, position * Penalty.perFault);
       if (this.scores.size === 0) this.addLastActions();
       this.addServiceEvents(faultGroups);
     }
     this.addStalls();
     this.nominate(this.failure.passing?.difference?.failing, Score.firstDifference);
-    const actions = this.fillRows(rowsMax - faultGroups.length);
+    const actions = this.fillRows(rowsMax - Math.min(faultGroups.length, faultsMax));
     return { actions, evidence: this.evidence, faultGroups, endNs: this.end.atNs };
   }
 
@@ -206,6 +205,11 @@ class Selector {
   /** Nominates the first action with `score`, and each next one with `penalty` less than the one before. */
   private nominateEach(actions: readonly (Action | undefined)[], score: number, penalty = 0): void {
     for (const [position, action] of actions.entries()) this.nominate(action, score - position * penalty);
+  }
+
+  /** Returns the nominated actions that are more than background. */
+  private importantActions(): Action[] {
+    return [...this.scores].filter(([, score]) => score >= Score.effect).map(([action]) => action);
   }
 
   private involvedLanes(): Set<LaneId> {
@@ -279,24 +283,6 @@ class Selector {
       this.nominate(effect, isDisrupted(effect) ? score : score - Penalty.ordinaryEffect);
       this.addEffects(effect, score - Penalty.perStep, depth - 1);
     }
-  }
-
-  /** Nominates the log lines and file changes that the property read. They stand in for cited evidence. */
-  private addReads(): void {
-    for (const action of likelyEvidence(this.actionsRead(), this.failure))
-      this.addEvidence(action, Score.readByProperty);
-  }
-
-  /** Returns the lines of the log topics, and the changes to the files, that the violated property read. */
-  private actionsRead(): Action[] {
-    const { topics, files } = this.run.readsOf(this.failure.violation);
-    const logEvents = new Set(topics.flatMap((topic) => this.run.capture.world.logs.eventsOf(topic)));
-    const paths = new Set(files.map(({ lane, path }) => `${lane} ${path}`));
-    return this.actions.filter((action) => {
-      // A log line's order is its trace event.
-      if (action.kind === 'log') return logEvents.has(action.order);
-      return action.kind === 'file' && paths.has(`${action.lane} ${action.change.path}`);
-    });
   }
 
   /** Returns the actions that mention an id from the violation, other than the name of a machine. */
@@ -382,6 +368,14 @@ class Selector {
       for (const lane of programs) this.addInterruption(fault, lane, faultPenalty);
   }
 
+  /** Nominates what a power loss did to the files that the property or an important action uses. */
+  private addUsedFiles(): void {
+    const { violation } = this.failure;
+    const paths = this.run.readsOf(violation).files.map(({ path }) => path);
+    const text = [...valuesIn(violation), ...paths].join(' ');
+    this.nominateEach(lossesOfUsedFiles(this.actions, this.importantActions(), text), Score.reported);
+  }
+
   /** Nominates the most relevant `disrupted` message, its retry, and how the receiver acted on each. */
   private addDisruptedMessage(disrupted: readonly Action[], faultPenalty: number): void {
     const involved = this.involvedLanes();
@@ -393,7 +387,7 @@ class Selector {
     );
     if (message === undefined) return;
     this.nominate(message, Score.disrupted - faultPenalty);
-    const retry = this.findRetry(message);
+    const retry = findRetry(message, this.actions);
     // Unless the caller saw its call fail, the repetition may be mere polling.
     if (message.failure !== undefined) this.nominate(retry, Score.retry - faultPenalty);
     // The retry's effects make sense only next to the retry, whichever rule has nominated that.
@@ -402,12 +396,6 @@ class Selector {
       const effectsOnReceiver = this.run.childrenOf(call).filter(({ lane }) => lane !== call.lane);
       this.nominateEach(effectsOnReceiver.slice(0, examplesMax), Score.effect - faultPenalty);
     }
-  }
-
-  /** Finds the next undisrupted call in which the same machine sends the same request. */
-  private findRetry(call: MessageAction): Action | undefined {
-    const later = this.actions.filter((each) => each.order > call.order && !isDisrupted(each));
-    return later.find((each) => identityOf(each) === identityOf(call));
   }
 
   /** Returns the calls that a service's faulty machines confirmed before a failover, which may lose them. */
@@ -449,8 +437,11 @@ class Selector {
 
   /** Returns the events that share an id, such as a lease's, with an important nominated action. */
   private eventsRelatedById(events: readonly Action[]): Action[] {
-    const important = [...this.scores].filter(([, score]) => score >= Score.effect).map(([action]) => action);
-    const ids = new Set(important.flatMap(idsOfAction).filter((id) => id.length >= idLengthMin));
+    const ids = new Set(
+      this.importantActions()
+        .flatMap(idsOfAction)
+        .filter((id) => id.length >= idLengthMin),
+    );
     return events.filter((event) => idsOfAction(event).some((id) => ids.has(id)));
   }
 
@@ -479,17 +470,6 @@ class Selector {
     }
     return chosen.sort(byOrder);
   }
-}
-
-/** Returns the last lost or failed local work, once per file. Files that `evidence` names come first. */
-export function mainLosses(disrupted: readonly Action[], evidence: string): Action[] {
-  const keyOf = (action: Action): string => (action.kind === 'file' ? action.change.path : shapeOf(action));
-  const losses = lastOfEach(
-    disrupted.filter(({ kind }) => kind !== 'message'),
-    keyOf,
-  );
-  const isNamed = (action: Action): boolean => evidence.includes(keyOf(action).replace(/.*\//, ''));
-  return sortByPreference(losses.sort(byOrder).reverse(), isNamed).slice(0, chainMax);
 }
 
 /** Returns the rows that an action needs. A call that fails has one for its arrow and one for its error. */
@@ -534,88 +514,7 @@ function citedBy({ evidence, operations }: Violation, actions: readonly Action[]
   return [...cited].slice(0, evidenceMax);
 }
 
-/** Guesses which of the actions that a property read made it fail, the likeliest first. */
-function likelyEvidence(read: readonly Action[], failure: Failure): Action[] {
-  if (read.length === 0) return [];
-  const { passing, faultGroups } = failure;
-  // The fault to blame is the one without which a replay passes, or else the last one. Without any fault, all
-  // actions count as before it.
-  const faultNs = (passing?.faultGroup ?? faultGroups.at(-1))?.atNs ?? Infinity;
-  const lastBeforeFault = read.findLast(({ atNs }) => atNs <= faultNs);
-  const firstAfterFault = read.find(({ atNs }) => atNs > faultNs);
-  const finalState = read.at(-1);
-  const allIfFew = read.length <= evidenceMax ? read : [];
-  const suspicious = suspiciousAmong(read, failure, faultNs);
-  const guesses = [...suspicious, lastBeforeFault, firstAfterFault, finalState, ...allIfFew];
-  return [...new Set(guesses)].filter((action) => action !== undefined).slice(0, evidenceMax);
-}
-
-/**
- * Returns actions that were disrupted, repeat earlier work after the fault, or mention an id that the
- * violation quotes, and the first one that its machine never took in the passing run.
- */
-function suspiciousAmong(read: readonly Action[], { violation, passing }: Failure, faultNs: number) {
-  const inPassingRun = new Set(passing?.run.all.map(identityOf));
-  const disrupted = read.filter(isDisrupted).slice(-examplesMax);
-  const doneTwice = findRepeatSince(read, faultNs);
-  const withViolationIds = actionsMentioning(idsIn(valuesIn(violation)), read).slice(-examplesMax);
-  const onlyInFailingRun =
-    passing === undefined ? undefined : read.find((action) => !inPassingRun.has(identityOf(action)));
-  return [...disrupted, ...doneTwice, ...withViolationIds, onlyInFailingRun];
-}
-
-/**
- * Looks for work that was done twice. Returns `[original, duplicate]` for the first action from `fromNs` on
- * that repeats an earlier one's content, or `[]`. A repeat is suspicious only if it breaks a pattern, so the
- * distinct actions before it must make up most of the list, as in `a b c c` but not in `a a b b`.
- */
-function findRepeatSince(actions: readonly Action[], fromNs: number): Action[] {
-  const originals = new Map<string, Action>();
-  for (const action of actions) {
-    const original = originals.get(contentOf(action));
-    if (original === undefined) originals.set(contentOf(action), action);
-    else if (action.atNs >= fromNs) {
-      const breaksPattern = originals.size > actions.length / 2;
-      return breaksPattern ? [original, action] : [];
-    }
-  }
-  return [];
-}
-
 /** Whether an action is a service's change of state. Lock waits and stalls have rules of their own. */
 function isServiceEvent({ kind, lockWait, isStall }: Action): boolean {
   return kind === 'service' && lockWait === undefined && isStall === undefined;
-}
-
-// --- Searching for values
-
-/**
- * Returns the actions that mention one of the ids. A rare id gives all its actions, a frequent one only the
- * first, which introduced it, and a very frequent one none.
- */
-function actionsMentioning(ids: readonly string[], among: readonly Action[]): Action[] {
-  const byId = new Map(ids.map((id) => [id, [] as Action[]]));
-  for (const action of among) for (const id of idsOfAction(action)) byId.get(id)?.push(action);
-  return [...byId.values()]
-    .filter(({ length }) => length <= mentionsMax)
-    .flatMap((actions) => (actions.length <= rareMentionsMax ? actions : actions.slice(0, 1)));
-}
-
-/** Returns the words that may identify something: those with a digit, such as `order-17` or `2.5`. */
-function idsIn(texts: readonly string[]): string[] {
-  const wordOrDecimal = /[\w-]+(?:\.\d+)?/g;
-  const words = new Set(texts.join(' ').match(wordOrDecimal));
-  return [...words].filter((word) => /\d/.test(word));
-}
-
-/** Returns the ids in an action's content, its outcome and the bodies of its messages. */
-function idsOfAction(action: Action): string[] {
-  const legs = action.kind === 'message' ? [action.request, action.response] : [];
-  return idsIn([contentOf(action), outcomeOf(action), ...legs.map((leg) => leg?.payload?.body ?? '')]);
-}
-
-/** Returns all values that a message quotes, however deeply they are nested, without its wording. */
-function valuesIn(field: MessageField): string[] {
-  if (typeof field !== 'object' || field === null) return [String(field)];
-  return Object.values(isMessage(field) ? field.fields : field).flatMap(valuesIn);
 }

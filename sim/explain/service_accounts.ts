@@ -3,27 +3,32 @@
  * steps that led to the violation, the client operations involved, the failpoints that fired, and figures.
  * A flaw is a step that breaks the service's protocol.
  */
-import type { ServiceAccount, ServiceStep } from '../run/scenario/service.ts';
-import type { Violation } from '../trace/violation.ts';
+import type { ServiceStep } from '../run/scenario/service.ts';
 import { type Action, type Capture, lastEventAt, momentOf } from './action.ts';
 import { consensusAccounts } from './consensus.ts';
+import type { Failure, ServiceAccounts } from './failure.ts';
 import { tracedMessages } from './messages.ts';
-import type { RunActions } from './run_actions.ts';
-
-/** The combined accounts of the services that own a violation. */
-export interface ServiceAccounts extends Pick<ServiceAccount, 'firings' | 'figures'> {
-  /** The services' steps, and the operations that they name. */
-  readonly steps: readonly Action[];
-  /** Those of `steps` that break a service's protocol. */
-  readonly flaws: readonly Action[];
-  /** The names of those services. They are shown machine by machine. */
-  readonly owners: readonly string[];
-}
+import { likelyEvidence } from './reads.ts';
 
 /** Merges the accounts of the violation that the services and the consensus groups give. */
-export function serviceAccountsOf({ capture, all }: RunActions, violation: Violation): ServiceAccounts {
+export function serviceAccountsOf(
+  failure: Pick<Failure, 'run' | 'violation' | 'faultGroups'>,
+): ServiceAccounts {
+  const {
+    run: { capture, all },
+    violation,
+  } = failure;
+  const cited = all.filter(({ kind, order }) => kind === 'log' && violation.evidence.includes(order));
+  const read =
+    cited.length > 0
+      ? []
+      : likelyEvidence(
+          failure,
+          all.filter(({ atNs }) => atNs <= violation.atNs),
+        );
+  const lines = [...cited, ...read].filter(({ kind }) => kind === 'log').map(({ order }) => order);
   const ofServices = capture.services.flatMap(({ name, instance }) => {
-    const account = instance.explain?.(violation) ?? null;
+    const account = instance.explain?.(violation, lines) ?? null;
     return account === null ? [] : [{ name, ...account }];
   });
   const accounts = [...ofServices, ...consensusAccounts(capture.world, violation)];
@@ -37,9 +42,13 @@ export function serviceAccountsOf({ capture, all }: RunActions, violation: Viola
   const clientActions = all.filter(({ operation }) => operationIds.has(operation));
   // An action keeps its step's `order`, the position in the trace, which therefore identifies the flaws.
   const flawOrders = serviceSteps.filter(({ isFlaw }) => isFlaw).map(({ order }) => order);
+  const steps = [...serviceActions, ...clientActions];
   return {
-    steps: [...serviceActions, ...clientActions],
-    flaws: serviceActions.filter(({ order }) => flawOrders.includes(order)),
+    steps: steps.length === 0 ? [] : [...steps, ...read],
+    evidence: [
+      ...serviceActions.filter(({ order }) => flawOrders.includes(order)),
+      ...(steps.length === 0 ? [] : read),
+    ],
     owners: accounts.map(({ name }) => name),
     firings: accounts.flatMap(({ firings }) => firings),
     figures: accounts.flatMap(({ figures }) => figures),

@@ -6,17 +6,25 @@
  * local to a machine, such as a write to a file. `actions` are those nominated to explain the violation.
  * `accounts` are the services' own explanations of it, with the steps that led to it and the failpoints that
  * fired.
+ *
+ * Replays outrank estimates. A shrunk run shows the faults that the shrinker has kept. A fault that a replay
+ * has shown to be unneeded is left out, unless a shown step is its direct effect.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { LaneId } from '../base/lane.ts';
 import { ordinaryOutageMsMax } from '../faults/strategies/outage_length.ts';
+import { Kind } from '../trace/kinds.ts';
 import type { FaultGroup } from '../trace/summary/fault_groups.ts';
 import { type Action, isDisrupted, lanesOf, type MessageAction, momentOf, slowNs } from './action.ts';
 import type { Failure } from './failure.ts';
 
-const faultsMax = 4;
-/** This many faults are shown even without a sign that they matter. */
+/** The most faults that are shown on suspicion alone. */
+export const faultsMax = 4;
+/** Unless one fault is known to be decisive, this many are shown even without a sign that they matter. */
 const faultsMin = 2;
+
+/** A member usually acts on an input within this time. */
+const reactionNs = 5 * nsPerMs;
 
 /** The weights of the signs that a fault matters. A fault's score is their sum. */
 const Weight = { decisive: 8, strong: 4, sameTime: 2, samePlace: 1 } as const;
@@ -25,13 +33,14 @@ const Weight = { decisive: 8, strong: 4, sameTime: 2, samePlace: 1 } as const;
 export const interruptsProcess = ({ kind }: FaultGroup): boolean =>
   ['crash', 'kill', 'stop', 'pause', 'upgrade'].includes(kind);
 
-/** Returns the few faults up to the violation that most likely led to these actions, the likeliest first. */
+/** Returns the faults up to the violation that most likely led to these actions, the likeliest first. */
 export function suspectFaults(
   failure: Failure,
   actions: readonly Action[],
   violationNs: number,
 ): FaultGroup[] {
-  const faults = failure.faultGroups.filter(({ atNs }) => atNs <= violationNs);
+  const faults = possibleCauses(failure, actions, violationNs);
+  const guessesMin = failure.passing === undefined ? faultsMin : 0;
   const ranked = faults
     .map((fault) => ({ fault, score: scoreOf(fault, failure, actions, violationNs) }))
     // A tie goes to the later fault, which is closer to the failure.
@@ -39,9 +48,72 @@ export function suspectFaults(
   // If not all faults fit, keep those that at least coincide with the actions, and the best few in any case.
   const relevant = ranked.filter(
     ({ score }, position) =>
-      faults.length <= faultsMax || score >= Weight.sameTime + Weight.samePlace || position < faultsMin,
+      faults.length <= faultsMax || score >= Weight.sameTime + Weight.samePlace || position < guessesMin,
   );
-  return relevant.slice(0, faultsMax).map(({ fault }) => fault);
+  const suspects = relevant.slice(0, faultsMax).map(({ fault }) => fault);
+  return [...new Set([...suspects, ...keptByShrinker(failure, faults)])];
+}
+
+/** Returns the faults up to the violation, without those that the failure is known not to need. */
+export function possibleCauses(
+  failure: Failure,
+  actions: readonly Action[],
+  violationNs: number,
+): FaultGroup[] {
+  const { faultGroups, shrunk, passing, withoutFaults } = failure;
+  const mayBeNeeded = (fault: FaultGroup): boolean => {
+    if (withoutFaults === 'fails') return false;
+    if (fault.inRecovery) return overlapsFailure(fault, failure, actions, violationNs);
+    return shrunk?.isMinimal === true || passing?.unneeded.includes(fault) !== true;
+  };
+  return faultGroups.filter(
+    (fault) => fault.atNs <= violationNs && (mayBeNeeded(fault) || hasDirectEffect(fault, failure, actions)),
+  );
+}
+
+/** Returns those of `faults` that a shrunk run must show: all if it is minimal, or if they are few. */
+export function keptByShrinker({ shrunk }: Failure, faults: readonly FaultGroup[]): FaultGroup[] {
+  const kept = faults.filter(({ inRecovery }) => !inRecovery);
+  return shrunk !== undefined && (shrunk.isMinimal || kept.length <= faultsMax) ? kept : [];
+}
+
+/**
+ * Whether the failure happens during a fault of the recovery phase. No replay can remove such a fault, so
+ * only its time tells whether it matters.
+ */
+function overlapsFailure(
+  fault: FaultGroup,
+  { violation, faultGroups, isExplainedByService }: Failure,
+  actions: readonly Action[],
+  violationNs: number,
+): boolean {
+  // A service injects the fault to test its own liveness, and reports the result only after the repair.
+  if (violation.kind === 'liveness' && isExplainedByService) return true;
+  const endNs = fault.endNs ?? Infinity;
+  // Without a fault of the nemesis, nothing else can account for what goes wrong after the repair.
+  const untilNs = faultGroups.every(({ inRecovery }) => inRecovery) ? Infinity : endNs;
+  return violationNs <= endNs || actions.some(({ atNs }) => atNs >= fault.atNs && atNs <= untilNs);
+}
+
+/** Whether a fault has disrupted or caused one of the actions, or one is part of the next restart. */
+function hasDirectEffect(fault: FaultGroup, { run, accounts }: Failure, actions: readonly Action[]): boolean {
+  const { trace } = run.capture;
+  const restartNsOf = (lane: LaneId): number | undefined => {
+    let event = fault.event;
+    do event = trace.kinds.indexOf(Kind.boot, event + 1);
+    while (event >= 0 && event < trace.length && trace.lanes[event] !== lane);
+    return event < trace.length ? trace.timesNs[event] : undefined;
+  };
+  const endsProcess = interruptsProcess(fault) && fault.kind !== 'pause';
+  const isAtRestart = ({ lane, atNs }: Action): boolean =>
+    endsProcess && fault.targets.includes(lane) && atNs === restartNsOf(lane);
+  return (
+    actions.some((action) => action.cause === fault.event || isAtRestart(action)) ||
+    actions.some((action) => disrupts(fault, action) && action.atNs <= (fault.endNs ?? fault.atNs)) ||
+    accounts.firings.some(
+      (firing) => firing.fault === fault.event && actions.some(({ order }) => order > firing.event),
+    )
+  );
 }
 
 /** Adds up the weights of the signs that a fault has led to these actions. */
@@ -64,8 +136,10 @@ function scoreOf(
   // A fault without a recorded end counts as an instant.
   const lastsIntoActions = (fault.endNs ?? fault.atNs) >= startNs;
   const targetsTheirMachine = actions.flatMap(lanesOf).some((lane) => fault.targets.includes(lane));
+  // A service's step follows its input only after a sync. That tells little about a fault on many machines.
+  const lagNs = failure.isExplainedByService && fault.targets.length === 1 ? reactionNs : 0;
   const interruptsAction = actions.some(
-    ({ atNs, lane }) => atNs === fault.atNs && fault.targets.includes(lane),
+    ({ atNs, lane }) => atNs >= fault.atNs && atNs <= fault.atNs + lagNs && fault.targets.includes(lane),
   );
   const count = (...signs: boolean[]): number => signs.filter(Boolean).length;
   return (

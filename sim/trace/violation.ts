@@ -3,6 +3,7 @@
  * all identify a violation by its property's id.
  */
 import { msg, type StructuredMessage, templateKey } from '../base/message.ts';
+import { withoutColours } from './log_formats.ts';
 import type { ViolationMessage } from './subject.ts';
 
 /** A condition that must hold in a run. */
@@ -151,9 +152,11 @@ export function createViolation(
 /** Marks a message as advice, which a summary prints after the steps. */
 export const hintDetail = (message: StructuredMessage): ViolationDetail => ({ ...message, role: 'hint' });
 
-/** Quotes an entry of a machine's log as a detail of one line, without its stack frames. */
+/** Quotes an entry of a machine's log as a detail of one line, without colours and stack frames. */
 export function logLineDetail(atNs: number, machine: string, entry: string): ViolationDetail {
-  const text = entry.replaceAll(/\n[ \t]+at .*/g, '').replaceAll(/\n\s*/g, ' ');
+  const text = withoutColours(entry)
+    .replaceAll(/\n[ \t]+at .*/g, '')
+    .replaceAll(/\n\s*/g, ' ');
   const quote = msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text });
   return { ...quote, role: 'logLine' };
 }

@@ -104,10 +104,13 @@ export class RaftSafety {
       known.hash !== hash
         ? msg('raft/different-data', 'different data')
         : msg('raft/different-prefix', 'different entries before them');
+    const name = this.nameOf(member);
+    const second =
+      known.firstSeenOn === member ? msg('raft/other-log', 'another log of {name}', { name }) : name;
     const description = about('differentLogs').msg(
       'raft/logs-differ',
       '{first} and {second} hold entry {index} of term {term} with {difference}',
-      { first: this.nameOf(known.firstSeenOn), second: this.nameOf(member), index, term, difference },
+      { first: this.nameOf(known.firstSeenOn), second, index, term, difference },
     );
     return { description, members: [known.firstSeenOn, member] };
   }

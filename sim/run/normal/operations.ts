@@ -262,7 +262,10 @@ class KindGoal implements LastingGoal {
     if (world.recorder !== null) {
       const isUsual = (each: Attempt): boolean =>
         rankOf(each) >= this.normal.usual && all.kindOf(each) === kind;
-      const success = all.clients.ended.findLast((each) => each.startNs < startNs && isUsual(each));
+      const successes = all.clients.ended.filter((each) => each.startNs < startNs && isUsual(each));
+      // If other clients are served late in the recovery phase, only this one's progress has stopped.
+      const goesOn = (successes.at(-1)?.startNs ?? 0) > (world.healedNs + world.scheduler.nowNs) / 2;
+      const success = successes.findLast((each) => !goesOn || each.client === client) ?? successes.at(-1);
       if (success !== undefined) world.recorder.lastSuccesses.set(kind, success.id);
     }
     world.report(servesAgain, message, { cause: { operation: kind }, evidence: [event], details });

@@ -16,6 +16,7 @@ import { framesAfterMessage, locate } from '../world/location.ts';
 import type { LogRecord, Logs } from '../world/logs.ts';
 import { discardPromise } from '../machines/process.ts';
 import { type Finding } from '../scenario/service.ts';
+import { withoutColours } from '../../trace/log_formats.ts';
 import { toExactJson } from '../../trace/literals.ts';
 import { about, type ViolationMessage, type ViolationSubject } from '../../trace/subject.ts';
 
@@ -113,7 +114,7 @@ export function none(items: object | string | null): void {
     'expected none, found {count}: {first}',
     {
       count: list.length,
-      first: text ?? dataText(list[0]),
+      first: typeof text === 'string' ? withoutColours(text) : (text ?? dataText(list[0])),
     },
   );
   // `logEvidenceOf` later drops the items that are not log records.

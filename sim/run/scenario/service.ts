@@ -290,10 +290,11 @@ export interface ServiceInstance<
    */
   describeCall?(path: string, request?: Uint8Array, response?: Uint8Array): CallDescription | null;
   /**
-   * Returns the account of a violation of one of its own properties, or null for any other violation.
+   * Returns the account of a violation of one of its own properties, or of a user's property that rests on
+   * the service. Returns null for any other. `lines` are the trace events of the log lines behind it.
    * @internal
    */
-  explain?(violation: Violation): ServiceAccount | null;
+  explain?(violation: Violation, lines: readonly number[]): ServiceAccount | null;
   /**
    * Returns any violation of the run, with a `cause` added if it recognizes one of its known bugs.
    * @internal

@@ -1,7 +1,7 @@
 /** The lines that processes and clients log, indexed by topic for properties and checks. */
 import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerMs } from '../../../core/limits.ts';
-import { type LogEntry, parseLogLine } from '../../trace/log_formats.ts';
+import { type LogEntry, parseLogLine, withoutColours } from '../../trace/log_formats.ts';
 
 /** A logged line, with the fields of the object that was logged or of the line's JSON. */
 export interface LogRecord {
@@ -94,7 +94,7 @@ export class Logs {
   /** Returns the first line of a machine's last log entry up to `atMs`. That usually says why it exited. */
   lastLineOf(machine: string, atMs: number): string {
     const line = this.lines.findLast((each) => each.machine === machine && each.atNs / nsPerMs <= atMs);
-    return line?.text.split('\n', 1)[0] ?? '(no output)';
+    return withoutColours(line?.text.split('\n', 1)[0] ?? '(no output)');
   }
 
   private entryAt(at: number): LogEntry & { readonly record: LogRecord } {

@@ -85,9 +85,12 @@ export interface RecordedCall extends Moment {
   ended?: Moment;
 }
 
-/** One read by a property: the lines of a log topic, a file, or the result of a SQL query. */
+/** One read by a property: the lines of a log topic, a file, the result of a SQL query, or a store's keys. */
 export type StateRead =
-  { readonly topic: string } | { readonly lane: LaneId; readonly path: string } | { readonly sql: string };
+  | { readonly topic: string }
+  | { readonly lane: LaneId; readonly path: string }
+  | { readonly sql: string }
+  | { readonly keyPrefix: string };
 
 /** Something that a service reported. */
 interface RecordedServiceEvent extends Moment {

@@ -88,3 +88,21 @@ it('does not blame a fault whose removal also keeps another from firing', () => 
   }).explanation;
   expect([faults.length, passing]).toEqual([2, undefined]);
 });
+
+const shownFaults = (request: RunRequest, options = {}) =>
+  explain(request, options).explanation.steps.flatMap((step) => (step.kind === 'fault' ? step.atNs : []));
+
+it('shows every fault of a minimal run', () => {
+  const bounces = [100e6, 200e6, 300e6, 400e6, 500e6, 600e6];
+  const request = requestOf((restarts) => restarts === 6, bounces);
+  expect(shownFaults(request, { replays: 0 }).length).toBeLessThan(6);
+  expect(shownFaults(request, { replays: 0, shrunk: { faultsBefore: 9, isMinimal: true } })).toEqual(bounces);
+});
+
+it('leaves out a fault without which the run still fails, once another is known to be decisive', () => {
+  const drift = { atNs: 120e6, kind: 'clockDrift', member: 1, ppm: 1 } as const;
+  const [kill, restart] = bounceAt(100e6);
+  const request = { ...requestOf((restarts) => restarts > 0), faultSchedule: [kill, drift, restart] };
+  expect(shownFaults(request, { replays: 0 })).toEqual([100e6, 120e6]);
+  expect(shownFaults(request)).toEqual([100e6]);
+});

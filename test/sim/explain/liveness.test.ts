@@ -79,6 +79,49 @@ it('shows the last success, the fault, and each failure since with its line and 
   expect(decodeRunFile(encodeRunFile(file)).info.explanation).toEqual(explanation);
 });
 
+it('shows the call that a fault interrupted long before the progress stopped, and its retry', slow, () => {
+  const store = `let count = 0; ${http('setTimeout((n) => response.end(`${n}`), 100, ++count)')}`;
+  const app = `const incr = () => fetch('http://store/incr').then((body) => body.text(), incr);
+    setTimeout(incr, 200); setTimeout(() => console.log('ok'), 1500); ${idle}`;
+  const scenario = scenarioOf({ 'store.cjs': store, 'app.cjs': app }, stuck);
+  const faultSchedule = [
+    { atNs: 280e6, kind: 'kill', member: 1 },
+    { atNs: 280e6 + 1, kind: 'restart', member: 1 },
+  ] as const;
+  expect(outline(explain({ scenario, faultSchedule }, quickly).explanation).join('\n')).toMatch(
+    /^app > store delivered: GET \/incr\nfault\napp: GET \/incr: .*\napp > store .*GET \/incr => 200 1\napp: ok\n/,
+  );
+});
+
+it('prefers the faults after the last progress to nearer ones that it has survived', slow, () => {
+  const drift = (atNs: number) => ({ atNs, kind: 'clockDrift', member: 1, ppm: atNs / 1e6 }) as const;
+  const faultSchedule = [...[150e6, 160e6, 170e6, 180e6].map(drift), powerLoss];
+  const { steps, faults } = explainHang({ before: idle }, faultSchedule);
+  expect(steps.flatMap((step) => (step.kind === 'fault' ? faults[step.fault]?.kind : []))).toContain('crash');
+});
+
+it('shows the last success of the client that fails, if others are still served', slow, () => {
+  const api = `const fs = require('fs'), hasRestarted = fs.existsSync('/seen'); fs.writeFileSync('/seen', '');
+    require('http').createServer((request, response) =>
+    response.writeHead(request.headers['x-id'] === '1' && hasRestarted ? 429 : 200).end()).listen(80);`;
+  function* workload(given: unknown) {
+    const client = given as Client;
+    const headers = { 'x-id': `${client.number}` };
+    for (; ; yield* client.sleep(500)) yield* client.fetch('http://api/quote', { headers });
+  }
+  const scenario = scenarioOf(
+    { 'api.cjs': api },
+    { clients: 2, durationMs: 3000, recoverWithinMs: 5000, workload },
+  );
+  const faultSchedule = [
+    { atNs: 1300e6, kind: 'kill', member: 1 },
+    { atNs: 1300e6 + 1, kind: 'restart', member: 1 },
+  ] as const;
+  expect(outline(explain({ scenario, faultSchedule }, quickly).explanation).join('\n')).toMatch(
+    /^c1 > api delivered: GET \/quote => 200 OK\nfault\n[^]*\d+ times: GET \/quote => 429/,
+  );
+});
+
 describe('log lines', () => {
   const every = (line: string) => `${idle} for (let n = 1; n <= 17; n++) setTimeout(() => ${line}, 300 * n);`;
 

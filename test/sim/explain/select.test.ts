@@ -17,7 +17,7 @@ it('does not take two messages that never arrived for parts of one read', () => 
     },
     violation: { atNs: cited.atNs, evidence: cited.events, operations: [] },
     faultGroups: [],
-    accounts: { steps: [], flaws: [] },
+    accounts: { steps: [], evidence: [] },
     // This leaves only the rules about evidence and its causes.
     isExplainedByService: true,
   };
@@ -36,7 +36,7 @@ it('does not wait for the response to a cited call that had timed out', () => {
       },
       violation: { atNs: 2, evidence: [], operations: [1] },
       faultGroups: [],
-      accounts: { steps: [], flaws: [] },
+      accounts: { steps: [], evidence: [] },
       isExplainedByService: true,
     } as unknown as Failure).endNs;
   expect(endOf(call)).toBe(3);

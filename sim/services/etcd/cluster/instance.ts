@@ -80,7 +80,8 @@ export function createInstance(
     checkHistory: () => checkClusterHistory(cluster),
     report: () => reportProperties(cluster, recovery.result),
     // An account follows log indexes and revisions, which are ambiguous after a restore.
-    explain: (violation) => (cluster.restores.length === 0 ? explainViolation(cluster, violation) : null),
+    explain: (violation, lines) =>
+      cluster.restores.length === 0 ? explainViolation(cluster, violation, lines) : null,
     query: (text, { machine }) =>
       queryKeys(text, () => inspector.readKeysOf(memberToQuery(cluster, machine))),
     identify(violation) {
@@ -139,6 +140,7 @@ function stateOf(cluster: BaseCluster, inspector: ClusterInspector): EtcdState {
       return cluster.leader();
     },
     keys(prefix = '') {
+      cluster.clusterState.world.recorder?.reads.push({ keyPrefix: prefix });
       const pairs = inspector.readKeys().map(({ key, value }) => [toText(key), toText(value)] as const);
       return Object.fromEntries(pairs.filter(([key]) => key.startsWith(prefix)));
     },

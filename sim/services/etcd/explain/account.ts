@@ -71,9 +71,10 @@ export class Account {
     );
   }
 
-  finish(firings: ServiceAccount['firings']): ServiceAccount {
+  /** Returns the account, with up to `operationsMax` operations besides those that the violation cites. */
+  finish(firings: ServiceAccount['firings'], operationsMax = 3): ServiceAccount {
     const cited = this.past.violation.operations.slice(0, 5);
-    const operations = [...this.operations].filter((each) => !cited.includes(each)).slice(0, 3);
+    const operations = [...this.operations].filter((each) => !cited.includes(each)).slice(0, operationsMax);
     // An operation is higher than other rows, and its response may need a row of its own.
     const room = Math.max(6, rowsMax - Math.floor(1.3 * (cited.length + operations.length)));
     const ranked = [...this.steps.values()]
@@ -92,7 +93,7 @@ const shorten = (text: string, length: number): string =>
 export const textOf = (bytes: ByteString): string => shorten(toText(bytes.slice(0, 80) as ByteString), 20);
 
 /** Formats a request without its passwords: `put x = 1`. */
-export function describeRequest(request: ClientRequest): string {
+function describeRequest(request: ClientRequest): string {
   if (request.kind === 'put' && (request.put.value?.length ?? 0) > 20)
     return `put ${textOf(request.put.key)} (${request.put.value?.length} bytes)`;
   if (isCheckedRequest(request)) return shorten(commandText(request), 60);
@@ -111,7 +112,7 @@ export function describeKeys(key: ByteString, end: ByteString | undefined): stri
 }
 
 /** Formats the contents of an entry: `put x = 1`, `add n4`, `no-op`. */
-export function describeEntry({ journal: { ids } }: Past, entry: Entry): string {
+function describeEntry({ journal: { ids } }: Past, entry: Entry): string {
   const request = requestOf(entry);
   if (request === undefined) return ids === undefined ? '' : (commandOf(entry, { ids }).command ?? '');
   if (request.kind === 'lease_grant')

@@ -6,6 +6,7 @@ import { EntryType } from '../../../../core/raft/entry.ts';
 import type { LaneId } from '../../../base/lane.ts';
 import { msg, type StructuredMessage, verbatim } from '../../../base/message.ts';
 import { roundToMs } from '../../../explain/action.ts';
+import type { EntryLoss } from '../../../trace/facts/losses.ts';
 import type { FigureCell, TableFigure } from '../../../trace/figure.ts';
 import { Kind } from '../../../trace/kinds.ts';
 import { type Account, nameEntry, Rank } from './account.ts';
@@ -35,13 +36,14 @@ export function followEntry(account: Account, index: number, term: number): void
     );
   }
   const commit = commitOf(past, index, term);
-  const losses = lossesOf(past, index, term, first);
+  const losses = lossesOf(past, index, term);
+  const lossEvents = losses.map((loss) => shownEventOf(past, loss)).sort((a, b) => a - b);
   addAppend(account, first, index, Rank.turn);
-  account.addOperationOf(index, losses[0]);
+  account.addOperationOf(index, lossEvents[0]);
   if (commit >= 0) addCommit(account, commit, index, Rank.turn);
   const acks = appends.flatMap((append) => acknowledgementOf(past, append, index) ?? []);
   const early = acks.filter((ack) => !past.isSynced(past.laneOf(ack), index, ack));
-  const isOfLoser = (ack: number): boolean => losses.some((loss) => past.laneOf(loss) === past.laneOf(ack));
+  const isOfLoser = (ack: number): boolean => losses.some((loss) => loss.lane === past.laneOf(ack));
   for (const ack of early
     .filter((each) => each < commit || commit < 0 || isOfLoser(each))
     .slice(0, listedMax - 1))
@@ -53,8 +55,8 @@ export function followEntry(account: Account, index: number, term: number): void
       commit >= 0 && event > commit && past.trace.arg(event, 1) > term && lacks(past, event, index, term),
   );
   if (elected !== undefined) addElection(account, elected, index);
-  const hasAcknowledged = (loss: number): number =>
-    Number(acks.some((ack) => past.laneOf(ack) === past.laneOf(loss) && ack < (commit < 0 ? loss : commit)));
+  const hasAcknowledged = ({ lane, event }: EntryLoss): number =>
+    Number(acks.some((ack) => past.laneOf(ack) === lane && ack < (commit < 0 ? event : commit)));
   for (const [at, loss] of losses
     .toSorted((a, b) => hasAcknowledged(b) - hasAcknowledged(a))
     .slice(0, listedMax)
@@ -62,9 +64,9 @@ export function followEntry(account: Account, index: number, term: number): void
     addLoss(account, loss, index, at === 0 ? Rank.turn : Rank.stage);
   for (const ack of acks.filter(isOfLoser)) if (!early.includes(ack)) account.addMessage(ack, Rank.context);
   if (commit >= 0 && elected !== undefined) followVoters(account, commit, elected);
-  const lastHeld = Math.max(first, ...appends.filter((append) => append < (losses[0] ?? Infinity)));
+  const lastHeld = Math.max(first, ...appends.filter((append) => append < (losses[0]?.event ?? Infinity)));
   const before = commit >= 0 ? commit : lastHeld;
-  const after = elected ?? losses.at(-1);
+  const after = elected ?? lossEvents.at(-1);
   account.figures.push(
     logGrid(past, index, after === undefined ? [before] : [before, after].sort((a, b) => a - b)),
   );
@@ -95,13 +97,16 @@ export function commitOf(past: Past, index: number, term: number): number {
   return past.all('commit').find(commits) ?? -1;
 }
 
-/** Returns the restarts and appends after which a member no longer had the entry. */
-function lossesOf(past: Past, index: number, term: number, since: number): number[] {
-  const truncations = past.all('append').filter((event) => past.trace.arg(event, 0) <= index);
-  return [...past.all('recovered'), ...truncations]
-    .filter((event) => event > since && past.termAt(past.laneOf(event), index, event - 1) === term)
-    .filter((event) => lacks(past, event, index, term))
-    .sort((a, b) => a - b);
+/** Returns the losses in which an entry left a member's log. */
+function lossesOf(past: Past, index: number, term: number): EntryLoss[] {
+  return past.losses.filter(({ runs }) =>
+    runs.some((run) => run.term === term && run.firstIndex <= index && index <= run.lastIndex),
+  );
+}
+
+/** Returns the event at which a loss is shown. That of a power loss is the next restart, if any. */
+function shownEventOf(past: Past, { by, event, lane }: EntryLoss): number {
+  return by === 'crash' ? (past.all('recovered', lane).find((each) => each > event) ?? event) : event;
 }
 
 /** Returns the first MsgAppResp with which a member acknowledged what it had appended. */
@@ -189,11 +194,13 @@ export function describeCopies(past: Past, lane: LaneId, index: number, order: n
     : msg('etcd-step/copies', 'synced on {synced} of the voters {voters}', { synced, voters });
 }
 
-function addLoss(account: Account, loss: number, index: number, rank: Rank): void {
+function addLoss(account: Account, fact: EntryLoss, index: number, rank: Rank): void {
   const { past } = account;
   const { trace } = past;
-  const lane = past.laneOf(loss);
-  if (trace.kinds[loss] === Kind.append) {
+  const { lane, by, firstIndex, syncedCount } = fact;
+  const loss = shownEventOf(past, fact);
+  const wasSynced = index < firstIndex + syncedCount;
+  if (by === 'append') {
     const [first, term] = [trace.arg(loss, 0), trace.arg(loss, 2)];
     const label = msg(
       'etcd-step/overwrites',
@@ -202,8 +209,16 @@ function addLoss(account: Account, loss: number, index: number, rank: Rank): voi
     );
     return account.add(loss, rank, label);
   }
+  if (trace.kinds[loss] !== Kind.recovered) {
+    const label =
+      by === 'snapshot'
+        ? msg('etcd-step/loses-to-snapshot', "drops entry {index} for the leader's snapshot", { index })
+        : wasSynced
+          ? msg('etcd-step/loses-synced', 'loses entry {index}, which it had synced', { index })
+          : msg('etcd-step/loses', 'loses entry {index}, which it had not synced', { index });
+    return account.add(loss, rank, label);
+  }
   const [last, bytes] = [trace.arg(loss, 0) + trace.arg(loss, 3), trace.arg(loss, 2)];
-  const wasSynced = past.isSynced(lane, index, past.lastOn('crash', lane, loss));
   const label = !wasSynced
     ? msg('etcd-step/starts-without', 'restarts without entry {index}, which it had not synced', { index })
     : bytes === 0

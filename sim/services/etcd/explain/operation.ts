@@ -16,7 +16,7 @@ import {
   isLocalRead,
 } from '../checkers/history/etcd_history.ts';
 import { type JournalRecord, type Place, requestOf } from '../state/journal.ts';
-import { type Account, describeEntry, describeKeys, describeRequest, nameEntry, Rank } from './account.ts';
+import { type Account, describeKeys, nameEntry, Rank } from './account.ts';
 import {
   addAppend,
   addCommit,
@@ -52,8 +52,7 @@ function missedBy(
   response: Response,
 ): { apply: Apply; isLost: boolean; isRelevant: boolean } | undefined {
   const { lane, order, request, status } = response;
-  // A serializable read may be stale.
-  if (!isCheckedRequest(request) || isLocalRead(request)) return undefined;
+  if (!isCheckedRequest(request)) return undefined;
   const invoke = past.eventOf('invoke', response.operation);
   const responses = past
     .records('response')
@@ -85,6 +84,19 @@ function missedBy(
   return { apply, isLost: isDropped || isLost(apply), isRelevant: relevant.length > 0 };
 }
 
+const isLocal = ({ request }: Response): boolean => isCheckedRequest(request) && isLocalRead(request);
+
+/** If an operation is a serializable read that lacks a write to its keys, adds both and returns true. */
+export function followLocalRead(account: Account, operation: number): boolean {
+  const { past } = account;
+  const response = past.records('response').findLast((each) => each.operation === operation);
+  const missed = response && isLocal(response) ? missedBy(past, response) : undefined;
+  if (response === undefined || missed?.isRelevant !== true) return false;
+  addStaleResponse(account, response, missed.apply);
+  account.addOperationOf(missed.apply.entry.index);
+  return true;
+}
+
 /** Adds the applies of the writes that the violation cites, which state their revisions. */
 export function addCitedWrites(account: Account): void {
   const { past } = account;
@@ -107,7 +119,8 @@ export function followOperations(account: Account): void {
     .flatMap((id) => past.records('response').findLast(({ operation }) => operation === id) ?? []);
   // The checker blames the operation that it could not place, but an earlier one may be the stale one.
   const stale = responses.flatMap((each) => {
-    const missed = missedBy(past, each);
+    // A serializable read may be stale.
+    const missed = isLocal(each) ? undefined : missedBy(past, each);
     return missed === undefined ? [] : [{ response: each, ...missed }];
   });
   const worst = stale.find(({ isRelevant }) => isRelevant) ?? stale[0];
@@ -145,13 +158,12 @@ function addServed(account: Account, response: Response, rank: Rank): void {
   account.add(response, rank, label);
 }
 
-function followStaleRead(account: Account, response: Response, missed: Apply): void {
+/** Adds the commit of a write, and the response that lacks it. Returns the commit's event, or -1. */
+function addStaleResponse(account: Account, response: Response, { entry }: Apply): number {
   const { past } = account;
-  const { lane, order, status, operation } = response;
-  const { entry } = missed;
   const commit = commitOf(past, entry.index, entry.term);
   if (commit >= 0) addCommit(account, commit, entry.index, Rank.stage);
-  const { role, term, applied } = status;
+  const { role, term, applied } = response.status;
   account.add(
     response,
     Rank.flaw,
@@ -161,6 +173,13 @@ function followStaleRead(account: Account, response: Response, missed: Apply): v
       { role, term, applied, entry: nameEntry(past, entry.index, entry) },
     ),
   );
+  return commit;
+}
+
+function followStaleRead(account: Account, response: Response, missed: Apply): void {
+  const { past } = account;
+  const { lane, order, status, operation } = response;
+  const commit = addStaleResponse(account, response, missed);
   const arrival = past
     .all('requestDeliver', lane)
     .findLast((event) => event < order && past.trace.arg(event, 1) === operation);
@@ -169,7 +188,7 @@ function followStaleRead(account: Account, response: Response, missed: Apply): v
     .deliveries('MsgReadIndexResp', lane)
     .findLast((event) => event > arrival && event < order);
   if (grant !== undefined) followConfirmation(account, past.causeOf(grant));
-  else if (role === 'leader') addConfirmation(account, { ...response, order: order - 1e-7 }, arrival);
+  else if (status.role === 'leader') addConfirmation(account, { ...response, order: order - 1e-7 }, arrival);
   else
     account.add(
       arrival,
@@ -277,10 +296,10 @@ function followUncommitted(account: Account, operation: number | undefined): boo
   const { past } = account;
   const call = past.cluster.history.calls.find(({ id }) => id === operation);
   if (call === undefined || call.outcome?.status === 'ok') return false;
-  const isOwn = (entry: Entry): boolean => describeEntry(past, entry) === describeRequest(call.request);
-  const append = past
-    .records('append')
-    .find(({ atNs, entries }) => atNs >= call.callNs && entries.some(isOwn));
+  const own = past.facts.pathOf(call.id).entries ?? [];
+  const isOwn = (entry: Entry): boolean =>
+    own.some(({ index, term }) => index === entry.index && term === entry.term);
+  const append = past.records('append').find(({ entries }) => entries.some(isOwn));
   const entry = append?.entries.find(isOwn);
   if (append === undefined || entry === undefined || commitOf(past, entry.index, entry.term) >= 0)
     return false;

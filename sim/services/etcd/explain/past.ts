@@ -4,6 +4,8 @@ import { type MessageTypeName, messageTypeNames } from '../../../../core/raft/me
 import { groupBy } from '../../../base/group_by.ts';
 import type { LaneId } from '../../../base/lane.ts';
 import { isMessage, type MessageField, type StructuredMessage } from '../../../base/message.ts';
+import { RunFacts } from '../../../trace/facts/facts.ts';
+import type { EntryLoss } from '../../../trace/facts/losses.ts';
 import { argument, Kind, type KindName, roleNames } from '../../../trace/kinds.ts';
 import type { Trace } from '../../../trace/trace.ts';
 import type { Violation } from '../../../trace/violation.ts';
@@ -45,19 +47,25 @@ export class Past {
   readonly cluster: ExplainedCluster;
   readonly trace: Trace;
   readonly journal: Journal;
+  readonly facts: RunFacts;
   readonly members: readonly LaneId[];
   readonly violation: Violation;
   /** The order of the last moment that belongs to the violation. */
   readonly end: number;
+  /** The entries that left the members' logs. The trace of upstream etcd does not record them. */
+  readonly losses: readonly EntryLoss[];
   private readonly events = new Map<number, number[]>();
   private readonly logChanges: Map<number, number[]>;
+  /** By event: the first index that a power loss or a wipe has removed. */
+  private readonly diskLosses: Map<number, number>;
   private readonly logged: Map<number, readonly Entry[] | undefined>;
 
   constructor(cluster: ExplainedCluster, violation: Violation) {
-    const { trace, journal } = cluster.clusterState;
+    const { trace, journal, world } = cluster.clusterState;
     this.cluster = cluster;
     this.trace = trace;
     this.journal = journal ?? new Journal(trace);
+    this.facts = new RunFacts(trace, world.lanes);
     this.members = cluster.processes.map(({ number }) => number);
     this.violation = violation;
     const cited = new Set(violation.operations);
@@ -69,7 +77,15 @@ export class Past {
       if (isCited || (trace.timesNs[event] as number) <= violation.atNs) last = event;
     }
     this.end = last + 0.99;
-    const changes = [...this.all('append'), ...this.all('recovered'), ...this.all('snapshotInstalled')];
+    this.losses = (this.facts.losses ?? []).filter(({ event }) => event <= this.end);
+    const ofDisks = this.losses.filter(({ by }) => by === 'crash' || by === 'wipe');
+    this.diskLosses = new Map(ofDisks.map(({ event, firstIndex }) => [event, firstIndex]));
+    const changes = [
+      ...this.all('append'),
+      ...this.all('recovered'),
+      ...this.all('snapshotInstalled'),
+      ...this.diskLosses.keys(),
+    ];
     this.logChanges = groupBy(
       changes.sort((a, b) => a - b),
       (event) => this.laneOf(event),
@@ -174,6 +190,11 @@ export class Past {
     return this.journal.all('status').findLast((each) => each.atNs <= atNs && each.lane === lane)?.status;
   }
 
+  /** Returns the appends that removed entries from the log of one member, or of any. */
+  truncations(lane?: LaneId): EntryLoss[] {
+    return this.losses.filter((loss) => loss.by === 'append' && (lane === undefined || loss.lane === lane));
+  }
+
   /** Whether an event is in the instant in which its member started. */
   isAtStart(event: number): boolean {
     return this.timeOf(this.lastOn('boot', this.laneOf(event), event)) === this.timeOf(event);
@@ -191,7 +212,10 @@ export class Past {
     for (let at = changes.findLastIndex((event) => event <= order); at >= 0; at--) {
       const event = changes[at] as number;
       const [first, second] = [trace.arg(event, 0), trace.arg(event, 1)];
-      if (trace.kinds[event] === Kind.append) {
+      const firstLost = this.diskLosses.get(event);
+      if (firstLost !== undefined) {
+        if (index >= firstLost) return -1;
+      } else if (trace.kinds[event] === Kind.append) {
         if (index >= first) return index < first + second ? event : -1;
       } else if (trace.kinds[event] === Kind.recovered) {
         if (index > first + trace.arg(event, argument('recovered', 'snapshot'))) return -1;

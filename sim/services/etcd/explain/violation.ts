@@ -10,7 +10,9 @@
  *     log entry          its index and term, or a write that is gone   entry.ts
  *     vote               a second one in a term, or one that is lost   vote.ts
  *     file, last input   the member that failed                        member.ts
+ *     log of a member    its last truncation, or its WAL read back      log.ts
  *     round of requests  a cluster without progress                    no_progress.ts
+ *     key, lease         what a user's property read                   user_property.ts
  *
  * Each step states a fact together with the values that decided it, such as the synced copies of an entry at
  * its commit. No step depends on which bug is injected. sim/explain adds the faults and draws the operations.
@@ -28,6 +30,7 @@ import { requestOf } from '../state/journal.ts';
 import { Account, Rank } from './account.ts';
 import { addAppend, addElection, followChanges, followEntry } from './entry.ts';
 import { followLease, leaseOf } from './lease.ts';
+import { followNeedlessTruncation, followReadBack, followTruncation } from './log.ts';
 import {
   addDatabaseWork,
   addDiskFaults,
@@ -50,6 +53,7 @@ import {
 import { type ExplainedCluster, Past } from './past.ts';
 import { addApply, addKeyChanges, followDivergence } from './replica.ts';
 import { followLastRound } from './no_progress.ts';
+import { explainUserProperty } from './user_property.ts';
 import { followDoubleVote, followVote } from './vote.ts';
 import { followWatch, watchOf } from './watch.ts';
 import { endGuarantees, invariantGuarantees } from '../invariants/invariants.ts';
@@ -65,10 +69,23 @@ const ownIds = new Set(
     .map(({ id }) => id),
 );
 
-/** Returns the account of a violation, or null if the violated property is not one of etcd's. */
-export function explainViolation(cluster: ExplainedCluster, violation: Violation): ServiceAccount | null {
-  const { id, scope } = violation;
-  const isOfClients = cluster.clients.length > 0 && scope !== 'process' && scope !== 'scenario';
+/**
+ * Returns the account of a violation, or null if the violated property does not rest on etcd. `lines` are the
+ * events of the log lines behind it.
+ */
+export function explainViolation(
+  cluster: ExplainedCluster,
+  violation: Violation,
+  lines: readonly number[],
+): ServiceAccount | null {
+  const { id, scope, kind } = violation;
+  const { clients, clusterState } = cluster;
+  if (scope === 'scenario') {
+    // The general rules explain what a program did, and what never happened.
+    const isAlone = clients.length > 0 && clusterState.machines === clusterState.world.sizes.machines;
+    return isAlone && kind !== 'liveness' ? explainUserProperty(cluster, violation, lines) : null;
+  }
+  const isOfClients = clients.length > 0 && scope !== 'process';
   if (!ownIds.has(id) && !isOfClients) return null;
   const account = new Account(new Past(cluster, violation));
   follow(account);
@@ -81,6 +98,7 @@ function follow(account: Account): void {
   const [watch, lease, members] = [watchOf(past), leaseOf(past), past.named(past.members)];
   if (lease === undefined) account.figures.push(...operationBars(past));
   followDoubleVote(account);
+  followNeedlessTruncation(account);
   // Whatever else goes wrong after members have diverged follows from that.
   if (followDivergence(account)) return addCitedWrites(account);
   if (watch !== undefined) return followWatch(account, watch);
@@ -94,8 +112,10 @@ function follow(account: Account): void {
     );
     followLastRound(account, byProgress.slice(0, 1));
     account.figures.push(...statusTable(past, byProgress.slice(0, 1)));
-  } else if (members[0] !== undefined) followMembers(account, members[0], members.slice(1));
-  else {
+  } else if (members[0] !== undefined) {
+    followMembers(account, members[0], members.slice(1));
+    for (const lane of members) if (!followReadBack(account, lane)) followTruncation(account, lane);
+  } else {
     followEntries(account, []);
     followClients(account, past.namedClients);
   }

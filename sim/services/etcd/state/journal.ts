@@ -72,6 +72,8 @@ interface Contents {
     readonly keys: KeyRevisions;
     readonly hasAuth: boolean;
   };
+  /** A test of crash recovery has read this log from a copy of the member's disk. */
+  readBack: { readonly entries: readonly Entry[] };
   /** `keys` is set when a compaction has finished. */
   site: { readonly site: FailpointSite; readonly status: MemberStatus; readonly keys?: KeyRevisions };
   /** A failpoint has fired. The record's event is the note that announces it. `label` is not for a crash. */
@@ -219,6 +221,10 @@ export class JournalWriter {
       this.changes = [...this.changes, ...changes];
       onWrite?.(revision, changes);
     };
+  }
+
+  onReadBack(entries: readonly Entry[]): void {
+    this.journal.add('readBack', this.lane, { entries });
   }
 
   onSite(site: FailpointSite): void {

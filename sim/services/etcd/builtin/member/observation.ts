@@ -765,6 +765,7 @@ export class Observation implements MemberObserver {
     const expected = { snapshotIndex, lastIndex: appliedIndex, consistentIndex };
     clusterState.invariants.ordering.onCrashRecoveryTest(process.number, action, expected, found);
     if (typeof found === 'string') return;
+    process.journal?.onReadBack(found.entries);
     this.matchRecoveredLog(found.snapshotTerm, found.entries);
     const other = found.entries.find(
       ({ index, term }) => index <= appliedIndex && member.termAt(index) > 0 && member.termAt(index) !== term,
