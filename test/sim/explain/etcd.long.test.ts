@@ -65,3 +65,11 @@ it('shows both attempts of a retried read', () => {
     'c2 > n1 delivered: get x (attempt 2)',
   ]);
 });
+
+it('does not take the commit of an entry for that of the older one which it replaces', () => {
+  const { id, scenario, seed } = scripted.find((bug) => bug.id === 'log-chain-per-file') ?? expect.fail();
+  const { explanation } = explain({ scenario, seed, bugs: [id] }, { replays: 0 });
+  expect(outline(explanation).filter((line) => line.includes('commits entry 11'))).toEqual([
+    expect.stringMatching(/^n2: /),
+  ]);
+});

@@ -90,10 +90,16 @@ function appendsOf(past: Past, index: number, term: number): number[] {
 
 /** Returns the first event in which a member committed the entry, or -1. */
 export function commitOf(past: Past, index: number, term: number): number {
+  // A follower can commit an entry before it writes that over an older one, which the commit is not about.
+  const precedesOverwrite = (event: number): boolean => {
+    const written = past.termAt(past.laneOf(event), past.trace.arg(event, 0), event);
+    return written > 0 && written < past.trace.arg(event, 1);
+  };
   const commits = (event: number): boolean =>
     past.trace.arg(event, 0) >= index &&
     !past.isAtStart(event) &&
-    past.termAt(past.laneOf(event), index, event) === term;
+    past.termAt(past.laneOf(event), index, event) === term &&
+    !precedesOverwrite(event);
   return past.all('commit').find(commits) ?? -1;
 }
 
