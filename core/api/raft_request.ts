@@ -226,6 +226,20 @@ export function readRaftEntry(bytes: Uint8Array): RaftEntry {
   }
 }
 
+/** Returns the id in a v3 request's header without decoding the request, or null for any other entry. */
+export function readProposalId(bytes: Uint8Array): number | null {
+  try {
+    const reader = new ProtobufReader(bytes);
+    while (reader.next()) {
+      if (reader.field === headerField) return readHeader(reader.message()).ID;
+      reader.skip();
+    }
+  } catch (error) {
+    if (!(error instanceof ProtobufError)) throw error;
+  }
+  return null;
+}
+
 export function readFields(bytes: Uint8Array): RaftEntry {
   const reader = new ProtobufReader(bytes);
   let header: RequestHeader = { ID: 0 };

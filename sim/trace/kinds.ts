@@ -128,7 +128,10 @@ export const kindSchemas = [
   schema('memberChange', 'input', ['action', 'member', 'index', 'text']),
 ] as const;
 
-/** The causes of a `logLoss` or `logGain`. At a `start`, a member finds another log than it had. */
+/**
+ * The causes of a `logLoss` or `logGain`. A `wipe` replaces the disk. At a `start`, a member finds another log
+ * than it had.
+ */
 export const logChangeNames = ['crash', 'append', 'snapshot', 'wipe', 'start'] as const;
 export type LogChangeName = (typeof logChangeNames)[number];
 

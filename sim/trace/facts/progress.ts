@@ -13,7 +13,7 @@ import { appended, emptyLog, type LogShape, runsOf, truncated } from './log_shap
 
 /** A member's positions in its log. Each is the index of an entry, 0 before the first, and null if unknown. */
 export interface LogPositions {
-  /** The last entry that it has saved to its WAL. While it is down: the last that a start would recover. */
+  /** The last entry that it has saved to its WAL. After a power loss: the last that has survived. */
   readonly lastIndex: number | null;
   /** The last entry that a successful fsync has covered, which the member takes to be safe. */
   readonly synced: number | null;
@@ -154,8 +154,8 @@ class MemberReader implements MemberProgress {
       case Kind.logSynced:
         this.synced = trace.arg(event, 0);
         this.durable = trace.arg(event, 1) < 0 ? null : trace.arg(event, 1);
-        // The log of a member that is down is known again once its disk has been read or wiped.
-        this.isLogKnown ||= this.durable !== null;
+        // The log of a member that is down is known again once its disk has been read or replaced.
+        this.isLogKnown ||= this.durable !== null && trace.kinds[subject] !== Kind.syncDone;
         return;
       case Kind.logLoss:
         return this.lose(subject, trace.arg(event, 0), logChangeNames[trace.arg(event, 3)] ?? 'start');

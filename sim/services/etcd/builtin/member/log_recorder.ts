@@ -27,7 +27,7 @@ import {
 } from '../../../../trace/facts/log_shape.ts';
 import { Kind, type LogChangeName, logChangeNames } from '../../../../trace/kinds.ts';
 import type { Trace } from '../../../../trace/trace.ts';
-import type { VirtualDisk } from '../../../../world/disk/disk.ts';
+import type { CrashOutcome, VirtualDisk } from '../../../../world/disk/disk.ts';
 import { diskAfterCrash } from '../../../../world/disk/image.ts';
 import { RandomStream } from '../../../../world/random.ts';
 import { trialBoot } from './trial_boot.ts';
@@ -67,6 +67,8 @@ export class LogRecorder {
   private syncs: { readonly id: number; covers: number }[] = [];
   /** The directory that must be synced before the last segment's name is durable. */
   private unsyncedDirectory: string | null = null;
+  /** Whether the disk may still hold entries that the member has replaced. */
+  private hasStaleTail = false;
   /** Whether the sync that is completing has lied. */
   private isLie = false;
   /** The honest syncs since a fault hit the WAL. Null if none has, or if the WAL has proved whole since. */
@@ -104,14 +106,17 @@ export class LogRecorder {
     this.traceSynced(event);
   }
 
-  onPowerLoss(event: number, hasLostNames: boolean): void {
-    const isIntact = !hasLostNames && this.syncsInDoubt === null && this.durable === this.log.lastIndex;
+  onPowerLoss(event: number, { files, droppedNames }: CrashOutcome): void {
+    const { log, durable } = this;
     this.syncs = [];
-    const found = isIntact ? this.log : this.readDurable();
-    if (found === null) return this.onUnreadable(event);
-    this.replace(event, 'crash', found);
-    this.settle();
-    this.traceSynced(event);
+    const isSound =
+      durable !== null && droppedNames === 0 && this.syncsInDoubt === null && !this.hasStaleTail;
+    const keepsUnsynced = files.some(
+      ({ path, keptSectors }) => keptSectors > 0 && path.startsWith(walDirectory),
+    );
+    // Reading the disk is expensive, and needless if the durable prefix is all that can be left.
+    const isKnown = isSound && (durable === log.lastIndex || !keepsUnsynced);
+    this.reload(event, 'crash', isKnown ? truncated(log, durable) : this.readDurable());
   }
 
   /** Forgets the log without a loss, because the new cluster's entries are not the old one's. */
@@ -123,9 +128,15 @@ export class LogRecorder {
     this.doubt();
   }
 
-  private onUnreadable(event: number): void {
-    this.trace.add(Kind.logUnreadable, this.machine.number, event);
-    this.doubt();
+  /** Takes the log of a disk that has nothing unsynced. `found` is null if the member could not start. */
+  private reload(event: number, by: LogChangeName, found: LogShape | null): void {
+    if (found === null) {
+      this.trace.add(Kind.logUnreadable, this.machine.number, event);
+      return this.doubt();
+    }
+    this.replace(event, by, found);
+    this.settle();
+    this.traceSynced(event);
   }
 
   private replace(event: number, by: LogChangeName, log: LogShape): void {
@@ -138,6 +149,7 @@ export class LogRecorder {
 
   /** Notes that no sync so far covers the entries after `index`, because they are new. */
   private uncover(index: number): void {
+    this.hasStaleTail ||= index < this.log.lastIndex;
     this.synced = Math.min(this.synced, index);
     if (this.durable !== null) this.durable = Math.min(this.durable, index);
     for (const sync of this.syncs) sync.covers = Math.min(sync.covers, index);
@@ -147,6 +159,7 @@ export class LogRecorder {
   private settle(): void {
     this.synced = this.durable = this.log.lastIndex;
     this.syncsInDoubt = this.unsyncedDirectory = null;
+    this.hasStaleTail = false;
   }
 
   private doubt(): void {
@@ -165,12 +178,8 @@ export class LogRecorder {
   }
 
   onFault(event: number, fault: string, path: string): void {
-    if (fault === 'swapped') return this.onUnreadable(event);
-    if (fault === 'wiped') {
-      this.replace(event, 'wipe', emptyLog);
-      this.settle();
-      return this.traceSynced(event);
-    }
+    if (fault === 'swapped') return this.reload(event, 'wipe', this.readDurable());
+    if (fault === 'wiped') return this.reload(event, 'wipe', emptyLog);
     if (!path.startsWith(walDirectory) && path !== memberDirectory) return;
     this.syncsInDoubt = 0;
     if (lies.has(fault)) this.isLie = true;
@@ -190,6 +199,7 @@ export class LogRecorder {
     if (path.endsWith('.wal')) this.synced = Math.max(synced, covers);
     if (!isLie && this.syncsInDoubt !== null) this.verify(++this.syncsInDoubt);
     else if (!isLie && this.unsyncedDirectory === null) this.durable = Math.max(durable ?? 0, this.synced);
+    if (this.durable === this.log.lastIndex) this.hasStaleTail = false;
     if (this.synced !== synced || this.durable !== durable) this.traceSynced(event);
   }
 

@@ -5,6 +5,7 @@
  * A write is recognized as etcd does it, by the proposal id in its entry. A round is recognized by its context.
  */
 import { type ErrorResponse, errors } from '../../../../../core/api/errors.ts';
+import { readProposalId } from '../../../../../core/api/raft_request.ts';
 import type { ClientRequest } from '../../../../../core/api/rpcs.ts';
 import { type ByteString, toText } from '../../../../../core/base/bytes.ts';
 import type { NodeId, RequestId } from '../../../../../core/base/ids.ts';
@@ -12,7 +13,6 @@ import { type Entry, EntryType } from '../../../../../core/raft/entry.ts';
 import { type ConfChange, ConfChangeType, isV2 } from '../../../../../core/raft/membership.ts';
 import { type Message, MessageType } from '../../../../../core/raft/message.ts';
 import { confChangeOf } from '../../../../../core/raft/wire.ts';
-import { entryRequests } from '../../../../../core/server/apply.ts';
 import type { MemberConfig } from '../../../../../core/server/config.ts';
 import type { Member } from '../../../../../core/server/member.ts';
 import { membershipErrorResponse } from '../../../../../core/server/member_changes.ts';
@@ -94,8 +94,8 @@ export class OperationRecorder {
       const change = confChangeOf(entry, this.process.config.ids);
       return isV2(change) ? undefined : operations.get(change.id);
     }
-    const read = entry.data.length === 0 ? null : entryRequests.of(entry);
-    return read?.kind === 'v3' ? operations.get(read.header.ID) : undefined;
+    const id = readProposalId(entry.data);
+    return id === null ? undefined : operations.get(id);
   }
 
   // --- Reads

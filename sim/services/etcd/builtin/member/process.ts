@@ -354,15 +354,12 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.bugs = new Set(on ? [...without, bug] : without);
   }
 
-  protected override onPowerLoss(
-    { droppedSectors, droppedNames, tornFiles }: CrashOutcome,
-    event: number,
-  ): void {
-    this.logRecorder.onPowerLoss(event, droppedNames > 0);
+  protected override onPowerLoss(outcome: CrashOutcome, event: number): void {
+    this.logRecorder.onPowerLoss(event, outcome);
     const { facts } = this.clusterState;
     facts.crashes++;
-    facts.droppedSectors += droppedSectors;
-    facts.tornFiles += tornFiles;
+    facts.droppedSectors += outcome.droppedSectors;
+    facts.tornFiles += outcome.tornFiles;
   }
 
   override pause(cause: number): void {
