@@ -129,8 +129,8 @@ export const kindSchemas = [
 ] as const;
 
 /**
- * The causes of a `logLoss` or `logGain`. A `wipe` replaces the disk. At a `start`, a member finds another log
- * than it had.
+ * The causes of a `logLoss` or `logGain`. A `wipe` replaces the disk. At a `start`, a member finds another
+ * log than it had.
  */
 export const logChangeNames = ['crash', 'append', 'snapshot', 'wipe', 'start'] as const;
 export type LogChangeName = (typeof logChangeNames)[number];

@@ -1,9 +1,9 @@
 /**
- * The one reader of what happened in a run. The terminal, the report and the viewer all ask it, so that none of
- * them infers what the simulator knew.
+ * The one reader of what happened in a run. The terminal, the report and the viewer all ask it, so that none
+ * of them infers what the simulator knew.
  *
  *     const facts = new RunFacts(trace, info.lanes, info.summary.virtualNs);
- *     facts.stateAt(2, event)              n2 right after an event: status, role, log, synced, durable, commit
+ *     facts.stateAt(2, event)              n2 right after an event: status, role, log positions
  *     facts.stateAt(2, facts.eventAt(ns))  the same at a virtual time
  *     facts.lifeOf(2)                      its roles, and when it was down, paused or had a lying disk
  *     facts.progressOf(2)                  every change of its log positions, for drawing lag
@@ -11,9 +11,9 @@
  *     facts.elections, facts.snapshots, facts.membershipChanges
  *     facts.pathOf(operation)              its entry or ReadIndex round, its steps and its messages
  *
- * Null always means unknown or not applicable, and never zero or none. Lives, elections and lying disks are known
- * for every machine. Logs, commits and snapshots are known for etcd's members. The rest needs the built-in etcd
- * and a trace of version 5: see `isRecorded`.
+ * Null always means unknown or not applicable, and never zero or none. Lives, elections and lying disks are
+ * known for every machine. Logs, commits and snapshots are known for etcd's members. The rest needs the
+ * built-in etcd and a trace of version 5: see `isRecorded`.
  *
  * Each index is built on first use, in time linear in the trace. A trace that has grown needs a new reader.
  */
@@ -86,7 +86,8 @@ export class RunFacts {
 
   /**
    * Whether the trace records a member's synced and durable index, its losses, its membership changes and its
-   * operations' entries. Without a lane: whether it does for any member. It is false for one that never started.
+   * operations' entries. Without a lane: whether it does for any member. It is false for one that never
+   * started.
    */
   isRecorded(lane?: LaneId): boolean {
     const { trace, cache } = this;
@@ -183,9 +184,10 @@ export class RunFacts {
 
   private get members(): ReadonlyMap<LaneId, MemberProgress> {
     if (this.cache.members !== undefined) return this.cache.members;
-    const members = this.lanes.filter(
-      ({ kind, service = 'etcd' }) => kind === 'member' && service === 'etcd',
+    const withLog = new Set(
+      selectEvents(this.trace, 'recovered', 'append').map((event) => this.trace.lanes[event]),
     );
+    const members = this.lanes.filter(({ id }) => withLog.has(id));
     const isRecorded = (lane: LaneId): boolean => this.isRecorded(lane);
     return (this.cache.members = readProgress(this.trace, members, isRecorded));
   }

@@ -32,7 +32,9 @@ export interface GapSpan extends Span {
   readonly reason: string;
 }
 
-/** The history of a machine. Each list is in trace order, and its spans do not overlap. A span may be empty. */
+/**
+ * The history of a machine. Each list is in trace order, and its spans do not overlap. A span may be empty.
+ */
 export interface MachineLife {
   readonly roles: readonly RoleSpan[];
   readonly gaps: readonly GapSpan[];

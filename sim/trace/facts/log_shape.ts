@@ -2,8 +2,8 @@
  * The shape of a Raft log: the term of each entry, without its data. It starts at index 1, so it includes the
  * entries that a snapshot stands for.
  *
- * A shape is an immutable list of runs, last run first. An append allocates one object and shares the rest, so
- * keeping the log of every moment of a run is cheap.
+ * A shape is an immutable list of runs, last run first. An append allocates one object and shares the rest,
+ * so keeping the log of every moment of a run is cheap.
  */
 
 /** A log entry. An index alone does not identify one, because a later leader can reuse it. */
@@ -63,8 +63,8 @@ export function runsOf(log: LogShape, after = 0): LogRun[] {
 }
 
 /**
- * Returns the last index at which two logs have the same term, or 0. By Raft's Log Matching property, they are
- * equal up to there.
+ * Returns the last index at which two logs have the same term, or 0. By Raft's Log Matching property, they
+ * are equal up to there.
  */
 export function commonPrefix(one: LogShape, other: LogShape): number {
   let [a, b]: (LogShape | null)[] = [one, other];

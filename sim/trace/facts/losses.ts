@@ -9,15 +9,17 @@ import type { MemberProgress } from './progress.ts';
 export interface EntryLoss extends Moment {
   readonly lane: LaneId;
   /**
-   * The kind of `event`: a power loss, a leader's `append` or `snapshot` that overwrote the entries, a `wipe` of
-   * the disk, or a `start` that did not find them.
+   * The kind of `event`: a power loss, a leader's `append` or `snapshot` that overwrote the entries, a `wipe`
+   * of the disk, or a `start` that did not find them.
    */
   readonly by: LogChangeName;
   readonly firstIndex: number;
   readonly lastIndex: number;
   /** The same entries, with their terms. */
   readonly runs: readonly LogRun[];
-  /** How many of them, from the first on, the member had synced. A sound disk loses none of those in a crash. */
+  /**
+   * How many of them, from the first on, the member had synced. A sound disk loses none of those in a crash.
+   */
   readonly syncedCount: number;
   /** How many of them, from the first on, any member had committed. */
   readonly committedCount: number;

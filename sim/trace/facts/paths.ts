@@ -1,6 +1,7 @@
 /**
- * Reads an operation's path through the cluster. The trace links the operation to its log entry or its ReadIndex
- * round. Every later step is one that a member takes for that entry, by term and index, or for that round.
+ * Reads an operation's path through the cluster. The trace links the operation to its log entry or its
+ * ReadIndex round. Every later step is one that a member takes for that entry, by term and index, or for that
+ * round.
  */
 import { getOrInsert } from '../../../core/base/maps.ts';
 import { messageTypeNames } from '../../../core/raft/message_names.ts';
@@ -16,7 +17,8 @@ import type { MemberProgress, ProgressPoint } from './progress.ts';
  * - `request`, `response`: it receives the request, or sends a response.
  * - `unreachable`: the request arrives while it is down.
  * - `forward`: it forwards the proposal to the leader.
- * - `append`: it saves the entry to its WAL. With `gain`, it gets the entry in a snapshot or finds it at a start.
+ * - `append`: it saves the entry to its WAL. With `gain`, it gets the entry in a snapshot or finds it at a
+ *   start.
  * - `sync`: an fsync covers the entry. With `falseSync`, that reports success but the entry is not durable.
  * - `commit`, `apply`: it learns that the entry is committed, or its store gets the entry's effects. For a
  *   read, `apply` is when the store reaches the read index, if the read had to wait for that.
@@ -56,7 +58,9 @@ export interface OperationPath {
   readonly rounds: readonly { readonly round: number; readonly index: number | null }[] | null;
   /** In trace order. One event can be several steps. */
   readonly steps: readonly PathStep[];
-  /** The events that send its messages, ascending. Of the appends, only those that a member took are listed. */
+  /**
+   * The events that send its messages, ascending. Of the appends, only those that a member took are listed.
+   */
   readonly messages: readonly number[];
 }
 
@@ -195,7 +199,10 @@ export class PathReader {
     }
   }
 
-  /** Adds the MsgApp that brought the entry at `index` to the member that appends it at `append`, and the response. */
+  /**
+   * Adds the MsgApp that brought the entry at `index` to the member that appends it at `append`, and the
+   * response.
+   */
   private addReplication(path: PathParts, index: number, since: number, append: number): void {
     const { trace } = this;
     for (let event = append - 1; event > since; event--) {

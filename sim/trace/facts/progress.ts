@@ -1,9 +1,10 @@
 /**
- * Reads the history of each member's log, of its synced and durable prefix, and of its commit and applied index.
+ * Reads the history of each member's log, of its synced and durable prefix, and of its commit and applied
+ * index.
  *
- * The built-in etcd records every change of these since version 5 of the trace. Upstream etcd and older traces
- * have appends, commits and the log's length at each start. Their log is unknown from a power loss until the
- * next start, and so is the term of an entry that those events leave open.
+ * The built-in etcd records every change of these since version 5 of the trace. Upstream etcd and older
+ * traces have appends, commits and the log's length at each start. Their log is unknown from a power loss
+ * until the next start, and so is the term of an entry that those events leave open.
  */
 import { getOrInsert } from '../../../core/base/maps.ts';
 import type { Lane, LaneId } from '../../base/lane.ts';
@@ -11,7 +12,9 @@ import { argument, Kind, kindSchemas, type LogChangeName, logChangeNames } from 
 import { type EventSource, type Moment, selectEvents } from './events.ts';
 import { appended, emptyLog, type LogShape, runsOf, truncated } from './log_shape.ts';
 
-/** A member's positions in its log. Each is the index of an entry, 0 before the first, and null if unknown. */
+/**
+ * A member's positions in its log. Each is the index of an entry, 0 before the first, and null if unknown.
+ */
 export interface LogPositions {
   /** The last entry that it has saved to its WAL. After a power loss: the last that has survived. */
   readonly lastIndex: number | null;
@@ -20,8 +23,8 @@ export interface LogPositions {
   /** The last entry that would survive a power loss. It is below `synced` if the disk has lied. */
   readonly durable: number | null;
   /**
-   * Its commit index, which may exceed `lastIndex`. Null while it is down, as are `applied` and `revision`. For
-   * upstream etcd, the highest that its messages have revealed.
+   * Its commit index, which may exceed `lastIndex`. Null while it is down, as are `applied` and `revision`.
+   * For upstream etcd, the highest that its messages have revealed.
    */
   readonly commit: number | null;
   /** The last entry whose effects its store has. */

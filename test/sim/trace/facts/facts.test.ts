@@ -135,7 +135,7 @@ describe('the reader agrees with the real members', { tags: 'slow' }, () => {
         yield* nemesis.moveLeader(1);
         nemesis.crash(3, 'drop');
         yield* nemesis.sleep(500);
-        yield* nemesis.removeMember(2);
+        yield* nemesis.admin('removeMember', 2, 1);
         yield* nemesis.sleep(3000);
         nemesis.restart(3);
         yield* nemesis.sleep(1000);

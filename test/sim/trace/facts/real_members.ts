@@ -99,7 +99,8 @@ export function expectRealFacts(request: RunRequest): { facts: RunFacts; paths: 
     const crashed = new Set<number>();
     let isSampled = random.chance(40, info.summary.schedulerEvents);
     for (; next <= event; next++) {
-      for (const step of steps.get(next) ?? []) if (step.entry) expectStep(step, cluster.process(step.lane));
+      for (const step of steps.get(next) ?? [])
+        if (step.entry) expectStep(step, cluster.processes[step.lane - 1] as MemberProcess);
       if (crashes.has(next)) crashed.add(trace.lanes[next] as number);
       isSampled ||= losses.has(next) || crashes.has(next);
     }

@@ -3,9 +3,9 @@
  * from a snapshot or finds at a start, and how much of it is synced and durable. It belongs to the machine,
  * and outlives the member's processes.
  *
- * On a sound disk, an fsync of the WAL makes durable what was saved before it started. After a disk fault that
- * no longer follows, so the recorder boots a copy of the disk and sees what it recovers. It does the same
- * after a power loss that may have lost entries.
+ * On a sound disk, an fsync of the WAL makes durable what was saved before it started. After a disk fault
+ * that no longer follows, so the recorder boots a copy of the disk and sees what it recovers. It does the
+ * same after a power loss that may have lost entries.
  *
  *     append 5-7   fsync    append 8-9   fsync lies   power loss
  *     synced 4     7        7            9            7
@@ -27,14 +27,15 @@ import {
 } from '../../../../trace/facts/log_shape.ts';
 import { Kind, type LogChangeName, logChangeNames } from '../../../../trace/kinds.ts';
 import type { Trace } from '../../../../trace/trace.ts';
-import type { CrashOutcome, VirtualDisk } from '../../../../world/disk/disk.ts';
+import type { VirtualDisk } from '../../../../world/disk/disk.ts';
 import { diskAfterCrash } from '../../../../world/disk/image.ts';
+import type { CrashOutcome } from '../../../../world/disk/power_loss.ts';
 import { RandomStream } from '../../../../world/random.ts';
 import { trialBoot } from './trial_boot.ts';
 
 /**
- * For each term, a log that ends with its first entries. By Raft's Log Matching property, that gives the terms
- * of the entries that a snapshot stands for. The members of a cluster share it.
+ * For each term, a log that ends with its first entries. By Raft's Log Matching property, that gives the
+ * terms of the entries that a snapshot stands for. The members of a cluster share it.
  */
 export type LogLineage = Map<number, LogShape>;
 

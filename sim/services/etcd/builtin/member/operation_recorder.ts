@@ -2,7 +2,8 @@
  * Traces what carries each client request through Raft: its log entry, or its ReadIndex round, and their
  * messages. It also traces the outcome of membership changes.
  *
- * A write is recognized as etcd does it, by the proposal id in its entry. A round is recognized by its context.
+ * A write is recognized as etcd does it, by the proposal id in its entry. A round is recognized by its
+ * context.
  */
 import { type ErrorResponse, errors } from '../../../../../core/api/errors.ts';
 import { readProposalId } from '../../../../../core/api/raft_request.ts';
