@@ -138,7 +138,8 @@ describe('the reader agrees with the real members', { tags: 'slow' }, () => {
         yield* nemesis.admin('removeMember', 2, 1);
         yield* nemesis.sleep(3000);
         nemesis.restart(3);
-        yield* nemesis.sleep(1000);
+        // etcd adds a member only if the others have been connected for 5 s.
+        yield* nemesis.sleep(7000);
         yield* nemesis.addMember(4, 'addLearner');
       },
       {
