@@ -1,7 +1,8 @@
 /** Runs in which members lose entries or fall behind, as models with the stage's views. */
 import { steadyWrites } from '../../scenarios/api.ts';
-import { etcd, type Nemesis } from '../../sim/api/library.ts';
+import { etcd } from '../../sim/api/library.ts';
 import { completeScenario } from '../../sim/load/complete_scenario.ts';
+import type { EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { RunModel } from '../../viz/model/run_model.ts';
 import { ViewHistory } from '../../viz/model/view_history.ts';
@@ -11,7 +12,7 @@ import { modelOf } from './page_model.ts';
 /** Runs three members under steady writes. n1 leads when `faults` starts. */
 export function storageRun(
   durationMs: number,
-  faults: (nemesis: Nemesis) => Script,
+  faults: (nemesis: EtcdNemesis) => Script,
   options: Parameters<typeof etcd>[0] = {},
 ): RunModel {
   const scenario = completeScenario(
@@ -19,7 +20,7 @@ export function storageRun(
       machines: { etcd: etcd({ members: 3, ...options }) },
       workload: steadyWrites(),
       durationMs,
-      *nemesis(nemesis) {
+      *nemesis(nemesis: EtcdNemesis) {
         yield* nemesis.moveLeader('n1');
         yield* faults(nemesis);
       },

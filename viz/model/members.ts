@@ -4,7 +4,7 @@
  */
 import type { Lane } from '../../sim/base/lane.ts';
 import type { RunFacts } from '../../sim/trace/facts/facts.ts';
-import type { Span } from '../../sim/trace/facts/lives.ts';
+import type { MachineLife } from '../../sim/trace/facts/lives.ts';
 
 /** The indexes of `roleNames`. `none` is for a running process that has not published a role. */
 export const Role = { none: -1, follower: 0, preCandidate: 1, candidate: 2, leader: 3, learner: 4 } as const;
@@ -34,7 +34,7 @@ export interface MemberLife {
   readonly roles: readonly RoleSpan[];
   readonly gaps: readonly GapSpan[];
   /** The periods in which its fsyncs report success without persisting anything. */
-  readonly lies: readonly Span[];
+  readonly lies: MachineLife['lies'];
 }
 
 /** Returns the history of each machine that has one, by lane id. Roles that last no time are left out. */

@@ -657,7 +657,7 @@ const fsync: StatementChecks[] = [
         0,
     ],
     '{} was slow, but it had acknowledged the entries up to {}.': (w, it, index) => [
-      w.before('fault', new RegExp(`"disk","member":${it.slice(1)},`)),
+      w.before('fault', new RegExp(`"disk",.*"member":${it.slice(1)}\\b`)),
       acknowledged(w, it) === number(index),
     ],
     'It has {} entries, at least as many as it acknowledged, and gets the rest from the leader.': (
@@ -877,7 +877,7 @@ const snapshot: StatementChecks[] = [
 ];
 
 const isRequested = (w: RunQuery, request: string, name: string): boolean =>
-  w.is(w.at, 'fault', new RegExp(`"${request}","member":${name.slice(1)}\\b`));
+  w.is(w.at, 'fault', new RegExp(`"member":${name.slice(1)},.*"${request}"`));
 
 const membership: StatementChecks[] = [
   {
@@ -1195,7 +1195,7 @@ const watch: StatementChecks[] = [
       w.during('c2 watched', resumed),
     ],
     'Now the process of {} is killed.': (w, it) => w.is(w.at, `${it} crash`),
-    'Its machine keeps running.': (w) => w.is(w.last('fault'), 'fault', /"keep","closes":true/),
+    'Its machine keeps running.': (w) => w.is(w.last('fault'), 'fault', /"closes":true,.*"keep"/),
     'The operating system closes the connections of a process that has exited.': general,
     'Only {} after the crash, c2 has a new stream to another member, starting after its last revision.': (
       w,

@@ -53,8 +53,7 @@ describe("a member's lag", { tags: 'slow' }, () => {
 
   it('ends when the member is removed', () => {
     const model = storageRun(2000, function* (nemesis) {
-      nemesis.removeMember('n3');
-      yield* nemesis.sleep(500);
+      yield* nemesis.admin('removeMember', 3, 1);
     });
     expect(lagsAt(model, 3, model.durationNs)).toEqual([NaN, NaN, NaN]);
   });
