@@ -1,6 +1,6 @@
 /**
- * Draws the state of each member's log on its lane: how far it lags, when its disk lies, which entries it loses
- * and when it installs a snapshot. The data comes from model/lag.ts and sim/trace/facts.
+ * Draws the state of each member's log on its lane: how far it lags, when its disk lies, which entries it
+ * loses and when it installs a snapshot. The data comes from model/lag.ts and sim/trace/facts.
  */
 import type { EntryLoss } from '../../sim/trace/facts/losses.ts';
 import { describeLag, describeLoss } from '../model/describe_log.ts';

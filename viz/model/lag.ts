@@ -134,8 +134,8 @@ export function lagAt({ timesNs, entries }: LagSeries, atNs: number): number {
 }
 
 /**
- * Returns the lowest lag in each of `count` consecutive intervals, and 0 where it is unknown. The lowest, because
- * every write makes a follower lag for a moment, which would hide the lag that lasts.
+ * Returns the lowest lag in each of `count` consecutive intervals, and 0 where it is unknown. The lowest,
+ * because every write makes a follower lag for a moment, which would hide the lag that lasts.
  */
 export function lastingLags(
   { timesNs, entries }: LagSeries,

@@ -74,7 +74,7 @@ export function arrivalOf(
   return points[at]?.event ?? event;
 }
 
-/** Returns the committed entries of a loss that no other member has, or null if there are none for certain. */
+/** Returns the committed entries of a loss that no other member has, or null if none is known. */
 export function lostEverywhere({
   firstIndex,
   committedCount,

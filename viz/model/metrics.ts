@@ -9,7 +9,7 @@ import type { TraceView } from './trace.ts';
 export interface Metrics extends OperationSeries {
   /** The first of these that the run has: the workload's operations, the programs' calls, or messages. */
   readonly subject: 'operations' | 'calls' | 'messages';
-  /** For each entry of `errorNs`, how long the operation waited. Empty for messages, which get no response. */
+  /** For each entry of `errorNs`, how long the operation waited. Empty for messages. */
   readonly errorLatencyNs: Float64Array;
   /** The lowest and the highest latency, of served and failed operations. Both are 0 if there is none. */
   readonly latencyRangeNs: readonly [number, number];

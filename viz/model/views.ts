@@ -34,7 +34,7 @@ const entriesMax = 56;
 
 /**
  * Returns a machine's view at `atNs`. It is empty if the machine has none. A member's own view says what it
- * believes, and stays as it was when the member went down. So the facts decide what is durable and what is lost.
+ * believes, and stays as it was when the member went down. So the facts decide what is durable or lost.
  */
 export function viewAt(model: RunModel, lane: Lane, atNs: number): StageView {
   const view = model.views?.at(lane.id, atNs)?.view ?? {};

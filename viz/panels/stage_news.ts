@@ -7,8 +7,8 @@
  *     playing            at the question     playing            at the answer
  *     "n2 crashes"       the step's title    "n2 starts again"  the step's outcome
  *
- * Other runs also report lost entries, violations, goals and the remaining faults, in the simulator's words. Nothing that a
- * program or a script has logged is ever a headline.
+ * Other runs also report lost entries, violations, goals and the remaining faults, in the simulator's words.
+ * Nothing that a program or a script has logged is ever a headline.
  */
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import type { LaneId } from '../../sim/base/lane.ts';
@@ -65,10 +65,10 @@ export function newsAt(
   return latestNews(model, sinceNs, atNs, step) ?? step.title;
 }
 
-/** The loss of a committed entry stays the headline for this long, over the restarts and the election after it. */
+/** The loss of a committed entry stays the headline for this long, over the restarts and the election. */
 const lossNewsNs = 5e9;
 
-/** Describes a recent loss of committed entries that the member had synced, unless a violation has followed. */
+/** Describes a recent loss of committed entries that were synced, unless a violation has followed. */
 function lossNews(model: RunModel, atNs: number): string | undefined {
   const violationNs =
     model.flags.findLast((flag) => flag.kind === 'violation' && flag.atNs <= atNs)?.atNs ?? -1;

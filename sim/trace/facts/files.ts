@@ -50,7 +50,7 @@ export function isFalseSync(trace: EventSource, syncDone: number): boolean {
   return false;
 }
 
-/** Returns the state of a machine's disk right after `event`. It takes one pass over the trace up to there. */
+/** Returns the state of a machine's disk right after `event`, in one pass over the trace. */
 export function readDisk(trace: EventSource, lane: LaneId, event: number): DiskState {
   const reader = new DiskReader(trace);
   for (const stay of staysOf(trace, lane, event))

@@ -669,7 +669,7 @@ const fsync: StatementChecks[] = [
       w.after(`${w.laneName(w.at)} append firstIndex=${number(entries) + 1}`),
     ],
     'The power failure destroyed only unacknowledged entries.': (w) => [
-      w.top(w.laneName(w.at)).index > w.arg(w.shown, 'entries'),
+      w.top(w.laneName(w.at), w.at - 1).index > w.arg(w.shown, 'entries'),
       passed(w),
     ],
     '(It was down for {}.)': (w, time) => w.time() === time,

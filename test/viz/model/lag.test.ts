@@ -52,9 +52,12 @@ describe("a member's lag", { tags: 'slow' }, () => {
   });
 
   it('ends when the member is removed', () => {
-    const model = storageRun(2000, function* (nemesis) {
+    const model = storageRun(7000, function* (nemesis) {
+      // etcd removes a member only if the others have been connected for 5 s.
+      yield* nemesis.sleep(5500);
       yield* nemesis.admin('removeMember', 3, 1);
     });
+    expect(model.facts.membershipChanges?.[0]).toMatchObject({ action: 'remove', member: 3, refusal: null });
     expect(lagsAt(model, 3, model.durationNs)).toEqual([NaN, NaN, NaN]);
   });
 });
