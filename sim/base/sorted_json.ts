@@ -2,7 +2,8 @@ import { compareStrings } from '../../core/base/bytes.ts';
 
 /**
  * Like `JSON.stringify`, but the text does not depend on the order in which an object got its keys. Use it
- * for input that reaches a digest: a script, a link and an exported test each build a fault in their own order.
+ * for input that reaches a digest: a script, a link and an exported test each build a fault in their own
+ * order.
  */
 export function sortedJson(data: object): string {
   return JSON.stringify(data, (_, value: unknown) =>

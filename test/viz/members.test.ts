@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { RunFacts } from '../../sim/trace/facts/facts.ts';
+import { TraceFacts } from '../../sim/trace/facts/facts.ts';
 import {
   type LaneSyncs,
   Role,
@@ -16,7 +16,7 @@ const ms = 1_000_000;
 const endNs = 1000 * ms;
 
 const livesOf = ({ trace }: TraceBuilder) =>
-  memberLives(new RunFacts(trace, etcdLanes(), endNs), etcdLanes());
+  memberLives(new TraceFacts(trace, etcdLanes(), endNs), etcdLanes());
 
 describe('role spans', () => {
   it('follow a member through boot, candidacy, leadership, crash and restart', () => {

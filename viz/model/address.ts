@@ -1,6 +1,6 @@
 /**
- * Keeps the page's address and its views in agreement, so that reload, Back, a change of language and a copied
- * link all restore a view in the same way.
+ * Keeps the page's address and its views in agreement, so that reload, Back, a change of language and a
+ * copied link all restore a view in the same way.
  *
  * A view owns some parameters of the address, and binds two functions:
  *
@@ -85,7 +85,7 @@ export class Address {
     }
   }
 
-  /** Reports that a view has changed. The address follows at once, unless changes come in quick succession. */
+  /** Reports that a view has changed. The address follows at once, unless the changes come quickly. */
   update(): void {
     this.updateAtRest();
     this.writesMs = this.writesMs.filter((atMs) => performance.now() - atMs < burst.withinMs);

@@ -4,7 +4,7 @@
  */
 import type { LaneId } from '../../sim/base/lane.ts';
 import type { TraceColumns } from '../../sim/trace/codec.ts';
-import { RunFacts } from '../../sim/trace/facts/facts.ts';
+import { TraceFacts } from '../../sim/trace/facts/facts.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import { type RunInfo, TraceFormatError } from '../../sim/trace/run_info.ts';
 import { diskWork } from './disk.ts';
@@ -62,7 +62,7 @@ export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<v
   const durationNs = Math.max(1, columns.timesNs.at(-1) ?? 0, info.summary.virtualNs);
   const messages = messageTable(trace, durationNs, info.lanes);
   yield;
-  const facts = new RunFacts(trace, info.lanes, durationNs);
+  const facts = new TraceFacts(trace, info.lanes, durationNs);
   const lives = memberLives(facts, info.lanes);
   const lags = memberLags(trace, facts, info.lanes);
   yield;

@@ -7,7 +7,6 @@
  *     2. the events that pass the filters, and have each of the words
  *     3. the events that have the whole query as a phrase, because a log line may contain `key:7` or `t:x`
  */
-import { getOrInsert } from '../../core/base/maps.ts';
 import { matchesWildcards } from '../../sim/base/wildcards.ts';
 import { argument, Kind, kindSchemas, textPositions } from '../../sim/trace/kinds.ts';
 import { searchableDetail } from './detail.ts';
@@ -162,12 +161,14 @@ export class Finder {
   private keyTest(patterns: readonly string[]): (operation: number) => boolean {
     const { trace, operations } = this.model;
     const known = new Map<number, boolean>();
-    return (id) =>
-      getOrInsert(known, id, () => {
+    return (id) => {
+      if (!known.has(id)) {
         const event = operations.invokeEventOf(id);
         const key = event < 0 ? null : keyIn(trace.text(event, invokeText));
-        return key !== null && matchesAny(patterns, [key]);
-      });
+        known.set(id, key !== null && matchesAny(patterns, [key]));
+      }
+      return known.get(id) === true;
+    };
   }
 }
 

@@ -11,7 +11,7 @@
  */
 import { groupBy } from '../../sim/base/group_by.ts';
 import type { Lane, LaneId } from '../../sim/base/lane.ts';
-import type { RunFacts } from '../../sim/trace/facts/facts.ts';
+import type { TraceFacts } from '../../sim/trace/facts/facts.ts';
 import { commonPrefix, type LogShape } from '../../sim/trace/facts/log_shape.ts';
 import type { ProgressPoint } from '../../sim/trace/facts/progress.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
@@ -69,7 +69,7 @@ class LagBuilder {
   private taken = 0;
   private isRemoved = false;
 
-  constructor(facts: RunFacts, lane: LaneId) {
+  constructor(facts: TraceFacts, lane: LaneId) {
     this.lane = lane;
     this.points = facts.progressOf(lane);
     this.changes = (facts.membershipChanges ?? [])
@@ -99,7 +99,7 @@ class LagBuilder {
 /** Returns the lag of each etcd member, by lane id. */
 export function memberLags(
   trace: TraceView,
-  facts: RunFacts,
+  facts: TraceFacts,
   lanes: readonly Lane[],
 ): ReadonlyMap<LaneId, MemberLag> {
   const lags = new Map<LaneId, MemberLag>();

@@ -3,7 +3,7 @@
  * come from sim/trace/facts.
  */
 import type { Lane } from '../../sim/base/lane.ts';
-import type { RunFacts } from '../../sim/trace/facts/facts.ts';
+import type { TraceFacts } from '../../sim/trace/facts/facts.ts';
 import type { MachineLife } from '../../sim/trace/facts/lives.ts';
 
 /** The indexes of `roleNames`. `none` is for a running process that has not published a role. */
@@ -38,7 +38,7 @@ export interface MemberLife {
 }
 
 /** Returns the history of each machine that has one, by lane id. Roles that last no time are left out. */
-export function memberLives(facts: RunFacts, lanes: readonly Lane[]): ReadonlyMap<number, MemberLife> {
+export function memberLives(facts: TraceFacts, lanes: readonly Lane[]): ReadonlyMap<number, MemberLife> {
   const lives = new Map<number, MemberLife>();
   for (const { id } of lanes) {
     const { roles, gaps, lies } = facts.lifeOf(id);

@@ -1,6 +1,6 @@
 /** The viewer's model of a run: the trace and everything derived from it. */
 import type { TraceColumns } from '../../sim/trace/codec.ts';
-import { RunFacts } from '../../sim/trace/facts/facts.ts';
+import { TraceFacts } from '../../sim/trace/facts/facts.ts';
 import type { EntryLoss } from '../../sim/trace/facts/losses.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { isMachine, type Lane } from '../../sim/base/lane.ts';
@@ -29,7 +29,7 @@ export interface RunColumns {
   readonly durationNs: number;
   readonly lives: ReadonlyMap<number, MemberLife>;
   readonly lags: ReadonlyMap<number, MemberLag>;
-  /** `RunFacts.losses`, read in advance because the first frame needs them. */
+  /** `TraceFacts.losses`, read in advance because the first frame needs them. */
   readonly losses: readonly EntryLoss[] | null;
   readonly messages: MessageTable;
   readonly metrics: Metrics;
@@ -55,7 +55,7 @@ export interface RunModel extends Omit<RunColumns, 'trace' | 'operations' | 'fla
   readonly flags: readonly Flag[];
   readonly trace: ColumnTrace;
   /** The reader of a member's state at any moment, and of each operation's path. */
-  readonly facts: RunFacts;
+  readonly facts: TraceFacts;
   /** The machines of all services. */
   readonly machines: readonly Lane[];
   /** The machines that run etcd. */
@@ -103,7 +103,7 @@ export function modelOfColumns(columns: RunColumns): RunModel {
     },
     info: { ...info, summary: { ...info.summary, ...figures } },
     trace,
-    facts: new RunFacts(trace, info.lanes, derived.durationNs),
+    facts: new TraceFacts(trace, info.lanes, derived.durationNs),
     flags: withViolations(
       withFaultEnds(flagsOf(trace, info, flagged), figures.faults, derived.metrics.faultsEndNs),
       info.verdict,

@@ -261,8 +261,8 @@ function select(name: string, choices: readonly (readonly [string, string])[]): 
 }
 
 /**
- * Returns the grid's tracks for a table that is filtered to `kind`. Each row is a grid of its own, so only the
- * last track may depend on the row's width.
+ * Returns the grid's tracks for a table that is filtered to `kind`. Each row is a grid of its own, so only
+ * the last track may depend on the row's width.
  */
 function gridOf(kind: number): string {
   const widths: Readonly<Record<string, number>> = { file: 260, from: 96, to: 96, type: 124, reason: 96 };

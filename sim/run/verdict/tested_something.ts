@@ -21,7 +21,7 @@ import type { CheckResult, Property, SourceLine } from '../../trace/violation.ts
 import { findUnusedData, usesData } from '../activity/exercised.ts';
 import { exemptionOf } from '../activity/operation_kinds.ts';
 import { anyFaultKey, hasFollowedScript } from '../activity/script_progress.ts';
-import type { RunFacts } from '../../trace/summary/notes.ts';
+import type { VerdictFacts } from '../../trace/summary/notes.ts';
 import { fullySimulated } from '../machines/process.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
 import type { CheckReport } from '../scenario/service.ts';
@@ -60,7 +60,7 @@ export const hasSubject: Property = {
 };
 
 /** Returns the reason, if some run of one scenario has left out what the scenario is about. */
-export function lostSubject(runs: readonly RunFacts[]): InconclusiveReason[] {
+export function lostSubject(runs: readonly VerdictFacts[]): InconclusiveReason[] {
   const lost = runs.flatMap(({ warnings = [] }) => warnings).find(({ kind }) => kind === 'lostSubject');
   if (lost === undefined) return [];
   return [{ id: hasSubject.id, ...messageOf(lost) }];
@@ -76,7 +76,7 @@ const sourcesShown = 5;
 /**
  * Returns why the passing runs of one scenario have tested nothing. The list is empty if their pass counts.
  */
-export function inconclusiveReasons(runs: readonly RunFacts[], scope: Scope): InconclusiveReason[] {
+export function inconclusiveReasons(runs: readonly VerdictFacts[], scope: Scope): InconclusiveReason[] {
   const activities = runs.flatMap(({ activity }) => activity ?? []);
   // Failing operations come first, because they are a likely cause of missing data.
   const failed = findFailedKinds(activities);
@@ -112,7 +112,7 @@ function withLine(reason: StructuredMessage, location: SourceLine | undefined): 
 }
 
 /** Returns a reason if a run has warned that a program was not built from its current source. */
-function findStaleBuild(runs: readonly RunFacts[]): InconclusiveReason[] {
+function findStaleBuild(runs: readonly VerdictFacts[]): InconclusiveReason[] {
   const isStale = runs.some(({ warnings = [] }) => warnings.some(({ kind }) => kind === 'stale'));
   const reason = msg('verdict/stale', 'the program that ran is not built from the current source');
   return isStale ? [{ id: currentBuild.id, ...reason }] : [];
@@ -194,7 +194,7 @@ export function propertiesOf(
  * Detects a test that passes only because its failures were tolerated. If no property held on any data in any
  * run, it returns a reason for each property with a tolerated failure.
  */
-function findNeverHeld(runs: readonly RunFacts[]): InconclusiveReason[] {
+function findNeverHeld(runs: readonly VerdictFacts[]): InconclusiveReason[] {
   const results = runs.flatMap(propertyResultsOf);
   if (results.some(({ heldOnData }) => heldOnData)) return [];
   const excused = new Set(results.filter(({ isExcused }) => isExcused).map(({ id }) => id));
@@ -206,7 +206,7 @@ function findNeverHeld(runs: readonly RunFacts[]): InconclusiveReason[] {
 }
 
 /** Says for each property of a run whether it passed on real data, and whether its failure was tolerated. */
-function propertyResultsOf({ activity, checks = {} }: RunFacts) {
+function propertyResultsOf({ activity, checks = {} }: VerdictFacts) {
   // A run that did not finish lists no properties, and neither does a built-in scenario.
   if (activity?.properties === undefined) return [];
   return activity.properties.map((id) => {
@@ -219,7 +219,7 @@ function propertyResultsOf({ activity, checks = {} }: RunFacts) {
 /** Whether a property of a run passed, and not merely because all that it read was empty. */
 export function hasHeldOnData(
   id: string,
-  { activity, checks = {} }: Pick<RunFacts, 'activity' | 'checks'>,
+  { activity, checks = {} }: Pick<VerdictFacts, 'activity' | 'checks'>,
 ): boolean {
   const reads = activity?.reads.filter(({ property }) => property === id) ?? [];
   const wereAllReadsEmpty = reads.length > 0 && reads.every(({ isEmpty }) => isEmpty);
@@ -227,7 +227,7 @@ export function hasHeldOnData(
 }
 
 /** Looks up a property's status. `idsByStatus` lists only the properties that did not pass. */
-function statusOf(id: string, idsByStatus: NonNullable<RunFacts['checks']>): string {
+function statusOf(id: string, idsByStatus: NonNullable<VerdictFacts['checks']>): string {
   for (const [status, ids] of Object.entries(idsByStatus)) if (ids.includes(id)) return status;
   return 'passed';
 }

@@ -15,14 +15,20 @@
 import { groupBy } from '../../base/group_by.ts';
 import { msg } from '../../base/message.ts';
 import type { RunFile } from '../../trace/codec.ts';
-import { factsOf, notesOf, type RunFacts, sumNotes, type VerdictNotes } from '../../trace/summary/notes.ts';
+import {
+  factsOf,
+  notesOf,
+  type VerdictFacts,
+  sumNotes,
+  type VerdictNotes,
+} from '../../trace/summary/notes.ts';
 import { type Outcome, outcomeOf, precedence, type Reason } from '../../trace/summary/outcome.ts';
 import { type RunInfo, verdictNameOf } from '../../trace/run_info.ts';
 import { inconclusiveReasons, markVacuousChecks, type Scope } from './tested_something.ts';
 import { hasKnownFailure } from '../../trace/known_failure.ts';
 
 /** The result of one run. */
-export interface RunResult extends RunFacts {
+export interface RunResult extends VerdictFacts {
   readonly passed: boolean;
   /** The outcome of a run that did not pass (default: `failed`). */
   readonly outcome?: Reason['outcome'];

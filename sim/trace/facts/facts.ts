@@ -2,7 +2,7 @@
  * The one reader of what happened in a run. The terminal, the report and the viewer all ask it, so that none
  * of them infers what the simulator knew.
  *
- *     const facts = new RunFacts(trace, info.lanes, info.summary.virtualNs);
+ *     const facts = new TraceFacts(trace, info.lanes, info.summary.virtualNs);
  *     facts.stateAt(2, event)              n2 right after an event: status, role, log positions
  *     facts.stateAt(2, facts.eventAt(ns))  the same at a virtual time
  *     facts.lifeOf(2)                      its roles, and when it was down, paused or had a lying disk
@@ -63,7 +63,7 @@ export interface MembershipChange extends Moment {
 const noLife: MachineLife = { roles: [], gaps: [], lies: [] };
 
 /** The facts of one trace. */
-export class RunFacts {
+export class TraceFacts {
   private readonly trace: EventSource;
   private readonly lanes: readonly Lane[];
   private readonly endNs: number;

@@ -67,7 +67,7 @@ const recoveredCommit = argument('recovered', 'commit');
 const recoveredSnapshot = argument('recovered', 'snapshot');
 const installedRevision = argument('snapshotInstalled', 'revision');
 
-/** Reads the members on these lanes. `isRecorded` is that of `RunFacts`. */
+/** Reads the members on these lanes. `isRecorded` is that of `TraceFacts`. */
 export function readProgress(
   trace: EventSource,
   members: readonly Lane[],

@@ -12,7 +12,7 @@
  */
 import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import type { RunFacts } from './notes.ts';
+import type { VerdictFacts } from './notes.ts';
 import { formatShare, servedMetric } from './service_text.ts';
 
 /** The probability, at most, that noise makes a table report any difference. */
@@ -51,7 +51,7 @@ export interface MetricTable {
   readonly rows: readonly MetricRow[];
 }
 
-type MeasuredRun = Pick<RunFacts, 'scenario' | 'seed' | 'metrics'>;
+type MeasuredRun = Pick<VerdictFacts, 'scenario' | 'seed' | 'metrics'>;
 
 /** Tabulates the runs' metrics. `variants` has the scenarios of a comparison, with the baseline first. */
 export function tabulateMetrics(runs: readonly MeasuredRun[], variants: readonly string[] = []): MetricTable {

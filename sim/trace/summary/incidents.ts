@@ -7,7 +7,7 @@ import { assert } from '../../../core/base/assert.ts';
 import { groupBy } from '../../base/group_by.ts';
 import { isMachine, type Lane, type LaneId } from '../../base/lane.ts';
 import { type EventSource, type Moment, selectEvents } from '../facts/events.ts';
-import type { MembershipChange, RunFacts } from '../facts/facts.ts';
+import type { MembershipChange, TraceFacts } from '../facts/facts.ts';
 import type { GapSpan } from '../facts/lives.ts';
 import type { EntryLoss } from '../facts/losses.ts';
 import type { RunFault, RunInfo } from '../run_info.ts';
@@ -66,7 +66,7 @@ export type Incident =
   | (IncidentBase & Pick<MembershipChange, 'action' | 'refusal'> & { readonly kind: 'membership' });
 
 /** Returns the incidents of a run in trace order. */
-export function incidentsOf({ info, trace }: MeasuredRun, facts: RunFacts): Incident[] {
+export function incidentsOf({ info, trace }: MeasuredRun, facts: TraceFacts): Incident[] {
   const {
     lanes,
     summary: { faults },
@@ -146,7 +146,7 @@ function lossesOf(losses: readonly EntryLoss[]): LossIncident[] {
 function exitsOf(
   lane: Lane,
   isMember: boolean,
-  facts: RunFacts,
+  facts: TraceFacts,
   injected: ReadonlySet<GapSpan>,
 ): ExitIncident[] {
   const { roles, gaps } = facts.lifeOf(lane.id);

@@ -2,7 +2,7 @@
 import type { Lane } from '../../base/lane.ts';
 import { readServiceEvents, type ServiceEvents } from '../availability.ts';
 import type { EventSource } from '../facts/events.ts';
-import { RunFacts } from '../facts/facts.ts';
+import { TraceFacts } from '../facts/facts.ts';
 import type { Election } from '../facts/lives.ts';
 
 /** Leaves out each service's first election, and a primary without terms that merely starts again. */
@@ -17,8 +17,15 @@ export function leaderChangesOf(elections: readonly Election[], lanes: readonly 
 }
 
 /** Like `readServiceEvents`, with the leader changes until `faultsEndNs`. */
-export function readMeasuredEvents(trace: EventSource, lanes: readonly Lane[], faultsEndNs: number): ServiceEvents {
-  const { elections } = new RunFacts(trace, lanes);
+export function readMeasuredEvents(
+  trace: EventSource,
+  lanes: readonly Lane[],
+  faultsEndNs: number,
+): ServiceEvents {
+  const { elections } = new TraceFacts(trace, lanes);
   const changes = leaderChangesOf(elections, lanes).filter(({ atNs }) => atNs <= faultsEndNs);
-  return { ...readServiceEvents(trace, lanes, faultsEndNs), leaderChanges: elections.length === 0 ? undefined : changes };
+  return {
+    ...readServiceEvents(trace, lanes, faultsEndNs),
+    leaderChanges: elections.length === 0 ? undefined : changes,
+  };
 }

@@ -10,7 +10,7 @@ import type { LongestOutage, RunInfo, RunSummary, RunWarning, ServiceSummary } f
 import type { CheckResult } from '../violation.ts';
 
 /** The parts of a run from which its verdict and its notes follow. */
-export interface RunFacts
+export interface VerdictFacts
   extends
     Pick<RunInfo, 'scenario' | 'seed' | 'activity' | 'warnings' | 'errors'>,
     Pick<RunSummary, 'service' | 'metrics'>,
@@ -67,7 +67,15 @@ const kindOfStatus = [
 ] as const;
 
 /** Extracts the facts of a finished run. */
-export function factsOf({ scenario, seed, verdict, summary, activity, warnings, errors }: RunInfo): RunFacts {
+export function factsOf({
+  scenario,
+  seed,
+  verdict,
+  summary,
+  activity,
+  warnings,
+  errors,
+}: RunInfo): VerdictFacts {
   const checks = [...groupBy(verdict.checks, ({ status }) => (status === 'passed' ? null : status))].map(
     ([status, own]) => [status, own.map(({ id }) => id)] as const,
   );
@@ -85,7 +93,7 @@ export function factsOf({ scenario, seed, verdict, summary, activity, warnings, 
 }
 
 /** Returns the notes of one run. */
-export function notesOf(run: RunFacts): VerdictNotes {
+export function notesOf(run: VerdictFacts): VerdictNotes {
   const { scenario, seed, warnings = [], errors = [], checks = {}, knownFailures = [], service } = run;
   const once = { scenario, seed, runs: 1, count: 1 };
   const outage = service?.longestOutage;

@@ -1,5 +1,5 @@
 /** The facts that every summary of a run states, computed once from its events. */
-import { RunFacts } from '../facts/facts.ts';
+import { TraceFacts } from '../facts/facts.ts';
 import { type Incident, incidentsOf, type MeasuredRun } from './incidents.ts';
 import { type ServedFacts, servedFactsOf } from './served_facts.ts';
 
@@ -13,7 +13,7 @@ export interface Outline {
 /** Returns the outline of a run. Pass `facts` if the run has a reader already. */
 export function outlineOf(
   run: MeasuredRun,
-  facts = new RunFacts(run.trace, run.info.lanes, run.info.summary.virtualNs),
+  facts = new TraceFacts(run.trace, run.info.lanes, run.info.summary.virtualNs),
 ): Outline {
   return { incidents: incidentsOf(run, facts), served: servedFactsOf(run, facts) };
 }

@@ -19,7 +19,7 @@ import {
   workloadEventsOf,
 } from '../availability.ts';
 import { type EventSource, positionAt } from '../facts/events.ts';
-import { RunFacts } from '../facts/facts.ts';
+import { TraceFacts } from '../facts/facts.ts';
 import { type FaultGroup, untrustedFaultGroupsOf } from './fault_groups.ts';
 import { readMeasuredEvents } from './leader_changes.ts';
 import type { Outage, RunFault, RunInfo, RunSummary } from '../run_info.ts';
@@ -146,7 +146,7 @@ function listFaults(
   registry: FaultRegistry,
 ): RunFault[] {
   const groups = all.filter(({ entries }) => !entries.every((entry) => registry.isRequest(entry)));
-  const facts = new RunFacts(trace, info.lanes, info.summary.virtualNs);
+  const facts = new TraceFacts(trace, info.lanes, info.summary.virtualNs);
   const [latest, nextEvents] = [new Map<string, number>(), new Map<number, number>()];
   // Go backwards, so that a fault ends where the next one of its kind replaces it on the same lanes.
   return groups
@@ -170,7 +170,7 @@ function listFaults(
 }
 
 /** Whether a machine was a leader when the fault with this event was injected. */
-function wasLeader(facts: RunFacts, lane: number, event: number): boolean {
+function wasLeader(facts: TraceFacts, lane: number, event: number): boolean {
   const { roles } = facts.lifeOf(lane);
   const span = roles[positionAt(roles, event)];
   return span?.role === 'leader' && event < (span.endEvent ?? Infinity);
@@ -182,7 +182,7 @@ function wasLeader(facts: RunFacts, lane: number, event: number): boolean {
  */
 function upAgainNsOf(
   { isOnLinks, lanes, event, atNs }: FaultGroup,
-  facts: RunFacts,
+  facts: TraceFacts,
   nextEvents: ReadonlyMap<number, number>,
 ): number | undefined {
   const endsNs = (isOnLinks ? [] : lanes).flatMap((lane) => {

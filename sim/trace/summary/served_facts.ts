@@ -7,7 +7,7 @@ import { groupBy } from '../../base/group_by.ts';
 import type { LaneId } from '../../base/lane.ts';
 import { type Attempt, outageNsMin } from '../availability.ts';
 import { findLastWhere, positionAt, selectEvents } from '../facts/events.ts';
-import type { RunFacts } from '../facts/facts.ts';
+import type { TraceFacts } from '../facts/facts.ts';
 import { argument } from '../kinds.ts';
 import type { Outage } from '../run_info.ts';
 import type { MeasuredRun } from './incidents.ts';
@@ -35,7 +35,7 @@ export interface ServedFacts {
 }
 
 /** Returns undefined for a run without a workload. */
-export function servedFactsOf(run: MeasuredRun, facts: RunFacts): ServedFacts | undefined {
+export function servedFactsOf(run: MeasuredRun, facts: TraceFacts): ServedFacts | undefined {
   const { service, outages = [] } = run.info.summary;
   if (service === undefined) return undefined;
   const events = serviceEventsOf(run);
@@ -89,7 +89,7 @@ function targetReader({ trace, info }: MeasuredRun): (attempts: readonly Attempt
 
 function otherLeader(
   { info }: MeasuredRun,
-  facts: RunFacts,
+  facts: TraceFacts,
   target: LaneId,
   outage: Outage,
 ): LaneId | undefined {

@@ -4,7 +4,7 @@ import { type MessageTypeName, messageTypeNames } from '../../../../core/raft/me
 import { groupBy } from '../../../base/group_by.ts';
 import type { LaneId } from '../../../base/lane.ts';
 import { isMessage, type MessageField, type StructuredMessage } from '../../../base/message.ts';
-import { RunFacts } from '../../../trace/facts/facts.ts';
+import { TraceFacts } from '../../../trace/facts/facts.ts';
 import type { EntryLoss } from '../../../trace/facts/losses.ts';
 import { argument, Kind, type KindName, roleNames } from '../../../trace/kinds.ts';
 import type { Trace } from '../../../trace/trace.ts';
@@ -47,7 +47,7 @@ export class Past {
   readonly cluster: ExplainedCluster;
   readonly trace: Trace;
   readonly journal: Journal;
-  readonly facts: RunFacts;
+  readonly facts: TraceFacts;
   readonly members: readonly LaneId[];
   readonly violation: Violation;
   /** The order of the last moment that belongs to the violation. */
@@ -65,7 +65,7 @@ export class Past {
     this.cluster = cluster;
     this.trace = trace;
     this.journal = journal ?? new Journal(trace);
-    this.facts = new RunFacts(trace, world.lanes);
+    this.facts = new TraceFacts(trace, world.lanes);
     this.members = cluster.processes.map(({ number }) => number);
     this.violation = violation;
     const cited = new Set(violation.operations);

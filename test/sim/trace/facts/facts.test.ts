@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { catalogue } from '../../../../scenarios/catalogue.ts';
 import { readRunFile } from '../../../../sim/files/run_files.ts';
 import { etcd, type EtcdScenario } from '../../../../sim/services/etcd/service.ts';
-import { RunFacts } from '../../../../sim/trace/facts/facts.ts';
+import { TraceFacts } from '../../../../sim/trace/facts/facts.ts';
 import type { EntryId } from '../../../../sim/trace/facts/log_shape.ts';
 import { eventsOfKind } from '../../../../sim/trace/trace.ts';
 import { threeMembers, TraceBuilder } from '../../../viz/trace_builder.ts';
@@ -170,7 +170,7 @@ describe('a trace before version 5', () => {
     const { info, trace } = readRunFile(
       fileURLToPath(new URL(`../../../support/formats/${name}`, import.meta.url)),
     );
-    const facts = new RunFacts(trace, info.lanes);
+    const facts = new TraceFacts(trace, info.lanes);
     expect([facts.isRecorded(), facts.losses, facts.membershipChanges]).toEqual([false, null, null]);
     expect(facts.elections).toHaveLength(info.summary.elections);
     const apply = eventsOfKind(trace, 'apply').at(-1) ?? -1;
@@ -192,7 +192,7 @@ describe('a trace before version 5', () => {
     const crash = builder.at(4, 1, 'crash');
     builder.at(5, 1, 'boot');
     const start = builder.at(5, 1, 'recovered', { entries: 3, commit: 2 });
-    const facts = new RunFacts(builder.trace, threeMembers);
+    const facts = new TraceFacts(builder.trace, threeMembers);
     expect(facts.stateAt(2, mixed).log).toEqual([
       { term: null, firstIndex: 1, lastIndex: 2 },
       { term: 2, firstIndex: 3, lastIndex: 4 },
@@ -209,7 +209,7 @@ it('does not take a request that arrives at a machine which is down as received'
   const send = builder.at(2, 4, 'requestSend', { to: 1, operation: 7 });
   const arrival = builder.at(3, 1, 'requestDeliver', { from: 4, operation: 7 }, send);
   builder.at(3, 1, 'responseSend', { to: 4, operation: 7 }, arrival);
-  const facts = new RunFacts(builder.trace, threeMembers);
+  const facts = new TraceFacts(builder.trace, threeMembers);
   expect(facts.pathOf(7).steps).toMatchObject([{ kind: 'unreachable', event: arrival }]);
   expect(facts.lifeOf(1).gaps).toMatchObject([{ event: failed, endEvent: null, reason: 'bad crc' }]);
 });

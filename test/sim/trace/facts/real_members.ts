@@ -7,7 +7,7 @@ import { openRun, type RunRequest, runScenario } from '../../../../sim/run/run.t
 import type { MemberProcess } from '../../../../sim/services/etcd/builtin/member/process.ts';
 import { trialBoot } from '../../../../sim/services/etcd/builtin/member/trial_boot.ts';
 import { clusterOf } from '../../../../sim/services/etcd/service.ts';
-import { type MemberState, RunFacts } from '../../../../sim/trace/facts/facts.ts';
+import { type MemberState, TraceFacts } from '../../../../sim/trace/facts/facts.ts';
 import type { OperationPath, PathStep } from '../../../../sim/trace/facts/paths.ts';
 import { eventsOfKind } from '../../../../sim/trace/trace.ts';
 import { diskAfterCrash } from '../../../../sim/world/disk/image.ts';
@@ -74,9 +74,9 @@ function expectStep({ kind, entry, event }: PathStep, { member }: MemberProcess)
  * Checks each member's state at random moments and after each loss, and every operation's path. Returns the
  * facts and the paths, so that a test can check that the run reached its condition.
  */
-export function expectRealFacts(request: RunRequest): { facts: RunFacts; paths: OperationPath[] } {
+export function expectRealFacts(request: RunRequest): { facts: TraceFacts; paths: OperationPath[] } {
   const { info, trace } = runScenario(request);
-  const facts = new RunFacts(trace, info.lanes);
+  const facts = new TraceFacts(trace, info.lanes);
   const paths = new Map(
     eventsOfKind(trace, 'invoke').map((event) => [trace.arg(event, 0), facts.pathOf(trace.arg(event, 0))]),
   );
