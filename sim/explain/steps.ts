@@ -214,13 +214,13 @@ function extentOf(layout: Layout, fault: FaultGroup): Pick<FaultStep, 'label' | 
   const { endNs = Infinity } = shownEndOf(fault);
   if (endNs > layout.endNs) return { label };
   if (roundToMs(endNs) > roundToMs(atNs)) return { label, endNs };
-  const restarts = kind === 'crash' || kind === 'kill' || kind === 'stop';
+  const restarts = ['crash', 'kill', 'stop'].includes(kind) && fault.wholeUntilNs === undefined;
   return {
     label: restarts ? msg('explain/restarts-at-once', '{fault}; restarts at once', { fault: label }) : label,
   };
 }
 
-/** Returns the time until which a fault is shown, if it ends. A partition ends when its first link heals. */
+/** Returns the time until which a fault is shown, if it ends: that of its first repair. */
 export function shownEndOf(faultGroup: FaultGroup): { endNs?: number } {
   const endNs = faultGroup.wholeUntilNs ?? faultGroup.endNs;
   return endNs === undefined ? {} : { endNs };

@@ -659,7 +659,7 @@ export interface DiskFaultMethods {
   rotDisk(member: MachineRef, place?: BitRotOptions): boolean;
   /** Swaps the disks of two machines, which must be down. */
   swapDisks(one: MachineRef, two: MachineRef): boolean;
-  /** Replaces the disk of a machine, which must be down, with an empty one. */
+  /** Replaces the disk of a machine, which must be down, with an empty one. A power loss may precede that. */
   wipeDisk(member: MachineRef): boolean;
 }
 

@@ -21,7 +21,7 @@ import { eventsOfKind } from '../trace.ts';
 export interface FaultGroup extends ExplainedFault {
   /** Its `label` without the trigger. */
   readonly effect: StructuredMessage;
-  /** When its first link was healed, if that was before `endNs`. An explanation shows it only until then. */
+  /** Its first repair of a link or a machine, if that was before `endNs`. It is shown only until then. */
   readonly wholeUntilNs: number | undefined;
   /** The machines and clients that it names. Empty if it affects the whole network. */
   readonly lanes: readonly LaneId[];
@@ -115,16 +115,33 @@ function groupFaults(traced: readonly TracedFault[], info: RunInfo, registry: Fa
     const smallest = group
       .flatMap((each) => each.sides)
       .reduce((a, b) => (b.length < a.length ? b : a), lanes);
-    const firstEnd = candidates.find(({ end }) => group.some((start) => endsLink(end, start, registry)))?.end;
+    const isOnLinks = sides.length !== 1;
+    const firstEnd = candidates.find(({ end }) =>
+      isOnLinks ? group.some((start) => endsLink(end, start, registry)) : ends.includes(end),
+    )?.end;
     const wholeUntilNs = firstEnd !== undefined && firstEnd.atNs < endNs ? firstEnd.atNs : undefined;
     const effect = groupLabel(info, registry, group);
     const fault = withOccasion(effect, info, group);
+    const namesEnding = (isFirst: boolean): string =>
+      group
+        .filter((_, at) => (ends[at]?.atNs === wholeUntilNs) === isFirst)
+        .flatMap((each) => each.lanes.map((lane) => info.lanes[lane]?.name))
+        .join(' ');
+    const describeInPart = (): StructuredMessage => {
+      if (isOnLinks) return msg('explain/healed-in-part', '{fault} (some links for longer)', { fault });
+      return wholeUntilNs === atNs
+        ? msg('explain/ends-at-once', '{fault} (ends at once on {machines})', {
+            fault,
+            machines: namesEnding(true),
+          })
+        : msg('explain/repaired-in-part', '{fault} ({machines} for longer)', {
+            fault,
+            machines: namesEnding(false),
+          });
+    };
     return {
       kind: action.kind,
-      label:
-        wholeUntilNs === undefined
-          ? fault
-          : msg('explain/healed-in-part', '{fault} (some links for longer)', { fault }),
+      label: wholeUntilNs === undefined ? fault : describeInPart(),
       ...(first?.inRecovery && { inRecovery: true }),
       effect,
       wholeUntilNs,
@@ -132,7 +149,7 @@ function groupFaults(traced: readonly TracedFault[], info: RunInfo, registry: Fa
       ...(endNs < Infinity && { endNs }),
       event,
       lanes,
-      isOnLinks: sides.length !== 1,
+      isOnLinks,
       isTwoWayPartition: isTwoWayPartition(group),
       targets: sides.length > 1 ? smallest : lanes,
       entries: group.flatMap(({ entry }) => entry ?? []),

@@ -79,6 +79,21 @@ it('ends a partition when its first link is healed', () => {
   expect(faults).toMatchObject([{ endNs: 900e6, label: { messageId: 'explain/healed-in-part' } }]);
 });
 
+it('ends a fault on two machines at its first repair, and names the other', () => {
+  const faultsOf = (restartNs: number) => {
+    const faultSchedule = [
+      ...[1, 2].map((member) => ({ atNs: 50e6, kind: 'pause' as const, member })),
+      { atNs: 60e6, kind: 'resume' as const, member: 2 },
+      { atNs: restartNs, kind: 'resume' as const, member: 1 },
+      ...staleRead.faultSchedule,
+    ];
+    const [first] = explain({ ...staleRead, faultSchedule }, { replays: 0 }).explanation.faults;
+    return [first?.endNs, first?.label.message];
+  };
+  expect(faultsOf(70e6)).toEqual([60e6, 'pause store-1 store-2 (store-1 for longer)']);
+  expect(faultsOf(60e6)).toEqual([60e6, 'pause store-1 store-2']);
+});
+
 it('shows a long outage among many later faults if no replay has found the cause', () => {
   const scenario = completeScenario(
     { machines: { store: callback(register, { count: 2 }) }, durationMs: 30_000, check: () => false },

@@ -6,6 +6,7 @@ import type { ServiceAccount, ServiceStep } from '../../../run/scenario/service.
 import type { Figure } from '../../../trace/figure.ts';
 import { messageTypeNames } from '../../../../core/raft/message_names.ts';
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
+import { operationLabel } from '../../../trace/operation_label.ts';
 import { commandOf } from '../builtin/member/member_view.ts';
 import { commandText } from '../checkers/history/call_format.ts';
 import { isCheckedRequest, type Pair } from '../checkers/history/etcd_history.ts';
@@ -96,7 +97,7 @@ export const textOf = (bytes: ByteString): string => shorten(toText(bytes.slice(
 function describeRequest(request: ClientRequest): string {
   if (request.kind === 'put' && (request.put.value?.length ?? 0) > 20)
     return `put ${textOf(request.put.key)} (${request.put.value?.length} bytes)`;
-  if (isCheckedRequest(request)) return shorten(commandText(request), 60);
+  if (isCheckedRequest(request)) return shorten(operationLabel(commandText(request)), 60);
   if (request.kind === 'user_grant_role')
     return `grant role ${textOf(request.user_grant_role.role)} to ${textOf(request.user_grant_role.user)}`;
   if (request.kind !== 'role_grant_permission') return request.kind.replaceAll('_', ' ');

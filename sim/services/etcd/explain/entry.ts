@@ -251,7 +251,7 @@ function addLoss(account: Account, fact: EntryLoss, index: number, rank: Rank): 
         ),
   );
   if (!wasSynced) return;
-  addDiskFaults(account, lane, loss, '.wal');
+  addDiskFaults(account, lane, loss, '.wal', past.sourceOf(lane, index, fact.event - 1));
   addRestart(account, lane, loss, Rank.context);
 }
 

@@ -146,13 +146,26 @@ export function addSite(account: Account, site: JournalRecord<'site'>, rank: Ran
   account.add(site, site.site === 'beforeCommit' && consistentIndex > applied ? Rank.flaw : rank, label);
 }
 
-/** Adds the last disk faults of a member up to `upTo`, in the files whose paths include `file`. */
-export function addDiskFaults(account: Account, lane: LaneId, upTo: number, file = ''): void {
+/**
+ * Adds the last disk faults of a member up to `upTo`, in the files whose paths include `file`. A lying disk
+ * lies at every sync, so only one is shown: the first after the event `write`, or else the last.
+ */
+export function addDiskFaults(account: Account, lane: LaneId, upTo: number, file = '', write = upTo): void {
   const { trace } = account.past;
-  for (const event of account.past
+  const faults = account.past
     .all('diskFault', lane)
-    .filter((each) => each <= upTo && trace.text(each, 1).includes(file))
-    .slice(-2))
+    .filter((each) => each <= upTo && trace.text(each, 1).includes(file));
+  const isLie = (event: number): boolean => trace.text(event, 0) === 'lying sync';
+  const lie = faults.find((each) => isLie(each) && each > write) ?? faults.findLast(isLie);
+  if (lie !== undefined)
+    account.add(
+      lie,
+      Rank.turn,
+      msg('etcd-step/lying-sync', 'fsync of {file} reports success, but persists nothing', {
+        file: fileName(trace.text(lie, 1)),
+      }),
+    );
+  for (const event of faults.filter((each) => !isLie(each)).slice(-2))
     account.add(
       event,
       Rank.turn,
