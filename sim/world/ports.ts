@@ -13,6 +13,11 @@ export interface SocketAddress {
   readonly port: number | string;
   /** One of the machine's IP addresses (default: the one that other machines can reach). */
   readonly ip?: string;
+  /**
+   * The inode number of a Unix socket's file. It tells apart the sockets that were bound to one path.
+   * @internal
+   */
+  readonly inode?: number | undefined;
 }
 
 /** The options for binding a socket to its port. */
@@ -21,6 +26,11 @@ export interface BindOptions {
   readonly ip?: string;
   /** Whether other sockets that also set this may use the same port, like SO_REUSEPORT (default false). */
   readonly isShared?: boolean;
+  /**
+   * See `SocketAddress.inode`.
+   * @internal
+   */
+  readonly inode?: number | undefined;
 }
 
 /** The largest payload of an IPv4 datagram. */
@@ -49,14 +59,21 @@ function covers(bound: string, ip: string): boolean {
   return bound === '::' || bound === ip || (bound === '0.0.0.0' && !ip.includes(':'));
 }
 
+/** Ranks a bound address: a single one is the most specific, and then comes 0.0.0.0. */
+const specificityOf = (bound: string): number => (bound === '::' ? 0 : bound === '0.0.0.0' ? 1 : 2);
+
 const firstEphemeralPort = 32_768;
 const ephemeralPorts = 28_000;
 
 export const portKeyOf = ({ machine, port }: SocketAddress): string => `${machine}:${port}`;
 
+interface Bound<Owner> extends Required<BindOptions> {
+  readonly owner: Owner;
+}
+
 /** The bound sockets of one protocol, on all machines. */
 export class PortTable<Owner> {
-  private readonly bound = new Map<string, (Required<BindOptions> & { readonly owner: Owner })[]>();
+  private readonly bound = new Map<string, Bound<Owner>[]>();
   private ephemeralCount = 0;
 
   /** Returns a free ephemeral port. */
@@ -66,11 +83,12 @@ export class PortTable<Owner> {
   }
 
   /** Returns false if the address is in use (EADDRINUSE). */
-  bind(address: SocketAddress, owner: Owner, { ip = '::', isShared = false }: BindOptions): boolean {
+  bind(address: SocketAddress, owner: Owner, { ip = '::', isShared = false, inode }: BindOptions): boolean {
     const others = this.bound.get(portKeyOf(address)) ?? [];
-    if (others.some((each) => (covers(each.ip, ip) || covers(ip, each.ip)) && !(isShared && each.isShared)))
-      return false;
-    this.bound.set(portKeyOf(address), [...others, { ip, isShared, owner }]);
+    const overlaps = (each: Bound<Owner>): boolean =>
+      each.inode === inode && (covers(each.ip, ip) || covers(ip, each.ip));
+    if (others.some((each) => overlaps(each) && !(isShared && each.isShared))) return false;
+    this.bound.set(portKeyOf(address), [...others, { ip, isShared, inode, owner }]);
     return true;
   }
 
@@ -82,7 +100,18 @@ export class PortTable<Owner> {
 
   /** Returns the sockets that can receive what is sent to this address, oldest first. */
   find(address: SocketAddress): Owner[] {
+    return this.covering(address).map(({ owner }) => owner);
+  }
+
+  /** Like `find`, but returns only those eligible sockets whose address is the most specific. */
+  findClosest(address: SocketAddress, isEligible: (owner: Owner) => boolean = () => true): Owner[] {
+    const all = this.covering(address).filter(({ owner }) => isEligible(owner));
+    const best = Math.max(...all.map(({ ip }) => specificityOf(ip)));
+    return all.filter(({ ip }) => specificityOf(ip) === best).map(({ owner }) => owner);
+  }
+
+  private covering(address: SocketAddress): Bound<Owner>[] {
     const all = this.bound.get(portKeyOf(address)) ?? [];
-    return all.filter(({ ip }) => covers(ip, ipOf(address))).map(({ owner }) => owner);
+    return all.filter(({ ip, inode }) => covers(ip, ipOf(address)) && (address.inode ?? inode) === inode);
   }
 }

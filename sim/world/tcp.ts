@@ -99,7 +99,7 @@ export class TcpNetwork {
 
   /** Returns the listener for a new connection. Listeners that share a port take turns. */
   nextListenerAt(address: SocketAddress): Binding | undefined {
-    const binding = this.ports.find(address).toSorted((a, b) => a.lastTurn - b.lastTurn)[0];
+    const binding = this.ports.findClosest(address).toSorted((a, b) => a.lastTurn - b.lastTurn)[0];
     if (binding !== undefined) binding.lastTurn = ++this.turnCount;
     return binding;
   }

@@ -116,6 +116,7 @@ export class TcpSocket {
   step = new ProtocolStep();
   /** @internal */
   tap: ConnectionTap | undefined;
+  private readonly isUnix: boolean;
   private readonly tcp: Kernels;
   private readonly sockets: OwnedSockets;
   private peer: TcpSocket | null = null;
@@ -169,7 +170,8 @@ export class TcpSocket {
     this.sockets = sockets;
     this.local = local;
     this.remote = remote;
-    this.window = new SendWindow(typeof local.port === 'string' || typeof remote.port === 'string');
+    this.isUnix = typeof local.port === 'string' || typeof remote.port === 'string';
+    this.window = new SendWindow(this.isUnix);
     sockets.open.add(this);
     tcp.live.add(this);
     sockets.owner.onSocket?.(() => this.inspect());
@@ -208,6 +210,14 @@ export class TcpSocket {
   /** Whether the handshake has succeeded, and this end knows of no failure since. */
   get isEstablished(): boolean {
     return this.state === 'established';
+  }
+
+  /**
+   * Whether shutdown(2) and getpeername(2) succeed. A Unix socket stays connected to a peer that has closed.
+   * @internal
+   */
+  get isConnected(): boolean {
+    return this.isUnix ? this.peer !== null : this.isEstablished;
   }
 
   /** Whether `read` would return something other than EAGAIN. */
@@ -299,9 +309,11 @@ export class TcpSocket {
 
   /**
    * Sends a copy of as many of the bytes as the buffer has room for, and returns their number. The first call
-   * after a failure returns its error, and later ones return EPIPE.
+   * after a failure returns its error, and later ones return EPIPE. A Unix socket returns EPIPE once its peer
+   * has closed.
    */
   write(bytes: Uint8Array): number | TcpErrorCode {
+    if (this.isUnix && this.peer?.isReleased === true) return 'EPIPE';
     if (this.state === 'over' || this.isShutDown) return this.takeError() ?? 'EPIPE';
     const count = Math.min(bytes.length, this.writableBytes);
     this.isBlocked = count < bytes.length;
@@ -380,6 +392,11 @@ export class TcpSocket {
     this.unread = [];
     this.forgetIfDone();
     this.watchProgress();
+    // A Unix socket's peer needs no reset to learn that both directions have ended.
+    if (this.isUnix && this.peer?.isEstablished === true) {
+      this.peer.forget();
+      this.peer.wake();
+    }
   }
 
   /**

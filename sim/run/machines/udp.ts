@@ -99,8 +99,10 @@ export class UdpSocket {
           ? { ...address, ip: this.loopbackIp }
           : sourceFor(to, address.machine, address.port);
       this.carry(address.machine, to.machine, { type: 'udp', bytes }, (event) => {
-        // Of the sockets that share a port, Linux picks the one that was bound last.
-        const receiver = table.find(to).findLast((each) => each.accepts(from));
+        // Linux prefers a connected socket, then the most specific address, and then the last one bound.
+        const receiver =
+          table.find(to).findLast((each) => each.isConnectedTo(from)) ??
+          table.findClosest(to, ({ peer }) => peer === null).at(-1);
         if (receiver !== undefined) receiver.receive(bytes, from, event);
         else if (this.peer !== null)
           this.carry(to.machine, address.machine, { type: 'unreachable' }, (cause) =>
@@ -119,9 +121,9 @@ export class UdpSocket {
       sendMessage(world, sender, receiver, message, undefined, onArrival);
   }
 
-  private accepts(from: SocketAddress): boolean {
+  private isConnectedTo(from: SocketAddress): boolean {
     const { peer } = this;
-    if (peer === null) return true;
+    if (peer === null) return false;
     if (isLoopbackV4(peer.ip) && isLoopbackV4(from.ip) && peer.ip !== from.ip) return false;
     return peer.machine === from.machine && peer.port === from.port;
   }

@@ -4,14 +4,14 @@
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { msg } from '../../base/message.ts';
-import { FileError } from '../../world/disk/inodes.ts';
+import { currentPathOf, FileError } from '../../world/disk/inodes.ts';
 import { blockBytes } from '../../world/disk/disk.ts';
 import type { FileStatus, SyncKind } from '../../world/disk/filesystem.ts';
 import { OpenFlag, openOptionsOf, requireAligned, syncsWrites } from '../../world/disk/open_flags.ts';
 import type { RecordLock, RecordLocks } from '../../world/disk/record_locks.ts';
 import { type Descriptor, FileTypes, type Kernel, type SystemCalls, userId } from './kernel.ts';
 import { StandardStream } from './output.ts';
-import { isSocketFile, type SharedFile, sharedFileOf } from './shared_files.ts';
+import { type SharedFile, sharedFileOf } from './shared_files.ts';
 import { Errno, type Imports } from './wasm.ts';
 
 /** The constants of the calls whose names end with `at`. */
@@ -72,10 +72,6 @@ export class OpenFile implements Descriptor {
     // The description appends by itself, because fcntl(2) can change that flag.
     this.number = host.files.open(path, openOptionsOf(flags & ~OpenFlag.append, mode));
     const { type, ino } = this.status;
-    if (isSocketFile(host, ino)) {
-      host.files.close(this.number);
-      throw new FileError('ENXIO', 'open', path);
-    }
     this.type = FileTypes[type];
     this.shared = sharedFileOf(host, ino);
   }
@@ -155,17 +151,16 @@ export function catchingFileErrors(call: Imports[string]): Imports[string] {
   };
 }
 
-/** The open files and the working directory of one process. */
+/** The open files of one process. */
 export class Files {
   readonly kernel: Kernel;
-  workingDirectory: string;
   umask = 0o022;
   /** The files that have asked for a lock. */
   readonly lockOwners = new Set<OpenFile>();
 
   constructor(kernel: Kernel, workingDirectory: string) {
     this.kernel = kernel;
-    this.workingDirectory = workingDirectory;
+    kernel.host.files.startIn(workingDirectory);
     kernel.host.onEnd(() => this.lockOwners.forEach((owner) => owner.unlock()));
   }
 
@@ -183,7 +178,7 @@ export class Files {
     throw new FileError('EINVAL', 'go');
   }
 
-  /** Returns the absolute form of the path at an address. It may be relative to an open directory. */
+  /** Returns the path at an address. If it is relative to an open directory, the result is absolute. */
   pathOf(at: number, directory: number = At.workingDirectory): string {
     const path = this.kernel.memory.cString(at);
     if (path === '') throw new FileError('ENOENT', 'go');
@@ -192,13 +187,8 @@ export class Files {
     if (kernelFolder !== undefined && !this.exists(path)) this.kernel.unsupported(kernelFolder);
     // A resolver with its own name server reads it. Most runs are spared the file.
     if (path === hostsPath && !this.exists(path)) this.kernel.host.files.install(path, Buffer.from(hosts));
-    return this.absolute(path, directory);
-  }
-
-  absolute(path: string, directory: number = At.workingDirectory): string {
-    if (path.startsWith('/')) return path;
-    const base = (directory | 0) === At.workingDirectory ? this.workingDirectory : this.get(directory).path;
-    return `${base}/${path}`;
+    if (path.startsWith('/') || (directory | 0) === At.workingDirectory) return path;
+    return `${currentPathOf(this.kernel.host.files.directoryAt(this.get(directory).number))}/${path}`;
   }
 
   private exists(path: string): boolean {
@@ -381,9 +371,8 @@ function spaceCalls(files: Files): SystemCalls {
 }
 
 /** Writes a `struct stat`. */
-function writeStatus({ host, memory }: Kernel, at: number, status: FileStatus): 0 {
-  const type = isSocketFile(host, status.ino) ? 'socket' : status.type;
-  const { ino, links, size, atimeNs, mtimeNs, ctimeNs, mode } = status;
+function writeStatus({ memory }: Kernel, at: number, status: FileStatus): 0 {
+  const { type, ino, links, size, atimeNs, mtimeNs, ctimeNs, mode } = status;
   const times = [atimeNs, mtimeNs, ctimeNs].flatMap((ns) => [ns / billion, ns % billion]);
   const modeAndUser = 4096 * entryTypes[type] + mode + userId * 2 ** 32;
   const sectors = 8 * Math.ceil(size / blockBytes);
@@ -473,11 +462,6 @@ function statusCalls(files: Files): SystemCalls {
 function nameCalls(files: Files): SystemCalls {
   const { kernel } = files;
   const { host, memory, descriptors } = kernel;
-  const enter = (path: string): number => {
-    if (host.files.stat(path).type !== 'directory') return Errno.ENOTDIR;
-    files.workingDirectory = host.files.realpath(path);
-    return 0;
-  };
   const rename = (from: number, fromAt: number, to: number, toAt: number): void =>
     host.files.rename(files.pathOf(fromAt, from), files.pathOf(toAt, to));
   return {
@@ -508,12 +492,14 @@ function nameCalls(files: Files): SystemCalls {
       host.files.symlink(memory.cString(targetAt), files.pathOf(at, directory)),
     readlinkat: (directory, at, into, room) =>
       kernel.setResult(memory.setText(into, room, host.files.readlink(files.pathOf(at, directory)))),
-    getcwd: (into, room) =>
-      Buffer.byteLength(files.workingDirectory) < room
-        ? kernel.setResult(memory.setText(into, room, `${files.workingDirectory}\0`))
-        : Errno.ERANGE,
-    chdir: (at) => enter(files.pathOf(at)),
-    fchdir: (fd) => enter(files.get(fd).path),
+    getcwd(into, room) {
+      const path = host.files.getcwd();
+      return Buffer.byteLength(path) < room
+        ? kernel.setResult(memory.setText(into, room, `${path}\0`))
+        : Errno.ERANGE;
+    },
+    chdir: (at) => host.files.chdir(files.pathOf(at)),
+    fchdir: (fd) => host.files.chdir(files.get(fd).number),
   };
 }
 

@@ -10,8 +10,6 @@ interface LockRequest {
 
 /** One inode. */
 export class SharedFile {
-  /** Set if it is the file of a Unix socket: the port on which that listens or has listened. */
-  socketPort: string | undefined;
   private holders: LockRequest[] = [];
   private waiters: (LockRequest & { readonly onGranted: () => void })[] = [];
 
@@ -60,9 +58,4 @@ const filesByMachine = new WeakMap<object, Map<number, SharedFile>>();
 export function sharedFileOf({ machine }: ProcessHost, ino: number): SharedFile {
   const files = getOrInsert(filesByMachine, machine, () => new Map());
   return getOrInsert(files, ino, () => new SharedFile());
-}
-
-/** Whether a Go process has bound a Unix socket to this inode. */
-export function isSocketFile({ machine }: ProcessHost, ino: number): boolean {
-  return filesByMachine.get(machine)?.get(ino)?.socketPort !== undefined;
 }

@@ -2,6 +2,7 @@
  * The network calls of a Go process (see overlay/net.go and names.go): TCP and Unix stream sockets, and
  * lookups. Sockets never block. Go's poller waits for them.
  */
+import { posix } from 'node:path';
 import { noLinger, optionName, SocketOptions } from '../socket_options.ts';
 import type { ConnectionAttempt } from '../supervision.ts';
 import { addressOf, isFormerAddress } from '../../world/dns.ts';
@@ -11,7 +12,6 @@ import type { TcpSocket } from '../../world/tcp_socket.ts';
 import { destinationIp, formatAddress, isOwnIp, parseAddress } from './addresses.ts';
 import { catchingFileErrors, type Files } from './files.ts';
 import { type Descriptor, FileTypes, type Kernel } from './kernel.ts';
-import { sharedFileOf } from './shared_files.ts';
 import { DatagramSocket } from './udp.ts';
 import { Errno, type Imports } from './wasm.ts';
 
@@ -36,8 +36,6 @@ class Socket implements Descriptor {
   /** The connections that wait for `accept`. */
   readonly backlog: TcpSocket[] = [];
   isReadShut = false;
-  /** The name with which a Unix listener was bound. Linux reports that, and not its real path. */
-  unixName: string | undefined;
   /** The bytes that `peek` has taken from the connection. */
   private peeked = Buffer.alloc(0);
   private readonly kernel: Kernel;
@@ -127,8 +125,8 @@ export function socketCalls(
   /** By address: the names that lookups have resolved to it. Go connects by address alone. */
   const namesByIp = new Map<string, Set<string>>();
 
-  /** By port: the last Unix socket that listened on it. */
-  const unixListeners = new Map<string, Socket>();
+  /** By port: the name with which a Unix listener was bound. Linux reports that, and not an absolute path. */
+  const unixNames = new Map<SocketAddress['port'], string>();
 
   function listen(socket: Socket, address: SocketAddress): number {
     const accept = (connection: TcpSocket): void => {
@@ -141,40 +139,30 @@ export function socketCalls(
       // Loopback is a machine's only IPv6 address.
       ip: ip === '::' && isIPv6Only ? '::1' : ip,
       isShared: socket.options.isOn('SO_REUSEPORT'),
+      inode: address.inode,
     });
     if (listener === null) return Errno.EADDRINUSE;
     socket.listener = { ...listener, address: { ...address, port: listener.port } };
     return 0;
   }
 
-  /** The world's filesystem has no socket type, so an empty file takes the name. Go removes it on `Close`. */
+  /** Go removes the socket's file on `Close`. */
   function listenUnix(socket: Socket, given: string): number {
     const name = given === '' ? `@${socket.number}` : given;
     if (Buffer.byteLength(name) >= unixPathBytes) return Errno.EINVAL;
-    let port = `\0${name.slice(1)}`;
-    if (!isAbstract(name)) {
-      const path = files.absolute(name);
-      if (host.files.peek(path) !== null) return Errno.EADDRINUSE;
-      host.files.close(host.files.open(path, { write: true, create: true, mode: 0o777 & ~files.umask }));
-      // The other runtimes connect by the real path. An earlier listener has lost its file, and so its name.
-      port = sharedFileOf(host, host.files.stat(path).ino).socketPort = host.files.realpath(path);
-      unixListeners.get(port)?.listener?.close();
-    }
-    const errno = listen(socket, { machine, port });
-    if (errno === 0) unixListeners.set(port, Object.assign(socket, { unixName: name }));
+    const absolute = (): string => posix.resolve(name.startsWith('/') ? '/' : host.files.getcwd(), name);
+    const address = isAbstract(name)
+      ? { port: `\0${name.slice(1)}` }
+      : host.files.bindSocket(name, absolute(), 0o777 & ~files.umask);
+    const errno = listen(socket, { machine, ...address });
+    if (errno === 0) unixNames.set(address.port, name);
     return errno;
   }
 
   function connectUnix(socket: Socket, name: string): number {
     if (Buffer.byteLength(name) >= unixPathBytes) return Errno.EINVAL;
-    let port = `\0${name.slice(1)}`;
-    if (!isAbstract(name)) {
-      const path = host.files.realpath(files.absolute(name));
-      const { socketPort } = sharedFileOf(host, host.files.stat(path).ino);
-      if (socketPort === undefined && unixListeners.has(path)) return Errno.ECONNREFUSED;
-      port = socketPort ?? path;
-    }
-    socket.attach(host.tcp.connect({ machine, port }));
+    const address = isAbstract(name) ? { port: `\0${name.slice(1)}` } : host.files.findSocket(name);
+    socket.attach(host.tcp.connect({ machine, ...address }));
     return Errno.EINPROGRESS;
   }
 
@@ -229,7 +217,7 @@ export function socketCalls(
       return memory.setUint32(resultAt, accepted.number);
     }),
     sock_shutdown: onSocket((socket, how: number) => {
-      if (socket.connection?.isEstablished !== true) return Errno.ENOTCONN;
+      if (socket.connection?.isConnected !== true) return Errno.ENOTCONN;
       if ((how & Shutdown.write) !== 0) socket.connection.shutDown();
       socket.isReadShut ||= (how & Shutdown.read) !== 0;
       socket.connection.wake();
@@ -239,7 +227,7 @@ export function socketCalls(
       const address = isRemote === 0 ? local : remote;
       if (address === undefined) return 0;
       const text = formatAddress(address);
-      return memory.setText(into, room, unixListeners.get(text)?.unixName ?? text);
+      return memory.setText(into, room, unixNames.get(text) ?? text);
     }),
     set_socket_option: onAnySocket((socket, level: number, option: number, value: number) => {
       const name = optionName(level, option);

@@ -200,16 +200,17 @@ function addExiting(process: NodeProcess): void {
 /** Adds the working directory, the umask, the user and `abort`. A worker thread can change none of them. */
 function addProcessState(process: NodeProcess, cwd: string): void {
   const { api, spec } = process;
+  // Node caches the path until the next `chdir`, so it does not show a rename.
   let folder = cwd;
+  process.system.send.file(['startIn', [cwd]]);
   let umask = 0o022;
   const methods = {
     cwd: () => folder,
     chdir(to: string): void {
       const fs = builtinOf(process, 'fs') as typeof NodeFs;
       try {
-        // With the slash, a regular file gives ENOTDIR.
-        fs.statSync(`${to}/`);
-        folder = fs.realpathSync(to);
+        // The last component makes it fail for anything but a directory that may be searched.
+        folder = fs.realpathSync.native(to === '' ? to : `${to}/.`);
       } catch (error) {
         const message = (error as Error).message.replace(
           /, \w+ '.*/s,
@@ -217,6 +218,7 @@ function addProcessState(process: NodeProcess, cwd: string): void {
         );
         throw Object.assign(error as Error, { message, syscall: 'chdir', path: folder, dest: to });
       }
+      process.system.send.file(['chdir', [folder]]);
     },
     umask(mask: number | undefined): number {
       const before = umask;

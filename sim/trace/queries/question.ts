@@ -74,7 +74,7 @@ export interface DirectoryAnswer extends Position {
   readonly kind: 'directory';
   readonly entries: readonly {
     readonly name: string;
-    readonly type: 'file' | 'directory' | 'symlink' | 'device';
+    readonly type: 'file' | 'directory' | 'symlink' | 'device' | 'socket';
     readonly size: number;
   }[];
 }

@@ -4,18 +4,20 @@
  *
  *     open, close, read, write, ftruncate, fsync              descriptors, each with flags and an offset
  *     mkdir, rmdir, rename, link, symlink, unlink             names
+ *     chdir, getcwd                                           the working directory
  *     stat, access, getdents, readlink, realpath, statfs      lookups
  *
  * Each call is atomic and takes no time, except `fsync`. Its effect is visible at once and outlives the
  * process, but survives a power loss only after an `fsync` (see disk.ts). Each call that has an effect ends
  * with an I/O boundary, where a fault can end the process.
  *
- * Paths are absolute, and need not be normalized (see inodes.ts). Every failure is a FileError.
+ * Paths may be relative, and need not be normalized (see inodes.ts). Every failure is a FileError.
  */
 import { fromText } from '../../../core/base/bytes.ts';
 import { DiskError, type DiskErrorCode, type Token } from '../../../core/ports.ts';
 import type { BoundaryKind } from '../boundaries.ts';
 import { type DescriptorCount, standardDescriptors } from '../descriptors.ts';
+import type { SocketAddress } from '../ports.ts';
 import type { RandomStream } from '../random.ts';
 import { blockBytes, type SyncCompletion, type SyncScope, type VirtualDisk } from './disk.ts';
 import { type FileMapping, VirtualFile } from './files.ts';
@@ -23,6 +25,7 @@ import type { MappedFile } from './mappings.ts';
 import { type Node, type VirtualDirectory } from './names.ts';
 import {
   ancestorsOf,
+  currentPathOf,
   diskPathIn,
   diskPathOf,
   type FileAttributes,
@@ -30,6 +33,7 @@ import {
   type FileType,
   type FileWatcher,
   inodeOf,
+  isRemoved,
   lastMounts,
   type Location,
   lowerBytesOf,
@@ -83,6 +87,9 @@ export interface FileSystemOwner {
   onEnd(callback: () => void): void;
   boundary(kind: BoundaryKind, path: string): void;
 }
+
+/** The address of a Unix socket on its machine. */
+type UnixAddress = { readonly port: string } & Required<Pick<SocketAddress, 'inode'>>;
 
 interface OpenFile {
   readonly node: Node;
@@ -152,6 +159,16 @@ export class FileSystem {
     lastMounts.set(this.disk, lower);
   }
 
+  /**
+   * Sets the first working directory. If that does not exist, relative paths fail until it does.
+   * @internal
+   */
+  startIn(path: string): void {
+    this.tree.workingDirectory = path;
+    if (this.peek(path) === 'directory')
+      this.tree.workingDirectory = this.tree.existing(path, 'chdir') as VirtualDirectory;
+  }
+
   /** Creates a durable file and the directories above it, as if they had existed before the run. */
   install(path: string, bytes: Uint8Array): void {
     this.tree.install(path, bytes);
@@ -214,6 +231,7 @@ export class FileSystem {
       'open',
       path,
     );
+    if (type === 'socket' && options.pathOnly !== true) throw new FileError('ENXIO', 'open', path);
     this.addDescriptor(descriptor, node, options);
     if (truncate && node.kind === 'file' && type === 'file') this.resize(node, 0);
     return descriptor;
@@ -502,6 +520,33 @@ export class FileSystem {
     this.created(location, link);
   }
 
+  /**
+   * Creates the file of a Unix socket, and returns the address to listen on. `name` is the path that reports
+   * show, and `mode` has the umask applied.
+   * @internal
+   */
+  bindSocket(path: string, name: string, mode: number): UnixAddress {
+    const location = this.tree.resolve(path, 'bind', false);
+    if (location.node !== undefined) throw new FileError('EADDRINUSE', 'bind', path);
+    const socket = specialFile('socket', name);
+    this.requireFree(location, 'bind', path);
+    this.disk.link(diskPathIn(location.directory, location.name), socket);
+    this.created(location, socket, mode);
+    return { port: name, inode: this.tree.numberOf(socket) };
+  }
+
+  /**
+   * Returns the address of the Unix socket that a path leads to, also after a rename or through a link.
+   * @internal
+   */
+  findSocket(path: string): UnixAddress {
+    const node = this.tree.existing(path, 'connect');
+    requirePermission(node, Permission.write, 'connect', path);
+    const { type, target } = inodeOf(node);
+    if (type !== 'socket') throw new FileError('ECONNREFUSED', 'connect', path);
+    return { port: target, inode: this.tree.numberOf(node) };
+  }
+
   /** Gives the file at `from` the second name `to`. */
   link(from: string, to: string): void {
     const node = this.tree.existing(from, 'link', false);
@@ -595,6 +640,30 @@ export class FileSystem {
     requirePermission(directory, Permission.write, syscall, path);
   }
 
+  // --- The working directory
+
+  /** Makes relative paths start at a directory, also after it is renamed. The default is the root. */
+  chdir(directory: string | number): void {
+    this.tree.workingDirectory = this.directoryAt(directory);
+  }
+
+  /** Returns the path that the working directory has now. Fails with ENOENT if it has been removed. */
+  getcwd(): string {
+    const { workingDirectory } = this.tree;
+    return typeof workingDirectory === 'string' ? workingDirectory : currentPathOf(workingDirectory);
+  }
+
+  /**
+   * Returns the directory at a path or a descriptor, if the process may search it.
+   * @internal
+   */
+  directoryAt(directory: string | number): VirtualDirectory {
+    const node = this.nodeOf(directory, 'chdir', true);
+    if (node.kind !== 'directory') throw new FileError('ENOTDIR', 'chdir', String(directory));
+    requirePermission(node, Permission.execute, 'chdir', String(directory));
+    return node;
+  }
+
   // --- Lookups and metadata
 
   /** Returns the metadata of a path or a descriptor. With `follow` false, it is lstat(2). */
@@ -603,7 +672,7 @@ export class FileSystem {
     const { type, mode, target, atimeNs, mtimeNs, ctimeNs, birthtimeNs } = inodeOf(node);
     const ino = this.tree.numberOf(node);
     // Btrfs also reports one link for every directory. Counting subdirectories would list the lower layer.
-    const links = node.kind === 'file' ? node.links : 1;
+    const links = node.kind === 'file' ? node.links : isRemoved(node) ? 0 : 1;
     const size =
       node.kind !== 'file' ? blockBytes : type === 'symlink' ? fromText(target).length : sizeOf(node);
     return { type, mode, atimeNs, mtimeNs, ctimeNs, birthtimeNs, ino, links, size };

@@ -21,8 +21,10 @@ import type { RecordLocks } from './record_locks.ts';
 export type FileErrorCode =
   | DiskErrorCode
   | 'EACCES'
+  | 'EADDRINUSE'
   | 'EBADF'
   | 'EBUSY'
+  | 'ECONNREFUSED'
   | 'EEXIST'
   | 'EFBIG'
   | 'EINVAL'
@@ -55,7 +57,7 @@ export class FileError extends Error {
 }
 
 /** The kind of an inode. The only devices are /dev/null, /dev/zero, /dev/random and /dev/urandom. */
-export type FileType = 'file' | 'directory' | 'symlink' | 'device';
+export type FileType = 'file' | 'directory' | 'symlink' | 'device' | 'socket';
 
 /** The metadata that a process can change. A power loss never reverts it. */
 export interface FileAttributes {
@@ -113,7 +115,7 @@ export interface Inode extends FileAttributes {
   birthtimeNs: bigint;
   /** Absent until a process locks a range of the file. */
   recordLocks?: RecordLocks;
-  /** The target of a symbolic link, or the name of a device. */
+  /** The target of a symbolic link, the name of a device, or the name with which a socket was bound. */
   target: string;
   /** The directory and the name through which the node was last reached. The root has no parent. */
   parent: VirtualDirectory | null;
@@ -150,6 +152,7 @@ const defaultModes: Readonly<Record<FileType, number>> = {
   directory: 0o755,
   symlink: 0o777,
   device: 0o666,
+  socket: 0o755,
 };
 
 const inodes = new WeakMap<Node, Inode>();
@@ -184,8 +187,8 @@ export function inodeOf(node: Node): Inode {
   return inode;
 }
 
-/** Creates the node of a symbolic link or a device. */
-export function specialFile(type: 'symlink' | 'device', target: string): VirtualFile {
+/** Creates the node of a symbolic link, a device or a socket. */
+export function specialFile(type: 'symlink' | 'device' | 'socket', target: string): VirtualFile {
   const file = new VirtualFile();
   Object.assign(inodeOf(file), { type, target, mode: defaultModes[type] });
   return file;
@@ -209,6 +212,18 @@ export function diskPathIn(directory: VirtualDirectory, name: string): string {
   return inodeOf(directory).parent === null ? name : `${diskPathOf(directory)}/${name}`;
 }
 
+/** Whether a directory has been removed or replaced. It then takes no new entries. */
+export function isRemoved(directory: VirtualDirectory): boolean {
+  const { parent, name } = inodeOf(directory);
+  return parent !== null && parent.live.get(name) !== directory;
+}
+
+/** Returns the absolute path that a directory has now. Throws ENOENT if it has been removed. */
+export function currentPathOf(directory: VirtualDirectory): string {
+  if (isRemoved(directory)) throw new FileError('ENOENT', 'getcwd');
+  return `/${diskPathOf(directory)}`;
+}
+
 /** Throws EACCES unless the node's owner has all these permissions. */
 export function requirePermission(node: Node, permissions: number, syscall: string, path: string): void {
   if (((inodeOf(node).mode >> 6) & permissions) !== permissions) throw new FileError('EACCES', syscall, path);
@@ -222,6 +237,8 @@ const isLonger = (text: string, max: number): boolean => text.length * 3 > max &
 /** One process's view of a disk's tree, over that process's lower layer. */
 export class Tree {
   lower: LowerLayer | null = null;
+  /** The start of relative paths. It is an absolute path until the process has entered a directory. */
+  workingDirectory: VirtualDirectory | string = '/';
   private readonly disk: VirtualDisk;
 
   constructor(disk: VirtualDisk) {
@@ -272,18 +289,19 @@ export class Tree {
   }
 
   /**
-   * Resolves an absolute path as path_resolution(7) describes. `follow` says whether a symbolic link in the
-   * last component is followed. Throws FileError unless all other components lead to a directory.
+   * Resolves a path as path_resolution(7) describes. `follow` says whether a symbolic link in the last
+   * component is followed. Throws FileError unless all other components lead to a directory.
    */
   resolve(path: string, syscall: string, follow: boolean | 'unlessSlash'): Location {
     if (path === '') throw new FileError('ENOENT', syscall, path);
     if (isLonger(path, pathBytesMax)) throw new FileError('ENAMETOOLONG', syscall, path);
     const { root } = this;
-    const rest = componentsOf(path);
+    const start = path.startsWith('/') ? root : this.workingDirectory;
+    const rest = componentsOf(typeof start === 'string' ? `${start}/${path}` : path);
     let hasSlash = path.endsWith('/');
-    let directory = root;
+    let directory = typeof start === 'string' ? root : start;
     let name = '';
-    let node: Node | undefined = root;
+    let node: Node | undefined = directory;
     for (let links = 0; rest.length > 0;) {
       if (node?.kind !== 'directory')
         throw new FileError(node === undefined ? 'ENOENT' : 'ENOTDIR', syscall, path);
@@ -301,6 +319,7 @@ export class Tree {
       rest.unshift(...componentsOf(target));
       node = target.startsWith('/') ? root : directory;
     }
+    if (node === undefined && isRemoved(directory)) throw new FileError('ENOENT', syscall, path);
     return { directory, name, node, hasSlash };
   }
 

@@ -21,6 +21,7 @@ export interface KernelRow {
   /**
    * The body of an async function in CommonJS, which returns the outcome. It starts in an empty directory,
    * and has `fs`, `sleep(ms)` and `codeOf(action)`, which resolves to the code of the action's error or 'ok'.
+   * `codesOf(actions)` runs several in order.
    */
   readonly program: string;
   /** The outcomes that the manual allows, as strings. */
@@ -38,6 +39,7 @@ function sourceOf(program: string): string {
   return `const fs = require('node:fs');
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const codeOf = async (action) => { try { await action(); return 'ok'; } catch (error) { return error.code; } };
+const codesOf = async (actions) => { const codes = []; for (const each of actions) codes.push(await codeOf(each)); return codes; };
 process.chdir(process.env.DIR ?? '/data');
 setInterval(() => {}, 60_000);
 (async () => {

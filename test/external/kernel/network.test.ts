@@ -1,40 +1,6 @@
 /** Compares TCP, Unix sockets and lookups with the host's kernel. Nothing leaves the loopback interface. */
 import { compareWithKernel, type KernelRow } from './harness.ts';
-
-/**
- * `pair` returns two connected sockets that do not read yet. `drain` reads one to its end, and returns the
- * number of bytes and the way it ended. libuv can report a reset behind data as the end of the stream, so
- * `share` returns only how much of the `total` has arrived.
- */
-const prelude = `
-  const net = require('node:net');
-  const dns = require('node:dns').promises;
-  const { once } = require('node:events');
-  const total = 600_000;
-  const listen = async (address = { host: '127.0.0.1', port: 0 }) => {
-    const server = net.createServer({ pauseOnConnect: true, allowHalfOpen: true }).listen(address);
-    await once(server, 'listening');
-    return server;
-  };
-  const dial = (port, host = '127.0.0.1') => once(net.connect(port, host), 'connect');
-  const pair = async (path) => {
-    const listener = await listen(path);
-    const address = path ? { path } : { host: '127.0.0.1', port: listener.address().port };
-    const client = net.connect({ ...address, allowHalfOpen: true }).pause();
-    const [[server]] = await Promise.all([once(listener, 'connection'), once(client, 'connect')]);
-    return [client, server].map((socket) => socket.on('error', () => {}));
-  };
-  const write = (socket, bytes) =>
-    new Promise((resolve) => socket.write(Buffer.alloc(bytes), (error) => resolve(error?.code ?? 'ok')));
-  const drain = (socket) => new Promise((resolve) => {
-    let bytes = 0;
-    socket.on('data', (chunk) => (bytes += chunk.length)).resume();
-    socket.on('end', () => resolve([bytes, 'end'])).on('error', ({ code }) => resolve([bytes, code]));
-  });
-  const share = async (socket, sent = total) => {
-    const [bytes] = await drain(socket);
-    return bytes === sent ? 'all' : bytes > 0 ? 'part' : 'none';
-  };`;
+import { withSockets } from './sockets.ts';
 
 /** A server that has unread input if `hasInput`, writes `bytes`, and then runs `ending`. */
 const respond = (bytes: string, hasInput: boolean, ending: string, path = ''): string => `
@@ -212,4 +178,4 @@ const rows: KernelRow[] = [
   },
 ];
 
-compareWithKernel(rows.map((row) => ({ ...row, program: prelude + row.program })));
+compareWithKernel(withSockets(rows));

@@ -107,7 +107,7 @@ export function bindingsOf(process: NodeProcess): Record<string, object> {
     return [path, request === kUsePromises ? fileHandleOf(fd) : fd];
   };
   const opendir = (path: NativePath): object => {
-    const descriptor = calls.as('opendir', path).open(calls.absolute(path), { read: true, directory: true });
+    const descriptor = calls.as('opendir', path).open(textOf(path), { read: true, directory: true });
     let entries: ReturnType<ReturnType<FileCalls['as']>['getdents']> | undefined;
     return {
       read: native(pool, 'readdir', (encoding: BufferEncoding, count: number) => {
@@ -157,7 +157,6 @@ function copyHelpers(calls: FileCalls, requests: Requests, pool: ThreadPool): ob
       const existing = calls.find(to, dereference);
       if (status === undefined) throw fileError('ENOENT', dereference ? 'stat' : 'lstat', from);
       const isDirectory = status.type === 'directory';
-      const resolve = (path: string): string => posix.resolve(calls.absolute(path));
       if (existing?.ino === status.ino)
         throw codedError('ERR_FS_CP_EINVAL', `src and dest cannot be the same ${to}`);
       if (existing !== undefined && isDirectory && existing.type !== 'directory')
@@ -170,7 +169,7 @@ function copyHelpers(calls: FileCalls, requests: Requests, pool: ThreadPool): ob
           'ERR_FS_CP_NON_DIR_TO_DIR',
           `Cannot overwrite directory ${to} with non-directory ${from}`,
         );
-      if (isDirectory && resolve(to).startsWith(`${resolve(from)}/`))
+      if (isDirectory && posix.resolve(to).startsWith(`${posix.resolve(from)}/`))
         throw codedError('ERR_FS_CP_EINVAL', `Cannot copy ${from} to a subdirectory of self ${to}`);
       if (isDirectory && !recursive)
         throw codedError('ERR_FS_EISDIR', `Recursive option not enabled, cannot copy a directory: ${from}`);
@@ -179,8 +178,8 @@ function copyHelpers(calls: FileCalls, requests: Requests, pool: ThreadPool): ob
     cpSyncOverrideFile(from: NativePath, to: NativePath, mode: number, preserveTimestamps: boolean): void {
       requests.unlink(to);
       pool.runBlocking(requests.copyFile(from, to, mode & ~constants.COPYFILE_EXCL));
-      const { atimeNs, mtimeNs } = calls.as('stat', from).stat(calls.absolute(from));
-      if (preserveTimestamps) calls.as('utime', to).setAttributes(calls.absolute(to), { atimeNs, mtimeNs });
+      const { atimeNs, mtimeNs } = calls.as('stat', from).stat(textOf(from));
+      if (preserveTimestamps) calls.as('utime', to).setAttributes(textOf(to), { atimeNs, mtimeNs });
     },
   };
 }

@@ -16,7 +16,7 @@ import { codeOf, encodeName, fileError, type NativePath, orUndefined, textOf } f
 import type { Steps } from './thread_pool.ts';
 
 /** The system calls that take and return only data. */
-type Files = Omit<FileSystem, 'mount' | 'install' | 'fsync' | 'watch'>;
+type Files = Omit<FileSystem, 'mount' | 'install' | 'fsync' | 'watch' | 'directoryAt'>;
 /** A file offset. Anything but a whole number from 0 means the descriptor's own offset. */
 type Position = number | bigint | null | undefined;
 type Encoding = BufferEncoding | 'buffer' | null | undefined;
@@ -41,6 +41,7 @@ export const typeBits: Readonly<Record<FileType, number>> = {
   directory: constants.S_IFDIR,
   symlink: constants.S_IFLNK,
   device: constants.S_IFCHR,
+  socket: constants.S_IFSOCK,
 };
 
 /** libuv's `uv_dirent_type_t`. */
@@ -48,6 +49,7 @@ export const direntTypes: Readonly<Record<FileType, number>> = {
   file: 1,
   directory: 2,
   symlink: 3,
+  socket: 5,
   device: 6,
 };
 
@@ -111,17 +113,9 @@ export class FileCalls {
     }) as Files;
   }
 
-  /**
-   * Prefixes a relative path with the working directory. `..` is left to the filesystem, because of links.
-   */
-  absolute(path: NativePath): string {
-    const text = textOf(path);
-    return text === '' || text.startsWith('/') ? text : `${this.process.api.cwd?.() ?? ''}/${text}`;
-  }
-
   /** Returns a path's metadata, or undefined if `stat` fails. */
   find(path: NativePath, follow = true): FileStatus | undefined {
-    return orUndefined(() => this.as('stat').stat(this.absolute(path), follow));
+    return orUndefined(() => this.as('stat').stat(textOf(path), follow));
   }
 }
 
@@ -150,9 +144,9 @@ export class Requests {
   }
 
   #open(path: NativePath, flags: number, mode: number, files: Files): number {
-    const absolute = this.#calls.absolute(path);
+    const text = textOf(path);
     const descriptor =
-      standardStreams.get(absolute) ?? files.open(absolute, openOptionsOf(flags, this.#masked(mode)));
+      standardStreams.get(text) ?? files.open(text, openOptionsOf(flags, this.#masked(mode)));
     // A Buffer has no address here, so its alignment cannot be checked.
     if ((flags & OpenFlag.direct) !== 0)
       this.#process.system.send.warn(
@@ -326,7 +320,7 @@ export class Requests {
       const namesAncestor = request !== undefined && missing.length > 0;
       const files = calls.as('mkdir', namesAncestor ? next : path);
       try {
-        files.mkdir(calls.absolute(next), this.#masked(mode) & 0o1777);
+        files.mkdir(next, this.#masked(mode) & 0o1777);
         first ??= next;
       } catch (error) {
         const code = codeOf(error);
@@ -335,7 +329,7 @@ export class Requests {
         else if (!recursive || code !== 'EEXIST') throw error;
         else if (namesAncestor && calls.find(next)?.type !== 'directory')
           throw fileError('ENOTDIR', 'mkdir', next);
-        else if (files.stat(calls.absolute(next)).type !== 'directory')
+        else if (files.stat(next).type !== 'directory')
           throw missing.length > 0 ? fileError('ENOTDIR', 'mkdir', path) : error;
       }
     }
@@ -344,9 +338,7 @@ export class Requests {
 
   mkdtemp(prefix: NativePath, encoding: Encoding): string | Buffer {
     const path = this.#unusedPath(prefix);
-    this.#calls
-      .as('mkdtemp', `${textOf(prefix)}XXXXXX`)
-      .mkdir(this.#calls.absolute(path), this.#masked(0o700));
+    this.#calls.as('mkdtemp', `${textOf(prefix)}XXXXXX`).mkdir(path, this.#masked(0o700));
     return encodeName(path, encoding);
   }
 
@@ -365,41 +357,41 @@ export class Requests {
   }
 
   rmdir(path: NativePath): void {
-    this.#calls.as('rmdir', path).rmdir(this.#calls.absolute(path));
+    this.#calls.as('rmdir', path).rmdir(textOf(path));
   }
 
   unlink(path: NativePath): void {
-    this.#calls.as('unlink', path).unlink(this.#calls.absolute(path));
+    this.#calls.as('unlink', path).unlink(textOf(path));
   }
 
   /** Removes a tree. Node 24 has checked `force` and `recursive` before it calls this. */
   rmSync(path: NativePath): void {
     const files = this.#calls.as('rm', path);
-    const remove = (absolute: string, type: FileType | undefined): void => {
+    const remove = (at: string, type: FileType | undefined): void => {
       if (type === 'directory') {
-        for (const entry of files.readdir(absolute)) remove(`${absolute}/${entry.name}`, entry.type);
-        files.rmdir(absolute);
-      } else if (type !== undefined) files.unlink(absolute);
+        for (const entry of files.readdir(at)) remove(`${at}/${entry.name}`, entry.type);
+        files.rmdir(at);
+      } else if (type !== undefined) files.unlink(at);
     };
-    remove(this.#calls.absolute(path), this.#calls.find(path, false)?.type);
+    remove(textOf(path), this.#calls.find(path, false)?.type);
   }
 
   rename(from: NativePath, to: NativePath): void {
-    this.#calls.as('rename', from, to).rename(this.#calls.absolute(from), this.#calls.absolute(to));
+    this.#calls.as('rename', from, to).rename(textOf(from), textOf(to));
   }
 
   link(from: NativePath, to: NativePath): void {
-    this.#calls.as('link', from, to).link(this.#calls.absolute(from), this.#calls.absolute(to));
+    this.#calls.as('link', from, to).link(textOf(from), textOf(to));
   }
 
   symlink(target: NativePath, path: NativePath): void {
-    this.#calls.as('symlink', target, path).symlink(textOf(target), this.#calls.absolute(path));
+    this.#calls.as('symlink', target, path).symlink(textOf(target), textOf(path));
   }
 
   // --- Lookups
 
   access(path: NativePath, mode: number | null | undefined): void {
-    this.#calls.as('access', path).access(this.#calls.absolute(path), mode ?? 0);
+    this.#calls.as('access', path).access(textOf(path), mode ?? 0);
   }
 
   existsSync(path: NativePath): boolean {
@@ -423,7 +415,7 @@ export class Requests {
 
   #stat(syscall: string, path: NativePath, bigint: unknown, throwIfNoEntry = true): object | undefined {
     try {
-      const status = this.#calls.as(syscall, path).stat(this.#calls.absolute(path), syscall === 'stat');
+      const status = this.#calls.as(syscall, path).stat(textOf(path), syscall === 'stat');
       return packFields(statFields(status), bigint);
     } catch (error) {
       if (throwIfNoEntry || !['ENOENT', 'ENOTDIR'].includes(codeOf(error))) throw error;
@@ -436,7 +428,7 @@ export class Requests {
   }
 
   statfs(path: NativePath, bigint: unknown): object {
-    const { totalBytes, freeBytes } = this.#calls.as('statfs', path).statfs(this.#calls.absolute(path));
+    const { totalBytes, freeBytes } = this.#calls.as('statfs', path).statfs(textOf(path));
     const [blocks, free] = [totalBytes / blockBytes, Math.floor(freeBytes / blockBytes)];
     // Later releases added the fragment size, between the block size and the counts.
     const sizes = Array.from({ length: statFsValues.length - 6 }, () => blockBytes);
@@ -444,7 +436,7 @@ export class Requests {
   }
 
   readdir(path: NativePath, encoding: Encoding, withTypes: boolean): unknown[] {
-    const entries = this.#calls.as('scandir', path).readdir(this.#calls.absolute(path));
+    const entries = this.#calls.as('scandir', path).readdir(textOf(path));
     const names = entries.map(({ name }) => encodeName(name, encoding));
     return withTypes ? [names, entries.map(({ type }) => direntTypes[type])] : names;
   }
@@ -460,7 +452,7 @@ export class Requests {
     const directories = [''];
     const [names, types, counts]: [unknown[], number[], number[]] = [[], [], []];
     for (const directory of directories) {
-      const entries = calls.as('scandir', pathOf(directory)).readdir(calls.absolute(pathOf(directory)));
+      const entries = calls.as('scandir', pathOf(directory)).readdir(pathOf(directory));
       counts.push(entries.length);
       for (const { name, type } of entries) {
         const relative = directory === '' ? name : `${directory}/${name}`;
@@ -474,11 +466,11 @@ export class Requests {
   }
 
   readlink(path: NativePath, encoding: Encoding): string | Buffer {
-    return encodeName(this.#calls.as('readlink', path).readlink(this.#calls.absolute(path)), encoding);
+    return encodeName(this.#calls.as('readlink', path).readlink(textOf(path)), encoding);
   }
 
   realpath(path: NativePath, encoding: Encoding): string | Buffer {
-    return encodeName(this.#calls.as('realpath', path).realpath(this.#calls.absolute(path)), encoding);
+    return encodeName(this.#calls.as('realpath', path).realpath(textOf(path)), encoding);
   }
 
   // --- Metadata
@@ -525,6 +517,6 @@ export class Requests {
   #setAttributes(syscall: string, file: NativePath | number, attributes: Partial<FileAttributes>): void {
     const calls = this.#calls;
     if (typeof file === 'number') calls.as(syscall).setAttributes(file, attributes);
-    else calls.as(syscall, file).setAttributes(calls.absolute(file), attributes, !syscall.startsWith('l'));
+    else calls.as(syscall, file).setAttributes(textOf(file), attributes, !syscall.startsWith('l'));
   }
 }

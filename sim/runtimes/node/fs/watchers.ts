@@ -5,7 +5,7 @@
 import timers from 'node:timers';
 import { errnos } from '../linux_constants.ts';
 import { type ActiveHandle, current } from '../process.ts';
-import { encodeName, type NativePath } from './errors.ts';
+import { encodeName, type NativePath, textOf } from './errors.ts';
 import { FileCalls, packFields, statFields } from './requests.ts';
 
 /** The handle of `fs.watch`. */
@@ -23,7 +23,7 @@ export class FSEvent {
     const callback = process.register(
       process.bound((event: string, name: string) => this.onchange?.(0, event, encodeName(name, encoding))),
     );
-    const result = process.system.call.watchFile(new FileCalls(process).absolute(path), callback);
+    const result = process.system.call.watchFile(textOf(path), callback);
     if ('code' in result) {
       process.unregister(callback);
       return -errnos[result.code];

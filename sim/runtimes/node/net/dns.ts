@@ -46,12 +46,37 @@ export function getaddrinfo(query: Query, name: string, family: number): number 
   return 0;
 }
 
-/** The machines have no /etc/services, so a service's name is its port. */
+/** The names that /etc/services gives to the common TCP ports. Any other port's name is its number. */
+const services: Readonly<Record<number, string>> = {
+  21: 'ftp',
+  22: 'ssh',
+  23: 'telnet',
+  25: 'smtp',
+  53: 'domain',
+  80: 'http',
+  110: 'pop3',
+  143: 'imap2',
+  389: 'ldap',
+  443: 'https',
+  465: 'submissions',
+  587: 'submission',
+  636: 'ldaps',
+  993: 'imaps',
+  995: 'pop3s',
+  3306: 'mysql',
+  5432: 'postgresql',
+  5672: 'amqp',
+  6379: 'redis',
+  8080: 'http-alt',
+};
+
 export function getnameinfo(query: Query, address: string, port: number): number {
   const process = current();
   const [name] = namesOf(process, address);
   process.later(() =>
-    name === undefined ? query.oncomplete(errno('EAI_NONAME')) : query.oncomplete(0, name, String(port)),
+    name === undefined
+      ? query.oncomplete(errno('EAI_NONAME'))
+      : query.oncomplete(0, name, services[port] ?? String(port)),
   );
   return 0;
 }

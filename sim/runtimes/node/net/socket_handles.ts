@@ -7,15 +7,15 @@
  * is only queued, without a round trip to the simulation's thread, as long as the send buffer surely has
  * room.
  */
-import type * as fs from 'node:fs';
 import { posix } from 'node:path';
 import { isFormerAddress } from '../../../world/dns.ts';
+import type { FileSystem } from '../../../world/disk/filesystem.ts';
 import { type BindOptions, ipOf, isLoopback, isWildcard, type SocketAddress } from '../../../world/ports.ts';
 import type { KeepAlive } from '../../../world/tcp_segment.ts';
 import { defaultKeepAlive, tcpBufferBytes, type TcpErrorCode } from '../../../world/tcp_socket.ts';
-import { builtinOf } from '../builtins.ts';
 import { loopOf } from '../event_loop.ts';
 import { type ActiveHandle, captureStack, Exit, locationOf, markActivity, soon } from '../process.ts';
+import { createProxy } from '../protocol.ts';
 import { destinationOf, errno, formatAddress, isIP, isOwnAddress, normalize } from './addresses.ts';
 import { type Completion, ownerOf, type Request, StreamHandle } from './stream_handle.ts';
 import type { Refusal, SocketEvent, SocketInfo } from '../network_calls.ts';
@@ -387,16 +387,20 @@ export class TcpHandle extends SocketHandle {
 }
 
 /**
- * A Unix socket or listener (unix(7)). A listener's path is an empty file. Closing the listener removes it,
+ * A Unix socket or listener (unix(7)). Closing a listener removes its file,
  * so a process that is killed leaves it behind, and its successor gets EADDRINUSE.
  */
 export class PipeHandle extends SocketHandle {
+  /** Not `FileCalls`, because this module loads before the worker has replaced Node's timers. */
+  private readonly files = createProxy((call) => {
+    const result = this.process.system.call.file(call);
+    if ('code' in result) throw Object.assign(new Error(result.code), result);
+    return result.value;
+  }) as FileSystem;
+  /** The path as the program gave it. */
   private path = '';
+  private address: Pick<SocketAddress, 'port' | 'inode'> = { port: '' };
   private ownsFile = false;
-
-  private get files(): typeof fs {
-    return builtinOf(this.process, 'fs') as typeof fs;
-  }
 
   /** A name that starts with a null byte is in the abstract namespace, and has no file. */
   private get isAbstract(): boolean {
@@ -405,7 +409,7 @@ export class PipeHandle extends SocketHandle {
 
   private setPath(path: string): void {
     this.path = path;
-    if (!this.isAbstract) this.path = posix.resolve(this.process.api.cwd?.() ?? '/', path);
+    this.address = { port: this.isAbstract ? path : posix.resolve(this.process.api.cwd?.() ?? '/', path) };
   }
 
   /** Runs a file operation, and returns its error number or 0. */
@@ -422,36 +426,41 @@ export class PipeHandle extends SocketHandle {
 
   bind(path: string): number {
     this.setPath(path);
-    const create = (): void => this.files.closeSync(this.files.openSync(this.path, 'wx'));
+    const mode = 0o777 & ~(this.process.api.umask?.() ?? 0o022);
+    const create = (): unknown =>
+      (this.address = this.files.bindSocket(path, String(this.address.port), mode));
     // libuv reports a missing directory as EACCES.
-    const status = this.attempt(create, { EEXIST: 'EADDRINUSE', ENOENT: 'EACCES' });
+    const status = this.attempt(create, { ENOENT: 'EACCES' });
     this.ownsFile = status === 0;
     return status;
   }
 
   listen(): number {
-    const bound = this.listenOn(this.path, {}, () => new PipeHandle(accepted));
+    const { port, inode } = this.address;
+    const bound = this.listenOn(port, { inode }, () => new PipeHandle(accepted));
     return typeof bound === 'string' ? errno(bound) : 0;
   }
 
   /** `access` has libuv's flags for reading (1) and writing (2), which it grants to everyone. */
   fchmod(access: number): number {
     const granted = ((access & 1) === 0 ? 0 : 0o444) | ((access & 2) === 0 ? 0 : 0o222);
-    return this.attempt(() => this.files.chmodSync(this.path, this.files.statSync(this.path).mode | granted));
+    const { files, path } = this;
+    return this.attempt(() => files.setAttributes(path, { mode: files.stat(path).mode | granted }));
   }
 
   connect(request: Request, path: string): number {
     const { process } = this;
     this.setPath(path);
-    const status = this.attempt(() => this.files.accessSync(this.path, this.files.constants.W_OK));
-    if (status === 0) return this.connectTo(request, { machine: process.spec.machine, port: this.path });
-    this.reportUnreachable('localhost', this.path, [process.spec.machine]);
+    const status = this.attempt(() => (this.address = this.files.findSocket(path)));
+    if (status === 0) return this.connectTo(request, { machine: process.spec.machine, ...this.address });
+    if (status !== errno('ECONNREFUSED'))
+      this.reportUnreachable('localhost', this.address.port, [process.spec.machine]);
     process.later(() => request.oncomplete?.(status, this, request, false, false));
     return 0;
   }
 
   override close(onClosed?: () => void): void {
-    if (this.ownsFile && !this.process.isOver) this.attempt(() => this.files.unlinkSync(this.path));
+    if (this.ownsFile && !this.process.isOver) this.attempt(() => this.files.unlink(this.path));
     this.ownsFile = false;
     super.close(onClosed);
   }

@@ -490,7 +490,7 @@ class NativeDatabase {
       close() {
         backup.close();
         const files = new FileCalls(current());
-        if (isNewFile && !isComplete) orUndefined(() => files.as('unlink').unlink(files.absolute(path)));
+        if (isNewFile && !isComplete) orUndefined(() => files.as('unlink').unlink(path));
       },
     };
   }

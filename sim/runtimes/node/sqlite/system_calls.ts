@@ -49,7 +49,6 @@ export class SqliteSystemCalls {
   private readonly process: NodeProcess;
   private readonly heap: Heap;
   private readonly allocator: Allocator;
-  private readonly calls: FileCalls;
   private readonly files: ReturnType<FileCalls['as']>;
   /** The offset of each open descriptor. Keeping it here saves a call to the other thread for each seek. */
   private readonly offsets = new Map<number, number>();
@@ -62,8 +61,7 @@ export class SqliteSystemCalls {
     this.process = process;
     this.heap = heap;
     this.allocator = allocator;
-    this.calls = new FileCalls(process);
-    this.files = this.calls.as('sqlite');
+    this.files = new FileCalls(process).as('sqlite');
   }
 
   /** Returns the function for an import. One that SQLite can do without fails with ENOSYS. */
@@ -194,7 +192,7 @@ export class SqliteSystemCalls {
   };
 
   private pathAt(address: number): string {
-    return this.calls.absolute(this.heap.readString(address) ?? '');
+    return this.heap.readString(address) ?? '';
   }
 
   private open(path: string, flags: number, rest: number): number {

@@ -1,7 +1,8 @@
 /** The system calls on paths and metadata. They resolve relative paths, and leave the rest to the world. */
 import { blockBytes } from '../../../world/disk/disk.ts';
 import type { FileStatus } from '../../../world/disk/filesystem.ts';
-import type { FileType } from '../../../world/disk/inodes.ts';
+import { currentPathOf, type FileType } from '../../../world/disk/inodes.ts';
+import type { VirtualDirectory } from '../../../world/disk/names.ts';
 import { OpenFlag, openOptionsOf } from '../../../world/disk/open_flags.ts';
 import { Errno, hasFlag, SystemError, userId } from '../kernel/abi.ts';
 import { DiskFile, type OpenFile } from '../kernel/descriptors.ts';
@@ -16,7 +17,7 @@ const AtFlag = { noFollow: 0x100, removeDirectory: 0x200 } as const;
 const SpecialTime = { now: 0x3fffffff, omit: 0x3ffffffe } as const;
 
 /** The types of `struct dirent`. `st_mode` has the same numbers from its bit 12 on. */
-const typeNumbers: Readonly<Record<FileType | 'pipe' | 'socket', number>> = {
+const typeNumbers: Readonly<Record<FileType | 'pipe', number>> = {
   pipe: 1,
   device: 2,
   directory: 4,
@@ -32,8 +33,12 @@ const nameOffset = 19;
 /** Makes a path of the running process absolute. */
 export function absolutePath(kernel: Kernel, path: string, directory = workingDirectory): string {
   if (path === '' || path.startsWith('/')) return path;
-  if (directory === workingDirectory) return `${kernel.process.directory}/${path}`;
-  return `${diskFileOf(kernel, directory, 'ENOTDIR').path}/${path}`;
+  const start = directory === workingDirectory ? kernel.process.directory : directoryOf(kernel, directory);
+  return `${currentPathOf(start)}/${path}`;
+}
+
+function directoryOf(kernel: Kernel, fd: number): VirtualDirectory {
+  return kernel.host.files.directoryAt(diskFileOf(kernel, fd, 'ENOTDIR').descriptor);
 }
 
 const pathAt = (kernel: Kernel, at: number, directory?: number): string =>
@@ -54,7 +59,7 @@ export function openFile({ host, process }: Kernel, path: string, flags: number,
   );
   const { accessMode, append, nonBlocking, dataSync, metadataSync, direct } = OpenFlag;
   const kept = accessMode | append | nonBlocking | dataSync | metadataSync | direct;
-  return new DiskFile(host.files, descriptor, path, flags & kept);
+  return new DiskFile(host.files, descriptor, flags & kept);
 }
 
 /** Stores a `struct stat`. */
@@ -114,12 +119,6 @@ function getdents64(kernel: Kernel, fd: number, start: number, size: number): nu
     at += length;
   }
   return at - start;
-}
-
-function changeDirectory({ host, process }: Kernel, path: string): number {
-  // The last component makes it fail for anything but a directory that may be searched.
-  process.directory = host.files.realpath(path === '' ? path : `${path}/.`);
-  return 0;
 }
 
 function setTimes(kernel: Kernel, directory: number, path: number, times: number, flags: number): void {
@@ -222,10 +221,15 @@ export const fileCalls = {
   /** Advice may be ignored. */
   fadvise64: () => 0,
 
-  chdir: (kernel: Kernel, path: number) => changeDirectory(kernel, pathAt(kernel, path)),
-  fchdir: (kernel: Kernel, fd: number) => changeDirectory(kernel, diskFileOf(kernel, fd, 'ENOTDIR').path),
-  getcwd: ({ memory, process }: Kernel, at: number, size: number) =>
-    Buffer.byteLength(process.directory) < size ? memory.setText(at, process.directory) : -Errno.ERANGE,
+  chdir: action(
+    (kernel, path: number) =>
+      (kernel.process.directory = kernel.host.files.directoryAt(pathAt(kernel, path))),
+  ),
+  fchdir: action((kernel, fd: number) => (kernel.process.directory = directoryOf(kernel, fd))),
+  getcwd({ memory, process }: Kernel, at: number, size: number) {
+    const path = currentPathOf(process.directory);
+    return Buffer.byteLength(path) < size ? memory.setText(at, path) : -Errno.ERANGE;
+  },
   umask({ process }: Kernel, mask: number) {
     const before = process.umask;
     process.umask = mask & 0o777;

@@ -12,7 +12,7 @@ import { failUnsupported, type SystemCalls } from '../kernel/executor.ts';
 import type { Kernel } from '../kernel/kernel.ts';
 import type { Blocking } from '../kernel/process.ts';
 import { Family, Socket, streamType } from '../kernel/sockets.ts';
-import { absolutePath, openFile } from './files.ts';
+import { absolutePath } from './files.ts';
 import { addPair, awaitEvent, buffersAt, receive, send } from './io.ts';
 
 const anyAddress = '0.0.0.0';
@@ -101,9 +101,8 @@ function bind(kernel: Kernel, fd: number, at: number): number {
   if (socket.bound !== null) return -Errno.EINVAL;
   if (machine !== host.machine.number) return -Errno.EADDRNOTAVAIL;
   if (typeof port === 'string') {
-    // The world's filesystem has no socket type, so an empty file takes the name.
-    if (host.files.peek(port) !== null) return -Errno.EADDRINUSE;
-    openFile(kernel, port, OpenFlag.create | OpenFlag.writeOnly, 0o777).close();
+    socket.bound = { machine, ...host.files.bindSocket(port, port, 0o777 & ~kernel.process.umask) };
+    return 0;
   }
   const { ports } = tcpOf(host.world);
   const isTaken = address.ip === anyAddress ? host.tcp.isListening(port) : ports.find(address).length > 0;
@@ -126,7 +125,11 @@ function listen(kernel: Kernel, fd: number): number {
       socket.backlog.push(connection);
       scheduler.wakeUp();
     },
-    { ip: bound.ip ?? addressOf(bound.machine), isShared: socket.options.isOn('SO_REUSEPORT') },
+    {
+      ip: bound.ip ?? addressOf(bound.machine),
+      isShared: socket.options.isOn('SO_REUSEPORT'),
+      inode: bound.inode,
+    },
   );
   if (socket.listener === null) return -Errno.EADDRINUSE;
   socket.bound = { ...bound, port: socket.listener.port };
@@ -156,8 +159,9 @@ function* connect(kernel: Kernel, fd: number, at: number): Blocking {
   const socket = socketOf(kernel, fd);
   if (socket.connection?.isConnecting === true) return -Errno.EALREADY;
   if (socket.connection !== null || socket.listener !== null) return -(socket.takeErrno() || Errno.EISCONN);
-  const remote = addressAt(kernel, socket, at);
-  if (typeof remote.port === 'string') host.files.access(remote.port);
+  const given = addressAt(kernel, socket, at);
+  const remote: SocketAddress =
+    typeof given.port === 'string' ? { ...given, ...host.files.findSocket(given.port) } : given;
   const from = socket.bound === null ? {} : { port: socket.bound.port };
   const connection = host.tcp.connect(remote.ip === anyAddress ? { ...remote, ip: loopback } : remote, from);
   socket.attach(connection);
@@ -176,7 +180,7 @@ function shutdown(kernel: Kernel, fd: number, how: number): number {
     if (writes && socket.output !== null) socket.output.hasReader = socket.output.hasWriter = false;
     return 0;
   }
-  if (socket.connection?.isEstablished !== true) return -Errno.ENOTCONN;
+  if (socket.connection?.isConnected !== true) return -Errno.ENOTCONN;
   socket.isShutDown.read ||= reads;
   socket.isShutDown.write ||= writes;
   if (writes) socket.connection.shutDown();
@@ -249,7 +253,7 @@ export const networkCalls = {
   },
   getpeername(kernel: Kernel, fd: number, at: number, size: number) {
     const socket = socketOf(kernel, fd);
-    if (socket.connection?.isEstablished !== true) return -Errno.ENOTCONN;
+    if (socket.connection?.isConnected !== true) return -Errno.ENOTCONN;
     return storeAddress(kernel, socket, socket.connection.remote, at, size);
   },
   sendto: (kernel: Kernel, fd: number, at: number, size: number, flags: number) =>

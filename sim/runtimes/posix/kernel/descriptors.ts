@@ -49,18 +49,15 @@ export class DiskFile extends OpenFile {
   readonly files: FileSystem;
   /** Its descriptor in `files`. */
   readonly descriptor: number;
-  /** The absolute path with which it was opened. */
-  readonly path: string;
   /** The position in bytes, or for a directory in entries. */
   offset = 0;
   /** A directory's entries, as they were when reading began. */
   entries: ReturnType<FileSystem['getdents']> = [];
 
-  constructor(files: FileSystem, descriptor: number, path: string, flags: number) {
+  constructor(files: FileSystem, descriptor: number, flags: number) {
     super(flags);
     this.files = files;
     this.descriptor = descriptor;
-    this.path = path;
   }
 
   override close(): void {

@@ -150,9 +150,8 @@ export class Kernel {
   /** Starts a process without a parent. Throws SystemError or FileError if the program cannot be executed. */
   spawn(command: Command, onLine: (line: string, pid: number) => void): KernelProcess {
     const { program, name: programName = program, args = [], env = {}, cwd = '/', stdin = '' } = command;
-    const directory = this.host.files.realpath(cwd);
-    const process = new KernelProcess(this.host.machine.allocatePid(), this.load(program));
-    process.directory = directory;
+    const directory = this.host.files.directoryAt(cwd);
+    const process = new KernelProcess(this.host.machine.allocatePid(), this.load(program), directory);
     const input = new PipeBuffer(Buffer.from(stdin));
     input.hasWriter = false;
     const output = new LineOutput(() => this.process.pid, onLine);
@@ -227,10 +226,10 @@ export class Kernel {
   /** Copies the running process with only the running thread, whose call stack must have been saved. */
   fork(pid: number): Thread {
     const { process, thread, memory } = this;
-    const child = new KernelProcess(pid, process.image);
+    const child = new KernelProcess(pid, process.image, process.directory);
     process.image.users++;
-    const { group, session, directory, umask } = process;
-    Object.assign(child, { parent: process, group, session, directory, umask });
+    const { group, session, umask } = process;
+    Object.assign(child, { parent: process, group, session, umask });
     child.limits = new Map(process.limits);
     child.descriptors = process.descriptors.fork();
     child.signals = process.signals.fork();

@@ -1,4 +1,5 @@
 /** The kernel's records of a process and of its threads. */
+import type { VirtualDirectory } from '../../../world/disk/names.ts';
 import { Descriptors } from './descriptors.ts';
 import type { Mapping } from './memory.ts';
 import type { Instance } from './program.ts';
@@ -59,7 +60,7 @@ export class KernelProcess {
   activeThread: Thread | null = null;
   descriptors = new Descriptors();
   signals = new Signals();
-  directory = '/';
+  directory: VirtualDirectory;
   umask = 0o022;
   limits = new Map<number, Limit>([[Resource.descriptors, { soft: 1024, hard: 524_288 }]]);
   /** ITIMER_REAL, on the machine's clock. */
@@ -71,9 +72,10 @@ export class KernelProcess {
   /** Receives the exit code of a process that a service started. */
   onExit: ((code: number) => void) | null = null;
 
-  constructor(pid: number, image: Image) {
+  constructor(pid: number, image: Image, directory: VirtualDirectory) {
     this.pid = this.group = this.session = pid;
     this.image = image;
+    this.directory = directory;
   }
 
   /** One more than the highest descriptor that it may have. */

@@ -124,6 +124,22 @@ func TestUnixSocketsAreFiles(t *testing.T) {
 	listen("replaced")
 	assert.NoError(t, dial("replaced"))
 
+	server := listen("closing")
+	client, _ := net.Dial("unix", "closing")
+	accepted, _ := server.Accept()
+	accepted.Close()
+	_, err = client.Write([]byte("x"))
+	assert.ErrorIs(t, err, syscall.EPIPE)
+	assert.NoError(t, client.(*net.UnixConn).CloseWrite())
+	client.Close()
+
+	t.Chdir(first)
+	assert.NoError(t, os.Rename(first, first+".moved"))
+	assert.NoError(t, dial("peer"))
+	directory, _ := syscall.Getwd()
+	assert.Equal(t, first+".moved", directory)
+	assert.NoError(t, os.Rename(directory, first))
+
 	assert.NoError(t, dial(listen("").Addr().String()))
 	_, err = net.Listen("unix", strings.Repeat("a", 120))
 	assert.ErrorIs(t, err, syscall.EINVAL)
