@@ -71,6 +71,9 @@ function isCoveredBy(nodes: readonly Node[], { node, removeFrom, addTo }: NameCh
  *     only overwritten                   drawn      no
  *     unchanged file                     no         no
  *     unchanged directory                drawn      drawn
+ *
+ * If fdatasync leaves out a rename of its file, the next commit for any file persists it. Only ext4 leaves it
+ * out, and ext4 commits its whole journal.
  */
 export interface NameCoverage {
   /** The file or directory that is synced, and then the directories above it. */
@@ -102,6 +105,8 @@ export class Namespace {
   /** The number of name changes so far. */
   changeCount = 0;
   private pending: NameChange[] = [];
+  /** The `sequence` of each change that a sync of its own file has left to the next commit. */
+  private deferred = new Set<number>();
   // A cache of path lookups. Cleared whenever a name is removed.
   private readonly found = new Map<string, VirtualFile>();
 
@@ -216,12 +221,14 @@ export class Namespace {
   takeCovered({ nodes, before, commits }: NameCoverage): NameChange[] {
     const isCovered = (change: NameChange): boolean => change.sequence < before && isCoveredBy(nodes, change);
     const target = nodes.slice(0, 1);
-    const needsCommit = (change: NameChange): boolean =>
-      change.sequence < before &&
-      isCoveredBy(target, change) &&
-      (commits === 'ifChanged' || change.isNewFile);
-    if (commits !== 'always' && !this.pending.some(needsCommit)) return [];
-    const taken = new Set(withDependencies(this.pending, new Set(this.pending.filter(isCovered))));
+    const own = this.pending.filter((change) => change.sequence < before && isCoveredBy(target, change));
+    if (commits !== 'always' && !own.some(({ isNewFile }) => commits === 'ifChanged' || isNewFile)) {
+      for (const { sequence } of own) this.deferred.add(sequence);
+      return [];
+    }
+    const wanted = this.pending.filter((change) => isCovered(change) || this.deferred.has(change.sequence));
+    this.deferred.clear();
+    const taken = new Set(withDependencies(this.pending, new Set(wanted)));
     this.pending = this.pending.filter((change) => !taken.has(change));
     return [...taken];
   }
@@ -320,6 +327,7 @@ export class Namespace {
     const copy = new Namespace();
     copy.root = copyNode(this.root) as VirtualDirectory;
     copy.changeCount = this.changeCount;
+    copy.deferred = new Set(this.deferred);
     copy.pending = this.pending.map((change) => copyChange(change, copyNode));
     return copy;
   }

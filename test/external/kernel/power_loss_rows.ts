@@ -51,6 +51,18 @@ const renameParent = `fs.renameSync('d', 'p')`;
 export const powerLossRows: readonly PowerLossRow[] = [
   row('fsync persists a rename of its file', `${rename}; fs.fsyncSync(f)`, ['d/g'], ['d/f']),
   row('fdatasync may leave out a rename', `${rename}; mark(f, 'a'); fs.fdatasyncSync(f)`, ['d/f:a', 'd/g:a']),
+  row(
+    'the next commit persists a rename that fdatasync left out',
+    `${rename}; mark(f, 'a'); fs.fdatasyncSync(f); fs.fsyncSync(open('e/h'))`,
+    ['d/g:a,e/h'],
+    ['d/f:a,e/h', 'd/f:a', 'd/g:a'],
+  ),
+  row(
+    'an overwrite of another file does not persist a rename that fdatasync left out',
+    `const h = open('e/h'); mark(h, 'a'); fs.fsyncSync(h);
+     ${rename}; mark(f, 'a'); fs.fdatasyncSync(f); mark(h, 'a'); fs.fdatasyncSync(h)`,
+    ['d/f:a,e/h:a', 'd/g:a,e/h:a'],
+  ),
   row('O_DSYNC may leave out a rename', `${rename}; mark(open('d/g', O_DSYNC), 'a')`, ['d/f:a', 'd/g:a']),
   row('O_SYNC persists a rename', `${rename}; mark(open('d/g', O_SYNC), 'a')`, ['d/g:a'], ['d/f:a']),
   row(
