@@ -44,3 +44,12 @@ export type FaultFamily = (typeof faultFamilies)[number];
 
 /** The default nemesis's families, `disk` for the damage that only a script injects, and `upgrade`. */
 export type Family = FaultFamily | 'disk' | 'upgrade';
+
+/**
+ * Whether a fault of this family can itself end or pause a process. A program that exits because of any other
+ * fault, such as a disk error, does so on its own. A service's kinds of fault count as families.
+ */
+export function canInterrupt(family: string): boolean {
+  const isGeneric = family === 'disk' || faultFamilies.some((each) => each === family);
+  return !isGeneric || ['crash', 'kill', 'stop', 'pause'].includes(family);
+}

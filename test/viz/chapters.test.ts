@@ -16,6 +16,7 @@ import {
   Role,
   type RunModel,
   Status,
+  tableCells,
 } from './page_model.ts';
 import { headOf, threeMembers, TraceBuilder } from './trace_builder.ts';
 
@@ -102,6 +103,51 @@ describe('chapters', () => {
       ],
     ]);
     expect(chaptersOf(failover())[1]).toMatchObject({ startNs: 3000 * ms, endNs: 6000 * ms });
+  });
+
+  it.each([
+    [3000, /fsync lies, for 2 s$/],
+    [1300, /fsync lies \(ends in part after 300 ms\), for 2 s$/],
+  ])('say whether a fault lasts as long on each disk, if the first is repaired at %i ms', (firstMs, text) => {
+    const lies = (atMs: number, member: number, lyingSync: boolean): Step =>
+      fault(atMs, { kind: 'diskFaults', member, faults: lyingSync ? { lyingSync } : {} });
+    const steps = [lies(1000, 1, true), lies(1000, 3, true), lies(firstMs, 1, false), lies(3000, 3, false)];
+    expect(lines(runOf(steps)).flat()).toEqual([expect.stringMatching(text)]);
+  });
+
+  it('say that a partition is healed in part', () => {
+    const heal = (atMs: number, other: number): Step =>
+      fault(atMs, { kind: 'release', from: [1], to: [other] });
+    expect(lines(runOf([...isolate(1000), heal(1500, 2), fault(4000, { kind: 'heal' })])).flat()).toEqual([
+      '1000 isolate n1 (ends in part after 500 ms), for 3 s',
+    ]);
+  });
+
+  it('keep an exit apart from a disk error at the same instant, but not from a kill', () => {
+    const boots = (atMs: number): Step => [atMs, (builder) => builder.at(atMs, 1, 'boot', {})];
+    const exits: Step = [1000, (builder) => builder.at(1000, 1, 'failed')];
+    const incidentsAfter = (...steps: Step[]) =>
+      outlineOf(runOf([boots(0), ...steps, exits, boots(2000)])).incidents.map(({ kind, endNs }) => [
+        kind,
+        endNs / ms,
+      ]);
+    const errors = fault(1000, { kind: 'diskFaults', member: 1, faults: { writeErrorPer10k: 10_000 } });
+    expect(incidentsAfter(errors, fault(4000, { kind: 'diskFaults', member: 1, faults: {} }))).toEqual([
+      ['fault', 4000],
+      ['exit', 2000],
+    ]);
+    expect(incidentsAfter(fault(1000, { kind: 'kill', member: 1 }))).toEqual([['fault', 2000]]);
+  });
+
+  it('agree with the event table on what is a fault', () => {
+    const put = fault(500, {
+      kind: 'call',
+      client: 1,
+      request: { kind: 'put', key: 'x', value: '1' },
+    });
+    const model = runOf([put, ...isolate(1000), fault(2000, { kind: 'heal' })]);
+    const kinds = [0, 1, 2, 3].map((event) => tableCells(model, event, -1)[3]);
+    expect(kinds).toEqual(['requested', 'fault', 'fault', 'repair']);
   });
 
   it('are translated', { tags: 'long' }, () => {

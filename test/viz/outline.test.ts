@@ -9,6 +9,8 @@ import type { EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { describeHeld } from '../../sim/trace/summary/held_text.ts';
+import { outlineOf } from '../../sim/trace/summary/outline.ts';
+import { describeServed } from '../../sim/trace/summary/served_text.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { chaptersOf, modelOf } from './page_model.ts';
 
@@ -78,6 +80,12 @@ describe('the outline of a pass', { tags: 'slow' }, () => {
     });
     expect(textOf(file)).toMatch(
       /every unserved request went to n2 .* all requests went to n2 and n1 stayed the leader$/,
+    );
+    // Another member may have served the requests that need no quorum.
+    const served = outlineOf(file).served ?? expect.unreachable();
+    const outages = served.outages.map((outage) => ({ ...outage, servesLocally: true }));
+    expect(describeServed({ ...served, outages }, file.info).at(-1)?.message).toMatch(
+      /^nothing that needs a quorum .* all such requests went to n2/,
     );
   });
 

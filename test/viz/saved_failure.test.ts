@@ -26,6 +26,9 @@ it('a link, the flags and the chapters keep the failure of a saved run', { tags:
   expect(model.flags.filter(({ isFailure }) => isFailure).map(({ description }) => description)).toEqual([
     failure,
   ]);
+  const flagged = model.flags.filter(({ kind, description }) => kind === 'violation' && description);
+  expect(flagged.length).toBeGreaterThan(1);
+  for (const { description, occurredNs } of flagged) expect(description).toHaveProperty('atNs', occurredNs);
   const incidents = chaptersOf(model)
     .flatMap((chapter) => chapter.incidents)
     .filter(({ kind }) => kind === 'violation');

@@ -42,9 +42,9 @@ const endOf = ({ atNs, fault }: Flag): number => fault?.endNs ?? atNs;
 /** Returns the flags in view. An overview has only faults and violations. */
 function visibleFlags(frame: Frame): Flag[] {
   const { model, window, detail } = frame;
-  // A check of the history records its violation at the end of the run, long after it occurred.
-  const { atNs = 0 } = model.info.verdict.violations[frame.violation] ?? {};
-  const flags = model.flags.map((flag) => (isShownViolation(frame, flag) ? { ...flag, atNs } : flag));
+  const flags = model.flags.map((flag) =>
+    flag.occurredNs === undefined ? flag : { ...flag, atNs: flag.occurredNs },
+  );
   return flags.filter(
     (flag) =>
       endOf(flag) >= window.startNs &&

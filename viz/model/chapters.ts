@@ -135,16 +135,12 @@ function incidentLine({ info, durationNs }: RunModel, incident: Incident): Chapt
   return { kind: isMinor ? 'note' : 'change', ...line, weight: endNs - atNs };
 }
 
-function flagLine({ info, trace }: RunModel, flag: Flag): ChapterLine | [] {
+function flagLine({ trace }: RunModel, flag: Flag): ChapterLine | [] {
   const { kind, event } = flag;
   if (kind === 'fault') return [];
   // A script's notes repeat its faults.
   if (kind === 'note' && trace.kinds[event] !== Kind.fault) return [];
-  // The trace has a violation of the history where the checker ran, and the verdict where it happened.
-  const atNs = Math.max(
-    0,
-    info.verdict.violations.find((each) => each === flag.description)?.atNs ?? flag.atNs,
-  );
+  const atNs = flag.occurredNs ?? flag.atNs;
   const describe = (): string => translatedMessage(flag.description) || translated(flag.label);
   const weight = flag.isFailure === true ? 1 : -atNs;
   return { kind: kind === 'violation' ? kind : 'note', atNs, endNs: atNs, event, weight, describe };

@@ -20,6 +20,7 @@ import { type GapSpan, Role, type RoleSpan, spanAt } from './members.ts';
 import { describeMessageRow, isOwn, typeOf } from './messages.ts';
 import { parseClientLog, describeClientLog, formatLogLine } from './logs.ts';
 import { isSuccessfulGet, fieldsOf, type Operation } from './operations.ts';
+import { flagOfEvent } from './flags.ts';
 import type { RunModel } from './run_model.ts';
 import { eventsOf } from './trace.ts';
 import { plainName, t, translated, translatedMessage } from './text.ts';
@@ -241,7 +242,7 @@ function describeOtherEvent(model: RunModel, event: number, lane: string): strin
     case Kind.note: {
       const noted = trace.kinds[event] === Kind.note ? parseClientLog(trace.text(event, 0)) : null;
       if (noted !== null) return describeClientLog(noted);
-      const flag = model.flags.find((candidate) => candidate.events.includes(event));
+      const flag = flagOfEvent(model.flags, event);
       const head = {
         fault: t`fault`,
         repair: t`repair`,

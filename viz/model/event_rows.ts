@@ -1,7 +1,8 @@
 /** The text of the event table. The search reads the same cells, so it finds whatever a row shows. */
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
-import { kindSchemas } from '../../sim/trace/kinds.ts';
+import { Kind, kindSchemas } from '../../sim/trace/kinds.ts';
 import { argumentRows, describeTraceEvent, laneName } from './describe_event.ts';
+import { flagOfEvent } from './flags.ts';
 import type { RunModel } from './run_model.ts';
 import { plainName, t, translated } from './text.ts';
 
@@ -30,8 +31,15 @@ export function tableCells(model: RunModel, event: number, kind: number): readon
     laneName(model, trace.lanes[event] as number),
   ];
   if (argumentColumns(kind).length > 0) return [...head, ...argumentCells(model, event)];
-  const name = kindSchemas[trace.kinds[event] as number]?.name ?? 'event';
-  return [...head, translated(plainName(name)), describeTraceEvent(model, event)];
+  return [...head, kindCell(model, event), describeTraceEvent(model, event)];
+}
+
+/** Names an event's kind. The trace has every entry of the schedule as a `fault`, even a put or a repair. */
+function kindCell({ trace, flags }: RunModel, event: number): string {
+  const kind = trace.kinds[event] as number;
+  const flag = kind === Kind.fault ? flagOfEvent(flags, event) : undefined;
+  if (flag?.kind === 'repair') return t`repair`;
+  return flag?.kind === 'note' ? t`requested` : translated(plainName(kindSchemas[kind]?.name ?? 'event'));
 }
 
 /** Returns one cell for each of the `argumentColumns` of an event's kind. It is '' if it does not apply. */

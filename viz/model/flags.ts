@@ -28,6 +28,11 @@ export interface Flag {
   readonly shortDescription?: StructuredMessage;
   /** Whether it marks the run's failure, as opposed to one of its other violations. */
   readonly isFailure?: boolean;
+  /**
+   * For a violation, the time in the verdict. A check of the history runs at the end, so its event may be
+   * much later.
+   */
+  readonly occurredNs?: number;
   /** Set for a flag of the kind `fault`. */
   readonly fault?: Pick<RunFault, 'family' | 'endNs' | 'targets'>;
 }
@@ -109,6 +114,17 @@ export function withFaultEnds(
   });
 }
 
+const flagIndexes = new WeakMap<readonly Flag[], ReadonlyMap<number, Flag>>();
+
+/** Returns the flag that stands for an event. The flags are indexed once, for the search. */
+export function flagOfEvent(flags: readonly Flag[], event: number): Flag | undefined {
+  const index =
+    flagIndexes.get(flags) ??
+    new Map(flags.flatMap((flag) => flag.events.map((each) => [each, flag] as const)));
+  flagIndexes.set(flags, index);
+  return index.get(event);
+}
+
 /** Returns the largest number of faults that are active at the same time. */
 export function overlappingFaults(flags: readonly Flag[]): number {
   let [endsNs, most]: [number[], number] = [[], 0];
@@ -145,7 +161,13 @@ export function withViolations(flags: readonly Flag[], { violations, damage }: V
     const description = candidates.find(({ evidence }) => evidence.includes(flag.event)) ?? candidates[0];
     if (description === undefined) return flag;
     unmatched.splice(unmatched.indexOf(description), 1);
-    return { ...flag, label: description.message, description, isFailure: description === violations[0] };
+    return {
+      ...flag,
+      label: description.message,
+      description,
+      isFailure: description === violations[0],
+      ...(flag.kind === 'violation' && { occurredNs: Math.max(0, description.atNs) }),
+    };
   });
 }
 

@@ -10,7 +10,7 @@ import { referencesIn } from '../../faults/fields.ts';
 import type { FaultRegistry } from '../../faults/registry.ts';
 import { type FaultAction, isAnnotation, isSetting, type ScheduledFault } from '../../faults/schedule.ts';
 import { describeTrigger } from '../../faults/trigger.ts';
-import type { EventSource } from '../facts/events.ts';
+import { type EventSource, findLastWhere } from '../facts/events.ts';
 import type { ExplainedFault } from '../explanation.ts';
 import type { RunInfo } from '../run_info.ts';
 import type { RunFile } from '../codec.ts';
@@ -107,18 +107,25 @@ function groupFaults(traced: readonly TracedFault[], info: RunInfo, registry: Fa
   return groups.map((group): FaultGroup => {
     const [{ event, atNs, action, sides, entry: first }] = group;
     const candidates = endsByKind.get(action.kind) ?? [];
-    const ends = group.map((start) => candidates.find(({ end }) => endsFault(end, start))?.end);
-    const startNs = atNs + ('afterNs' in action && typeof action.afterNs === 'number' ? action.afterNs : 0);
-    const lasting = 'forNs' in action && typeof action.forNs === 'number' ? startNs + action.forNs : Infinity;
-    const endNs = Math.min(lasting, Math.max(...ends.map((end) => end?.atNs ?? Infinity)));
+    const next = findLastWhere(candidates.length, (at) => (candidates[at]?.end.event ?? 0) <= event) + 1;
+    const findEnd = (isEnd: (end: Injection) => boolean): Injection | undefined => {
+      for (let at = next; at < candidates.length; at++) {
+        const end = candidates[at]?.end;
+        if (end !== undefined && isEnd(end)) return end;
+      }
+      return undefined;
+    };
+    const ends = group.map((start) => findEnd((end) => endsFault(end, start)));
+    const endsNs = group.map((start, at) => Math.min(expiryNsOf(start), ends[at]?.atNs ?? Infinity));
+    const endNs = Math.max(...endsNs);
     const lanes = [...new Set(group.flatMap((each) => each.lanes))];
     const smallest = group
       .flatMap((each) => each.sides)
       .reduce((a, b) => (b.length < a.length ? b : a), lanes);
     const isOnLinks = sides.length !== 1;
-    const firstEnd = candidates.find(({ end }) =>
+    const firstEnd = findEnd((end) =>
       isOnLinks ? group.some((start) => endsLink(end, start, registry)) : ends.includes(end),
-    )?.end;
+    );
     const wholeUntilNs = firstEnd !== undefined && firstEnd.atNs < endNs ? firstEnd.atNs : undefined;
     const effect = groupLabel(info, registry, group);
     const fault = withOccasion(effect, info, group);
@@ -184,6 +191,12 @@ function injectionsOf(traced: readonly TracedFault[], info: RunInfo, registry: F
       sides: names.map((field) => references.filter(({ name }) => name === field).map(({ lane }) => lane)),
     };
   });
+}
+
+/** Returns when a fault with a duration of its own ends without a repair, or Infinity for any other. */
+function expiryNsOf({ atNs, action }: Injection): number {
+  const startNs = atNs + ('afterNs' in action && typeof action.afterNs === 'number' ? action.afterNs : 0);
+  return 'forNs' in action && typeof action.forNs === 'number' ? startNs + action.forNs : Infinity;
 }
 
 /** Whether `later`, whose kind can end that of `start`, does so on all of its machines or links. */

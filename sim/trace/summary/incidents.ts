@@ -6,6 +6,7 @@
 import { assert } from '../../../core/base/assert.ts';
 import { groupBy } from '../../base/group_by.ts';
 import { isMachine, type Lane, type LaneId } from '../../base/lane.ts';
+import { canInterrupt } from '../../faults/families.ts';
 import { type EventSource, type Moment, selectEvents } from '../facts/events.ts';
 import type { MembershipChange, TraceFacts } from '../facts/facts.ts';
 import type { GapSpan } from '../facts/lives.ts';
@@ -86,7 +87,7 @@ export function incidentsOf({ info, trace }: MeasuredRun, facts: TraceFacts): In
   );
   const gapsOf = ({ atNs, targets }: RunFault): GapSpan[] =>
     (gapsByStart.get(atNs) ?? []).flatMap(({ lane, gap }) => (targets.includes(lane) ? gap : []));
-  const injected = new Set(faults.flatMap(gapsOf));
+  const injected = new Set(faults.filter(({ family }) => canInterrupt(family)).flatMap(gapsOf));
   const incidents: Incident[] = [
     ...faults.map((fault): Incident => {
       const { event, atNs, endNs, family, label, isOnLeader, targets } = fault;

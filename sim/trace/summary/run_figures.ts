@@ -6,6 +6,8 @@
 import { isMachine } from '../../base/lane.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { familyOf } from '../../faults/classify.ts';
+import { formatShortDuration } from '../../faults/fault.ts';
+import { canInterrupt } from '../../faults/families.ts';
 import type { FaultRegistry } from '../../faults/registry.ts';
 import { faultsEndNsOf, type ScheduledFault } from '../../faults/schedule.ts';
 import {
@@ -160,13 +162,27 @@ function listFaults(
       latest.set(key, atNs);
       if (!group.isOnLinks) for (const lane of lanes) nextEvents.set(lane, event);
       const isOnLeader = targets.length === 1 && wasLeader(facts, targets[0] as number, event);
-      const fault = labelOf(group, isOnLeader, info, registry);
+      const fault = withPartialEnd(labelOf(group, isOnLeader, info, registry), group, endNs);
       const label = group.inRecovery
         ? msg('fault/by-recovery', '{fault}, by the recovery phase', { fault })
         : fault;
       return { atNs, endNs, event, family: familyOfGroup(group), label, targets, isOnLeader };
     })
     .toReversed();
+}
+
+/** The kinds that take a machine down at once, so that its life shows when they end. */
+const immediateKinds = ['crash', 'kill', 'pause'];
+
+/** Notes that a fault on several machines or links did not last until `endNs` on all of them. */
+function withPartialEnd(
+  fault: StructuredMessage,
+  { kind, atNs, wholeUntilNs = Infinity }: FaultGroup,
+  endNs: number,
+): StructuredMessage {
+  if (wholeUntilNs >= endNs || immediateKinds.includes(kind)) return fault;
+  const length = formatShortDuration(wholeUntilNs - atNs);
+  return msg('fault/ends-in-part', '{fault} (ends in part after {length})', { fault, length });
 }
 
 /** Whether a machine was a leader when the fault with this event was injected. */
@@ -181,11 +197,13 @@ function wasLeader(facts: TraceFacts, lane: number, event: number): boolean {
  * process that a supervisor restarts has no repair in the trace. `nextEvents` has each machine's next fault.
  */
 function upAgainNsOf(
-  { isOnLinks, lanes, event, atNs }: FaultGroup,
+  group: FaultGroup,
   facts: TraceFacts,
   nextEvents: ReadonlyMap<number, number>,
 ): number | undefined {
-  const endsNs = (isOnLinks ? [] : lanes).flatMap((lane) => {
+  const { isOnLinks, lanes, event, atNs } = group;
+  if (isOnLinks || !canInterrupt(familyOfGroup(group))) return undefined;
+  const endsNs = lanes.flatMap((lane) => {
     const { gaps } = facts.lifeOf(lane);
     const gap = gaps[positionAt(gaps, event) + 1];
     return gap?.startNs === atNs && gap.event < (nextEvents.get(lane) ?? Infinity) && gap.kind !== 'paused'

@@ -26,7 +26,7 @@ export function describeServed(facts: ServedFacts, info: RunInfo, isComplete = f
   );
   const lines =
     isComplete || alike.size <= listedMax
-      ? [...alike.values()].map((own) => withTarget(describeOutages(own), own[0], info))
+      ? [...alike.values()].map((own) => describeAtTarget(own, info))
       : [describeOutages(outages)];
   return [describeCounts(facts, info), ...lines];
 }
@@ -51,16 +51,26 @@ function describeOutages(outages: readonly DetailedOutage[]): StructuredMessage 
     : msg('served/nothing', 'nothing for {times}', { times });
 }
 
-function withTarget(outage: StructuredMessage, known: DetailedOutage, { lanes }: RunInfo): StructuredMessage {
+/** Describes outages that have the same `target` and `leader`. */
+function describeAtTarget(
+  outages: readonly [DetailedOutage, ...DetailedOutage[]],
+  { lanes }: RunInfo,
+): StructuredMessage {
+  const [[known], outage] = [outages, describeOutages(outages)];
   const [machine, leader] = [lanes[known.target ?? -1]?.name, lanes[known.leader ?? -1]?.name];
   if (machine === undefined) return outage;
+  // The requests that were served locally may have gone to any machine.
+  const requests = outages.some(({ servesLocally }) => servesLocally)
+    ? msg('served/such-requests', 'all such requests')
+    : msg('served/all-requests', 'all requests');
   return leader === undefined
-    ? msg('served/at-one', '{outage}, while all requests went to {machine}', { outage, machine })
+    ? msg('served/at-one', '{outage}, while {requests} went to {machine}', { outage, requests, machine })
     : msg(
         'served/at-follower',
-        '{outage}, while all requests went to {machine} and {leader} stayed the leader',
+        '{outage}, while {requests} went to {machine} and {leader} stayed the leader',
         {
           outage,
+          requests,
           machine,
           leader,
         },
