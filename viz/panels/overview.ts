@@ -12,7 +12,7 @@ import { yieldToBrowser } from '../model/load_protocol.ts';
 
 const overviewHeight = 40;
 
-const marks: readonly RareSort[] = ['fault', 'crash', 'violation'];
+const marks: readonly RareSort[] = ['fault', 'crash'];
 
 /**
  * Shows message density, leaders, faults and violations for the whole run. Dragging a range on it (a d3
@@ -168,6 +168,9 @@ export class Overview {
         drawMark(pen, palette, sort, column * step + step / 2, 33);
       });
     }
+    for (const { kind, atNs, occurredNs = atNs } of model.flags)
+      if (kind === 'violation')
+        drawMark(pen, palette, kind, (occurredNs * this.width) / model.durationNs, 33);
   }
 }
 
