@@ -1,6 +1,8 @@
-/** The life of each TCP connection up to a snapshot: who opened it and what it carried. */
+/** The life of each TCP connection up to a snapshot: who opened it, what it carried and how it ended. */
+import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
 import type { LaneId } from '../base/lane.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
 import type { RecordedSocket } from '../run/world/recorder.ts';
 import type { Snapshot } from '../run/world/snapshot.ts';
 import type { SocketState } from '../world/tcp_segment.ts';
@@ -19,6 +21,23 @@ export interface Connection {
   readonly isOpen: boolean;
   /** The messages that this end has sent, in order. */
   readonly sent: readonly MessageAction[];
+}
+
+/** A process handles a packet within this time, unless it is unusually late. */
+export const wakeNs = 5 * nsPerMs;
+
+/** Returns when a connection failed at this end, or else when the other side's FIN arrived, or null. */
+export const endNsOf = ({ failure, finNs, endedNs }: SocketState): number | null =>
+  failure === null ? finNs : endedNs;
+
+/** Describes that failure or that FIN. */
+export function describeEnd({ address, state }: Connection): StructuredMessage {
+  const code = state.failure;
+  if (code !== null)
+    return msg('crash/connection', 'its connection with {address} fails: {code}', { address, code });
+  return state.isClosedByProxy
+    ? msg('crash/proxy', 'a proxy closes its connection with {address}', { address })
+    : msg('crash/peer', '{address} closes the connection', { address });
 }
 
 const keyOf = ({ local, remote }: SocketState): string =>

@@ -2,19 +2,16 @@
  * Finds the steps of a crash that are no actions of the program: the connection that had just ended, and the
  * call whose promise was rejected. The runtime's own report of the crash is in the violation.
  */
-import { nsPerMs } from '../../core/limits.ts';
 import { groupBy } from '../base/group_by.ts';
 import { msg } from '../base/message.ts';
 import { noFailure } from '../run/machines/process.ts';
 import type { Violation } from '../trace/violation.ts';
 import { type Action, isProcessChange, momentAfter, noteAt, shapeOf } from './action.ts';
-import { connectionsOf } from './connections.ts';
+import { connectionsOf, describeEnd, endNsOf, wakeNs } from './connections.ts';
 import { isWarning } from './first_error.ts';
 import type { RunActions } from './run_actions.ts';
 
 const warningsMax = 2;
-/** A process handles a packet within this time, unless it is unusually late. */
-const wakeNs = 5 * nsPerMs;
 
 type Crash = Pick<Action, 'lane' | 'atNs' | 'order'>;
 
@@ -43,21 +40,14 @@ export function lastWarnings({ all, capture: { trace } }: RunActions, crash: Omi
 function endedConnection(run: RunActions, crash: Crash): Action[] {
   // A crash records no snapshot, so each connection has its state at the end of the run.
   const connections = connectionsOf(run, { order: crash.order, processes: [] });
-  const rows = connections.flatMap(({ lane, address, opened: { source }, state }) => {
-    const atNs = state.failure === null ? state.finNs : state.endedNs;
+  const rows = connections.flatMap((connection) => {
+    const { lane, opened, state } = connection;
+    const atNs = endNsOf(state);
     if (lane !== crash.lane || atNs === null || atNs > crash.atNs || crash.atNs - atNs >= wakeNs) return [];
-    const closed = state.isClosedByProxy
-      ? msg('crash/proxy', 'a proxy closes its connection with {address}', { address })
-      : msg('crash/peer', '{address} closes the connection', { address });
-    const code = state.failure;
-    const label =
-      code === null
-        ? closed
-        : msg('crash/connection', 'its connection with {address} fails: {code}', { address, code });
     const moment = momentAfter(run.capture.trace, atNs);
     // The crash may be in the same instant.
     const order = Math.min(moment.order, crash.order - 0.5);
-    return noteAt({ ...moment, order, lane, source }, 'operation', label);
+    return noteAt({ ...moment, order, lane, source: opened.source }, 'operation', describeEnd(connection));
   });
   return rows.slice(-1);
 }

@@ -8,7 +8,8 @@
  *     6.0 s  api        waits for a mutex from here on   the waits that began then and never ended (waits.ts)
  *
  * A fault can do its damage long before the progress stops. The calls that it interrupted are then shown too,
- * with their retries.
+ * with their retries. So are a close that discarded bytes, and a connection that was never replaced
+ * (closes.ts).
  */
 import { groupBy } from '../base/group_by.ts';
 import { noFailure } from '../run/machines/process.ts';
@@ -26,6 +27,7 @@ import {
   outcomeOf,
   withoutNumbers,
 } from './action.ts';
+import { discardingCloses, unreplacedConnections } from './closes.ts';
 import { findRetry, lossesOfUsedFiles, mainLosses } from './disruptions.ts';
 import type { Failure } from './failure.ts';
 import { isWarning } from './first_error.ts';
@@ -118,12 +120,17 @@ export function selectLiveness(failure: Failure): Selection {
   );
   // Without a last progress, the last lines that the property read show the state that it rejects.
   const read = progress ? [] : actionsRead(failure, actions).flatMap((list) => list.slice(-1));
+  const unreplaced =
+    snapshot === undefined ? [] : unreplacedConnections(run, snapshot, { sinceNs, untilNs, isInvolved });
+  const discarding = discardingCloses(run, [progress ?? read, failed.slice(0, 1)].flat(), endNs);
   const byImportance = [
     ...(progress === undefined ? read : [progress]),
     ...failed.slice(0, 1),
     ...usedFiles,
     ...interrupted.slice(0, 1).flat(),
     ...waits.slice(0, waitRowsMin),
+    ...unreplaced.slice(0, 1),
+    ...discarding.slice(-1),
     ...mainLosses(unsynced, errorText).slice(0, 1),
     ...interrupted.slice(1, interruptedCallsMax).flat(),
     ...failed,

@@ -8,6 +8,7 @@
  *     causes        the ancestors of the evidence, and what went wrong among its descendants
  *     faults        for each fault, what it interrupted, the first message that it disrupted, and the retry
  *     files         what a power loss did to a file that a later step uses (disruptions.ts)
+ *     closes        a close that discarded bytes, if a selected action follows from it (closes.ts)
  *     services      the services' events that mention an id from a selected action
  *     stalls        the last goroutines that a `preempt` fault stalled
  *     values        the few other actions that mention a value from the violation
@@ -43,6 +44,7 @@ import {
   lastEventAt,
   shapeOf,
 } from './action.ts';
+import { discardingCloses } from './closes.ts';
 import { crashActions, lastWarnings } from './crash.ts';
 import { findRetry, lossesOfUsedFiles, mainLosses } from './disruptions.ts';
 import type { Failure } from './failure.ts';
@@ -169,6 +171,8 @@ class Selector {
         this.addConsequences(fault, position * Penalty.perFault);
       if (this.scores.size === 0) this.addLastActions();
       this.addServiceEvents(faultGroups);
+      const closes = discardingCloses(this.run, this.importantActions(), this.end.atNs);
+      this.nominateEach(closes.slice(-examplesMax), Score.relatedEvent);
     }
     this.addStalls();
     this.nominate(this.failure.passing?.difference?.failing, Score.firstDifference);

@@ -23,7 +23,7 @@ import type { RunActions } from './run_actions.ts';
 const callLengthMax = 34;
 
 /** The waits of interest. */
-interface WaitFilter {
+export interface WaitFilter {
   /** The time of the last progress. */
   readonly sinceNs: number;
   /** A wait that began later may be an ordinary one. */

@@ -78,6 +78,8 @@ export interface TcpOwner {
   readonly drawLoopbackDelayNs?: (() => number) | undefined;
   /** Is called for each new socket, with a function that returns its state at any later time. */
   readonly onSocket?: ((inspect: () => SocketState) => void) | undefined;
+  /** Is called when the process closes a socket, or ends with it open. */
+  readonly onSocketClose?: ((close: SocketClose) => void) | undefined;
   /** Is called with the time after which keep-alive or a user timeout gives up on a silent peer. */
   onTimeout?(timeoutNs: number): void;
   /** Observes the bytes that the process writes and reads. */
@@ -129,6 +131,21 @@ export interface SocketState extends Omit<ConnectionEnd, 'path'>, Readonly<TcpPa
   /** Whether that FIN came from a proxy instead. */
   readonly isClosedByProxy: boolean;
   readonly isRetransmitting: boolean;
+  /** Whether this end sent its FIN before the peer's arrived. */
+  readonly isActiveClose: boolean;
+  /** Whether bytes have arrived that the process has not read. */
+  readonly hasUnread: boolean;
+}
+
+/** The close of a socket, for explanations. */
+export interface SocketClose {
+  /** The socket's state just before. */
+  readonly before: SocketState;
+  readonly isReset: boolean;
+  /** Whether the kernel closed it, because the process had ended. */
+  readonly isProcessEnd: boolean;
+  /** The written bytes that the process had not handed to the kernel yet. */
+  readonly queuedBytes: number;
 }
 
 /** The timing of the probes on an idle connection: TCP_KEEPIDLE, TCP_KEEPINTVL and TCP_KEEPCNT in tcp(7). */

@@ -116,6 +116,11 @@ export class TcpSocket {
   step = new ProtocolStep();
   /** @internal */
   tap: ConnectionTap | undefined;
+  /**
+   * The stream that queues its writes, if it has one.
+   * @internal
+   */
+  writeQueue: { readonly queuedBytes: number } | undefined;
   private readonly isUnix: boolean;
   private readonly tcp: Kernels;
   private readonly sockets: OwnedSockets;
@@ -161,6 +166,7 @@ export class TcpSocket {
   private lastHeardNs = 0;
   private finNs: number | null = null;
   private isClosedByProxy = false;
+  private isActiveClose = false;
   private endedNs: number | null = null;
   private failure: TcpErrorCode | null = null;
 
@@ -192,6 +198,8 @@ export class TcpSocket {
       finNs,
       isClosedByProxy: this.isClosedByProxy,
       isRetransmitting: this.isRetransmitting,
+      isActiveClose: this.isActiveClose,
+      hasUnread: this.unread.length > 0,
     };
   }
 
@@ -375,15 +383,23 @@ export class TcpSocket {
    * @internal
    */
   onProcessEnd(): void {
-    this.release(this.isAccepted && this.onReady === null ? 'reset' : 'close');
+    this.release(this.isAccepted && this.onReady === null ? 'reset' : 'close', true);
   }
 
   /** @internal */
-  release(how: 'close' | 'reset'): void {
-    if (this.sockets.open.delete(this)) this.tap?.onClose();
+  release(how: 'close' | 'reset', isProcessEnd = false): void {
+    const resets = how === 'reset' || this.settings.resetsOnClose || this.unread.length > 0;
+    if (this.sockets.open.delete(this)) {
+      this.tap?.onClose();
+      this.sockets.owner.onSocketClose?.({
+        before: this.inspect(),
+        isReset: resets,
+        isProcessEnd,
+        queuedBytes: this.writeQueue?.queuedBytes ?? 0,
+      });
+    }
     this.isReleased = true;
     this.onReady = null;
-    const resets = how === 'reset' || this.settings.resetsOnClose || this.unread.length > 0;
     if (this.state === 'established' && resets) {
       this.sendReset(this.sockets.owner.machine.cause);
       this.forget();
@@ -528,6 +544,7 @@ export class TcpSocket {
   private sendEnd(): boolean {
     if (this.state !== 'established' || this.isShutDown) return false;
     this.isShutDown = true;
+    this.isActiveClose = !this.hasPeerEnded;
     this.send('close');
     return true;
   }

@@ -40,6 +40,7 @@ export class TcpStream {
     this.socket = socket;
     this.handler = handler;
     this.isConnected = socket.isAccepted;
+    socket.writeQueue = this;
     socket.watch(() => this.onReady());
   }
 
@@ -83,9 +84,9 @@ export class TcpStream {
   /** Closes the socket now, and discards the queued writes. See `TcpSocket.close`. */
   close(how: 'close' | 'reset' = 'close'): void {
     this.handler = null;
-    this.queue = [];
     this.afterQueue = null;
     this.socket.close(how);
+    this.queue = [];
   }
 
   private flush(): void {

@@ -297,6 +297,8 @@ export class ProcessHost {
   /** @internal */
   onSocket: TcpOwner['onSocket'];
   /** @internal */
+  onSocketClose: TcpOwner['onSocketClose'];
+  /** @internal */
   drawLoopbackDelayNs: TcpOwner['drawLoopbackDelayNs'];
   private readonly randomLabel: string;
   private readonly parent: ProcessHost | undefined;
@@ -349,6 +351,7 @@ export class ProcessHost {
       return { lane: this.machine.number, sockets, tasks: [], ...this.describeWaits?.() };
     };
     this.onSocket = (inspect) => recorder.onSocket(this.machine, inspect);
+    this.onSocketClose = (close) => recorder.onSocketClose(this.machine, close);
     recorder.processes.add(describe);
     this.onEnd(() => recorder.processes.delete(describe));
   }

@@ -14,7 +14,7 @@ import type { LockWait, SqlFacts } from '../../trace/sql.ts';
 import type { Trace } from '../../trace/trace.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import type { CrashOutcome } from '../../world/disk/power_loss.ts';
-import type { SocketState } from '../../world/tcp_segment.ts';
+import type { SocketClose, SocketState } from '../../world/tcp_segment.ts';
 import { type CallSite, framesOf, isInPool, parseCallSite } from './location.ts';
 import type { Moment, ProcessSnapshot, Snapshot } from './snapshot.ts';
 
@@ -30,6 +30,11 @@ export interface RecordedSocket extends Moment {
   readonly isPooled: boolean;
   /** Returns its state now, which is its final one after the run. */
   readonly inspect: () => SocketState;
+}
+
+/** The close of one end of a connection. */
+export interface RecordedClose extends Moment, SocketClose {
+  readonly source: CallSite | undefined;
 }
 
 /** One write to a connection, or one read from it. */
@@ -132,6 +137,7 @@ export class Recorder {
   readonly probes = new Set<Address>();
   readonly calls: RecordedCall[] = [];
   readonly sockets: RecordedSocket[] = [];
+  readonly closes: RecordedClose[] = [];
   /** For each running process, a function that describes it. */
   readonly processes = new Set<() => ProcessSnapshot>();
   /** By the id of a property that a hang has violated, or of the final check. */
@@ -223,6 +229,11 @@ export class Recorder {
     this.sockets.push({ ...this.now(actor), source: this.source, isPooled, inspect });
   }
 
+  /** Called when a process closes a socket, or ends with it open. */
+  onSocketClose(actor: Actor, close: SocketClose): void {
+    this.closes.push({ ...this.now(actor), ...close, source: close.isProcessEnd ? undefined : this.source });
+  }
+
   /** Takes the snapshot for a property, unless it has one. Call it only while no Node process runs. */
   takeSnapshot(id: string): void {
     if (this.snapshots.has(id)) return;
@@ -236,7 +247,7 @@ export class Recorder {
       for (const event of byEvent.keys()) if (event >= length) byEvent.delete(event);
     this.calls.length = this.calls.findLastIndex(({ event }) => event < length) + 1;
     const transfers = [...this.streams.values()].flatMap(({ writes, reads }) => [writes, reads]);
-    for (const moments of [...transfers, this.serviceEvents, this.overtakings, this.rejections])
+    for (const moments of [...transfers, this.closes, this.serviceEvents, this.overtakings, this.rejections])
       moments.length = moments.findLastIndex(({ order }) => order < length) + 1;
   }
 

@@ -83,7 +83,7 @@ export function keepOrigin<Args extends unknown[]>(
  * The system calls whose effects a report can show. Formatting a stack for the others would be wasted.
  */
 const shownCalls =
-  /^(?:log|print|note|write|file|fsync|writeGrpc|beginStatement|beginCall|operation|connect|listen|bindUdp)$/;
+  /^(?:log|print|note|write|file|fsync|writeGrpc|beginStatement|beginCall|operation|connect|close|listen|bindUdp)$/;
 
 /** Adds its site to a system call. `stackOf` returns an error's stack with real paths. */
 export function withCallSite(call: NamedCall, stackOf: (error: Error) => string): NamedCall {

@@ -87,6 +87,6 @@ export function lostResponse(
 /** The steps that are no actions of a program, such as waits: each one's message id, and its line. */
 export function notesOf({ steps }: Explanation): string[] {
   return steps
-    .filter(({ label }) => /^(?:wait|crash)\//.test(label.messageId))
+    .filter(({ label }) => /^(?:wait|crash|close)\//.test(label.messageId))
     .map(({ label, source }) => label.messageId + (source ? ` ${source.file}:${source.line}` : ''));
 }
