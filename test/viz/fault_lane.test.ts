@@ -73,7 +73,14 @@ it('draws a line only for the violation that is shown, at the time when it occur
   const violations = [{ atNs: 700 }, { atNs: 200 }].map((each) => ({ ...each, message: 'lost' }));
   const flags = violations.map(
     (description) =>
-      ({ kind: 'violation', atNs: width, label: '', short: 'id', description }) as unknown as Flag,
+      ({
+        kind: 'violation',
+        atNs: width,
+        occurredNs: description.atNs,
+        label: '',
+        short: 'id',
+        description,
+      }) as unknown as Flag,
   );
   const linesOf = (violation: number): number[] => {
     const { frame, lines } = frameOf(flags, 600, violations, violation);

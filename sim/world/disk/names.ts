@@ -55,15 +55,16 @@ function dependsOn(later: NameChange, earlier: NameChange): boolean {
   return node.kind === 'directory' && later.removeFrom !== null && later.addTo !== null;
 }
 
-/** Whether an fsync of `nodes[0]` persists a change. The other nodes are the directories above it. */
+/** Whether a commit for `nodes[0]` persists a change. The other nodes are the directories above it. */
 function isCoveredBy(nodes: readonly Node[], { node, removeFrom, addTo }: NameChange): boolean {
-  return nodes.includes(node) || removeFrom === nodes[0] || addTo === nodes[0];
+  const directory = nodes[0]?.kind === 'file' ? nodes[1] : nodes[0];
+  return nodes.includes(node) || removeFrom === directory || addTo === directory;
 }
 
 /**
  * The names that an fsync or one of its relatives may persist. On ext4 and XFS, a sync that has metadata to
- * write commits the journal, and with it the names that lead to its file. Another sync persists no name.
- * "Drawn" stands for `FilesystemTraits.commitsEagerly`:
+ * write commits the journal, and with it the names that lead to its file, and the others in its directory.
+ * Another sync persists no name. "Drawn" stands for `FilesystemTraits.commitsEagerly`:
  *
  *     since the last sync                fsync      fdatasync, O_DSYNC, msync
  *     created, resized or a new block    commits    commits

@@ -63,6 +63,18 @@ export const powerLossRows: readonly PowerLossRow[] = [
      ${rename}; mark(f, 'a'); fs.fdatasyncSync(f); mark(h, 'a'); fs.fdatasyncSync(h)`,
     ['d/f:a,e/h:a', 'd/g:a,e/h:a'],
   ),
+  row(
+    'fdatasync of an append persists a rename of another file in its directory',
+    `fs.fsyncSync(open('d/h')); fs.renameSync('d/h', 'd/i'); mark(f, 'end'); fs.fdatasyncSync(f)`,
+    ['d/f:end,d/i'],
+    ['d/f:end,d/h'],
+  ),
+  row(
+    'fdatasync of an overwrite leaves out a rename of another file in its directory',
+    `fs.fsyncSync(open('d/h')); fs.renameSync('d/h', 'd/i'); mark(f, 'a'); fs.fdatasyncSync(f)`,
+    ['d/f:a,d/h'],
+    ['d/f:a,d/i'],
+  ),
   row('O_DSYNC may leave out a rename', `${rename}; mark(open('d/g', O_DSYNC), 'a')`, ['d/f:a', 'd/g:a']),
   row('O_SYNC persists a rename', `${rename}; mark(open('d/g', O_SYNC), 'a')`, ['d/g:a'], ['d/f:a']),
   row(

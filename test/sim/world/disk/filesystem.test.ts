@@ -96,7 +96,8 @@ describe('a power loss', () => {
   it.each([
     ['nothing', [], ['', 'new', 'old']],
     ['the file', ['file'], ['new', 'old']],
-    ['the file and another in its directory', ['file', 'other'], ['new', 'old']],
+    ['the file and another in its directory', ['file', 'other'], ['new']],
+    ['the file and one in another directory', ['file', 'elsewhere'], ['new', 'old']],
     ['the file and the directory', ['file', 'directory'], ['new']],
   ])('after a rename over a file that synced %s', (_, synced: string[], expected) => {
     const replace = (process: Process): void => {
@@ -106,6 +107,7 @@ describe('a power loss', () => {
       if (synced.includes('file')) files.fsyncNow(descriptor);
       files.rename('/data/a.tmp', '/data/a');
       if (synced.includes('other')) process.writeDurably('/data/other', 'x');
+      if (synced.includes('elsewhere')) process.writeDurably('/other', 'x');
       if (synced.includes('directory')) files.fsyncNow(files.open('/data', { read: true }));
     };
     // The size can be durable before the data, which then reads as zeros.
