@@ -121,7 +121,7 @@ describe('seeking', () => {
     const keyframes = filled(5, stored);
     const written = (atNs: number) => clusterOf(keyframes.seek(atNs).run);
     const late = written(2900 * nsPerMs);
-    const early = written(1000 * nsPerMs);
+    const early = written(keyframes.keyframeTimesNs[2] ?? NaN);
     expect(early.clusterState.trace.kinds).toBe(late.clusterState.trace.kinds);
     expect(early.history.calls.length).toBeGreaterThan(10);
     expect(early.history.calls[0]).toBe(late.history.calls[0]);
