@@ -38,7 +38,7 @@ export class Finder {
   }
 
   /**
-   * Returns the matching events, ascending. Formatting every row of a long run is slow, so it often yields the
+   * Returns the matching events, ascending. Formatting a long run is slow, so it often yields the
    * share of the run that it has read. The caller may pause there, or abandon the search.
    */
   *find(query: Query): Generator<number, Int32Array> {
