@@ -43,7 +43,7 @@ describe('messages', () => {
     expect(visibleEndNs(table, 1)).toBe(12 * ms);
     expect(messagesTouching(table, 11 * ms, 11.5 * ms, 10)).toEqual([1]);
     expect(describeMessageRow(builder.trace, table, 1, (lane) => `n${lane}`)).toBe(
-      'append from n1 to n2, lost: the link was cut; term 0',
+      'AppendEntries (MsgApp) from n1 to n2, lost: the link was cut; term 0, leaderId n1, prevLogIndex 0, prevLogTerm 0, entries none, leaderCommit 0',
     );
   });
 

@@ -14,6 +14,7 @@ import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { argument, dropReasons, Kind, customMessageTypes } from '../../sim/trace/kinds.ts';
 import type { Lane, LaneId } from '../../sim/base/lane.ts';
 import { isEtcdMember } from './lanes.ts';
+import { paperMessage } from './paper_messages.ts';
 import { translatable, t, translated } from './text.ts';
 import { type Effects, eventsOf, lowerBound, type TraceView } from './trace.ts';
 
@@ -326,7 +327,6 @@ const sendTerm = argument('send', 'term');
 const sendIndex = argument('send', 'index');
 const sendEntries = argument('send', 'entries');
 const sendReject = argument('send', 'reject');
-const sendBytes = argument('send', 'bytes');
 const dropReason = argument('drop', 'reason');
 const requestDropReason = argument('requestDrop', 'reason');
 const requestOperation = argument('requestSend', 'operation');
@@ -395,7 +395,7 @@ export function messageChip(
   }
 }
 
-/** Describes a message, such as "append from n1 to n2, 1.2 ms in flight; term 3, index 12". */
+/** Describes a message, such as "RequestVote (MsgVote) from n1 to n2, 1.2 ms in flight; term 3, …". */
 export function describeMessageRow(
   trace: TraceView,
   messages: MessageTable,
@@ -406,7 +406,10 @@ export function describeMessageRow(
   const { label } = typeOf(messages.types[row] as number, messages.ownTypes);
   const [from, to] = [nameOf(messages.from[row] as number), nameOf(messages.to[row] as number)];
   const copy = messages.copies[row] === 1 ? t` (duplicate)` : '';
-  return t`${sqlLabel(messages, row) ?? translated(label)} from ${from} to ${to}${copy}, ${describeOutcome(trace, messages, row)}${describeDetails(trace, send)}`;
+  const raft = paperMessage(trace, send, nameOf);
+  const fields = raft?.fields.map(({ name, value }, at) => `${at === 0 ? ';' : ','} ${name} ${value}`);
+  const details = fields?.join('') ?? describeDetails(trace, send);
+  return t`${raft?.name ?? sqlLabel(messages, row) ?? translated(label)} from ${from} to ${to}${copy}, ${describeOutcome(trace, messages, row)}${details}`;
 }
 
 function describeOutcome(trace: TraceView, messages: MessageTable, row: number): string {
@@ -423,19 +426,13 @@ function describeDrop(trace: TraceView, event: number): string {
   return translated(reasonLabels[reason] ?? translatable('for an unknown reason'));
 }
 
+/** Describes the contents of a message that is not Raft's. */
 function describeDetails(trace: TraceView, send: number): string {
   if (trace.kinds[send] !== Kind.send) return t` (operation ${trace.arg(send, requestOperation)})`;
   // A custom service describes its message in the log event that directly follows the send.
-  if (isOwn(trace.arg(send, argument('send', 'type'))))
-    return trace.kinds[send + 1] === Kind.log && trace.causes[send + 1] === send
-      ? `: ${trace.text(send + 1, argument('log', 'text'))}`
-      : '';
-  const entries = trace.arg(send, sendEntries);
-  const parts = [t`term ${trace.arg(send, sendTerm)}`];
-  if (trace.arg(send, sendIndex) > 0) parts.push(t`index ${trace.arg(send, sendIndex)}`);
-  if (entries > 0) parts.push(t`${entries} entries of ${trace.arg(send, sendBytes)} bytes`);
-  if (trace.arg(send, sendReject) === 1) parts.push(t`rejected`);
-  return `; ${parts.join(', ')}`;
+  return trace.kinds[send + 1] === Kind.log && trace.causes[send + 1] === send
+    ? `: ${trace.text(send + 1, argument('log', 'text'))}`
+    : '';
 }
 
 /** Returns the event at the other end of a message, sync or operation, or -1. */
