@@ -162,7 +162,7 @@ function emptyRecordsOf(tx: BatchTx): ByteString[] {
   return keys;
 }
 
-/** Runs the steps on an empty disk whose syncs complete at once. */
+/** Runs the steps on an empty disk whose syncs complete at once. The image has only what they synced. */
 function writeImage(write: (disk: VirtualDisk) => Iterable<SyncStep>): DiskImage {
   const syncs: number[] = [];
   const host = { ...silentHost, scheduleCompletion: (id: number) => syncs.push(id) };
@@ -175,5 +175,5 @@ function writeImage(write: (disk: VirtualDisk) => Iterable<SyncStep>): DiskImage
       if (completion !== null) owner?.onDisk(completion.token);
     }
   }
-  return imageAfterCrash(disk, 'keep', anyRandom());
+  return imageAfterCrash(disk, 'drop', anyRandom());
 }
