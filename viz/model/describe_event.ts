@@ -23,7 +23,7 @@ import { isSuccessfulGet, fieldsOf, type Operation } from './operations.ts';
 import { flagOfEvent } from './flags.ts';
 import type { RunModel } from './run_model.ts';
 import { eventsOf } from './trace.ts';
-import { plainName, t, translated, translatedMessage } from './text.ts';
+import { formatCount, plainName, t, translated, translatedMessage } from './text.ts';
 
 export function laneName(model: RunModel, lane: LaneId): string {
   return model.info.lanes.find((candidate) => candidate.id === lane)?.name ?? t`lane ${lane}`;
@@ -357,11 +357,16 @@ export function argumentRows(model: RunModel, event: number): (readonly [string,
   });
 }
 
+/** Avoids `toLocaleString` for integers, because it would take most of a search's time. */
+function formatNumber(value: number): string {
+  return Number.isSafeInteger(value) ? formatCount(value) : value.toLocaleString('en-US');
+}
+
 function fieldText(model: RunModel, field: string, value: unknown): string {
   const ends = [value].flat();
   if (endpoints.has(field) && ends.every((end) => typeof end === 'number'))
     return ends.map((end) => laneName(model, end)).join(' ');
-  if (typeof value === 'number') return value.toLocaleString('en-US');
+  if (typeof value === 'number') return formatNumber(value);
   return typeof value === 'string' ? value : JSON.stringify(value);
 }
 
@@ -371,5 +376,5 @@ function valueText(model: RunModel, name: string, value: number, text: () => str
   if (lanes.has(name)) return laneName(model, value);
   if (members.has(name)) return value === 0 ? t`none` : laneName(model, value);
   if (name === 'reject') return value === 1 ? t`yes` : t`no`;
-  return argumentNames[name]?.[value] ?? value.toLocaleString('en-US');
+  return argumentNames[name]?.[value] ?? formatNumber(value);
 }

@@ -46,9 +46,8 @@ function kindCell({ trace, flags }: RunModel, event: number): string {
 export function argumentCells(model: RunModel, event: number): string[] {
   const args = argumentColumns(model.trace.kinds[event] as number);
   if (args.length === 0) return [];
-  const values = new Map(argumentRows(model, event));
+  const rows = argumentRows(model, event);
+  const valueOf = (label: string): string | undefined => rows.find((row) => row[0] === label)?.[1];
   // Outside Raft, a term is called an epoch.
-  return args.map(
-    (name) => values.get(plainName(name)) ?? (name === 'term' ? values.get(t`epoch`) : '') ?? '',
-  );
+  return args.map((name) => valueOf(plainName(name)) ?? (name === 'term' ? valueOf(t`epoch`) : '') ?? '');
 }

@@ -21,6 +21,8 @@ type EventTest = (event: number) => boolean;
 
 /** The number of events between two pauses of a search. */
 const stepEvents = 1024;
+/** Separates the parts of an event's text. It cannot be typed, so a phrase cannot span two parts. */
+const partEnd = '\0';
 const messageTypesMax = 256;
 const termPositions = kindSchemas.map((kind) => (kind.args as readonly string[]).indexOf('term'));
 /** For each event kind, the position of the argument that holds an operation id, or -1 if it has none. */
@@ -82,16 +84,13 @@ export class Finder {
     const { model } = this;
     const { trace } = model;
     this.detail ??= searchableDetail(model);
-    const parts = [
-      ...inEachLanguage(() => [
-        tableCells(model, event, -1).join(' '),
-        argumentCells(model, event).join(' '),
-      ]).flat(),
-      ...(textPositions[trace.kinds[event] as number] ?? []).map((position) => trace.text(event, position)),
-      this.detail.get(event) ?? '',
-    ];
-    // A query has no line break, so a phrase cannot span two parts.
-    return [...new Set(parts)].map(normalized).join('\n');
+    const parts = inEachLanguage(
+      () => `${tableCells(model, event, -1).join(' ')}${partEnd}${argumentCells(model, event).join(' ')}`,
+    );
+    for (const position of textPositions[trace.kinds[event] as number] ?? [])
+      parts.push(trace.text(event, position));
+    parts.push(this.detail.get(event) ?? '');
+    return normalized(parts.join(partEnd));
   }
 
   private filterTests({ fields, rangesNs }: Query): EventTest[] {

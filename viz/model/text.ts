@@ -58,10 +58,14 @@ export function inEachLanguage<Result>(render: () => Result): Result[] {
 const keys = new WeakMap<TemplateStringsArray, string>();
 
 export function t(pieces: TemplateStringsArray, ...values: readonly (string | number | undefined)[]): string {
-  const key = keys.get(pieces) ?? pieces.reduce((text, piece, at) => `${text}{${at - 1}}${piece}`);
-  keys.set(pieces, key);
-  const message = currentLanguage.messages[key] ?? String.raw({ raw: pieces }, ...values);
-  return typeof message === 'string' ? message : message(values);
+  let key = keys.get(pieces);
+  if (key === undefined)
+    keys.set(pieces, (key = pieces.reduce((text, piece, at) => `${text}{${at - 1}}${piece}`)));
+  const message = currentLanguage.messages[key];
+  if (message !== undefined) return typeof message === 'string' ? message : message(values);
+  let english = pieces[0] as string;
+  for (let at = 0; at < values.length; at++) english += `${values[at]}${pieces[at + 1]}`;
+  return english;
 }
 
 /** Marks a string for translation, so that `npm run translations` finds it. */
@@ -116,16 +120,22 @@ export function tickText(ns: number, stepNs: number): string {
  * locale data.
  */
 export function formatCount(count: number): string {
-  return String(count).replaceAll(/\B(?=(?:\d{3})+$)/g, ',');
+  return count < 1000 && count >= 0 ? String(count) : String(count).replaceAll(/\B(?=(?:\d{3})+$)/g, ',');
 }
+
+const plainNames = new Map([['preCandidate', 'pre-candidate']]);
 
 /**
  * Turns a camelCase name into display text: "preCandidate" becomes "pre-candidate", and "syncDone" becomes
  * "sync done".
  */
 export function plainName(name: string): string {
-  if (name === 'preCandidate') return 'pre-candidate';
-  return name.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
+  let plain = plainNames.get(name);
+  if (plain === undefined) {
+    plain = name.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
+    plainNames.set(name, plain);
+  }
+  return plain;
 }
 
 /** An error's message in the current language. */
