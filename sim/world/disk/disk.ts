@@ -391,7 +391,8 @@ export class VirtualDisk implements Disk {
     const earlier = pages && this.syncs.findLast((sync) => sync.file === file && !sync.hardened);
     const ranges = pages?.ranges ?? file?.takeDirty() ?? [];
     const commits = this.commitRuleOf(file, scope?.isDataOnly === true, ranges);
-    if (file !== null) file.hasNewLayout = false;
+    // A sync of a range may leave new blocks unwritten, which the next sync must commit.
+    if (file !== null && !file.hasDirtyRanges()) file.hasNewLayout = false;
     this.submit({
       id: this.nextSyncId++,
       token,

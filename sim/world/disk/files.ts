@@ -255,6 +255,10 @@ export class VirtualFile {
     return this.dirty.length > 0 || this.size !== this.platterSize;
   }
 
+  hasDirtyRanges(): boolean {
+    return this.dirty.length > 0;
+  }
+
   /** Returns the dirty ranges and marks them as clean, because a sync that is starting will persist them. */
   takeDirty(): Ranges {
     const taken = this.dirty;

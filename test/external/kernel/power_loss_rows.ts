@@ -52,6 +52,12 @@ export const powerLossRows: readonly PowerLossRow[] = [
   row('fsync persists a rename of its file', `${rename}; fs.fsyncSync(f)`, ['d/g'], ['d/f']),
   row('fdatasync may leave out a rename', `${rename}; mark(f, 'a'); fs.fdatasyncSync(f)`, ['d/f:a', 'd/g:a']),
   row(
+    'fdatasync of an append persists a rename, even after a synchronous write elsewhere in the file',
+    `mark(f, 'end'); mark(open('d/f', O_DSYNC), 'a'); ${rename}; fs.fdatasyncSync(f)`,
+    ['d/g:a:end'],
+    ['d/f:a:end'],
+  ),
+  row(
     'the next commit persists a rename that fdatasync left out',
     `${rename}; mark(f, 'a'); fs.fdatasyncSync(f); fs.fsyncSync(open('e/h'))`,
     ['d/g:a,e/h'],
