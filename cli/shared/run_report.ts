@@ -23,6 +23,7 @@ import {
   withServedShare,
 } from '../../sim/trace/summary/service_text.ts';
 import { summaryOf } from '../../sim/trace/summary/summary.ts';
+import { isTestRun, testCountsOf } from '../../sim/trace/summary/suite.ts';
 
 /** A command's options for a run's report, and the lines that it adds. */
 export interface ReportOptions {
@@ -48,7 +49,10 @@ export function formatRunReport({ info, trace }: MeasuredRun, options: ReportOpt
   ].join('\n');
 }
 
-/** Returns a run's report for `--json`. The fields that only etcd fills are omitted for other systems. */
+/**
+ * Returns a run's report for `--json`. The fields that only etcd fills are omitted for other systems, and
+ * those of a service for a run of tests alone.
+ */
 export function runJson(run: MeasuredRun): object {
   const { detail: _detail, ...info } = run.info;
   const { lanes, options, summary, linearizations } = info;
@@ -59,7 +63,7 @@ export function runJson(run: MeasuredRun): object {
   const json = { ...summaryOf(info), incidents, ...info };
   if (lanes.some(({ service }) => service === 'etcd')) return json;
   const hasMembers = lanes.some(({ kind }) => kind === 'member');
-  return {
+  const general = {
     ...json,
     failure: json.failure && {
       ...json.failure,
@@ -73,6 +77,10 @@ export function runJson(run: MeasuredRun): object {
     summary: { ...summary, revision: undefined, elections: summary.elections || undefined },
     linearizations: linearizations.length > 0 ? linearizations : undefined,
   };
+  if (!isTestRun(info)) return general;
+  const { incidents: _incidents, measurement: _measurement, unscriptedOperations: _ids, ...own } = general;
+  const { virtualNs, schedulerEvents, traceEvents, metrics } = summary;
+  return { ...own, tests: testCountsOf(info), summary: { virtualNs, schedulerEvents, traceEvents, metrics } };
 }
 
 function verboseLines(info: RunInfo, style: Style): string[] {
@@ -93,7 +101,7 @@ function statisticRows(info: RunInfo): string[] {
   const { lanes, options, strategies = [], summary, verdict } = info;
   const { service, calls, messages, metrics = {}, revision, traceEvents } = withServedShare(summary);
   const rows = {
-    size: sizesOf(info).join(', '),
+    size: isTestRun(info) ? '' : sizesOf(info).join(', '),
     etcd: options.etcd === undefined ? '' : `upstream ${options.etcd}`,
     zones: formatZones(lanes),
     input: info.input ?? '',
@@ -105,7 +113,9 @@ function statisticRows(info: RunInfo): string[] {
       .map(([name, value]) => `${metricLabel(name)} ${formatMetric(name, value)}`)
       .join(', '),
     revision: revision > 0 ? grouped(revision) : '',
-    messages: `${grouped(messages.sent)} sent, ${grouped(messages.delivered)} delivered, ${grouped(messages.dropped)} lost`,
+    messages: isTestRun(info)
+      ? ''
+      : `${grouped(messages.sent)} sent, ${grouped(messages.delivered)} delivered, ${grouped(messages.dropped)} lost`,
     events: grouped(traceEvents),
     disks: (verdict.damage?.members ?? [])
       .map(({ member, faults, copy }) => `${lanes[member]?.name} ${faults.join(', ')} (${copy})`)

@@ -13,6 +13,7 @@ import { type LoadedScenario, namesFile, type ScenarioLoader } from './loader.ts
 import { namesTestFile } from './test_file.ts';
 import { withoutRecovery } from '../faults/schedule.ts';
 import { recordedFailure } from '../trace/failure.ts';
+import { defaultSizes } from '../run/scenario/layout.ts';
 
 /**
  * The request that replays a trace, without its scenario and imported directories. `namedEtcd` is the value
@@ -79,6 +80,9 @@ export function recordedScenario(
         : `${recorded}: name that file with --scenario FILE.`,
     );
   const found = loader.load(namesFile(file) ? file : `./${file}`);
+  // Some builds gave a run of tests a machine, which the numbers in its faults count.
+  if (info.options.members > 0 && defaultSizes(found).members === 0 && isOfOtherBuild(info))
+    throw new UsageError(`${path}: ${describeOtherBuild(info)}`);
   // One of several tests has a longer name outside its runner.
   if (found.name === name || (namesTestFile(file) && found.name.startsWith(`${name}-`))) return found;
   throw new UsageError(`--scenario: ${recorded}, but ${file} holds ${found.name}.`);

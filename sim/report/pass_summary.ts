@@ -4,7 +4,7 @@ import { groupBy } from '../base/group_by.ts';
 import { isRestartSeed, singleFaultOf } from '../base/seed.ts';
 import { checkId } from '../run/properties/reads.ts';
 import { activitiesOf, type SwarmResult } from '../search/swarm.ts';
-import type { Activity, NearMatch } from '../trace/activity.ts';
+import { type Activity, isSuiteRun, type NearMatch } from '../trace/activity.ts';
 import { formatRow, plural } from './format.ts';
 import { abridge } from './verdict.ts';
 
@@ -32,6 +32,13 @@ export function describeTried(results: readonly SwarmResult[], total: number): s
 
 /** Returns a row such as `faults     31: crash 20, pause 11`. */
 export function faultsLine(results: readonly SwarmResult[]): string {
+  const stalled = results.filter(({ activity, faults }) => isSuiteRun(activity) && 'preemption' in faults);
+  // The stalls of a suite's run are one fault, and its only one.
+  if (stalled.length > 0 && results.every(({ activity }) => isSuiteRun(activity)))
+    return formatRow(
+      'stalls',
+      `in ${grouped(stalled.length)} of ${plural(results.length, 'run')}`,
+    ).trimStart();
   const families = new Map<string, number>();
   for (const [family, count] of results.flatMap(({ faults }) => Object.entries(faults)))
     families.set(family, (families.get(family) ?? 0) + count);

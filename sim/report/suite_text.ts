@@ -2,26 +2,31 @@
 import { grouped } from '../base/format_values.ts';
 import { formatShortDuration } from '../faults/fault.ts';
 import type { RunInfo } from '../trace/run_info.ts';
-import type { Violation } from '../trace/violation.ts';
+import type { Violation, ViolationDetail } from '../trace/violation.ts';
 import type { TestStalls } from '../world/preemption.ts';
-import { formatRow, hanging } from './format.ts';
+import { formatRow, hanging, wrappedRow } from './format.ts';
+import { testCountsOf, testStatuses } from '../trace/summary/suite.ts';
 
-const statuses = ['passed', 'failed', 'unfinished', 'skipped'] as const;
 /** More stalls are only counted. */
 const stallsShown = 8;
+/** More groups of goroutines are only counted, unless the summary is verbose. */
+const groupsShown = 6;
 
-/** Counts the results, as in `2 passed, 1 failed`. A subtest counts like a test. */
-export function countTests({ activity }: RunInfo): string {
-  const tests = (activity?.tests ?? []).flatMap((file) => file.tests);
-  return statuses
-    .map((status) => ({ status, count: tests.reduce((sum, test) => sum + (test[status] ?? 0), 0) }))
-    .filter(({ status, count }) => count > 0 || status === 'passed')
-    .map(({ status, count }) => `${grouped(count)} ${status}`)
+/** Counts the results, as in `2 passed, 1 failed`. */
+export function countTests(info: RunInfo): string {
+  const counts = testCountsOf(info);
+  return testStatuses
+    .filter((status) => counts[status] > 0 || status === 'passed')
+    .map((status) => `${grouped(counts[status])} ${status}`)
     .join(', ');
 }
 
-/** Lists these failures with their hints, and the run's stalls. */
-export function suiteLines({ testStalls }: RunInfo, failures: readonly Violation[]): string[] {
+/** Lists these failures with their hints and goroutines, and the run's stalls. */
+export function suiteLines(
+  { testStalls }: RunInfo,
+  failures: readonly Violation[],
+  verbose: boolean,
+): string[] {
   return [
     ...failures.flatMap(({ message, location, details }) => [
       ...hanging(
@@ -30,9 +35,18 @@ export function suiteLines({ testStalls }: RunInfo, failures: readonly Violation
         4,
       ),
       ...details.filter(({ role }) => role === 'hint').flatMap((hint) => hanging('    ', hint.message, 6)),
+      ...goroutineRows(details, verbose),
     ]),
     ...(testStalls === undefined ? [] : stallRows(testStalls)),
   ];
+}
+
+/** Formats the groups of goroutines among a violation's details. */
+export function goroutineRows(details: readonly ViolationDetail[], verbose: boolean): string[] {
+  const groups = details.filter(({ role }) => role === 'goroutines').map(({ message }) => message);
+  const more = verbose ? 0 : groups.length - groupsShown;
+  const rows = more > 1 ? [...groups.slice(0, groupsShown), `${more} more groups in the report`] : groups;
+  return rows.flatMap((row, at) => wrappedRow(at === 0 ? 'goroutines' : '', row));
 }
 
 function stallRows({ count, longestNs, list = [] }: TestStalls): string[] {

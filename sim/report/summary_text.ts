@@ -23,12 +23,13 @@ import { formatMetric, metricLabel } from '../trace/summary/service_text.ts';
 import { type FailureSummary, summaryOf } from '../trace/summary/summary.ts';
 import type { CheckResult, ViolationDetail } from '../trace/violation.ts';
 import { isSuiteRun } from '../trace/activity.ts';
-import { countTests, suiteLines } from './suite_text.ts';
+import { countTests, goroutineRows, suiteLines } from './suite_text.ts';
 import { stepLines } from './explanation_text.ts';
 import { formatRow, formatStatement, hanging, plural, wrappedRow } from './format.ts';
 import { outlineLines } from './outline_text.ts';
 import { abridge, runNoteLines } from './verdict.ts';
 import { failureObstacleLines } from './warnings.ts';
+import { describeStallNeed, isTestRun, stepsInTests } from '../trace/summary/suite.ts';
 
 /** A summary as text. */
 export interface SummaryText {
@@ -52,7 +53,10 @@ export function formatSummary(info: RunInfo, verbose = false, trace?: EventSourc
       sentence: failureSentence(failure),
       body: [
         ...failureLines(isSuite ? { ...failure, others: [] } : failure, info, verbose),
-        ...(isSuite ? [formatRow('tests', countTests(info)), ...suiteLines(info, failure.others)] : []),
+        ...(isSuite
+          ? [formatRow('tests', countTests(info)), ...suiteLines(info, failure.others, verbose)]
+          : []),
+        ...(isTestRun(info) ? indented([describeStallNeed(info)?.message ?? []].flat()) : []),
         ...restores,
         ...indented(notes),
       ],
@@ -68,7 +72,7 @@ export function formatSummary(info: RunInfo, verbose = false, trace?: EventSourc
       sentence: countTests(info),
       body: [
         ...indented(reasons),
-        ...suiteLines(info, info.verdict.violations),
+        ...suiteLines(info, info.verdict.violations, verbose),
         ...indented(notes.filter(isNew)),
       ],
     };
@@ -145,8 +149,12 @@ function failureSentence({ headline, message, ...property }: FailureSummary): st
 function failureLines(failure: FailureSummary, info: RunInfo, verbose: boolean): string[] {
   const { headline, message, steps, control, bugs, others } = failure;
   const { explanation, input, lanes, verdict } = info;
-  const details = verbose ? (verdict.violations[0]?.details ?? []) : failure.details;
-  const remarks = [describeFaults(info), control?.message].filter((each) => each !== undefined);
+  const all = verbose ? (verdict.violations[0]?.details ?? []) : failure.details;
+  const details = all.filter(({ role }) => role !== 'goroutines');
+  const shown = isTestRun(info) ? stepsInTests(steps) : steps;
+  // The stalls of a test run have rows of their own, and it has no other faults.
+  const hasStallRows = isTestRun(info) && (info.testStalls ?? describeStallNeed(info)) !== undefined;
+  const remarks = hasStallRows ? [] : [describeFaults(info) ?? [], control?.message ?? []].flat();
   const detailLines = (areHints: boolean): string[] =>
     indented(details.filter(({ role }) => (role === 'hint') === areHints).map(formatDetail));
   const zones = formatZones(lanes);
@@ -158,12 +166,15 @@ function failureLines(failure: FailureSummary, info: RunInfo, verbose: boolean):
       .slice(1)
       .map((line) => `  | ${printable(line)}`.trimEnd()),
     // Otherwise the message is the last step.
-    ...(message !== undefined && steps.length === 0 ? indented([message.message]) : []),
+    ...(message !== undefined && shown.at(-1)?.kind !== 'violation' ? indented([message.message]) : []),
     // A detail keeps its own indentation, without which a diff is misaligned.
     ...detailLines(false),
-    ...(explanation === undefined ? [] : ['', ...stepLines(explanation, message), '']),
+    ...(explanation === undefined || shown.length === 0
+      ? []
+      : ['', ...stepLines({ ...explanation, steps: shown }, message), '']),
     ...(remarks.length === 0 ? [] : hanging('  ', remarks.join(' '), 2)),
     ...detailLines(true),
+    ...goroutineRows(all, verbose),
     ...(input === undefined ? [] : wrappedRow('input', input)),
     ...(zones === '' ? [] : wrappedRow('zones', zones)),
     ...(bugs.length === 0 ? [] : wrappedRow('injected', bugs.join(', '))),

@@ -66,9 +66,10 @@ export interface ViolationDetail extends StructuredMessage {
    * Set if reports treat the line specially. `rule` is the protocol's rule that prevents the violation,
    * and `logLine` quotes the log at `fields.atNs`.
    * `beyondLimits` says that the run had something that the system is known not to survive. A `hint` is
-   * advice for the reader, which a summary never omits.
+   * advice for the reader, which a summary never omits. `goroutines` describes those of a failed Go test
+   * that wait at one line, in the fields `count`, `state`, `line`, `function` and `createdAt`.
    */
-  readonly role?: 'rule' | 'logLine' | 'beyondLimits' | 'hint';
+  readonly role?: 'rule' | 'logLine' | 'beyondLimits' | 'hint' | 'goroutines';
 }
 
 /** A property that did not hold, with that property's `kind` and `scope`. It is plain JSON. */

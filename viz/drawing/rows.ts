@@ -10,6 +10,7 @@ import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import { type WatchTrack, watchTracks } from '../model/watches.ts';
 import { isRecordedHistory, machinesInOrder } from '../model/lanes.ts';
+import { isSuiteRun } from '../../sim/trace/activity.ts';
 
 /** A lane's position, in CSS pixels from the top of the unscrolled timeline. */
 export interface Row {
@@ -163,14 +164,16 @@ export function callLanes(model: RunModel): ReadonlyMap<number, readonly LowerLa
 }
 
 /**
- * Returns the lanes of the charts. A recorded history, or a run without operations and messages, has none.
+ * Returns the lanes of the charts. A recorded history, a suite of tests and a run without operations and
+ * messages have none.
  */
 export function chartLanes({ info, metrics }: RunModel): readonly LowerLane[] {
   const names =
     metrics.subject === 'messages'
       ? [t`messages`, t`latency`, t`lost`]
       : [metrics.subject === 'calls' ? t`calls` : t`throughput`, t`latency`, t`errors`];
-  if (isRecordedHistory(info.lanes) || metrics.servedNs.length + metrics.errorNs.length === 0) return [];
+  const isService = !isRecordedHistory(info) && !isSuiteRun(info.activity);
+  if (!isService || metrics.servedNs.length + metrics.errorNs.length === 0) return [];
   return (['throughput', 'latency', 'errors'] as const).map((chart, i) => ({
     lane: { id: firstChartId - i, kind: 'client', name: names[i] as string },
     chart,

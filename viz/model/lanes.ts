@@ -1,12 +1,13 @@
 /** Classifies lanes. A run can mix services, so the viewer decides what to draw and offer for each lane. */
 import { isMachine, type Lane } from '../../sim/base/lane.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
 
 /**
- * Whether the lanes are those of a recorded history, as `detcd check` draws it. A history has no machines,
- * its faults are unknown, and its times may be line numbers.
+ * Whether a run is a recorded history, as `detcd check` draws it. A history has no machines, its faults are
+ * unknown, and its times may be line numbers.
  */
-export function isRecordedHistory(lanes: readonly Lane[]): boolean {
-  return !lanes.some(isMachine);
+export function isRecordedHistory({ lanes, activity }: RunInfo): boolean {
+  return !lanes.some(isMachine) && activity?.tests === undefined;
 }
 
 /** Whether the lane is an etcd member, which has a raft log and a store. */

@@ -85,7 +85,7 @@ function figuresOf(trace: ColumnTrace, info: RunInfo): RunFigures {
   const { faults, outages } = info.summary;
   if (faults !== undefined && outages !== undefined) return { ...info.summary, faults, outages };
   const figures = measureRun({ trace, info }, faultGroupsIn(trace, info), builtInFaults);
-  return isRecordedHistory(info.lanes) ? { ...figures, outages: [] } : figures;
+  return isRecordedHistory(info) ? { ...figures, outages: [] } : figures;
 }
 
 export function modelOfColumns(columns: RunColumns): RunModel {

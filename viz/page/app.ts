@@ -1,5 +1,5 @@
 /** Starts the viewer: chooses the theme and language, and opens what the URL specifies. */
-import type { Explanation } from '../../sim/trace/explanation.ts';
+import { isTestRun } from '../../sim/trace/summary/suite.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import { Theme } from '../drawing/theme.ts';
 import type { RunParts } from '../lessons/player.ts';
@@ -23,6 +23,7 @@ import {
 import { type Language, reasonOf, setLanguage, t } from '../model/text.ts';
 import { pageAddress, withParams } from '../model/address.ts';
 import { reportPage } from './report_page.ts';
+import { testRunPage } from './test_run_page.ts';
 import { isReportLink, runOfLink, viewParams } from './link.ts';
 import type { SectionHost, SectionRouter } from './section_router.ts';
 import { fetchControls, type OpenRun, openRun } from './run_page.ts';
@@ -93,9 +94,9 @@ async function useLanguage(tag = ''): Promise<void> {
 
 // --- Navigation
 
-/** Returns the run's explanation, unless it has none or the URL asks for the timeline. */
-function explanationToShow({ info }: RunModel): Explanation | undefined {
-  return isReportLink(new URL(location.href)) ? info.explanation : undefined;
+/** Whether the run has a report, and the URL does not ask for the timeline. */
+function showsReport({ info }: RunModel): boolean {
+  return isReportLink(new URL(location.href)) && (info.explanation !== undefined || isTestRun(info));
 }
 
 class App {
@@ -174,7 +175,7 @@ class App {
     const address = new URL(location.href);
     const { model, shown } = this;
     if (model === null || runOfLink(address) !== this.run) this.fromAddress();
-    else if (shown === null || explanationToShow(model) !== undefined) this.display(model);
+    else if (shown === null || showsReport(model)) this.display(model);
     else pageAddress.restore();
   }
 
@@ -299,10 +300,13 @@ class App {
   }
 
   private display(model: RunModel): void {
-    const explanation = explanationToShow(model);
-    if (explanation === undefined) return void this.displayTimeline(model);
+    if (!showsReport(model)) return void this.displayTimeline(model);
     this.enter(model);
-    const { element, view } = reportPage(model, explanation, this.theme, this.dock);
+    const { explanation } = model.info;
+    const { element, view } =
+      explanation === undefined || isTestRun(model.info)
+        ? testRunPage(model, this.theme, this.dock)
+        : reportPage(model, explanation, this.theme, this.dock);
     replaceChildren(this.root, element);
     pageAddress.bind(view);
   }

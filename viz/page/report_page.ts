@@ -10,9 +10,10 @@
 import { verbatim } from '../../sim/base/message.ts';
 import { summaryOf } from '../../sim/trace/summary/summary.ts';
 import type { Explanation, Step } from '../../sim/trace/explanation.ts';
+import type { VerdictName } from '../../sim/trace/run_info.ts';
 import type { DebuggerDock } from '../debugger/dock.ts';
 import { button, h, replaceChildren } from '../drawing/dom.ts';
-import { windowAround } from '../drawing/frame.ts';
+import { type TimeWindow, windowAround } from '../drawing/frame.ts';
 import type { Theme } from '../drawing/theme.ts';
 import { type AddressedView, pageAddress } from '../model/address.ts';
 import { describeRole, describeTerm } from '../model/describe_event.ts';
@@ -97,29 +98,35 @@ export function reportPage(
   const element = h(
     'div',
     { class: 'report' },
-    h(
-      'header',
-      { class: 'report-top' },
-      logo(),
-      h('span', { class: 'report-verdict' }, t`Failed`),
-      h('h1', {}, explanation.test),
-      h('span', { class: 'report-seed' }, t`seed ${explanation.seed}`),
-      h(
-        'div',
-        { class: 'buttons' },
-        h(
-          'a',
-          { class: 'to-timeline', href: timelineLink(new URL(location.href), fitted) },
-          t`Full timeline`,
-        ),
-        languageSwitch(),
-        button('\u25d0', t`Light or dark`, () => theme.toggle()),
-      ),
-    ),
+    reportTop({ outcome: 'failed', name: explanation.test, seed: explanation.seed }, fitted, theme),
     h('main', {}, failure ? reportHeadline(model.info, failure) : null, diagram.element, side),
     dock?.element,
   );
   return { element, view };
+}
+
+/** Builds the bar at the top of a report. Its link opens the timeline on `window`. */
+export function reportTop(
+  { outcome, name, seed }: { readonly outcome: VerdictName; readonly name: string; readonly seed: string },
+  window: TimeWindow,
+  theme: Theme,
+): HTMLElement {
+  const label = { failed: t`Failed`, passed: t`passed`, inconclusive: t`inconclusive` }[outcome];
+  return h(
+    'header',
+    { class: 'report-top' },
+    logo(),
+    h('span', { class: `report-verdict ${outcome}` }, label),
+    h('h1', {}, name),
+    h('span', { class: 'report-seed' }, t`seed ${seed}`),
+    h(
+      'div',
+      { class: 'buttons' },
+      h('a', { class: 'to-timeline', href: timelineLink(new URL(location.href), window) }, t`Full timeline`),
+      languageSwitch(),
+      button('\u25d0', t`Light or dark`, () => theme.toggle()),
+    ),
+  );
 }
 
 /** Describes the role of each column's machine when the violation occurred, or '' if it has none. */

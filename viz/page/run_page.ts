@@ -153,8 +153,15 @@ function transportOf(
  */
 function belowLanes(session: Session, transport: TransportBar, stage: () => void): HTMLElement {
   const choice = laneChoice(session);
+  const hasStage = session.model.machines.length > 0;
   const toStage = button(t`Stage`, t`Stage: watch it in slow motion (S)`, stage, 'plain to-stage');
-  return h('div', { class: 'below' }, session.live ? null : transport.element, toStage, choice);
+  return h(
+    'div',
+    { class: 'below' },
+    session.live ? null : transport.element,
+    hasStage ? toStage : null,
+    choice,
+  );
 }
 
 /**

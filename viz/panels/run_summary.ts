@@ -13,6 +13,8 @@ import { type Chapter, type ChapterLine, chaptersOf } from '../model/chapters.ts
 import { isRecordedHistory } from '../model/lanes.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { formatCount, t, translatedMessage } from '../model/text.ts';
+import { isTestRun } from '../../sim/trace/summary/suite.ts';
+import { describeTestCounts } from '../report/test_sections.ts';
 
 /** Lists the run's fault strategies, and the routes and data that its workload exercised. */
 export function exercisedFacts({ info }: RunModel): (readonly [label: string, names: string])[] {
@@ -106,11 +108,11 @@ export class RunSummary {
     const uncounted = hasPassed && outline.served && describeUncounted(outline.served);
     const summary = section(
       t`What happened`,
-      ...(isRecordedHistory(info.lanes)
+      ...(isRecordedHistory(info)
         ? []
         : [
-            h('p', { class: 'summary-lead' }, lead),
-            hasPassed
+            h('p', { class: 'summary-lead' }, isTestRun(info) ? describeTestCounts(info) : lead),
+            hasPassed && !isTestRun(info)
               ? h('p', { class: 'summary-held' }, t`Passed: ${translatedMessage(describeHeld(info))}.`)
               : null,
           ]),

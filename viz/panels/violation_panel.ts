@@ -6,10 +6,11 @@ import { evidenceOf, explanationOf } from '../model/evidence.ts';
 import { t, translatedMessage } from '../model/text.ts';
 import { headlineOf } from '../../sim/trace/summary/headline.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
+import { isTestRun } from '../../sim/trace/summary/suite.ts';
 
 /**
  * Shows one violation at a time, with its details and a button that jumps to it. Returns null if there are
- * none. `reportHref` is the link to the run's report, which is shown if the run has an explanation.
+ * none. `reportHref` is the link to the run's report, which is shown if it has one.
  */
 export function violationPanel(session: Session, reportHref: string): HTMLElement | null {
   if (session.model.info.verdict.violations.length === 0) return null;
@@ -44,7 +45,9 @@ export function violationPanel(session: Session, reportHref: string): HTMLElemen
           position,
           turn(t`next violation`, '\u203a', 1),
         ),
-    explanation === undefined ? null : h('a', { class: 'plain to-report', href: reportHref }, t`Report`),
+    explanation === undefined && !isTestRun(session.model.info)
+      ? null
+      : h('a', { class: 'plain to-report', href: reportHref }, t`Report`),
     h('button', { type: 'button', class: 'strong', onclick: () => show(0) }, t`Show it`),
   );
 }

@@ -75,7 +75,11 @@ export function checkRun(run: RunParts): RunInfo {
     ...run.reportsSoFar(),
     ...(run.bootOutlastedFaults && injectsFaults(scenario) ? [noFaultPhase] : []),
   ];
-  const checks = reports.flatMap((report) => report.checks);
+  // Without machines, a process that crashes or makes an unsimulated call is a matter of its test's result.
+  const hasOnlyTests = run.program?.isSuite === true && world.sizes.machines === 0;
+  const checks = reports
+    .flatMap((report) => report.checks)
+    .filter(({ scope, status }) => !hasOnlyTests || scope !== 'process' || status !== 'passed');
   const found = run
     .violationsOf(reports)
     .map((each) => withEvidence(world, each))
@@ -174,12 +178,15 @@ function closeScripts({ scriptProgress, scriptedClients }: RunParts): void {
   for (const client of scriptedClients) watchUnstarted(client)();
 }
 
-/** Checks the requests' writes, and returns what the run exercised. Built-in scenarios have neither. */
-function checkDataAccess({ world, clients, request }: RunParts): Activity['exercised'] {
+/**
+ * Checks the requests' writes, and returns what the run exercised. Built-in scenarios have neither. A suite
+ * need not exercise anything, because its tests decide which requests must succeed.
+ */
+function checkDataAccess({ world, clients, request, program }: RunParts): Activity['exercised'] {
   const { rejectsVacuousPass, incompleteWrites } = request.scenario;
   if (rejectsVacuousPass !== true) return undefined;
   const transactions = findTransactions(world);
   const exercised = findExercised(world, clients.ended ?? [], transactions);
   checkIncompleteWrites(world, transactions, (exercised?.routes.length ?? 0) > 0, incompleteWrites);
-  return exercised;
+  return program?.isSuite === true ? undefined : exercised;
 }

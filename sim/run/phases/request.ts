@@ -53,7 +53,7 @@ export function checkRequest(
       `no service of ${scenario.name} has the injected bug "${unknown}". ${hintFor(unknown, known, '`detcd etcd bugs` lists those of etcd.')}`,
     );
   // The minimum exists for the nemesis. A shrunk fault schedule may need fewer members.
-  const { membersMin = 1 } = service;
+  const { membersMin = Math.min(1, service.members) } = service;
   if (faultSchedule === undefined && members.length < membersMin)
     throw new UsageError(`${scenario.name} needs at least ${membersMin} members, not ${members.length}.`);
 }

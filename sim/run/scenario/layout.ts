@@ -60,6 +60,10 @@ export function layoutOf(
   const groups = ordered.map(([name, service]): ServiceGroup => {
     const isPrimary = name === primaryName;
     const count = isPrimary ? (size ?? service.members) : service.members;
+    if (count !== service.members && service.members === 0)
+      throw new UsageError(
+        `${scenario.name} has only tests and no machines, so it cannot have ${count} members.`,
+      );
     if (count !== service.members && service.membersMin === undefined)
       throw new UsageError(
         `${scenario.name}: machines.${name} has a fixed size of ${service.members}: change it there.`,
@@ -80,7 +84,7 @@ export function layoutOf(
       );
     });
     const members = machines.slice(0, count);
-    register(name, members);
+    if (length > 0) register(name, members);
     const providesClients = isPrimary && typeof scenario.workload !== 'object';
     return { name, service, members, machines, isPrimary, providesClients };
   });

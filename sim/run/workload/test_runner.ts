@@ -1,7 +1,7 @@
 /** The interface between `tests()` and a runtime that can execute a project's test files. */
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { Strategy } from '../../faults/strategy.ts';
-import type { SourceLocation } from '../../trace/violation.ts';
+import type { SourceLocation, ViolationDetail } from '../../trace/violation.ts';
 import type { ProcessHost } from '../machines/process.ts';
 import type { WorkloadContext } from './workload_program.ts';
 
@@ -62,6 +62,8 @@ export interface TestFailure {
   /** The runner's message. Its first line is the summary. */
   readonly lines: readonly string[];
   readonly location?: SourceLocation;
+  /** The goroutines at the time of the failure, in groups. */
+  readonly goroutines?: readonly ViolationDetail[];
   /** The feature of the runner that the test needs and the simulation lacks, such as `jest.mock()`. */
   readonly unsupported?: string;
   /** An option of the runner's configuration that was not applied, and so may be the cause. */

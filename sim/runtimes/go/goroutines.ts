@@ -84,9 +84,12 @@ export class Goroutines {
       const activations = this.waitingStacks([g]).flatMap((sp) => symbols.activationsOnStack(sp));
       const isWaiting = memory.uint32(g + G.status) === Status.waiting;
       const statement = symbols.siteOfCall(memory.uint64(g + G.createdAt));
+      // A preempted goroutine waits for the simulator, as one that does I/O.
+      const isPreempted = activations.some(({ name }) => name === 'runtime.simPoint');
+      const reason = isPreempted ? 'preempted' : reasons[memory.view.getUint8(g + G.waitReason)];
       return {
         id: memory.uint64(g + G.id),
-        state: isWaiting ? (reasons[memory.view.getUint8(g + G.waitReason)] ?? 'waiting') : 'runnable',
+        state: isWaiting ? (reason ?? 'waiting') : 'runnable',
         stack: activations.flatMap(({ name, site }) =>
           site === null ? [] : { ...lineOf(site), function: name.slice(name.lastIndexOf('/') + 1) },
         ),

@@ -11,7 +11,8 @@
  */
 import { noFailure, type ProcessHost } from '../../run/machines/process.ts';
 import type { TestFailure, TestListener } from '../../run/workload/test_runner.ts';
-import type { SourceLine } from '../../trace/violation.ts';
+import type { ViolationDetail } from '../../trace/violation.ts';
+import { groupGoroutines, isInTestFile, runsTest } from './goroutine_groups.ts';
 import { goroutinesOn } from './goroutines.ts';
 import type { GoCrash } from './output.ts';
 import type { ProcessObserver } from './process.ts';
@@ -24,6 +25,8 @@ interface OpenTest {
   readonly name: string;
   /** The lines of `t.Error` and `t.Fatal`. */
   readonly errors: string[];
+  /** The goroutines at its first error. */
+  goroutines?: readonly ViolationDetail[];
   /** Its last other lines. */
   readonly output: string[];
   /** Whether it waits in `t.Parallel`. */
@@ -44,6 +47,7 @@ const linesMax = 20;
 /** Reports the tests of one process to a listener. */
 export class TestProcess implements ProcessObserver {
   private readonly host: ProcessHost;
+  private readonly module: string;
   private readonly listener: TestListener;
   private readonly output: TestOutput | undefined;
   private readonly open = new Map<string, OpenTest>();
@@ -57,8 +61,10 @@ export class TestProcess implements ProcessObserver {
   /** The last line of `testing`, once all tests have run. */
   private lastFrame: 'PASS' | 'FAIL' | undefined;
 
-  constructor(host: ProcessHost, listener: TestListener, output: TestOutput | undefined) {
+  /** `module` is the path of the tests' Go module. */
+  constructor(host: ProcessHost, module: string, listener: TestListener, output: TestOutput | undefined) {
     this.host = host;
+    this.module = module;
     this.output = output;
     this.listener = listener;
     host.machine.preemption?.onTestProcessStart();
@@ -75,6 +81,8 @@ export class TestProcess implements ProcessObserver {
     if (text !== '' || frame === undefined) this.output?.addText(text, isLogged ? this.current.name : '');
     if (callers.some((name) => /^testing\.\(\*common\)\.(?:Error|Fatal)f?$/.test(name))) {
       if (text !== '' && errors.length < linesMax) errors.push(text);
+      // By the time of its verdict, the test's cleanup has stopped them.
+      this.current.goroutines ??= groupGoroutines(goroutinesOn(this.host.machine), this.module);
     } else if (text !== '' && output.push(text) > linesMax) output.shift();
     if (callers.some((name) => /^testing\.\(\*common\)\.Skipf?$/.test(name)))
       this.current.skipReason ??= locatedLine.exec(text)?.[3];
@@ -154,11 +162,11 @@ export class TestProcess implements ProcessObserver {
 
   private describeCrash(crash: GoCrash): TestFailure {
     const { text, stack, location } = crash;
-    if (!isHang(crash))
-      return { lines: [text, ...stack.map((call) => `at ${call}`)], ...(location && { location }) };
+    const waits = describeWaits(this.host, this.module);
     // Go's stack is that of its timer or of `main`. The cause is where the tests' goroutines wait.
-    const waits = describeWaits(this.host);
-    return { ...waits, lines: [text, ...waits.lines] };
+    if (isHang(crash)) return { ...waits, lines: [text] };
+    const { goroutines = [] } = waits;
+    return { lines: [text, ...stack.map((call) => `at ${call}`)], goroutines, ...(location && { location }) };
   }
 }
 
@@ -168,17 +176,11 @@ function isHang({ text, stack }: GoCrash): boolean {
   return isTimeout || text.includes('all goroutines are asleep');
 }
 
-/** Lists the lines at which goroutines wait. The location is that of the newest test. */
-export function describeWaits({ machine }: ProcessHost): TestFailure {
-  const waiting = goroutinesOn(machine).filter(({ stack }) => stack.length > 0);
-  const lines = waiting.map(
-    ({ id, state, stack: [top] }) => `goroutine ${id} [${state}] at ${top?.file}:${top?.line}`,
-  );
-  // Package `testing` starts a test's goroutine, so that has no `createdAt`.
-  const location = waiting
-    .flatMap(({ stack, createdAt }) => (createdAt === undefined ? (stack.find(isInTestFile) ?? []) : []))
-    .at(-1);
-  return { lines, ...(location && { location }) };
+/** Groups the goroutines by the lines at which they wait. The location is that of the newest test. */
+export function describeWaits({ machine }: ProcessHost, module: string): TestFailure {
+  const all = goroutinesOn(machine);
+  const location = all.findLast(runsTest)?.stack.find(isInTestFile);
+  return { lines: [], goroutines: groupGoroutines(all, module), ...(location && { location }) };
 }
 
 /** A test may recover and call `t.FailNow`, as testify's suites do. The old panic is then below `Goexit`. */
@@ -188,11 +190,10 @@ function endsInPanic(callers: readonly string[]): boolean {
   );
 }
 
-const isInTestFile = ({ file }: SourceLine): boolean => file.endsWith('_test.go');
 const openTest = (name: string): OpenTest => ({ name, errors: [], output: [], isPaused: false });
 const isSubtestOf = (parent: OpenTest, test: OpenTest): boolean => test.name.startsWith(`${parent.name}/`);
 
-function failureOf({ errors, output, inherited }: OpenTest): TestFailure {
+function failureOf({ errors, output, inherited, goroutines }: OpenTest): TestFailure {
   if (errors.length === 0 && inherited !== undefined) return { ...inherited, isInherited: true };
   const [first = 'FAIL', ...rest] = errors.length > 0 ? errors : output;
   const [, file, line, summary = first] = locatedLine.exec(first) ?? [];
@@ -204,6 +205,7 @@ function failureOf({ errors, output, inherited }: OpenTest): TestFailure {
   const all = head.endsWith('error:') ? [`${head} ${next}`, ...others] : [head, next, ...others];
   return {
     lines: all.filter((each) => each !== ''),
+    ...(goroutines && { goroutines }),
     ...(file !== undefined && { location: { file: withoutVersion(file), line: Number(line) } }),
   };
 }

@@ -120,7 +120,7 @@ function createRunner(
       const { Dir = '', Path = '' } = build.ownModule ?? {};
       const output =
         onTestOutput && new TestOutput(posix.join(Path, name), flags, finished !== undefined, onTestOutput);
-      const observer = new TestProcess(host, listener, output);
+      const observer = new TestProcess(host, Path, listener, output);
       const startNs = world.scheduler.nowNs;
       let exitCode: number | undefined;
       const folder = posix.resolve(modulePath, name);
@@ -139,7 +139,8 @@ function createRunner(
       }).start(host);
     },
     hasTimeout: !settings.injectsFaults,
-    describeHang: describeWaits,
+    // All packages are in one module.
+    describeHang: (host) => describeWaits(host, [...builds.values()][0]?.ownModule?.Path ?? ''),
     // Tests call closed ports on purpose, so an address without a listener is no violation.
     report: () => undefined,
     dispose: () => releaseGoProcesses(world),

@@ -45,20 +45,8 @@ const goOptionsSchema = optionsSchema
   .pick({ env: true, sideBySide: true })
   .extend({ goArgs: z.array(text).optional() });
 
-/** Returns the machines of a scenario that names none. Every run has a primary service. */
-function idleMachines(): Machines {
-  return {
-    idle: {
-      kind: 'idle',
-      members: 1,
-      recoveryMs: 0,
-      create({ spawn }) {
-        spawn({ name: 'idle', start: () => ({}) });
-        return {};
-      },
-    },
-  };
-}
+/** The service of a scenario that names none. Every run has a primary service, but this has no machine. */
+const noMachines: Machines = { tests: { kind: 'tests', members: 0, recoveryMs: 0, create: () => ({}) } };
 
 /**
  * A workload that runs unchanged tests of vitest, Jest, node:test or Go, again and again. It checks that:
@@ -105,7 +93,7 @@ function workloadOf(suite: TestSuite, options: TestsOptions): WorkloadProgram {
     runtime: 'tests',
     env: suite.env,
     options: { ...options, files: suite.files },
-    withoutMachines: { machines: idleMachines(), clients: 1, nemesis: { faults: [] } },
+    withoutMachines: { machines: noMachines, clients: 1, nemesis: { faults: [] } },
     prepare: () => suite.prepare?.(),
     create(context) {
       const report = new TestReport(context);

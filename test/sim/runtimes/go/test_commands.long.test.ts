@@ -68,6 +68,80 @@ describe.runIf(hasGo)('a Go package', () => {
     expect(shrunk.out).toMatch(/^SHRUNK .*"TestD"/);
   });
 
+  it('passes a test in which a refused request is the point, and reports no service', () => {
+    const cwd = folderWith({
+      'go.mod': 'module example.com/a\ngo 1.26\n',
+      'a_test.go': `package a
+        import ("net/http"; "net/http/httptest"; "testing")
+        func TestRefused(t *testing.T) {
+          mux := http.NewServeMux()
+          mux.HandleFunc("GET /", func(http.ResponseWriter, *http.Request) {})
+          server := httptest.NewServer(mux)
+          defer server.Close()
+          if got, _ := http.Get(server.URL); got.StatusCode != 200 { t.Error(got.Status) }
+          if got, _ := http.Post(server.URL, "", nil); got.StatusCode != 405 { t.Error(got.Status) }
+        }`,
+    });
+    const { code, out } = detcdIn(cwd, 'run', '.', '--json', '--no-out');
+    const json = JSON.parse(out) as object;
+    expect([code, json]).toMatchObject([
+      0,
+      {
+        tests: { passed: 1, failed: 0 },
+        summary: { traceEvents: expect.any(Number) as unknown },
+        lanes: [{ kind: 'world' }, { kind: 'client' }],
+        verdict: { checks: [{ id: 'tests/pass' }] },
+      },
+    ]);
+    for (const field of ['incidents', 'measurement', 'summary.outages'])
+      expect(json).not.toHaveProperty(field);
+  });
+
+  it('groups the waiting lines of a hang', () => {
+    const cwd = folderWith({
+      'go.mod': 'module example.com/a\ngo 1.26\n',
+      'a_test.go': `package a
+        import ("sync"; "testing")
+        func work(mutex *sync.Mutex, jobs chan int) {
+          mutex.Lock()
+          <-jobs
+        }
+        func TestHang(t *testing.T) {
+          mutex, jobs := new(sync.Mutex), make(chan int)
+          for range 60 { go work(mutex, jobs) }
+          make(chan int) <- 1
+        }`,
+    });
+    const { failure } = JSON.parse(detcdIn(cwd, 'run', '.', '--json').out) as { failure: object };
+    expect(failure).toMatchObject({
+      details: [
+        { count: 1, state: 'send', line: 'a/a_test.go:10', function: 'TestHang' },
+        { count: 59, state: 'lock', line: 'a/a_test.go:4', createdAt: 'a/a_test.go:9' },
+        { count: 1, state: 'receive', line: 'a/a_test.go:5' },
+      ].map((fields) => ({ role: 'goroutines', fields })),
+    });
+    expect(detcdIn(cwd, 'show').out).toContain('59 × waiting for a lock at a/a_test.go:4 in work');
+  });
+
+  it('names the stall that a failure needs, and the goroutine that it holds', () => {
+    const cwd = folderWith({
+      'go.mod': 'module example.com/a\ngo 1.26\n',
+      'a_test.go': `package a
+        import ("testing"; "time")
+        func TestLate(t *testing.T) {
+          done := make(chan int)
+          go func() { close(done) }()
+          time.Sleep(3 * time.Millisecond)
+          select { case <-done: default: t.Fatal("late") }
+        }`,
+    });
+    expect(detcdIn(cwd, 'swarm', '.', '--seeds', '50', '--stop-on-failure').code).toBe(1);
+    const { out } = detcdIn(cwd, 'shrink');
+    expect(out).toContain('1 × stalled at a/a_test.go:5');
+    expect(out).toMatch(/stalls .* at a\/a_test.go:5,.*\n {2}The failure needs this stall\./);
+    expect(out).not.toContain('FAULT');
+  });
+
   it.each([
     [['./empty'], './empty has no _test.go file'],
     [['./broken'], 'undefined: missing'],
