@@ -6,6 +6,7 @@ import { describe } from 'vitest';
 const store = (...flags: string[]) =>
   scenario({
     machines: { store: go('.', { count: 3, args: ({ names }) => [`-members=${names}`, ...flags] }) },
+    failover: { store: true },
     workload: nodeWorkload('./clients.ts'),
     recoveryMs: 1000,
     check({ logs }) {

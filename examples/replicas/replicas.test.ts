@@ -5,6 +5,7 @@ import { simTest } from 'detcd/vitest';
 const store = (READS: string) =>
   scenario({
     machines: { store: node('./store.ts', { count: 3, env: { READS } }) },
+    failover: { store: true },
     workload: nodeWorkload('./clients.ts'),
     model: registerModel(),
     durationMs: 10_000,

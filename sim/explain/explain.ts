@@ -219,7 +219,7 @@ function runWithoutFaults(
   if (faultGroups.every(({ inRecovery }) => inRecovery)) return undefined;
   // Without its settings, a run that a long outage has extended could end before the failure.
   const outcome = budget.outcomeOf(
-    schedule.filter(isSetting),
+    schedule.filter((each) => isSetting(each) && each.kind !== 'checkMajority'),
     (soFar) => findViolation(soFar, violation) !== undefined,
   );
   if (outcome === undefined) return undefined;

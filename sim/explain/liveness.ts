@@ -14,6 +14,7 @@
 import { groupBy } from '../base/group_by.ts';
 import { noFailure } from '../run/machines/process.ts';
 import { noLivelock } from '../run/normal/traffic.ts';
+import { majorityServes } from '../run/phases/majority.ts';
 import type { FaultGroup } from '../trace/summary/fault_groups.ts';
 import { argument, statusNames } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
@@ -161,7 +162,7 @@ function endOf(action: Action): number {
 function findLastProgress(failure: Failure, actions: readonly Action[], lateNs: number): Action | undefined {
   const { run, violation } = failure;
   const { trace, recorder } = run.capture;
-  const success = recorder.lastSuccesses.get(String(violation.cause?.['operation']));
+  const success = recorder.lastSuccesses.get(String(violation.cause?.['operation'] ?? violation.id));
   if (success !== undefined) return actions.find(({ operation }) => operation === success);
   const stopped = actionsRead(failure, actions).flatMap((read) => {
     const successes = read.filter((action) => !isWarning(trace, action));
@@ -260,7 +261,18 @@ function faultsAround(
   const between = nearestFirst.filter(({ atNs }) => atNs >= progressNs).slice(0, faultsMax - 1);
   const suspects = new Set([...(passing ? [passing.faultGroup] : []), ...between, ...nearestFirst]);
   const count = between.length === 0 ? faultsMax - 1 : between.length + 1;
-  return [...new Set([...[...suspects].slice(0, count), ...keptByShrinker(failure, faults)])];
+  const nearest = [...suspects].slice(0, count);
+  return [...new Set([...faultsOfMinority(failure), ...nearest, ...keptByShrinker(failure, faults)])];
+}
+
+const minorityFaultKinds = new Set(['kill', 'crash', 'stop', 'pause', 'partition']);
+
+/** Returns the faults that kept members out while a majority did not serve, or none for another failure. */
+function faultsOfMinority({ violation, faultGroups }: Failure): FaultGroup[] {
+  if (violation.id !== majorityServes.id) return [];
+  return faultGroups.filter(
+    ({ kind, endNs = Infinity }) => minorityFaultKinds.has(kind) && endNs >= violation.atNs,
+  );
 }
 
 /** Returns those of the shown faults that the failure needs, as far as replays have shown that. */

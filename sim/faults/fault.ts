@@ -306,6 +306,8 @@ export interface FaultWorld {
   readonly endpoints: readonly number[];
   /** The faults that were injected at an I/O boundary, and take effect when the current turn ends. */
   readonly deferred: readonly AnyAction[];
+  /** The services, by their names in `machines`. */
+  readonly groups: ReadonlyMap<string, unknown>;
   machine(member: number): Machine;
   diskPolicy(member: number): DiskPolicy;
   /**

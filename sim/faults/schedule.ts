@@ -9,6 +9,7 @@ import { clockFaults, type ClockFaultMethods } from './clock.ts';
 import { diskFaultRecords, type DiskFaultMethods } from './disk.ts';
 import { type AnyAction, breaksNothing, fault, faultLabel } from './fault.ts';
 import type { ActionOf, Fields } from './fields.ts';
+import { checkMajority, type MajorityMethods } from './majority.ts';
 import { networkFaults, type NetworkFaultMethods } from './network.ts';
 import { preempt, type PreemptionMethods } from './preemption.ts';
 import { endFaults, lifeFaults, type ProcessFaultMethods } from './process.ts';
@@ -50,6 +51,7 @@ export const genericFaults = [
   preempt,
   extendFaults,
   shortenFaults,
+  checkMajority,
   note,
   goal,
 ] as const;
@@ -70,7 +72,8 @@ export interface FaultMethods
     TcpFaultMethods,
     ClockFaultMethods,
     DiskFaultMethods,
-    ExtensionMethods {}
+    ExtensionMethods,
+    MajorityMethods {}
 
 /**
  * The fault types that are known at compile time. A service adds its own by augmenting this interface. At run
@@ -119,9 +122,9 @@ export function isAnnotation({ kind }: AnyAction): boolean {
   return genericFaults.some((each) => each.kind === kind && each.isAnnotation === true);
 }
 
-/** Whether a fault schedule entry only sets the length of the fault phase, and breaks nothing itself. */
+/** Whether a fault schedule entry only shapes the phases of the run, and breaks nothing itself. */
 export function isSetting({ kind }: AnyAction): boolean {
-  return kind === 'extendFaults' || kind === 'shortenFaults';
+  return kind === 'extendFaults' || kind === 'shortenFaults' || kind === 'checkMajority';
 }
 
 /** Returns when the fault phase of a run ends, unless a violation ends it early. */

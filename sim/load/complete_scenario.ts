@@ -5,6 +5,7 @@
 import { basename } from 'node:path';
 import { inspect } from 'node:util';
 import { describeValue, findProblem, UsageError } from '../base/input.ts';
+import { checkFailoverField } from '../run/phases/failover_groups.ts';
 import { layoutOf } from '../run/scenario/layout.ts';
 import { discardPromise } from '../run/machines/process.ts';
 import type { CompleteScenario, HistoryModel, RunState, Scenario } from '../run/scenario/scenario.ts';
@@ -43,6 +44,7 @@ export function completeScenario(given: unknown, file: string): CompleteScenario
       `${findField(file, ['machines'])}: \`machines\` is empty: give it at least one service.`,
       ['machines'],
     );
+  checkFailoverField(scenario, () => findField(file, ['failover']));
   const { workload, setup, finalReads, nemesis, model, sometimes } = scenario;
   if (typeof workload === 'object' && (setup ?? finalReads) !== undefined) {
     const field = setup === undefined ? 'finalReads' : 'setup';

@@ -108,6 +108,7 @@ export const scenarioSchema: z.ZodObject = z
     durationMs: wholeNumber(1, durationMsMax),
     recoveryMs: milliseconds,
     recoverWithinMs: wholeNumber(1, durationMsMax),
+    failover: z.record(z.string(), z.boolean(), 'true or false for each group, such as { raft: true }'),
     eventsMax: wholeNumber(1, 2_000_000_000),
     links,
     zones: z.union([z.array(zoneName), z.record(zoneName, z.array(z.string()))]),

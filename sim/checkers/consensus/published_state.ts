@@ -159,7 +159,7 @@ export class ConsensusChecker {
   private lastCommitted: SettledEntry = [0, 0, 0];
   private readonly hashes = new Map<string, number>();
   /** False once the voters are known to differ from the group's machines. */
-  private hasFixedQuorum: boolean;
+  hasFixedQuorum: boolean;
   /** -1 until a member publishes its commit index. */
   private commitIndexMax = -1;
 

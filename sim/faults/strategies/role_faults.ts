@@ -9,7 +9,6 @@
  * Each attack here is a short script that waits for the boundaries `term`, `vote` and `lead`. It knows no
  * message types and no timeouts. If a group publishes no roles, its traffic stands in for them (traffic.ts).
  */
-import { nsPerMs } from '../../../core/limits.ts';
 import type { Boundary } from '../../world/boundaries.ts';
 import type { RandomStream } from '../../world/random.ts';
 import type { Script } from '../../world/script.ts';
@@ -32,8 +31,6 @@ class AttackSteps {
   readonly random: RandomStream;
   /** Whether an attack has led to an election. */
   hasElected = false;
-  /** Whether the members have elected no leader at their first try, as Postgres never does. */
-  lacksFailover = false;
   /** Whether a member has published that it leads. */
   hasRoles = false;
   /** The links whose messages are held across the steps, or null. */
@@ -481,7 +478,6 @@ export function roleStrategies(
       ...(isUnderTest && { needsRepetition: true as const }),
       applies: () =>
         isEnabled &&
-        !steps.lacksFailover &&
         steps.nemesis.members.length > 2 &&
         (attack.suits?.(steps.nemesis) ?? true) &&
         hasLeader(),
@@ -495,13 +491,10 @@ function* runAttack(attack: Attack, steps: AttackSteps): Script {
   const { nemesis } = steps;
   const leader = yield* steps.findLeader();
   if (leader === 0) return;
-  const startNs = nemesis.nowNs;
   try {
     yield* attack.run(steps, leader);
   } catch (error) {
     if (!(error instanceof NoLeader)) throw error;
-    // A turn that the scheduler has cut short proves nothing.
-    steps.lacksFailover = !steps.hasElected && nemesis.nowNs - startNs >= electionMsMax * nsPerMs;
   }
   // Leave the last boundary, so that it does not become the trigger of the repair.
   yield* nemesis.sleep(1);

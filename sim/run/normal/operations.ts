@@ -39,14 +39,18 @@ const servesAgain: Property = {
   guarantee: 'When all faults have ended, each kind of operation does as well as without faults (liveness).',
 };
 
-const Rank = { unserved: 0, rejected: 1, succeeded: 2 } as const;
-const rankOf = ({ disposition }: Attempt): number =>
+/** The order of outcomes. */
+export const Rank = { unserved: 0, rejected: 1, succeeded: 2 } as const;
+/** Returns the `Rank` of an operation's outcome. */
+export const rankOf = ({ disposition }: Attempt): number =>
   disposition === 'succeeded' || disposition === 'rejected' ? Rank[disposition] : Rank.unserved;
 const wasServed = (attempt: Attempt): boolean => rankOf(attempt) > Rank.unserved;
 
 /** The outcomes of one kind in the baseline, as ranks. */
 export interface NormalOutcomes {
   readonly worst: number;
+  /** The best among the last operations. */
+  readonly best: number;
   /** A success if most of the last operations succeeded, or else a rejection. */
   readonly usual: number;
   /** This many operations in a row below `usual` are abnormal. */
@@ -55,13 +59,15 @@ export interface NormalOutcomes {
   readonly streak: number;
 }
 
-const streakMax = 10;
+/** The number of operations that show whether service is normal. */
+export const streakMax = 10;
 /** A kind that is drawn at random misses this many of its turns in fewer than 1 of 100 runs. */
 const missedTurnsMax = 5;
 const outcomeCharsMax = 160;
 /** The demand on a kind that no baseline describes. */
 const servedAtTimes: NormalOutcomes = {
   worst: Rank.unserved,
+  best: Rank.rejected,
   usual: Rank.rejected,
   shortfallsMax: streakMax,
   streak: 1,
@@ -84,6 +90,7 @@ export function findNormalOutcomes(all: readonly Attempt[]): NormalOutcomes | nu
   for (const rank of ranks) longest = Math.max(longest, (shortfalls = rank < usual ? shortfalls + 1 : 0));
   return {
     worst: ranks.reduce((a, b) => Math.min(a, b)),
+    best: Math.max(...last),
     usual,
     shortfallsMax: streakMax + 2 * longest,
     // A few good outcomes may be luck, which a run cannot be expected to repeat.

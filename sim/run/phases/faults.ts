@@ -25,6 +25,7 @@ import type { Script } from '../../world/script.ts';
 import { ScriptProgress } from '../activity/script_progress.ts';
 import { dataAccessOf } from '../machines/data_access.ts';
 import type { RunParts } from './parts.ts';
+import { majorityStrategy } from './failover_groups.ts';
 import { watchInvariant } from '../verdict/properties_hold.ts';
 import { paced } from '../workload/pace.ts';
 import { limitOperations } from '../workload/partial_workload.ts';
@@ -108,6 +109,7 @@ function startNemesis(run: RunParts): void {
     injector.strategies.add(rows);
   }
   if (typeof nemesis === 'function') return;
+  injector.strategies.add([majorityStrategy(run, nemesis)]);
   injector.strategies.add(run.program?.strategies?.(injector.createNemesis(primary.name, 'tests')) ?? []);
   if (dataAccessOf(world).databases.size === 0) return;
   const atWrites = injector.createNemesis(primary.name, 'writes');

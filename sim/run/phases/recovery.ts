@@ -8,6 +8,8 @@ import { readiness } from '../machines/readiness.ts';
 import { sampleTraffic } from '../normal/traffic.ts';
 import type { RunParts } from './parts.ts';
 import { awaitNetwork } from '../recovery/deadline.ts';
+import { noteUncheckedFailover } from './failover_groups.ts';
+import { planMajorityCheck } from './majority.ts';
 import type { RecoveryStep } from '../recovery/steps.ts';
 import { watchForKnownOutage } from '../verdict/known_outage.ts';
 import { EventuallyGoals } from '../verdict/properties_hold.ts';
@@ -19,12 +21,20 @@ const defaultRecoveryMs = 5000;
 /** How long the recovery phase waits for a boot that is still in progress. */
 const bootTimeoutNs = 60_000 * nsPerMs;
 
-/** Stops the nemesis, and heals all faults. The liveness deadlines count from the end of this. */
+/**
+ * Stops the nemesis, and heals all faults, perhaps at first only for a majority of a group. The liveness
+ * deadlines count from the end of this.
+ */
 export function endFaults(run: RunParts): void {
   const { world } = run;
   world.stopNemesis();
   run.bootOutlastedFaults = run.awaited !== null;
   reachServiceGoals(run, 'faulty');
+  const check = planMajorityCheck(run);
+  if (check !== undefined) {
+    repair(run, check.minority);
+    run.recovery.reach(check.goals());
+  }
   heal(run);
   waitFor(world, () => run.awaited === null, bootTimeoutNs);
   if (run.awaited !== null)
@@ -72,6 +82,7 @@ export function readFinalState(run: RunParts, normal: ReturnToNormal | undefined
   run.program?.report?.();
   reachServiceGoals(run, 'final');
   for (const { instance } of run.services) instance.finalReads?.();
+  noteUncheckedFailover(run);
 }
 
 function giveUpAtKnownOutage(run: RunParts): void {
@@ -92,10 +103,23 @@ function reachServiceGoals({ request, services, recovery }: RunParts, step: Reco
   for (const { instance } of services) recovery.reach(instance.recoveryGoals?.(step, workloadContinues));
 }
 
-/** Healing follows from the state of the world, so it is not part of the fault schedule. */
+/** Repairs everything, and waits until the repairs have taken effect. */
 function heal(run: RunParts): void {
-  const { world, injector, services, recovery } = run;
+  const { world } = run;
   const machines = healedByRunner(run);
+  repair(run);
+  // A process that is still handling SIGTERM restarts once it has exited, at the latest when it is killed.
+  waitFor(world, () => !machines.some(({ isTerminating }) => isTerminating), graceMsMax * nsPerMs);
+  awaitNetwork(world);
+}
+
+/**
+ * Repairs the network, and all machines but those that are `leftOut`. That follows from the state of the
+ * world, so it is not part of the fault schedule.
+ */
+function repair(run: RunParts, leftOut: readonly number[] = []): void {
+  const { injector, services, recovery } = run;
+  const machines = healedByRunner(run).filter(({ number }) => !leftOut.includes(number));
   injector.restore();
   for (const machine of machines) {
     const { number: member } = machine;
@@ -107,9 +131,6 @@ function heal(run: RunParts): void {
       injector.applyUnrecorded({ kind: 'restart', member });
   }
   for (const { instance } of services) recovery.reach(instance.heal?.());
-  // A process that is still handling SIGTERM restarts once it has exited, at the latest when it is killed.
-  waitFor(world, () => !machines.some(({ isTerminating }) => isTerminating), graceMsMax * nsPerMs);
-  awaitNetwork(world);
 }
 
 /** Returns the machines and clients whose service has no `heal`. The others check their own recovery. */

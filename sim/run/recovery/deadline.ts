@@ -26,22 +26,34 @@ const timeoutsMsMax = 600_000;
  * delay, like that of its own timers. Nor does it wait for a blackholed connection, which never recovers.
  */
 export function awaitNetwork(world: World): void {
-  let dueNs = world.resolver.slowUntilNs;
-  for (const { path, retransmitNs } of tcpOf(world).live)
-    if (path.fault !== 'blackhole') dueNs = Math.max(dueNs, retransmitNs);
+  const dueNs = networkDueNs(world);
   if (dueNs > world.scheduler.nowNs) world.run(dueNs);
+}
+
+/** Returns when `awaitNetwork` would end, without the connections of the `ignored` machines. */
+export function networkDueNs(world: World, ignored: readonly number[] = []): number {
+  let dueNs = world.resolver.slowUntilNs;
+  for (const { path, retransmitNs, local, remote } of tcpOf(world).live)
+    if (path.fault !== 'blackhole' && !ignored.includes(local.machine) && !ignored.includes(remote.machine))
+      dueNs = Math.max(dueNs, retransmitNs);
+  return dueNs;
 }
 
 /**
  * The default deadline of a liveness property. It allows 2 D for a client's backoff plus D for its work, and
- * at least 30 s. D is the length of the fault phase. It is never less than the scenario's own duration, so
- * that shrinking a run does not tighten the deadline.
+ * at least 30 s. D is the length of the fault phase, or `outageEndNs` if that is later. It is never less than
+ * the scenario's own duration, so that shrinking a run does not tighten the deadline.
  *
  * It also allows for the programs' longest timeout four times, because a heartbeat may give up only after
  * three pings without a response. So the deadline can grow while it runs.
  */
-export function livenessDeadlineMs({ faultsEndNs, timeouts }: World, scenarioDurationMs: number): number {
-  const faultsMs = Math.max(scenarioDurationMs, 1000 * Math.ceil(faultsEndNs / nsPerSecond));
+export function livenessDeadlineMs(
+  { faultsEndNs, timeouts }: World,
+  scenarioDurationMs: number,
+  outageEndNs = 0,
+): number {
+  const endNs = Math.max(faultsEndNs, outageEndNs);
+  const faultsMs = Math.max(scenarioDurationMs, 1000 * Math.ceil(endNs / nsPerSecond));
   const timeoutsMs = Math.min(4 * timeouts.longestMs, timeoutsMsMax);
   return Math.max(deadlineMsMin, 3 * faultsMs, timeoutsMs + reconnectMs);
 }

@@ -75,6 +75,8 @@ interface WatchedGoal {
 export class RecoveryGoals {
   /** Whether the run has stopped waiting for normal service. The goals of services still count. */
   hasGivenUp = false;
+  /** The end of the time for which the recovery phase has left a minority out, or 0. */
+  outageEndNs = 0;
   private readonly world: World;
   private readonly limits: { readonly durationMs: number; readonly recoverWithinMs?: number };
   private readonly isDraft: boolean;
@@ -90,7 +92,7 @@ export class RecoveryGoals {
 
   /** The default deadline. It can grow during the run. */
   get defaultMs(): number {
-    const fullMs = livenessDeadlineMs(this.world, this.limits.durationMs);
+    const fullMs = livenessDeadlineMs(this.world, this.limits.durationMs, this.outageEndNs);
     // A hang waits out the whole deadline. A quarter of it still allows for the longest timeout once.
     return this.isDraft ? Math.ceil(fullMs / 4) : fullMs;
   }

@@ -1,4 +1,5 @@
 /** The steps of the recovery phase in which services state goals, and the parts that their scripts share. */
+import type { MinorityState } from '../../faults/majority.ts';
 import type { FaultInjector } from '../machines/fault_injector.ts';
 import type { RecoveryGoal, RecoveryScript } from './goals.ts';
 
@@ -22,19 +23,25 @@ export function waitedSeconds(waitedMs: number): number {
 }
 
 /**
- * Partitions a bare majority from the other members while it has to meet `goals`. With all members healthy,
- * one that never recovers could go unnoticed. TigerBeetle's simulator ends its runs in the same way.
+ * Leaves the `minority` out while the other endpoints, which are `healthy`, have to meet `goals`. It heals
+ * the network afterwards. The caller restarts and resumes the minority.
  *
- * Only a service knows whether it guarantees this: having a leader does not imply a majority quorum.
+ * The built-in etcd, the lab and the groups of programs (phases/majority.ts) differ only in their goals.
  */
 export function* withBareMajority(
   injector: FaultInjector,
-  majority: readonly number[],
-  others: readonly number[],
+  healthy: readonly number[],
+  minority: readonly number[],
   goals: RecoveryScript,
+  state: MinorityState = 'partitioned',
 ): RecoveryScript<void> {
-  injector.applyInRecovery({ kind: 'partition', from: majority, to: others });
-  injector.applyInRecovery({ kind: 'partition', from: others, to: majority });
+  if (state === 'down' || state === 'paused') {
+    const kind = state === 'down' ? 'kill' : 'pause';
+    for (const member of minority) injector.applyInRecovery({ kind, member });
+  } else {
+    if (state !== 'mute') injector.applyInRecovery({ kind: 'partition', from: healthy, to: minority });
+    if (state !== 'deaf') injector.applyInRecovery({ kind: 'partition', from: minority, to: healthy });
+  }
   yield* goals;
   injector.restore();
 }

@@ -96,6 +96,12 @@ export interface Scenario<
    */
   readonly recoverWithinMs?: number;
   /**
+   * Whether a majority of a group must serve while its other members are faulty, by the group's name in
+   * `machines`: `{ raft: true }`. The default nemesis checks that in half of the seeds. The default is true
+   * for a group that publishes a term or an epoch. A pass lists any other group of three as unchecked.
+   */
+  readonly failover?: Readonly<Record<string, boolean>>;
+  /**
    * The budget of work of one run, in events. A run that exceeds it stops, and never passes (default: 250 for
    * each millisecond of `durationMs`, and at least 5,000,000).
    */

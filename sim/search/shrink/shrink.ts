@@ -68,7 +68,7 @@ import {
   keepLastFaults,
   keepOneFault,
   keepWholeOutage,
-  keepOnlyExtensions,
+  keepOnlySettings,
   removeEntries,
   removeFaultPairs,
   removeFaults,
@@ -266,7 +266,7 @@ function removeWholeFaults(search: Search, request: RunRequest, keepsTime: boole
     keepOneFault(search, request);
     keepFaultAtEvidence(search, request);
     keepLastFaults(search, request);
-    keepOnlyExtensions(search);
+    keepOnlySettings(search);
   }
   if (removeTargets(search, request)) removeSpareRepairs(search, request, behavesAsCurrent(search));
   removeStalledLines(search);

@@ -163,6 +163,9 @@ function movedToStart(
   const needsExtension = endMs > bootMs + current.durationMs;
   const faultSchedule = [
     ...(needsExtension ? remainingExtension(current, fromNs) : []),
+    ...schedule.flatMap((each) =>
+      each.kind === 'checkMajority' && each.atNs < fromNs ? { ...each, atNs: fromNs } : [],
+    ),
     ...schedule.filter(({ atNs }) => atNs >= fromNs),
   ].map((each) => ({ ...each, atNs: Math.max(0, each.atNs - byMs * nsPerMs) }));
   return endingAt({ ...current, faultSchedule }, endMs);
@@ -246,11 +249,11 @@ export function removeTargets(search: Search, request: RunRequest): boolean {
 }
 
 /**
- * Tries the run without faults, but with the time that its long outages have added. An empty schedule gives a
- * shorter run, which may end before a race that needs no fault.
+ * Tries the run without faults, but with its settings. An empty schedule lacks the check of a majority, and
+ * the time that long outages have added, so it may end before a race that needs no fault.
  */
-export function keepOnlyExtensions(search: Search): void {
-  if (search.current.faultSchedule.some(({ kind }) => kind === 'extendFaults'))
+export function keepOnlySettings(search: Search): void {
+  if (search.current.faultSchedule.some(({ kind }) => kind === 'extendFaults' || kind === 'checkMajority'))
     search.attempt(withOnly(search.current, []));
 }
 

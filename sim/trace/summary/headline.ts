@@ -20,7 +20,11 @@ export function headlineOf(
   all: readonly Violation[] = [],
 ): StructuredMessage | undefined {
   return (
-    ofStaleRead(violation, all) ?? ofOperation(violation) ?? ofSubject(violation) ?? ofProperty(violation.id)
+    ofStaleRead(violation, all) ??
+    ofOperation(violation) ??
+    ofMajority(violation) ??
+    ofSubject(violation) ??
+    ofProperty(violation.id)
   );
 }
 
@@ -43,6 +47,15 @@ function ofStaleRead(
 function ofOperation({ id, fields: { kind } }: HeadlineSource): StructuredMessage | undefined {
   if (id !== 'workload/serves-again' || kind === undefined) return undefined;
   return msg('headline/kind-fails', '{kind} never recovered.', { kind });
+}
+
+/** Names the members that were left out, and their states. */
+function ofMajority({ id, fields: { group, minority } }: HeadlineSource): StructuredMessage | undefined {
+  if (id !== 'failover/majority-serves' || group === undefined || minority === undefined) return undefined;
+  return msg('headline/majority', 'A majority of {group} did not serve with {minority}.', {
+    group,
+    minority,
+  });
 }
 
 /** The subjects that allow a more specific headline than their property. */

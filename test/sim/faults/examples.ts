@@ -332,6 +332,16 @@ export const examples: Record<FaultAction['kind'], Example> & Record<RuntimeKind
       expect(run.world.faultsEndNs - run.nowNs).toBe(1e9);
     },
   },
+  checkMajority: {
+    inject: (n) => n.checkMajority([...n.internals.groups.keys()][0] as string, 'paused'),
+    onProgram: (n) => n.checkMajority([...n.internals.groups.keys()][0] as string, 'paused'),
+    // It acts only in the recovery phase, which test/sim/run/phases/majority.test.ts covers.
+    onRuntimes({ run }, nemesis) {
+      const group = run.services[0]?.name as string;
+      nemesis.checkMajority(group);
+      expect(run.faultSchedule.at(-1)).toMatchObject({ kind: 'checkMajority', group, minority: 'down' });
+    },
+  },
   note: {
     inject: (n) => n.note('now'),
     onRuntimes(probe, nemesis) {

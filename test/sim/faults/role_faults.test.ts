@@ -114,7 +114,7 @@ describe('the default nemesis', () => {
   it('uses only the families that it is given', { tags: 'slow' }, () => {
     const kindsWith = (...faults: ('partition' | 'crash')[]) =>
       [...new Set(faultsOf(runAll({ nemesis: { faults } })).map(({ kind }) => kind))]
-        .filter((each) => each !== 'extendFaults')
+        .filter((each) => each !== 'extendFaults' && each !== 'checkMajority')
         .sort();
     expect([kindsWith('partition'), kindsWith('crash')]).toEqual([
       ['heal', 'partition', 'release'],
@@ -136,22 +136,6 @@ describe('the default nemesis', () => {
 
   it('leaves a group alone that has an exempt member', { tags: 'slow' }, () => {
     expect(runAll({ nemesis: { exempt: ['raft-3'] } }).some(isAttacked)).toBe(false);
-  });
-
-  it('gives up on a group without elections', { tags: 'slow' }, () => {
-    const fixed = callback(({ number, show }) => (show({ role: number === 1 ? 'leader' : 'follower' }), {}));
-    const nemesis = { strategies: ['depose-after-response', 'crash-voter', 'hold-responses'] };
-    // Some seeds have only turns that are too short for an election, and so learn nothing.
-    const afterFullWait = runAll({ machines: { fixed }, durationMs: 40_000, nemesis }).flatMap(
-      ({ faultSchedule: all }) => {
-        const end = all.findIndex(
-          ({ kind, atNs }, at) => kind === 'heal' && atNs - (all[at - 1]?.atNs ?? atNs) >= 6e9,
-        );
-        return end < 0 ? [] : [all.slice(end + 1)];
-      },
-    );
-    expect(afterFullWait.length).toBeGreaterThan(seeds.length / 2);
-    expect(afterFullWait.flat()).toEqual([]);
   });
 });
 

@@ -102,10 +102,11 @@ export class Recovery {
     const quorum = drawQuorum(cluster);
     if (quorum === null) return;
     yield* heal(cluster, quorum);
+    const minority = cluster.members.filter((member) => !quorum.includes(member));
     const when = msg(
       'progress/quorum-only',
-      'with the quorum {quorum} healthy and the other members partitioned from it',
-      { quorum: quorum.map((member) => `n${member}`) },
+      'with the quorum {quorum} healthy and {minority} partitioned from it',
+      { quorum: quorum.map((member) => `n${member}`), minority: minority.map((member) => `n${member}`) },
     );
     yield* this.elect(quorum, when);
     const client = workloadContinues ? undefined : clients[0];
@@ -113,7 +114,7 @@ export class Recovery {
     yield* withBareMajority(
       cluster.injector,
       [...quorum, ...clients.map(({ endpoint }) => endpoint)],
-      cluster.members.filter((member) => !quorum.includes(member)),
+      minority,
       client === undefined ? this.read(quorum, when) : this.write(client, [], when),
     );
     // A known panic has taken a member from the quorum, so only the whole cluster must make progress.

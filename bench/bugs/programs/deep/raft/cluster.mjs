@@ -27,6 +27,7 @@ function membersAgree({ logs }) {
 /** The fields of a scenario in which three members run a replicated hash chain. */
 export const hashChain = (isFixed, args, folder = import.meta.dirname) => ({
   machines: { raft: goProgram(folder, isFixed, { count: names.length, args }) },
+  failover: { raft: true },
   eventually: { 'all-apply': allApply },
   check: membersAgree,
 });

@@ -1,0 +1,142 @@
+/**
+ * Decides which groups must serve with only a majority, and in which seeds that is checked. detcd never
+ * guesses it from a group's behaviour:
+ *
+ *     the group                               its majority must serve
+ *     `failover` has `true` for it            yes
+ *     `failover` has `false` for it           no
+ *     it publishes a term or an epoch         yes, because it thereby says that its leader changes
+ *     any other                               no, and a pass says that its failover was not checked
+ *
+ * A role alone may be that of a fixed primary. Ready-made servers and the lab have checks of their own.
+ */
+import { UsageError } from '../../base/input.ts';
+import { msg } from '../../base/message.ts';
+import type { MinorityState } from '../../faults/majority.ts';
+import { type NemesisOptions, targetsOf } from '../../faults/strategies/default_nemesis.ts';
+import { quietStartMs } from '../../faults/strategies/disruptor.ts';
+import type { BackgroundStrategy } from '../../faults/strategy.ts';
+import { ProcessMachine } from '../machines/process_machine.ts';
+import type { RunParts } from './parts.ts';
+import { injectsFaults } from './request.ts';
+import { withoutCombinations } from '../scenario/deployment.ts';
+import type { ServiceGroup } from '../scenario/layout.ts';
+import type { CompleteScenario } from '../scenario/scenario.ts';
+import type { AnyService } from '../scenario/service.ts';
+
+/** A smaller group has no majority that lacks a member. */
+const membersMin = 3;
+const pollMs = 100;
+
+const familyByState = {
+  down: 'kill',
+  paused: 'pause',
+  partitioned: 'partition',
+  mute: 'partition',
+  deaf: 'partition',
+} as const satisfies Record<MinorityState, string>;
+
+function hasOwnChecks(service: AnyService): boolean {
+  return withoutCombinations({ service }).every(
+    ({ collapsed, hasOwnCheckers }) => collapsed === true || hasOwnCheckers === true,
+  );
+}
+
+/** Throws UsageError if `failover` names a group that cannot be checked. `place` is the field's location. */
+export function checkFailoverField({ failover = {}, machines }: CompleteScenario, place: () => string): void {
+  for (const [name, isDeclared] of Object.entries(failover)) {
+    const service = Object.hasOwn(machines, name) ? machines[name] : undefined;
+    const reject = (problem: string): never => {
+      throw new UsageError(`${place()}: \`failover\` names "${name}", ${problem}`, ['failover', name]);
+    };
+    if (service === undefined) reject(`but \`machines\` has ${Object.keys(machines).join(', ')}.`);
+    else if (hasOwnChecks(service)) reject(`but ${service.kind} checks its own recovery: remove the entry.`);
+    else if (isDeclared && service.members < membersMin)
+      reject(`but a majority of it is the whole group: give it a \`count\` of at least ${membersMin}.`);
+  }
+}
+
+/** Returns the groups of programs that are large enough, and that `failover` does not exclude. */
+export function candidateGroups({ services, request }: RunParts): ServiceGroup[] {
+  const { failover } = request.scenario;
+  return services.filter(
+    ({ name, service, members, instance }) =>
+      failover?.[name] !== false &&
+      members.length >= membersMin &&
+      !hasOwnChecks(service) &&
+      instance.heal === undefined &&
+      instance.exempt !== true,
+  );
+}
+
+/** Whether a group has published a term, or a running member has published an epoch. */
+export function publishesElections({ world, injector }: RunParts, { name, members }: ServiceGroup): boolean {
+  const hasEpoch = (member: number): boolean => {
+    const machine = injector.machine(member);
+    return machine instanceof ProcessMachine && machine.hosts.some(({ status }) => Boolean(status.epoch));
+  };
+  return world.consensus.has(name) || members.some(hasEpoch);
+}
+
+const isDeclared = ({ request }: RunParts, { name }: ServiceGroup): boolean =>
+  request.scenario.failover?.[name] === true;
+
+/** Returns the default nemesis's strategy that calls `checkMajority`, in half of the seeds. */
+export function majorityStrategy(run: RunParts, options: NemesisOptions): BackgroundStrategy {
+  const nemesis = run.injector.createNemesis(run.primary.name, 'majority');
+  const { random } = nemesis;
+  const allowed = (Object.keys(familyByState) as MinorityState[]).filter(
+    (state) => options.faults?.includes(familyByState[state]) ?? true,
+  );
+  // A built-in scenario is checked only on request.
+  const isImplied = run.request.scenario.rejectsVacuousPass === true;
+  const candidates = candidateGroups(run).filter((group) => isImplied || isDeclared(run, group));
+  return {
+    name: 'majority',
+    isDrawn: candidates.length > 0 && allowed.length > 0 && random.chance(1, 2),
+    *run() {
+      const { generic } = targetsOf(nemesis, options);
+      const targeted = candidates.filter(({ members }) => members.every((each) => generic.includes(each)));
+      const findGroups = (): ServiceGroup[] =>
+        targeted.filter((group) => isDeclared(run, group) || publishesElections(run, group));
+      yield* nemesis.sleep(quietStartMs);
+      while (findGroups().length === 0) yield* nemesis.sleep(pollMs);
+      const group = random.pick(findGroups());
+      // A deaf leader keeps the Raft of the paper from electing another, so publishing a term does not imply
+      // that a group survives one. Over TCP it is no separate case: a sender without acknowledgements stops.
+      const mayBeDeaf = isDeclared(run, group) && !nemesis.usesTcp;
+      nemesis.checkMajority(group.name, random.pick(allowed.filter((each) => mayBeDeaf || each !== 'deaf')));
+    },
+  };
+}
+
+/** Notes the groups whose failover no seed checks. Call it at the end of the run. */
+export function noteUncheckedFailover(run: RunParts): void {
+  const { world, injector, request } = run;
+  const { scenario } = request;
+  if (scenario.rejectsVacuousPass !== true || !injectsFaults(scenario) || world.violations.length > 0) return;
+  const isScripted = typeof scenario.nemesis === 'function';
+  for (const each of candidateGroups(run)) {
+    const { name: group } = each;
+    if (injector.record.some((entry) => entry.kind === 'checkMajority' && entry.group === group)) continue;
+    const key = /^[a-z_]\w*$/i.test(group) ? group : `'${group}'`;
+    if (isScripted && isDeclared(run, each) && !run.hasSingleFault)
+      world.warn(
+        msg(
+          'majority/scripted',
+          "The failover of `{group}` was not checked, because the nemesis is a script. Call `nemesis.checkMajority('{group}')` in it.",
+          { group },
+        ),
+        { kind: 'unchecked' },
+      );
+    else if (!isScripted && !isDeclared(run, each) && !publishesElections(run, each))
+      world.warn(
+        msg(
+          'majority/undeclared',
+          'The failover of `{group}` was not checked. If a majority of it must serve alone, set `{setting}`, and otherwise `false`.',
+          { group, setting: `failover: { ${key}: true }` },
+        ),
+        { kind: 'unchecked' },
+      );
+  }
+}

@@ -1,0 +1,298 @@
+/**
+ * The first step of the recovery phase: a majority of a group must serve while the other members are left
+ * out. Repairing all members at once can cure a bug before it is seen, as when the third member's vote ends
+ * an election that two cannot finish. TigerBeetle's simulator ends its runs in the same way.
+ *
+ *     majority   faults |-- must serve --|-- the rest of the recovery phase --|
+ *     minority   faults |--- left out ---|
+ *
+ * The built-in etcd and the lab state their own goals for this step. The goal of any other group is here:
+ *
+ *     with a workload      each kind of operation does as usual once, and some operation succeeds
+ *     without one          a member of the majority leads, if the group publishes its elections
+ *
+ * Only operations that could be served count against the group. A client may know only a member that is left
+ * out, and a client that never tries the new leader shows nothing about the failover.
+ */
+import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
+import { describeMinorityState, type MinorityState } from '../../faults/majority.ts';
+import { hintDetail, type Property } from '../../trace/violation.ts';
+import { kindOf } from '../activity/operation_kinds.ts';
+import { Rank, rankOf, streakMax } from '../normal/operations.ts';
+import type { RunParts } from './parts.ts';
+import type { ServiceGroup } from '../scenario/layout.ts';
+import type { Attempt } from '../workload/attempt.ts';
+import { ScriptClients } from '../workload/clients.ts';
+import { networkDueNs } from '../recovery/deadline.ts';
+import { candidateGroups, publishesElections } from './failover_groups.ts';
+import type { RecoveryScript } from '../recovery/goals.ts';
+import { waitAtMost, withBareMajority } from '../recovery/steps.ts';
+
+/** Violated by a healthy majority that does not serve. */
+export const majorityServes: Property = {
+  id: 'failover/majority-serves',
+  kind: 'liveness',
+  guarantee: 'A healthy majority of a group serves while the other members are faulty (liveness).',
+};
+
+/** Returns the check that the run's fault schedule asks for, unless it would prove nothing. */
+export function planMajorityCheck(run: RunParts): MajorityCheck | undefined {
+  const { world, injector } = run;
+  const entry = injector.record.findLast((each) => each.kind === 'checkMajority');
+  const group = candidateGroups(run).find(({ name }) => name === entry?.group);
+  if (entry === undefined || group === undefined) return undefined;
+  if (run.awaited !== null || run.hasBootFailed || world.violations.length > 0) return undefined;
+  const { name, members, machines } = group;
+  const minority = drawMinority(run, group);
+  const hasLostMember = members.some((each) => injector.machine(each).isFinished && !minority.includes(each));
+  const hasFixedVoters =
+    machines.length === members.length && world.consensus.get(name)?.checker.hasFixedQuorum !== false;
+  if (hasFixedVoters && !hasLostMember) return new MajorityCheck(run, group, minority, entry.minority);
+  world.warn(
+    msg(
+      'majority/unknown-voters',
+      'The failover of `{group}` was not checked, because it has spares, learners, or members that have ended for good.',
+      { group: name },
+    ),
+    { kind: 'unchecked' },
+  );
+  return undefined;
+}
+
+/** Most draws prefer the leader, whose loss forces an election, or the members that are still faulty. */
+function drawMinority({ world, injector }: RunParts, { name, members }: ServiceGroup): number[] {
+  const random = world.random.fork('minority');
+  const leads = (member: number): boolean => injector.groups.get(name)?.leader() === member;
+  const isFaulty = (member: number): boolean =>
+    !injector.machine(member).isUp || injector.machine(member).paused;
+  const isPreferred = random.pick([leads, leads, isFaulty, (): boolean => false]);
+  const shuffled = random.shuffle(members);
+  const finished = shuffled.filter((member) => injector.machine(member).isFinished);
+  return [...new Set([...finished, ...shuffled.filter(isPreferred), ...shuffled])]
+    .slice(0, Math.floor((members.length - 1) / 2))
+    .sort((a, b) => a - b);
+}
+
+/** One demand on the workload's operations, which a single operation can meet. */
+interface Demand {
+  isMet: boolean;
+  readonly failures: { readonly kind: string; readonly attempt: Attempt }[];
+  /** Fewer failures than this may be bad luck. */
+  failuresMin: number;
+}
+
+const outcomeCharsMax = 160;
+/** Service counts only after this time, because a leader may go on for a moment without a quorum. */
+const leaseNs = 2 * nsPerSecond;
+
+/** The step for one group of programs. */
+export class MajorityCheck {
+  readonly minority: readonly number[];
+  private readonly run: RunParts;
+  private readonly group: ServiceGroup;
+  private readonly majority: readonly number[];
+  private readonly state: MinorityState;
+  private readonly hasElections: boolean;
+  private readonly byKind = new Map<string, Demand>();
+  /** A group without a leader may reject every request, which is the usual outcome at a follower. */
+  private readonly anySuccess: Demand = { isMet: false, failures: [], failuresMin: streakMax };
+  private startNs = 0;
+  /** The number of the clients' ended operations that have been read, and of those that counted. */
+  private readCount = 0;
+  private countedOperations = 0;
+  private hasLed = false;
+
+  constructor(run: RunParts, group: ServiceGroup, minority: readonly number[], state: MinorityState) {
+    this.run = run;
+    this.group = group;
+    this.minority = minority;
+    this.majority = group.members.filter((member) => !minority.includes(member));
+    this.state = state;
+    this.hasElections = publishesElections(run, group);
+  }
+
+  /** Returns the step's goals. Start them once everything but the minority is repaired. */
+  *goals(): RecoveryScript<void> {
+    const { world, injector, recovery } = this.run;
+    world.hasHadFault = true;
+    world.stopMeasuring();
+    const healthy = injector.endpoints.filter((each) => !this.minority.includes(each));
+    yield* withBareMajority(injector, healthy, this.minority, this.awaitService(), this.state);
+    recovery.outageEndNs = world.scheduler.nowNs;
+  }
+
+  private *awaitService(): RecoveryScript<void> {
+    const { world, injector, recovery, clients, bootMs } = this.run;
+    const { scheduler } = world;
+    this.startNs = scheduler.nowNs;
+    this.readCount = clients.ended?.length ?? 0;
+    const isUnreached = this.watchOutsiders();
+    const terminating = this.majority.map((member) => injector.machine(member));
+    yield waitAtMost(recovery.defaultMs, () => !terminating.some(({ isTerminating }) => isTerminating));
+    const [repairedNs, networkNs] = [scheduler.nowNs, networkDueNs(world, this.minority)];
+    yield waitAtMost(leaseNs / nsPerMs);
+    const fromNs = Math.max(repairedNs, networkNs);
+    // The default can grow meanwhile.
+    const deadlineMs = (): number => recovery.deadlineMs + (recovery.hasUserLimit ? 0 : bootMs);
+    const dueNs = (): number => fromNs + deadlineMs() * nsPerMs;
+    const isDecided = (): boolean => {
+      this.observe();
+      if (world.violations.length > 0) return true;
+      if (this.hasWorkload) return this.countedOperations >= streakMax && this.unmet.length === 0;
+      return this.hasLed || !this.hasElections;
+    };
+    while (!isDecided() && scheduler.nowNs < dueNs())
+      yield waitAtMost((dueNs() - scheduler.nowNs) / nsPerMs, isDecided);
+    // As in the rest of the recovery phase, only an operation that starts after the deadline is a violation.
+    const findMissed = (): Demand | undefined =>
+      this.unmet.find(
+        ({ failures, failuresMin }) =>
+          failures.length >= failuresMin && (failures.at(-1)?.attempt.startNs ?? 0) >= dueNs(),
+      );
+    if (!isDecided() && this.hasWorkload)
+      yield waitAtMost(
+        recovery.defaultMs,
+        () => isDecided() || this.unmet.length === 0 || findMissed() !== undefined,
+      );
+    if (world.violations.length > 0) return;
+    const mayLead = (member: number): boolean => !this.hasElections || this.leads(member);
+    const failure = findMissed()?.failures.at(-1);
+    if (failure !== undefined && !this.majority.some((member) => isUnreached(member) && mayLead(member)))
+      this.reportFailure(failure.kind, failure.attempt);
+    else if (this.countedOperations > 0 && this.unmet.length === 0) world.declare(majorityServes);
+    else if (this.hasWorkload || !this.hasElections) this.noteUntried();
+    else if (this.hasLed) world.declare(majorityServes);
+    else this.reportNoLeader();
+  }
+
+  /** Whether a client is running whose operations the baseline describes. */
+  private get hasWorkload(): boolean {
+    const { clients, baseline } = this.run;
+    if (!(clients instanceof ScriptClients) || baseline === undefined) return false;
+    return (
+      baseline.outcomes.size > Number(baseline.outcomes.has(null as never)) && clients.running.length > 0
+    );
+  }
+
+  /** The demands that operations have failed, and none has met. */
+  private get unmet(): Demand[] {
+    return [...this.byKind.values(), this.anySuccess].filter(
+      ({ isMet, failures }) => !isMet && failures.length > 0,
+    );
+  }
+
+  private leads(member: number): boolean {
+    return this.run.injector.groups.get(this.group.name)?.believesItLeads(member) === true;
+  }
+
+  /** Returns a function that tells whether only the group has sent a member messages since this call. */
+  private watchOutsiders(): (member: number) => boolean {
+    const { endpoints, network } = this.run.injector;
+    const outsiders = endpoints.filter((each) => !this.group.machines.includes(each));
+    const countOf = (member: number): number => network.counter('sent', outsiders, [member])();
+    const before = new Map(this.majority.map((member) => [member, countOf(member)]));
+    return (member) => countOf(member) === before.get(member);
+  }
+
+  /** Reads the roles, and the operations that have ended since the last call. */
+  private observe(): void {
+    const { clients, baseline, request } = this.run;
+    this.hasLed ||= this.hasElections && this.majority.some((member) => this.leads(member));
+    const { ended = [] } = clients;
+    for (; baseline !== undefined && this.readCount < ended.length; this.readCount++) {
+      const attempt = ended[this.readCount] as Attempt;
+      if (attempt.startNs < this.startNs + leaseNs || this.minority.includes(attempt.server)) continue;
+      const kind = kindOf(attempt, baseline.classify, request.scenario.operationKind);
+      const normal = kind === null ? undefined : baseline.outcomes.get(kind);
+      if (kind === null || !normal) continue;
+      this.countedOperations++;
+      const own = this.byKind.get(kind) ?? { isMet: false, failures: [], failuresMin: 0 };
+      this.byKind.set(kind, own);
+      const apply = (demand: Demand, rankMin: number): void => {
+        demand.failuresMin = Math.max(demand.failuresMin, normal.shortfallsMax);
+        if (rankOf(attempt) >= rankMin) demand.isMet = true;
+        else demand.failures.push({ kind, attempt });
+      };
+      apply(own, normal.usual);
+      if (normal.best === Rank.succeeded) apply(this.anySuccess, Rank.succeeded);
+    }
+  }
+
+  private reportFailure(kind: string, { outcome, event }: Attempt): void {
+    const { world, clients } = this.run;
+    const success = clients.ended?.findLast(
+      (each) => each.startNs < this.startNs && rankOf(each) === Rank.succeeded,
+    );
+    if (success !== undefined) world.recorder?.lastSuccesses.set(majorityServes.id, success.id);
+    const message = msg(
+      'majority/not-served',
+      '`{kind}` still failed on {majority}, a healthy majority of {group}, after {seconds} s with {minority}: {outcome}',
+      {
+        ...this.describe(),
+        kind,
+        outcome: outcome?.slice(0, outcomeCharsMax) ?? msg('workload/unanswered', 'no response'),
+      },
+    );
+    this.report(message, [event]);
+  }
+
+  private reportNoLeader(): void {
+    const message = msg(
+      'majority/no-leader',
+      '{majority}, a healthy majority of {group}, elected no leader in {seconds} s with {minority}',
+      this.describe(),
+    );
+    this.report(message, []);
+  }
+
+  private report(message: StructuredMessage, evidence: readonly number[]): void {
+    const { world, recovery } = this.run;
+    const { name: group } = this.group;
+    const deafHint = msg(
+      'majority/deaf-hint',
+      'A leader that receives no responses must step down, or its heartbeats prevent an election (CheckQuorum in Raft).',
+    );
+    const optOut = msg(
+      'majority/opt-out',
+      'If a majority of {group} need not serve alone, set it to `false` in `failover`.',
+      { group },
+    );
+    world.report(majorityServes, message, {
+      cause: { service: group },
+      evidence,
+      details: [
+        ...(this.state === 'deaf' ? [hintDetail(deafHint)] : []),
+        ...recovery.describeDeadline(),
+        hintDetail(optOut),
+      ],
+    });
+  }
+
+  private noteUntried(): void {
+    this.run.world.warn(
+      msg(
+        'majority/untried',
+        'The failover of `{group}` was not checked, because the workload did not keep trying the members of the majority. Let it loop over all members.',
+        { group: this.group.name },
+      ),
+      { kind: 'unchecked' },
+    );
+  }
+
+  /** Returns the fields of a violation. A member that the faults have left down or paused stays so. */
+  private describe() {
+    const { world, injector } = this.run;
+    const describeMember = (member: number): StructuredMessage => {
+      const { acceptsSignals, paused } = injector.machine(member);
+      const state = describeMinorityState(!acceptsSignals ? 'down' : paused ? 'paused' : this.state);
+      return msg('majority/member', '{member} {state}', { member: world.nameOf(member), state });
+    };
+    return {
+      group: this.group.name,
+      majority: this.majority.map((member) => world.nameOf(member)),
+      minority: this.minority.map(describeMember),
+      seconds: Math.floor((world.scheduler.nowNs - this.startNs) / nsPerSecond),
+    };
+  }
+}
