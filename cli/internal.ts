@@ -16,6 +16,7 @@ export {
   runOptions,
   sharedOption,
 } from './shared/flags.ts';
+export { checkEnvCanBeStored } from './shared/env_flag.ts';
 export { withAllTests } from './shared/run_selection.ts';
 export { headersOf, readViewerFile, viewerFolder } from './shared/viewer_files.ts';
 export { packageRoot } from '../core/host/package_root.ts';

@@ -24,6 +24,7 @@ import {
   print,
   printJson,
   repeated,
+  checkEnvCanBeStored,
   runArguments,
   type RunFlags,
   runOptions,
@@ -173,6 +174,7 @@ async function submitCampaign(session: Session): Promise<void> {
   const { seeds = null, from = null, batch: batchMs = 60_000, include = [] } = flags;
   if ((seeds === null) !== (flags.forever === true))
     throw new UsageError('detcd fleet submit: expected either --seeds N or --forever.');
+  checkEnvCanBeStored(flags.env);
   const file = session.args.find(namesFile);
   const home = file === undefined ? ownFolder : packageOf(resolve(parseTestPath(file).file));
   if (flags.build === undefined && !existsSync(join(home, 'package.json')))

@@ -11,7 +11,7 @@ import { describeNames } from '../../sim/trace/fingerprint.ts';
 import { callsOf, logsOf, type Period, type RunMoment } from '../../sim/trace/queries/listings.ts';
 import type { Answer, Question } from '../../sim/trace/queries/question.ts';
 import { print, printJson } from '../shared/command.ts';
-import { etcdOption, parseMoment, sharedOption, type TraceFlags, traceOptions } from '../shared/flags.ts';
+import { parseMoment, sharedOption, type TraceFlags, replayOptions } from '../shared/flags.ts';
 import { readRun, type SavedRun } from '../shared/saved_run.ts';
 import { withProgress } from '../shared/step_progress.ts';
 import { answerHere } from './answer.ts';
@@ -30,7 +30,7 @@ export interface QuestionFlags extends TraceFlags {
 }
 
 const periodFlags = ['machine', 'from', 'to'];
-const replayFlags = ['scenario', 'import', 'etcd'];
+const replayFlags = ['scenario', 'import', 'etcd', 'env'];
 
 /** The arguments and the flags of each question. */
 export const questionForms = {
@@ -53,8 +53,7 @@ export function questionOptions(): Option[] {
     new Option('--failed', 'only the calls that got an error or no response'),
     new Option('--durable', 'only the data that would survive any power loss'),
     sharedOption('limit', 'the changes of a value; default: 100'),
-    ...traceOptions(),
-    etcdOption(),
+    ...replayOptions(),
   ];
 }
 
@@ -133,14 +132,14 @@ function parseQuestion(
   }
 }
 
-/** Returns the saved lines, unless an edit may have added some. */
+/** Returns the saved lines, unless an edit or a variable may have added some. */
 function currentLogs(saved: SavedRun, period: Period, flags: TraceFlags): Answer {
   const recorded: Answer = { kind: 'logs', logs: logsOf(saved.file, period) };
-  if (!hasEditedFiles(saved, flags)) return recorded;
+  if (flags.env === undefined && !hasEditedFiles(saved, flags)) return recorded;
   try {
     return withProgress('show', 'replaying', () => answerHere(saved, { ...period, kind: 'logs' }, flags));
   } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
+    if (!(error instanceof UsageError) || flags.env !== undefined) throw error;
     printError(`These are the saved lines, without your edits: ${error.message}\n`);
     return recorded;
   }

@@ -113,7 +113,7 @@ const takesParameters = (address: string): boolean => namesFile(address) && !nam
 
 /** Sets a file's parameter, or else the flag of that name. */
 function varied(address: string, name: string, value: string): Omit<Variant, 'label'> {
-  const options = runOptions('seed');
+  const options = runOptions('seed', 'env');
   const option = options.find((each) => each.name() === name);
   if (takesParameters(address)) {
     const withValue = withParameter(address, name, value);

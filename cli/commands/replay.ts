@@ -6,12 +6,11 @@ import { asRecorded } from '../../sim/run/verdict/verdict.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import {
-  etcdOption,
   integer,
   parseMoment,
   saveRun,
   sharedOption,
-  traceOptions,
+  replayOptions,
   type VerboseFlags,
 } from '../shared/flags.ts';
 import { loadRecording, prepareRuns, resolveRun, type SelectedRun } from '../shared/run_selection.ts';
@@ -62,7 +61,7 @@ export function defineReplay(command: CliCommand): void {
       With --diff, simulates nothing, and shows the first event at which two recorded runs differ.`,
     )
     .argument('[RUN]', runHelp)
-    .addOptions([...traceOptions(), etcdOption()])
+    .addOptions(replayOptions())
     .addOption(
       new Option(
         '--inspect',
@@ -80,6 +79,7 @@ export function defineReplay(command: CliCommand): void {
         'at',
         'import',
         'etcd',
+        'env',
         'scenario',
         'inspect',
         'verbose',
@@ -146,7 +146,7 @@ function reportOtherLogs(
   comparison: { readonly changed: readonly string[] },
   flags: ReplayFlags,
 ): void {
-  const reproduce = replayCommand(path, recorded.info, paths);
+  const reproduce = replayCommand(path, replayed.info, paths);
   const file = isDebugged(flags)
     ? redacted(request, replayed)
     : withExplainProgress((explaining) => detailed(request, replayed, { ...explaining, reproduce }));

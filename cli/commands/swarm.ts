@@ -42,7 +42,7 @@ import { formatElapsed, formatRow, plural, signOfLifeMs, styleFor } from '../../
 import { addCoverage, formatLcov, nodeCoverageReporter } from '../../sim/files/coverage_files.ts';
 import type { Coverage } from '../../sim/runtimes/node/code_coverage/counts.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
-import type { LoadedScenario } from '../../sim/load/loader.ts';
+import { type LoadedScenario, withVariables } from '../../sim/load/loader.ts';
 import { ConfirmingRunner, failureKey } from '../../sim/pool/swarm_runs.ts';
 import { collect, reportJson } from '../../sim/report/swarm_report.ts';
 import { formatSwarmReport } from '../../sim/report/swarm_text.ts';
@@ -368,7 +368,7 @@ function chosenScenarios(names: readonly string[], flags: SwarmFlags): Map<strin
       : (etcd === undefined ? catalogue : upstreamCatalogue()).map(({ name }) => name);
   const chosen = new Map<string, ChosenScenario>();
   for (const address of addresses) {
-    const scenario = loader.load(address);
+    const scenario = withVariables(loader.load(address), flags.env);
     const other = chosen.get(scenario.name)?.address;
     if (other === address) throw new UsageError(`detcd swarm: ${scenario.name} is named twice.`);
     if (other !== undefined)
@@ -483,9 +483,10 @@ async function runSession(
 
 function sessionLine(options: SwarmOptions): SessionLine {
   const { settings, knownFailuresPath, scenarios, goalRuns, plan, timeMs, singleFaults } = options;
-  const sources = [...scenarios].flatMap(([name, { scenario, address }]) =>
-    isBuiltIn(scenario) ? [] : [[name, { path: address }] as const],
-  );
+  const sources = [...scenarios].flatMap(([name, { scenario, address }]) => {
+    const { env } = scenario.origin;
+    return isBuiltIn(scenario) ? [] : [[name, { path: address, ...(env && { env }) }] as const];
+  });
   const fingerprints = [...scenarios].map(
     ([name, { scenario }]) => [name, scenario.origin.code.fingerprint] as const,
   );

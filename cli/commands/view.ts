@@ -13,7 +13,7 @@ import { networkInterfaces } from 'node:os';
 import { requireAllowedHost } from '../shared/allowed_hosts.ts';
 import { openInBrowser } from '../shared/browser.ts';
 import { type CliCommand, print } from '../shared/command.ts';
-import { etcdOption, integer, sharedOption, traceOptions, writeOutput } from '../shared/flags.ts';
+import { integer, sharedOption, replayOptions, writeOutput } from '../shared/flags.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { failureReason } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -65,7 +65,7 @@ export function defineView(command: CliCommand): void {
       'also serve other computers, such as phones in a classroom (default address: all)',
     )
     .option('--no-open', 'only print the address')
-    .addOptions([...traceOptions(), etcdOption()])
+    .addOptions(replayOptions())
     .runs((path: string | undefined, flags: ViewFlags) =>
       flags.html === undefined ? view(path, flags) : writePage(path, flags.html),
     );
@@ -101,7 +101,7 @@ async function view(path: string | undefined, flags: ViewFlags): Promise<number>
   if (path === undefined && typeof host === 'string' && existsSync(host))
     return view(host, { ...flags, host: true });
   const content = path === undefined ? defaultContent(flags) : await namedContent(path, flags);
-  const runFlag = ['scenario', 'import', 'etcd'].find((flag) => flag in flags);
+  const runFlag = ['scenario', 'import', 'etcd', 'env'].find((flag) => flag in flags);
   if (runFlag !== undefined && content.replays === undefined)
     throw new UsageError(`--${runFlag} applies only to a saved run. Name one, or remove the flag.`);
   const handler = requireAllowedHost(

@@ -13,7 +13,7 @@ import { type DiskImage, imageAfterCrash } from '../../sim/world/disk/image.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { Option } from 'commander';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
-import { etcdOption, sharedOption, type TraceFlags, traceOptions } from '../shared/flags.ts';
+import { sharedOption, type TraceFlags, replayOptions } from '../shared/flags.ts';
 import { loadRecording } from '../shared/run_selection.ts';
 import { alignColumns, plural, seconds, styleFor } from '../../sim/report/format.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
@@ -51,7 +51,7 @@ export function defineExport(command: CliCommand): void {
     .addOption(
       new Option('--clean', 'no power loss: the member exits as it does after SIGTERM').conflicts('crash'),
     )
-    .addOptions([...traceOptions(), etcdOption()])
+    .addOptions(replayOptions())
     .json()
     .exitCodes(
       "0 written, 1 this build does not reproduce the recorded run or the member can't stop cleanly,\n2 a usage error",

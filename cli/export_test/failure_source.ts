@@ -1,6 +1,6 @@
 /** Finds the failure that `detcd export` was given, and turns it into fault steps. */
 import { UsageError } from '../../sim/base/usage_error.ts';
-import type { LoadedRequest } from '../../sim/load/loader.ts';
+import { type LoadedRequest, withVariables } from '../../sim/load/loader.ts';
 import { overridesSchema, type RunOverrides } from '../../sim/load/run_overrides.ts';
 import { namesTestFile, parseTestPath, selectTest, testsIn } from '../../sim/load/test_file.ts';
 import { redactorOf } from '../../sim/report/redaction.ts';
@@ -41,9 +41,7 @@ export function findFailure(
 ): FailureSource {
   const hasOwnSettings = [...runFlagNames, 'scenario'].some((flag) => flag !== 'seed' && flag in flags);
   const stored =
-    name !== undefined && namesTestFile(name) && !hasOwnSettings
-      ? findStored(name, flags.seed, onRun)
-      : undefined;
+    name !== undefined && namesTestFile(name) && !hasOwnSettings ? findStored(name, flags, onRun) : undefined;
   if (stored !== undefined) return stored;
   const { request, paths } = resolveRun(name, flags);
   if (request.scenario.origin.isGoTest === true)
@@ -60,7 +58,7 @@ export function findFailure(
 /** Returns undefined if `seed` is given and is not stored, so that the seed itself runs. */
 function findStored(
   address: string,
-  seed: RunFlags['seed'],
+  { seed, env }: RunFlags,
   onRun: ShrinkOptions['onRun'],
 ): FailureSource | undefined {
   const { fullName, options } = selectTest(address, testsIn(address));
@@ -87,7 +85,7 @@ function findStored(
   );
   const base = {
     ...(Object.fromEntries(settings) as RunOverrides),
-    scenario: loader.load(address),
+    scenario: withVariables(loader.load(address), env),
     seed: seedOf(entry),
   };
   checkEntry(base, entry, `${path}: "${fullName}"`);

@@ -11,7 +11,7 @@ import { createRequire } from 'node:module';
 import { basename, dirname, extname, join, relative, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as Prettier from 'prettier';
-import { fieldsOf, literal } from '../../sim/base/literal.ts';
+import { Expression, fieldsOf, literal } from '../../sim/base/literal.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
 import { createExclusively, inFileName } from '../../sim/files/run_files.ts';
@@ -32,6 +32,8 @@ import { print } from '../shared/command.ts';
 import type { RunFlags, TraceFlags } from '../shared/flags.ts';
 import { loader } from '../shared/run_selection.ts';
 import { StepProgress, withProgress } from '../shared/step_progress.ts';
+import { type GivenVariable, recordedEnvOf } from '../../sim/load/variables.ts';
+import { type LoadedScenario, withVariables } from '../../sim/load/loader.ts';
 
 /** The number of seeds of an exported test. */
 const seedCount = 10;
@@ -96,7 +98,7 @@ export async function exportTest(name: string | undefined, flags: ExportTestFlag
   try {
     for (const draft of recurs ? [general, ...others] : []) {
       await write(draft, first); // oxlint-disable-line no-await-in-loop
-      const scenario = loader.load(path);
+      const scenario = withVariables(loader.load(path), base.scenario.origin.variables);
       failingSeed = Array.from({ length: draft.seeds }, (_, i) => first + i).find((seed) => {
         progress.show(`checking the test, seed ${seed}`);
         return isFailure(runScenario({ ...base, scenario, seed: String(seed) }).info);
@@ -189,6 +191,7 @@ function sourceOf(
     durationMs: base.durationMs === scenario.durationMs ? undefined : base.durationMs,
     bugs: base.bugs?.length === 0 ? undefined : base.bugs,
     etcd: base.etcd,
+    env: exportedEnv(scenario) ?? test?.options['env'],
     knownFailures: test === undefined ? base.knownFailures : undefined,
   };
   // A setting that the copied test has already keeps its source.
@@ -239,6 +242,18 @@ function sourceOf(
     testCall([`...${inherited}`, ...(machines === undefined ? [] : [machines])], parts),
     '',
   ].join('\n');
+}
+
+/** Returns the scenario's `env` if `--env` has changed it. The test reads a credential from its own. */
+function exportedEnv({ env = {}, origin: { variables } }: LoadedScenario): object | undefined {
+  if (variables === undefined) return undefined;
+  const own = Object.entries(env).flatMap(([name, value]): GivenVariable[] =>
+    value === undefined ? [] : [{ name, value }],
+  );
+  const entries = Object.entries(recordedEnvOf([...own, ...variables]));
+  return Object.fromEntries(
+    entries.map(([name, value]) => [name, value ?? new Expression(`process.env[${literal(name)}]`)]),
+  );
 }
 
 /** Applies the project's Prettier, if it has one. The source is readable without it. */

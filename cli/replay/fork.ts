@@ -75,7 +75,7 @@ export function forkOptions(): Option[] {
       .default('recorded'),
     new Option('--label <LABEL>', 'names the fork (default: fork-T)').argParser(parseName),
     ...outputOptions('SCENARIO-SEED-LABEL'),
-    ...runOptions('etcd'),
+    ...runOptions('etcd', 'env'),
   ];
 }
 

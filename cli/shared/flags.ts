@@ -29,6 +29,8 @@ import { type KnownFailure, knownFailuresSchema } from '../../sim/trace/known_fa
 import { jobsMax } from '../../sim/testing/test_seeds.ts';
 import type { RunMoment } from '../../sim/trace/queries/listings.ts';
 import { decodeText } from '../../sim/host/text_file.ts';
+import type { GivenVariable } from '../../sim/load/variables.ts';
+import { envArguments, envOption } from './env_flag.ts';
 
 /** Returns a parser for whole numbers in an inclusive range. */
 export function integer(low: number, high = Number.MAX_SAFE_INTEGER): (text: string) => number {
@@ -137,6 +139,7 @@ export interface RunFlags extends JsonFlags {
   readonly duration?: number;
   readonly bug?: readonly string[];
   readonly etcd?: string;
+  readonly env?: readonly GivenVariable[];
   /** The value of `knownFailuresOption`. */
   readonly knownFailures?: KnownFailuresFile;
 }
@@ -145,8 +148,8 @@ export interface RunFlags extends JsonFlags {
 export const runFlagNames = ['seed', 'members', 'clients', 'duration', 'bug', 'etcd'] as const;
 
 /**
- * Defines the flags that select a run (`runFlagNames`). `except` omits flags that the command sets itself or
- * does not support.
+ * Defines the flags that select a run (`runFlagNames`), and `--env`. `except` omits flags that the command
+ * sets itself or does not support.
  */
 export function runOptions(...except: readonly (keyof RunFlags)[]): Option[] {
   return [
@@ -161,11 +164,17 @@ export function runOptions(...except: readonly (keyof RunFlags)[]): Option[] {
     ).argParser(parseDurationMs),
     sharedOption('bug', 'with --etcd: stop avoiding these known issues, such as etcd-18667'),
     etcdOption(),
+    envOption(),
   ].filter((option) => !except.some((name) => name === option.name()));
 }
 
+/** Defines the flags that a command needs to replay a trace: `traceOptions`, `--etcd` and `--env`. */
+export function replayOptions(): Option[] {
+  return [...traceOptions(), etcdOption(), envOption()];
+}
+
 /** `--etcd`, which selects upstream etcd. */
-export function etcdOption(): Option {
+function etcdOption(): Option {
   return new Option(
     '--etcd <VERSION>',
     "run upstream etcd, which needs Go: a release such as v3.6.18 or 3.7, or the path of a checkout (default: detcd's own etcd)",
@@ -200,11 +209,12 @@ function readKnownFailures(path: string): KnownFailuresFile {
 /** Converts the parsed run flags back into command-line arguments, to pass to another process. */
 export function runArguments(flags: RunFlags): string[] {
   const values = { ...flags, duration: flags.duration && durationText(flags.duration) };
-  return runFlagNames.flatMap((name) => (name in flags ? [`--${name}`, String(values[name])] : []));
+  const own = runFlagNames.flatMap((name) => (name in flags ? [`--${name}`, String(values[name])] : []));
+  return [...own, ...envArguments(flags.env)];
 }
 
 /** The values of `traceOptions`. */
-export interface TraceFlags extends JsonFlags, Pick<RunFlags, 'etcd'> {
+export interface TraceFlags extends JsonFlags, Pick<RunFlags, 'etcd' | 'env'> {
   readonly import?: readonly string[];
   readonly scenario?: string;
 }

@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs';
 import { extname } from 'node:path';
-import { type LoadedRequest, ScenarioLoader } from '../../sim/load/loader.ts';
+import { type LoadedRequest, ScenarioLoader, withVariables } from '../../sim/load/loader.ts';
 import { checkRunsOnUpstream } from '../../sim/services/etcd/service.ts';
 import { builtInScenarios } from '../../scenarios/catalogue.ts';
 import { formatGoAddress, parseGoAddress } from '../../sim/base/go_address.ts';
@@ -33,6 +33,7 @@ import { overridesSchema, type RunOverrides } from '../../sim/load/run_overrides
 import type { CompleteScenario } from '../../sim/run/scenario/scenario.ts';
 import { etcdBugNamed, runFlagNames, type RunFlags, type TraceFlags } from './flags.ts';
 import { readRun, type SavedRun } from './saved_run.ts';
+import { variablesToRepeat } from '../../sim/load/variables.ts';
 
 /** Loads the scenarios that commands name. */
 export const loader = new ScenarioLoader({ builtIn: builtInScenarios, extendService: withUpstream });
@@ -93,7 +94,7 @@ function namesGoPackages(name: string): boolean {
  * built-in scenario's name or the path of a scenario file.
  */
 export function scenarioRequest(name: string, flags: RunFlags): LoadedRequest {
-  const scenario = loader.load(name);
+  const scenario = withVariables(loader.load(name), flags.env);
   if (!runFlagNames.some((flag) => flag !== 'seed' && flag in flags)) warnOfIgnoredOption(name);
   return { scenario, ...runChoice(flags, scenario) };
 }
@@ -175,9 +176,13 @@ export function loadRecording(saved: SavedRun, flags: TraceFlags): SelectedRun {
   const { info } = saved.file;
   const imports = importsFor(path, info.options, flags.import);
   const paths = { scenario: flags.scenario ?? saved.scenario, imported: flags.import };
+  const recordedEnv = { env: info.options.env, isTrusted: saved.scenario !== undefined };
   const request = {
     ...recordedRequest(info, flags.etcd),
-    scenario: recordedScenario(loader, info, path, paths.scenario),
+    scenario: withVariables(
+      recordedScenario(loader, info, path, paths.scenario),
+      variablesToRepeat(path, recordedEnv, flags.env),
+    ),
     ...(imports.length === 0 ? {} : { imported: imports.map(({ directory }) => directory) }),
   };
   return { request, paths, recorded: info };

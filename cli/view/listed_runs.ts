@@ -21,6 +21,7 @@ import { loader } from '../shared/run_selection.ts';
 import { addressInProject, readSwarm } from '../shared/saved_run.ts';
 import type { RepeatJob } from './replay_main.ts';
 import { readResults, resultsFiles } from '../../sim/files/results_files.ts';
+import { variablesToRepeat } from '../../sim/load/variables.ts';
 
 /** The results in a directory or a file. */
 export interface SavedResults {
@@ -54,12 +55,15 @@ export function findListedRun(
   if (run.saved !== undefined && hasTraceWithin(join(path, run.saved), path)) return join(path, run.saved);
   const checkout = checkoutOf(run.options);
   if (checkout !== undefined && !isOwn && flags.etcd !== checkout) throw untrusted('--etcd', checkout);
-  const { address = name, tolerated } = tally;
+  const { address = name, tolerated, env } = tally;
   const { file } = parseTestPath(address);
   const isNamed =
     flags.scenario !== undefined && resolve(parseTestPath(flags.scenario).file) === resolve(file);
   const isInProject = ignoringErrors(() => addressInProject(address)) !== undefined;
-  if (loader.hasBuiltIn(address) || isNamed || (isOwn && isInProject)) return { address, run, tolerated };
+  if (loader.hasBuiltIn(address) || isNamed || (isOwn && isInProject)) {
+    const variables = variablesToRepeat(`The swarm in ${path}`, { env, isTrusted: isOwn }, flags.env);
+    return { address, run, variables, tolerated };
+  }
   if (existsSync(file)) throw untrusted('--scenario', file);
   throw new UsageError(
     `${file}: no such file. Start \`detcd view\` in the directory in which the runs started.`,

@@ -4,7 +4,7 @@ import { faultsOf } from '../../sim/faults/registry.ts';
 import { isRepair } from '../../sim/faults/classify.ts';
 import { isAnnotation } from '../../sim/faults/schedule.ts';
 import { writeTrace } from '../../sim/files/run_files.ts';
-import type { LoadedRequest } from '../../sim/load/loader.ts';
+import { type LoadedRequest, withVariables } from '../../sim/load/loader.ts';
 import { changesBetween } from '../../sim/load/recorded_run.ts';
 import { whenLoaded } from '../../sim/load/still_loading.ts';
 import { detailed, redacted } from '../../sim/report/explained_run.ts';
@@ -29,6 +29,7 @@ import { isUsageError, UsageError } from '../../sim/base/usage_error.ts';
 import { recordScenario } from '../../sim/files/run_records.ts';
 import { runSeed } from '../../sim/search/seed_run.ts';
 import type { ListedRun, SubjectTally } from '../../sim/trace/summary/results.ts';
+import type { GivenVariable } from '../../sim/load/variables.ts';
 
 /** The message to this process. */
 export interface ReplayJob {
@@ -44,6 +45,7 @@ export interface ReplayJob {
 export interface RepeatJob extends Pick<SubjectTally, 'tolerated'> {
   readonly address: string;
   readonly run: ListedRun;
+  readonly variables: readonly GivenVariable[];
   readonly directory: string;
 }
 
@@ -79,10 +81,10 @@ function replay({ path, flags, scratch, request }: ReplayJob): unknown {
   return null;
 }
 
-function repeat({ address, run, tolerated, directory }: RepeatJob): null {
+function repeat({ address, run, variables, tolerated, directory }: RepeatJob): null {
   const { seed, digest, command } = run;
   const { members, clients, durationMs, bugs, etcd } = run.options;
-  const scenario = loader.load(address);
+  const scenario = withVariables(loader.load(address), variables);
   prepareRuns([scenario], etcd);
   const seeded = {
     scenario,

@@ -30,6 +30,7 @@ import { replayInProcess } from './replay_process.ts';
 import { readRun, type SavedRun } from '../shared/saved_run.ts';
 import { findListedRun, type SavedResults } from './listed_runs.ts';
 import { forkContinuations } from '../../sim/trace/fork.ts';
+import { storedVariables } from '../../sim/load/variables.ts';
 
 const bodyBytesMax = 4_000_000;
 /** One viewer needs at most one replay for each of its panels. */
@@ -102,7 +103,11 @@ export class ReplayServer {
     const address = `trace${this.offers.size || ''}/${name}`;
     const recorded = scenario === undefined ? {} : { scenario };
     // For results, `--scenario` names only the trusted file, and the record also has the test or parameters.
-    const flags = this.results ? { ...this.flags, ...recorded } : { ...recorded, ...this.flags };
+    const named = this.results ? { ...this.flags, ...recorded } : { ...recorded, ...this.flags };
+    // A rerun is saved outside the project, where its own variables are not trusted.
+    const stored = scenario === undefined ? [] : storedVariables(file.info.options.env);
+    const env = [...stored, ...(named.env ?? [])];
+    const flags = { ...named, ...(env.length > 0 && { env }) };
     const lacksFile = file.info.options.source !== undefined && flags.scenario === undefined;
     const refusal = this.flags.host === undefined ? lacksFile && 'scenario' : 'host';
     const offer: ReplayOffer = { path, address, ...(refusal && { refusal }) };

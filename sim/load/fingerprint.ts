@@ -21,6 +21,7 @@ import { reportReads } from './vitest_reads.ts';
 type Entry = readonly [name: string, value: string];
 
 const hashDigits = 12;
+const scenarioSubject = 'the scenario';
 /** The options whose values may be paths on the host. */
 const pathOptions = ['program', 'setup', 'version', 'etcd', 'envFile', 'nodeArgs', 'replace', 'openApi'];
 /** The files of editors, and the directory in which a failing test stores its failure. */
@@ -116,6 +117,13 @@ export class TestedCode {
     return { [`<options> ${subject}`]: shortHash(this.textOf(options, false, [])) };
   }
 
+  /** Returns the same code with further options, which count as a change of the scenario's own. */
+  withOptions(options: unknown): TestedCode {
+    const own = this.fingerprint[`<options> ${scenarioSubject}`];
+    const entries = { ...this.parts?.entries, ...this.entryForOptions(scenarioSubject, [own, options]) };
+    return new TestedCode(this.folder, { ...this.parts, entries });
+  }
+
   private get project(): string {
     return (this.knownProject ??= recordIn(null, () => hostFiles.packageOf(join(this.folder, 'file'))));
   }
@@ -183,7 +191,7 @@ export class TestedCode {
     // A test has another name outside its runner.
     const { machines, ...rest } = { ...scenario, name: undefined, seedPrefix: undefined };
     return Object.assign(
-      this.entryForOptions('the scenario', [Object.keys(machines), rest]),
+      this.entryForOptions(scenarioSubject, [Object.keys(machines), rest]),
       ...Object.entries(machines).map(([name, each]) => this.entryForOptions(`machines.${name}`, each)),
     ) as Fingerprint;
   }

@@ -20,6 +20,7 @@ import thread from 'node:process';
 import { UsageError } from '../base/usage_error.ts';
 import { directoryOfPattern, formatGoAddress, parseGoAddress } from '../base/go_address.ts';
 import { hintFor } from '../base/near_name.ts';
+import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { isBuiltIn, originOf, type ScenarioOrigin, withOrigin } from '../run/scenario/origin.ts';
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import type { AnyService } from '../run/scenario/service.ts';
@@ -44,6 +45,7 @@ import {
 import type { RunRequest } from '../run/run.ts';
 import { evaluateBundledFile, evaluateFile, scenarioExtensions, type ScenarioFile } from './scenario_file.ts';
 import type { RunOverrides } from './run_overrides.ts';
+import { type GivenVariable, recordedEnvOf, valuesOf } from './variables.ts';
 
 /** A valid scenario with its defaults, which knows where it came from. */
 export interface LoadedScenario extends CompleteScenario {
@@ -59,6 +61,8 @@ export interface LoadedScenario extends CompleteScenario {
     readonly hasOwnSeedPrefix?: boolean;
     /** Whether its address names Go packages. */
     readonly isGoTest?: boolean;
+    /** The values of `--env`, including the credentials. */
+    readonly variables?: readonly GivenVariable[];
     /** See `ScenarioFile.parameters`. */
     readonly parameters?: object | undefined;
   };
@@ -75,6 +79,8 @@ export interface ScenarioReference {
   readonly address: string;
   /** Absent for a built-in scenario. */
   readonly file?: BundledFile;
+  /** The values of `--env`, if any. */
+  readonly variables?: readonly GivenVariable[];
 }
 
 interface BundledFile {
@@ -112,6 +118,36 @@ function loaded(scenario: CompleteScenario, origin: LoadedScenario['origin']): L
     baselines: createBaselineCache(),
     ...origin,
     fingerprintOfRun: (world: object) => origin.code.ofRun(world),
+  });
+}
+
+/** The kinds of service and of workload that run a user's program. */
+const programKinds: ReadonlySet<string> = new Set(['node', 'go', 'tests']);
+
+/** Returns the scenario with these variables in its `env`. Throws UsageError if it has no program. */
+export function withVariables(
+  scenario: LoadedScenario,
+  variables: readonly GivenVariable[] = [],
+): LoadedScenario {
+  if (variables.length === 0) return scenario;
+  const { origin, machines, workload } = scenario;
+  const kinds = withoutCombinations(machines).map(({ kind }) => kind);
+  if (typeof workload === 'object') kinds.push(workload.runtime);
+  if (!kinds.some((kind) => programKinds.has(kind)))
+    throw new UsageError(`--env: ${scenario.name} runs no Node or Go program of yours. Remove the flag.`);
+  const values = valuesOf(variables);
+  const extend = (each: CompleteScenario): CompleteScenario => ({ ...each, env: { ...each.env, ...values } });
+  const { reload } = origin;
+  const env = recordedEnvOf(variables);
+  return loaded(extend(scenario), {
+    ...origin,
+    ...(reload && { reload: () => extend(reload()) }),
+    env,
+    variables,
+    baselines: createBaselineCache(),
+    reference: () => ({ ...origin.reference(), variables }),
+    // The fingerprint has the recorded form, because the hash of a weak password would reveal it.
+    code: origin.code.withOptions(env),
   });
 }
 
@@ -174,11 +210,12 @@ export class ScenarioLoader {
   }
 
   /** Loads the scenario that another thread has loaded. */
-  loadReference({ address, file }: ScenarioReference): LoadedScenario {
-    if (file === undefined) return this.load(address);
-    return namesTestFile(address)
+  loadReference({ address, file, variables }: ScenarioReference): LoadedScenario {
+    if (file === undefined) return withVariables(this.load(address), variables);
+    const scenario = namesTestFile(address)
       ? this.fromTestFile(address, file)
       : this.fromFile(address, evaluateBundledFile(address, file.bundle), file.fingerprint);
+    return withVariables(scenario, variables);
   }
 
   private builtInNamed(name: string): CompleteScenario {

@@ -105,6 +105,7 @@ export const scenarioSchema: z.ZodObject = z
     description: z.string().min(1),
     machines: z.record(z.string().regex(/^\w[\w.-]*$/, 'a host name'), service),
     primary: z.string(),
+    env: z.record(z.string(), z.string().optional()),
     durationMs: wholeNumber(1, durationMsMax),
     recoveryMs: milliseconds,
     recoverWithinMs: wholeNumber(1, durationMsMax),

@@ -35,10 +35,18 @@ export function reproduceCommand(
   if (durationMs !== defaults.durationMs) words.push(`--duration ${durationText(durationMs)}`);
   if (bugs.length > 0) words.push(`--bug ${shellQuote(bugs.join(','))}`);
   if (etcd !== undefined) words.push(`--etcd ${shellQuote(etcd)}`);
+  words.push(...envFlags(run.options));
   if (paths.knownFailures !== undefined) words.push(`--known-failures ${shellQuote(paths.knownFailures)}`);
   if (goArgs.length > 0)
     words.push('--', ...goArgs.map((word) => word.replace(/(?<=^-*)[^-].*|^$/s, shellQuote)));
   return words.join(' ');
+}
+
+/** A variable whose value was not saved is only named, so that the command takes the shell's. */
+function envFlags({ env = {} }: RunInfo['options']): string[] {
+  return Object.entries(env).map(
+    ([name, value]) => `--env ${shellQuote(value === null ? name : `${name}=${value}`)}`,
+  );
 }
 
 /** Returns the start of a reproduce command, such as `run split-vote --seed 3`. */
@@ -59,7 +67,7 @@ export function replayCommand(
 ): string {
   const checkout = checkoutOf(options);
   const etcd = checkout === undefined ? '' : ` --etcd ${shellQuote(checkout)}`;
-  const line = `npx detcd replay ${shellQuote(trace)}${etcd}`;
+  const line = [`npx detcd replay ${shellQuote(trace)}${etcd}`, ...envFlags(options)].join(' ');
   // A trace records the name of the scenario's file, but not its path.
   const scenario =
     options.source === undefined ? '' : ` --scenario ${shellQuote(paths.scenario ?? options.source.file)}`;

@@ -1,4 +1,5 @@
 /** Redacts what a run reports, with the credentials that its scenario gives to its programs. */
+import { originOf } from '../run/scenario/origin.ts';
 import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import type { AnyService } from '../run/scenario/service.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -54,9 +55,16 @@ export function quotesProgram({ verdict, warnings, errors, activity }: RunInfo):
 }
 
 /** Returns the variables, arguments and files of a scenario's programs, as objects of names and values. */
-export function settingsOf({ machines, workload }: CompleteScenario): object[] {
+export function settingsOf(scenario: CompleteScenario): object[] {
+  const { machines, workload, env = {} } = scenario;
   const own = typeof workload === 'object' ? [workload.env ?? {}] : [];
-  return [...own, ...settingsOfServices(machines)].filter((each) => Object.keys(each).length > 0);
+  // A value of `--env` that is not saved is a credential, whatever its name.
+  const withheld = Object.entries(originOf(scenario)?.env ?? {}).flatMap(([name, value]) =>
+    value === null ? { secret: env[name] } : [],
+  );
+  return [env, ...withheld, ...own, ...settingsOfServices(machines)].filter(
+    (each) => Object.keys(each).length > 0,
+  );
 }
 
 function settingsOfServices(services: Readonly<Record<string, AnyService>>): object[] {

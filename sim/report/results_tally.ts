@@ -23,7 +23,7 @@ import { withServedShare } from '../trace/summary/service_text.ts';
 const limits = { seeds: 100, findings: 20, examples: 8, points: 60, notes: 200 };
 
 /** The ways to repeat a subject's runs. */
-export interface RunOrigin extends Pick<SubjectTally, 'address' | 'tolerated'> {
+export interface RunOrigin extends Pick<SubjectTally, 'address' | 'tolerated' | 'env'> {
   readonly commandOf: (run: SwarmResult) => string;
   /** Returns `ListedRun.saved`. */
   readonly savedOf?: ((run: SwarmResult) => string | undefined) | undefined;
@@ -38,7 +38,8 @@ export function campaignResults(collected: CampaignResults, savedOf?: RunOrigin[
   const { outcome, reasons } = verdict;
   const tested = [...groupBy(counted.results, ({ scenario }) => scenario)].map(([name, own]) => {
     const commandOf = (run: SwarmResult): string => commandFor(run, collected);
-    const origin = { address: sources[name]?.path, tolerated: tolerated[name], commandOf, savedOf };
+    const { path: address, env } = sources[name] ?? {};
+    const origin = { address, env, tolerated: tolerated[name], commandOf, savedOf };
     const rows = metrics.rows.filter(({ scenario }) => variants.length > 0 && scenario === name);
     const ownReasons = reasons.filter(({ scenario, fields }) => (scenario ?? fields['scenario']) === name);
     const status = outcomeOf([...own.map(withOutcome), ...ownReasons]);
@@ -96,6 +97,7 @@ export function tallySubject(
     notes: notes.notes.slice(0, limits.notes),
     address: origin.address,
     tolerated: origin.tolerated,
+    env: origin.env,
     faults: runs.reduce((sum, run) => sum + countFaults(run), 0),
     outageRun: outageRun && list(outageRun),
     findings: [...findings, ...known],

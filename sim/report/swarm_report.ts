@@ -181,8 +181,15 @@ export function commandFor(
   { scenario, seed, members, clients, durationMs, bugs, etcd }: SwarmResult,
   { sources, defaults, knownFailuresPath }: CampaignResults,
 ): string {
-  const options = { members, clients, durationMs, bugs, ...(etcd !== undefined && { etcd }) };
-  const path = sources[scenario]?.path;
+  const { path, env } = sources[scenario] ?? {};
+  const options = {
+    members,
+    clients,
+    durationMs,
+    bugs,
+    ...(etcd !== undefined && { etcd }),
+    ...(env && { env }),
+  };
   return reproduceCommand({ scenario, seed, options }, defaults[scenario] ?? {}, {
     scenario: path ?? scenario,
     knownFailures: knownFailuresPath,

@@ -28,6 +28,7 @@ import {
 } from '../trace/known_failure.ts';
 import { precedence } from '../trace/summary/outcome.ts';
 import type { ScenarioSizes } from '../run/scenario/layout.ts';
+import { type RecordedEnv, recordedEnvSchema } from '../trace/recorded_env.ts';
 
 /** A session's header. It has the settings that must match for results to belong to the same campaign. */
 export interface SessionLine {
@@ -72,6 +73,8 @@ export interface SessionLine {
 
 export interface SessionSource {
   readonly path: string;
+  /** See `RunOptions.env`. */
+  readonly env?: RecordedEnv;
 }
 
 /** One run's line. */
@@ -115,7 +118,7 @@ const sessionSchema = versionSchema.extend({
   etcd: z.string().optional(),
   knownFailures: knownFailuresSchema.optional(),
   knownFailuresPath: z.string().optional(),
-  sources: z.record(z.string(), z.object({ path: z.string() })),
+  sources: z.record(z.string(), z.object({ path: z.string(), env: recordedEnvSchema.optional() })),
   goalRuns: count,
   shard: z.object({ number: count, count }),
   scenarios: strings.optional(),

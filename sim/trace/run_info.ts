@@ -16,6 +16,7 @@ import { MessageError, type StructuredMessage } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
 import type { Obstacle } from './obstacle.ts';
 import type { KnownFailure, KnownFailureCount } from './known_failure.ts';
+import type { RecordedEnv } from './recorded_env.ts';
 
 /** Something that does not fail a run, but may limit what it shows, such as a missing native add-on. */
 export interface RunWarning extends StructuredMessage {
@@ -198,6 +199,8 @@ export interface RunOptions {
   readonly bugs: readonly string[];
   /** The release or checkout of upstream etcd that `--etcd` chose. Absent without that flag. */
   readonly etcd?: string;
+  /** The variables of `--env`, with null for a value that was not saved. Absent without that flag. */
+  readonly env?: RecordedEnv;
   /** The known failures that an option or a flag added to the scenario's. Absent if there are none. */
   readonly knownFailures?: readonly KnownFailure[];
   /**

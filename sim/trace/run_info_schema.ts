@@ -6,6 +6,7 @@ import { msg } from '../base/message.ts';
 import { type RunInfo, TraceFormatError } from './run_info.ts';
 import { withoutFigures } from './stored_info.ts';
 import { knownFailureCountsSchema, knownFailuresSchema } from './known_failure.ts';
+import { recordedEnvSchema } from './recorded_env.ts';
 
 const text = z.string();
 const flag = z.boolean();
@@ -269,6 +270,7 @@ const runInfo = z.object({
     knobs: z.optional(z.record(text, integer)),
     bugs: arrayOf(name),
     etcd: name.optional(),
+    env: recordedEnvSchema.optional(),
     knownFailures: knownFailuresSchema.optional(),
     imported: z.optional(
       arrayOf(z.object({ member: name, cluster: name, files: count, bytes: count, crc32c: name })),

@@ -91,7 +91,7 @@ export class RunParts {
 
   /** Starts no machine. Throws UsageError if the request does not fit the scenario. */
   constructor(request: RunRequest, origin: ScenarioOrigin, baselineFor: BaselineFinder) {
-    const { source, reload } = origin;
+    const { source, reload, env } = origin;
     this.findBaseline = baselineFor;
     const { scenario, bugs = [], load = [], durationMs = scenario.durationMs } = request;
     const layout = layoutOf(scenario, request);
@@ -101,6 +101,11 @@ export class RunParts {
     const world = new World(worldSeed, layout, { ...defaultLinks, ...scenario.links });
     if (request.capture !== undefined)
       world.recorder = new Recorder(world.trace, request.capture === 'sources');
+    world.env = Object.fromEntries(
+      Object.entries(scenario.env ?? {}).flatMap(([name, value]) =>
+        value === undefined ? [] : [[name, value]],
+      ),
+    );
     const injector = new FaultInjector(world, request.seed);
     injector.isStore = () => injectsFaults(scenario) && this.baseline?.sites.writesFiles === true;
     injector.servers = () => this.servers;
@@ -206,6 +211,7 @@ export class RunParts {
         ...(this.input && this.input.path.length > 0 && { inputPath: this.input.path }),
         bugs: [...bugs],
         ...(addedFailures.length > 0 && { knownFailures: addedFailures }),
+        ...(env && { env }),
         ...(source && { source }),
       },
     );

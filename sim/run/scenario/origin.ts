@@ -9,6 +9,7 @@
  * therefore has none: it is no longer built in, and a reload cannot undo its changes.
  */
 import type { Fingerprint } from '../../trace/fingerprint.ts';
+import type { RecordedEnv } from '../../trace/recorded_env.ts';
 import type { ScenarioSource } from '../../trace/run_info.ts';
 import type { CompleteScenario } from './scenario.ts';
 
@@ -18,6 +19,8 @@ export interface ScenarioOrigin {
   readonly source?: ScenarioSource;
   /** The file or `FILE#TEST` by which a command loads it. Absent if it is built in. */
   readonly address?: string;
+  /** See `RunOptions.env`. */
+  readonly env?: RecordedEnv;
   /** Returns an instance whose modules no run has used. Absent if the scenario cannot be evaluated again. */
   readonly reload?: () => CompleteScenario;
   /** Returns `RunInfo.fingerprint` for the finished run that had this world. */

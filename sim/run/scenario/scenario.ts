@@ -79,6 +79,11 @@ export interface Scenario<
   /** The service that the workload, `--members` and `nemesis.leader()` refer to (default: the first one). */
   readonly primary?: Primary;
   /**
+   * Environment variables for all Node and Go programs, including the workload's (default: none). They
+   * override a program's own `env`, and `--env` overrides them. An undefined value sets nothing.
+   */
+  readonly env?: Readonly<Record<string, string | undefined>>;
+  /**
    * The virtual milliseconds from the start of the run until all faults are healed (default 20,000). The
    * default nemesis extends it for a long outage. If a service has `ready`, or etcd is the only service,
    * it counts from the end of the boot and the setup.

@@ -257,6 +257,11 @@ export class World implements Topology {
    */
   recorder: Recorder | null = null;
   /**
+   * The variables of the scenario's `env`, which override those of each of the user's programs.
+   * @internal
+   */
+  env: Readonly<Record<string, string>> = {};
+  /**
    * The `describeCall` of each service that has one.
    * @internal
    */

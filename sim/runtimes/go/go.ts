@@ -181,7 +181,7 @@ function createInstance(
   const runtime = new GoRuntime(world, {
     build,
     args: ({ name }) => settings.get(name)?.args ?? [],
-    env: ({ name }) => settings.get(name)?.env ?? {},
+    env: ({ name }) => ({ ...settings.get(name)?.env, ...world.env }),
     watchesLeaks: true,
     onAttempt: (attempt) => supervision.noteAttempt(attempt),
     onExit(host, code, crash) {

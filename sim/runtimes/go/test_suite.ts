@@ -132,7 +132,7 @@ function createRunner(
         build,
         args: [...(settings.injectsFaults ? [] : [defaultTimeout]), ...binaryArgs(flags, finished)],
         // overlay/runtime.go reads the last two.
-        env: { ...env, PWD: folder, DETCD_MODULE: Path, DETCD_MODULE_DIR: modulePath },
+        env: { ...env, ...world.env, PWD: folder, DETCD_MODULE: Path, DETCD_MODULE_DIR: modulePath },
         observer,
         onHandlerCrash: (_host, crash) => observer.onHandlerCrash(crash),
         onExit: (_host, code, crash) => observer.onExit((exitCode = code), crash),

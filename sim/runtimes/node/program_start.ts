@@ -37,17 +37,18 @@ export class ProgramStart {
     [this.call, this.path, this.options, this.env] = [call, path, options, env];
     this.home = placeOfPackage(packageOf(isModule ? path : join(path, 'package.json'))).home;
     this.isPlain = isModule && envFile.length + nodeArgs.length === 0;
-    if (!this.isPlain) this.plan(null);
+    if (!this.isPlain) this.plan(null, env);
   }
 
   /** Returns the steps for a run, from the project's files as they are now. Throws like the constructor. */
   stepsIn(world: World): (ChainStep & { readonly executable: ProgramOptions })[] {
-    const { args = [], env = {}, replace = {} } = this.options;
+    const { args = [], replace = {} } = this.options;
+    const env = { ...this.options.env, ...world.env };
     if (this.isPlain) {
       warnIfStale(world, this.path);
       return [{ executable: { program: this.path, args, env, replace } }];
     }
-    const { commands, skipped } = this.plan(inputsOf(world));
+    const { commands, skipped } = this.plan(inputsOf(world), env);
     for (const { program } of commands) warnIfStale(world, program);
     for (const { script = '', part } of skipped)
       world.warn(
@@ -64,8 +65,9 @@ export class ProgramStart {
     }));
   }
 
-  private plan(log: InputLog | null): ScriptPlan {
-    const plan = withoutGuard(() => recordIn(log, () => planScript(this.path, this.options)));
+  private plan(log: InputLog | null, variables: Variables): ScriptPlan {
+    const options = { ...this.options, env: variables };
+    const plan = withoutGuard(() => recordIn(log, () => planScript(this.path, options)));
     if (plan.problems.length > 0)
       throw new UsageError(plan.problems.map((each) => `${this.call}: ${formatProblem(each)}`).join('\n'));
     // One name may have several secret values, so all but those of the last command get a prefix.

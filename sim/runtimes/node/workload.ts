@@ -71,9 +71,10 @@ export function nodeWorkload(program: string, options: NodeWorkloadOptions = {})
     options: { ...options, program: file, replace },
     create(context): WorkloadRuntime {
       const session = sessionOf(context.world);
-      session.compile(file, { replace, env });
+      const all = { ...env, ...context.world.env };
+      session.compile(file, { replace, env: all });
       context.world.declare(fullySimulated);
-      const executable = { program: file, args: [], env, replace, isWorkload: true };
+      const executable = { program: file, args: [], env: all, replace, isWorkload: true };
       const runtime = new NodeRuntime(context.world, [{ executable }], { mayFail: false });
       const processes = new WeakMap<ProcessHost, WorkloadProcess>();
       return {

@@ -116,7 +116,7 @@ export interface ValueAnswer {
 export interface Goroutine {
   readonly machine: string;
   readonly id: number;
-  /** The reason why it is blocked, such as `lock` or `receive`, or else `waiting`, `preempted` or `runnable`. */
+  /** The reason why it is blocked, such as `lock`, or else `waiting`, `preempted` or `runnable`. */
   readonly state: string;
   /** The frames outside the standard library, innermost first. */
   readonly stack: readonly SourceLine[];

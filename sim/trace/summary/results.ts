@@ -58,6 +58,8 @@ export interface SubjectTally extends VerdictNotes {
   readonly address?: string | undefined;
   /** The known failures that an option or a flag added. */
   readonly tolerated?: readonly KnownFailure[] | undefined;
+  /** See `RunOptions.env`. */
+  readonly env?: RunOptions['env'] | undefined;
   /** The number of faults in all runs. */
   readonly faults: number;
   /** The run with the longest outage. Absent if there was none. */

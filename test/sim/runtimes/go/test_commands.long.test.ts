@@ -97,6 +97,18 @@ describe.runIf(hasGo)('a Go package', () => {
       expect(json).not.toHaveProperty(field);
   });
 
+  it('passes the variables of --env, and repeats them before the flags of go test', () => {
+    const cwd = folderWith({
+      'go.mod': 'module example.com/a\ngo 1.26\n',
+      'a_test.go': `package a
+        import ("os"; "testing")
+        func TestA(t *testing.T) { t.Error("level", os.Getenv("LEVEL")) }`,
+    });
+    const { out } = detcdIn(cwd, 'run', '.', '--env', 'LEVEL=2', '--no-out', '--', '-v');
+    expect(out).toContain('a_test.go:3: level 2');
+    expect(out).toContain('npx detcd run . --seed 1 --env LEVEL=2 -- -v');
+  });
+
   it('groups the waiting lines of a hang', () => {
     const cwd = folderWith({
       'go.mod': 'module example.com/a\ngo 1.26\n',
