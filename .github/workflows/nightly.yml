@@ -76,6 +76,27 @@ jobs:
           path: ${{ job.status == 'success' && 'runs/test-full' || 'runs' }}
           if-no-files-found: ignore
           overwrite: true
+  # The oldest and the newest Go that detcd supports. The overlay edits their sources, so a patch release can break it.
+  go-releases:
+    strategy:
+      fail-fast: false
+      matrix:
+        go: ['1.26.0', '1.27.x']
+    timeout-minutes: 90
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+      - uses: actions/setup-go@v5
+        with:
+          go-version: ${{ matrix.go }}
+          check-latest: true
+          cache: false
+      - run: npm run test:long -- test/sim/runtimes/go test/sim/services/etcd/upstream/etcd.long.test.ts
+        env:
+          DETCD_REQUIRE_ORACLES: 1
   latest-node:
     strategy:
       fail-fast: false

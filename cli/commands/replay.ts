@@ -166,6 +166,13 @@ function reportOtherLogs(
   print(formatRunReport(file, { verbose: flags.verbose, footer }, styleFor(process.stdout)));
 }
 
+/** Whether a fault selects its stalls by line number, as a script may. The others survive an edit. */
+function namesLines(fault: RunFile['info']['faultSchedule'][number]): boolean {
+  if (fault.kind !== 'preempt') return false;
+  const { lines, points, stalls = [] } = fault;
+  return (lines !== undefined && points === undefined) || stalls.some(({ point }) => point === undefined);
+}
+
 function printComparison(
   path: string,
   recorded: RunFile,
@@ -199,7 +206,7 @@ function printComparison(
             `${failure.id} did not recur. To test a fix, run more seeds, or a test that you exported before it.`,
           ),
         ]),
-    ...(recorded.info.stalledLines === undefined || edited.length === 0
+    ...(!recorded.info.faultSchedule.some(namesLines) || edited.length === 0
       ? []
       : [
           formatRow(

@@ -25,6 +25,11 @@ export interface PreemptOptions {
   readonly stallMs?: number;
   /** The only lines at which goroutines stall, such as `store.go:42` (default: all). */
   readonly lines?: readonly string[];
+  /**
+   * The same places by function and ordinal, as the shrinker lists them. They decide instead of `lines`, so
+   * the fault survives an edit that moves lines (default: none).
+   */
+  readonly points?: readonly string[];
   /** Goroutines stall only at a random subset of the lines: one in this many (default 1). */
   readonly oneLineIn?: number;
   /** The milliseconds until the first stall (default 0). */
@@ -34,6 +39,11 @@ export interface PreemptOptions {
    * `oneIn` * (n + 1) (default false).
    */
   readonly decays?: boolean;
+  /**
+   * Ends each stall halfway to the program's next timeout, and lets stalls take at most half of any timeout
+   * (default false). Sleeps and tickers are no timeouts.
+   */
+  readonly sparesTimeouts?: boolean;
   /** With `decays`: the only stalls, as the shrinker lists them (default: random ones). */
   readonly stalls?: readonly Stall[];
   /** Decides which points stall (default: drawn from the nemesis's stream). */
@@ -53,9 +63,11 @@ const optionsSchema = z
     oneIn: z.unknown(),
     stallMs: millisecondsBetween(0, 1000),
     lines: z.unknown(),
+    points: z.unknown(),
     oneLineIn: z.unknown(),
     afterMs: time,
     decays: z.unknown(),
+    sparesTimeouts: z.unknown(),
     stalls: z.unknown(),
     seed: z.unknown(),
   })
@@ -64,6 +76,7 @@ const optionsSchema = z
 const stallSchema = z.strictObject({
   test: z.string(),
   line: z.string(),
+  point: z.string().optional(),
   visit: wholeNumber(1, Number.MAX_SAFE_INTEGER),
   stallNs: wholeNumber(1, nsPerSecond),
 });
@@ -88,8 +101,10 @@ export const preempt = fault('preempt', {
     .array(z.string().regex(/.:\d+$/, 'a file and a line, such as store.go:42'))
     .readonly()
     .optional(),
+  points: z.array(z.string()).readonly().optional(),
   oneLineIn: wholeNumber(1, 1_000_000).optional(),
   decays: z.boolean().optional(),
+  sparesTimeouts: z.boolean().optional(),
   stalls: z.array(stallSchema).readonly().optional(),
 })({
   does: "stalls goroutines of a machine's Go programs at random preemption points, for `forNs`",
@@ -160,12 +175,15 @@ export const preempt = fault('preempt', {
       { ...action, afterNs: afterNs + cutNs, forNs: forNs - cutNs },
     ]);
   },
-  line({ member, seed, oneIn, stallNs, afterNs, forNs, lines, oneLineIn, decays, stalls }, literal) {
+  line({ member, seed, oneIn, stallNs, afterNs, forNs, ...choice }, literal) {
+    const { lines, points, oneLineIn, decays, sparesTimeouts, stalls } = choice;
     const options = {
       ...(lines && { lines }),
+      ...(points && { points }),
       ...(oneLineIn !== undefined && { oneLineIn }),
       ...(afterNs !== undefined && { afterMs: afterNs / nsPerMs }),
       ...(decays && { decays }),
+      ...(sparesTimeouts && { sparesTimeouts }),
       ...(stalls && { stalls }),
       forMs: forNs / nsPerMs,
       oneIn,
@@ -180,9 +198,11 @@ export const preempt = fault('preempt', {
       checkInput(optionsSchema, options, 'preempt');
       const {
         lines,
+        points,
         oneLineIn,
         afterMs,
         decays,
+        sparesTimeouts,
         stalls,
         forMs = 1000,
         oneIn = lines || oneLineIn || decays ? 1 : 30,
@@ -197,8 +217,10 @@ export const preempt = fault('preempt', {
         ...(afterMs !== undefined && { afterNs: Math.round(afterMs * nsPerMs) }),
         forNs: Math.round(forMs * nsPerMs),
         ...(lines && { lines }),
+        ...(points && { points }),
         ...(oneLineIn !== undefined && { oneLineIn }),
         ...(decays !== undefined && { decays }),
+        ...(sparesTimeouts !== undefined && { sparesTimeouts }),
         ...(stalls && { stalls }),
       });
     },

@@ -4,7 +4,7 @@
  * Validate a header from a file with `parseRunInfo`. A replay allocates memory according to the numbers in
  * the header, such as the number of machines.
  */
-import type { TestStalls } from '../world/preemption.ts';
+import type { StalledPoint, TestStalls } from '../world/preemption.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import type { LinkParameters } from '../world/network.ts';
 import type { Activity } from './activity.ts';
@@ -150,6 +150,8 @@ export interface RunInfo {
    * The source lines at which `preempt` faults stalled a goroutine, as `file:line`. Absent if there are none.
    */
   readonly stalledLines?: readonly string[];
+  /** The places at which `preempt` faults with `lines` or `oneLineIn` did so. Absent if there are none. */
+  readonly stalledPoints?: readonly StalledPoint[];
   /** The stalls of Go tests. Absent if there are none. */
   readonly testStalls?: TestStalls;
   /**

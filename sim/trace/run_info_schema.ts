@@ -367,11 +367,14 @@ const runInfo = z.object({
   bootMs: z.optional(integer),
   strategies: z.optional(arrayOf(text)),
   stalledLines: z.optional(arrayOf(text)),
+  stalledPoints: z.optional(arrayOf(z.object({ seed: count, line: text, point: text }))),
   testStalls: z.optional(
     z.object({
       count,
       longestNs: count,
-      list: z.optional(arrayOf(z.object({ test: text, line: text, visit: count, stallNs: count }))),
+      list: z.optional(
+        arrayOf(z.object({ test: text, line: text, point: z.optional(text), visit: count, stallNs: count })),
+      ),
     }),
   ),
   warnings: z.optional(arrayOf(warningSchema)),

@@ -30,6 +30,7 @@ export function describeRun(
     ...(run.clients.unscriptedOperations ?? []),
     ...run.workloadPhases.operations,
   ];
+  const stalledPoints = world.stalledPoints.list();
   const testStalls = world.testStalls.summarize();
   const events = readMeasuredEvents(world.trace, world.lanes, world.faultsEndNs);
   const { usualNs } = run.objectives.workloadEvents(events);
@@ -77,6 +78,7 @@ export function describeRun(
     ...(world.errors.size > 0 && { errors: [...world.errors.values()] }),
     ...(world.obstacles.size > 0 && { obstacles: [...world.obstacles.values()] }),
     ...(world.stalledLines.size > 0 && { stalledLines: [...world.stalledLines] }),
+    ...(stalledPoints.length > 0 && { stalledPoints }),
     ...(testStalls && { testStalls }),
     digest: world.trace.digestText,
   };

@@ -37,7 +37,7 @@ import {
   wakeDelayNs,
 } from '../../world/script.ts';
 import { Scheduler } from '../../world/time.ts';
-import { StallLog } from '../../world/preemption.ts';
+import { StalledPoints, StallLog } from '../../world/preemption.ts';
 import { Timeouts } from '../../world/timeouts.ts';
 import type { GroupConsensus } from './consensus.ts';
 import { Logs } from './logs.ts';
@@ -271,6 +271,11 @@ export class World implements Topology {
    * @internal
    */
   readonly stalledLines = new Set<string>();
+  /**
+   * See `RunInfo.stalledPoints`.
+   * @internal
+   */
+  readonly stalledPoints = new StalledPoints();
   /**
    * See `RunInfo.testStalls`.
    * @internal

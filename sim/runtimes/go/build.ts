@@ -59,7 +59,7 @@ import { withLock } from './lock.ts';
 import { type Overlay, overlayFile, standardOverlay } from './overlay.ts';
 import { applyPatch, type GoPatch, type Hook } from './patch.ts';
 import { type TestedPackage, testFields, withTestFiles } from './test_packages.ts';
-import { findToolchain, GoCommandError, runGo, type Toolchain } from './toolchain.ts';
+import { findToolchain, GoCommandError, outsideModuleCache, runGo, type Toolchain } from './toolchain.ts';
 import { wasm, type WasmModule } from './wasm.ts';
 import { copyWorkspace, findWorkspace } from './workspace.ts';
 
@@ -75,6 +75,8 @@ export interface GoBuild {
   readonly inputs: readonly HostInput[];
   /** The module. V8 compiles each function when it is first called, so a thread's first run is slower. */
   readonly module: WasmModule;
+  /** Whether the module counts its calls, as tests do: see call_counter.ts. */
+  readonly countsCalls: boolean;
   /** The size of the module. */
   readonly bytes: number;
   /** The top directories of the standard library, such as `net`. They tell its files from the program's. */
@@ -122,9 +124,8 @@ type ListedTarget = Target & {
 };
 
 /** Increase it when a change in this file or in linux_files.ts changes the module. */
-const recipeVersion = 4;
-/** `-s` leaves out the names of WebAssembly functions. Go's own tables have them. */
-const buildFlags = ['-trimpath', '-buildvcs=false', '-ldflags=-s -buildid='];
+const recipeVersion = 5;
+const buildFlags = ['-trimpath', '-buildvcs=false'];
 /**
  * How much a function must run before V8 optimizes it, about 100 times its default. Go's code is large and
  * gains little, so with the default, optimizing etcd takes more CPU time than a run does.
@@ -176,7 +177,11 @@ export function currentBuildHash(program: string, patch?: GoPatch): string {
 
 function load(program: string, patch: GoPatch | undefined): GoBuild {
   return withScratch(program, (scratch) => {
-    const toolchain = findToolchain();
+    const directory = testBuilds.get(program)?.directory ?? program;
+    const selected = isReleased(program)
+      ? findToolchain(scratch, { GOWORK: 'off' })
+      : findToolchain(directory);
+    const toolchain = outsideModuleCache(selected, scratch);
     const overlay = standardOverlay(toolchain, patch === undefined);
     const local = isReleased(program) ? null : withPackages(program, localTarget(program, scratch));
     const { bytes, notes } = findOrCompile(program, local, { overlay, patch }, toolchain, scratch);
@@ -188,6 +193,7 @@ function load(program: string, patch: GoPatch | undefined): GoBuild {
       hash,
       inputs: [...(recording.log ?? []), { kind: kindOf(patch), subject: program, value: hash }],
       module: new wasm.Module(bytes),
+      countsCalls: local?.tests !== undefined,
       bytes: bytes.length,
       standardFolders: new Set(readdirSync(join(toolchain.root, 'src'))),
       ownPackages: new Set(
@@ -244,7 +250,7 @@ function findOrCompile(
   if (file !== cached) step(`cannot write to ${folder}: set DETCD_CACHE_DIR to keep the build`);
   const compile = (): CompiledModule => {
     if (local === null) step(`downloading ${program}`);
-    const target = local ?? withPackages(program, createRequiringModule(program, scratch));
+    const target = local ?? withPackages(program, createRequiringModule(program, toolchain, scratch));
     const { packages } = target.files;
     const caching = file === cached && cacheFolder !== null ? '; the result is cached' : '';
     step(`compiling ${program} with ${toolchain.version} (${packages.length} packages${caching})`);
@@ -253,7 +259,7 @@ function findOrCompile(
     // time.
     const part = `${file}.${basename(scratch)}`;
     let hooks: readonly Hook[] = [];
-    compileVariants(program, target, part, () => {
+    compileVariants(program, { ...target, env: { ...target.env, GOROOT: toolchain.root } }, part, () => {
       const { changes } = applyPatch(target.files.changes(), target.hasSdk ? createSdkPatch() : undefined);
       const patched = applyPatch(changes, patch);
       hooks = patched.hooks;
@@ -310,6 +316,8 @@ function compileVariants(program: string, target: ListedTarget, output: string, 
     const args = [
       ...(target.tests === undefined ? ['build'] : ['test', '-c', '-vet=off']),
       ...buildFlags,
+      // `-s` leaves out the names of WebAssembly functions. Only `withCallCounter` needs them.
+      `-ldflags=${target.tests === undefined ? '-s' : '-w'} -buildid=`,
       ...tagFlags(target, target.hasSdk),
       '-overlay',
       prepare(),
@@ -383,9 +391,9 @@ function localTarget(program: string, scratch: string, tests = testBuilds.get(pr
   return { directory, package: '.', env: {}, workspace, workspaceCopy, tests };
 }
 
-function createRequiringModule(program: string, scratch: string): Target {
+function createRequiringModule(program: string, { root }: Toolchain, scratch: string): Target {
   const directory = join(scratch, 'module');
-  const env = { GOWORK: 'off' };
+  const env = { GOWORK: 'off', GOROOT: root };
   mkdirSync(directory);
   runGo(['mod', 'init', 'detcd'], directory, env);
   try {

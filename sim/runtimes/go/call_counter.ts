@@ -1,13 +1,22 @@
 /**
  * Makes a WebAssembly module count its function calls, which measures its computing without a real clock. The
- * count is the exported global `calls`, and wraps at 32 bits. See section 5 of the WebAssembly specification.
+ * count is in its memory, and wraps at 32 bits. See section 5 of the WebAssembly specification.
  */
+import assert from 'node:assert';
 
-const Section = { global: 6, export: 7, code: 10 } as const;
-const Op = { end: 0x0b, globalGet: 0x23, globalSet: 0x24, i32Const: 0x41, i32Add: 0x6a } as const;
-const [i32Type, mutable, globalKind] = [0x7f, 1, 3];
+/** The address of the count. `simCalls` in overlay/points.go has it too. */
+export const callCounterAt = 4096;
+
+const Section = { custom: 0, code: 10 } as const;
+const Op = { localGet: 0x20, load: 0x28, store: 0x36, const: 0x41, isZero: 0x45, add: 0x6a } as const;
+/**
+ * The functions that do not count: the runtime's, whose work depends on the state of the heap, those that
+ * log, and those without a package, which have calling conventions of their own.
+ */
+const uncounted = /^(?:(?:runtime|fmt|log|log_slog|testing)\.|internal_|[^.]*$)/;
 const headerBytes = 8;
-const exportName = Buffer.from('calls');
+/** The name of the section `name`, and the id of its list of functions. */
+const namesHeader = Buffer.from('\x04name\x01');
 
 /** Encodes an unsigned integer as LEB128. */
 const encode = (value: number): number[] =>
@@ -21,47 +30,53 @@ function decode(bytes: Buffer, at: number): [value: number, end: number] {
   return [byte - 128 + 128 * rest, end];
 }
 
-/** Returns a section's vector with one more item. */
-function append(vector: Buffer, item: readonly number[]): Buffer {
-  const [count, start] = decode(vector, 0);
-  return Buffer.concat([Buffer.from(encode(count + 1)), vector.subarray(start), Buffer.from(item)]);
-}
+/** Go resumes a function by calling it again, with a first argument that is not 0. That is no new call. */
+const increment = Buffer.from([
+  ...[Op.const, 0, Op.const, 0, Op.load, 2, ...encode(callCounterAt)],
+  ...[Op.localGet, 0, Op.isZero, Op.add, Op.store, 2, ...encode(callCounterAt)],
+]);
 
-/** Puts instructions at the start of each function, after the declarations of its locals. */
-function prepend(code: Buffer, instructions: Buffer): Buffer {
-  let [, at] = decode(code, 0);
-  const parts = [code.subarray(0, at)];
-  while (at < code.length) {
-    const [size, start] = decode(code, at);
-    let [groups, first] = decode(code, start);
-    // A group is a count and a type.
-    for (; groups > 0; groups--) first = decode(code, first)[1] + 1;
-    at = start + size;
-    const newSize = Buffer.from(encode(size + instructions.length));
-    parts.push(newSize, code.subarray(start, first), instructions, code.subarray(first, at));
+/** Returns the items of a vector, each of which has `skipped` integers, then its size, and then its bytes. */
+function itemsOf(vector: Buffer, skipped = 0): Buffer[] {
+  let [count, at] = decode(vector, 0);
+  const items: Buffer[] = [];
+  for (; count > 0; count--) {
+    for (let each = 0; each < skipped; each++) at = decode(vector, at)[1];
+    const [size, start] = decode(vector, at);
+    items.push(vector.subarray(start, (at = start + size)));
   }
-  return Buffer.concat(parts);
+  return items;
 }
 
-/** Returns the module with the counter. Like all of Go's, it must define globals, and import none. */
+/** Puts `increment` at the start of a function, after the declarations of its locals. */
+function counting(body: Buffer): Buffer {
+  let [groups, first] = decode(body, 0);
+  // A group is a count and a type.
+  for (; groups > 0; groups--) first = decode(body, first)[1] + 1;
+  return Buffer.concat([body.subarray(0, first), increment, body.subarray(first)]);
+}
+
+const withSize = (bytes: Buffer): Buffer[] => [Buffer.from(encode(bytes.length)), bytes];
+
+/**
+ * Returns the module with the counter, and without its last section, which must have its functions' names.
+ */
 export function withCallCounter(module: Buffer): Buffer {
-  const parts = [module.subarray(0, headerBytes)];
-  let index: number[] = [];
+  const sections: { readonly id: number; readonly body: Buffer }[] = [];
   for (let at = headerBytes; at < module.length;) {
     const id = module.readUint8(at);
     const [size, start] = decode(module, at + 1);
-    let body = module.subarray(start, (at = start + size));
-    if (id === Section.global) {
-      index = encode(decode(body, 0)[0]);
-      body = append(body, [i32Type, mutable, Op.i32Const, 0, Op.end]);
-    } else if (id === Section.export)
-      body = append(body, [exportName.length, ...exportName, globalKind, ...index]);
-    else if (id === Section.code)
-      body = prepend(
-        body,
-        Buffer.from([Op.globalGet, ...index, Op.i32Const, 1, Op.i32Add, Op.globalSet, ...index]),
-      );
-    parts.push(Buffer.from([id, ...encode(body.length)]), body);
+    sections.push({ id, body: module.subarray(start, (at = start + size)) });
   }
-  return Buffer.concat(parts);
+  const last = sections.pop();
+  assert(last?.id === Section.custom && last.body.subarray(0, namesHeader.length).equals(namesHeader));
+  const names = itemsOf(last.body.subarray(decode(last.body, namesHeader.length)[1]), 1);
+  const parts = sections.flatMap(({ id, body }) => {
+    if (id !== Section.code) return [Buffer.of(id), ...withSize(body)];
+    const functions = itemsOf(body).flatMap((each, index) =>
+      withSize(uncounted.test(String(names[index])) ? each : counting(each)),
+    );
+    return [Buffer.of(id), ...withSize(Buffer.concat([Buffer.from(encode(names.length)), ...functions]))];
+  });
+  return Buffer.concat([module.subarray(0, headerBytes), ...parts]);
 }

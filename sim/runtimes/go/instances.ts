@@ -21,8 +21,6 @@ type ImportResolver = (module: string, name: string) => Imports[string];
 /** One instance of a module, with its memory. */
 export class Instance {
   readonly memory: { readonly buffer: ArrayBuffer };
-  /** See call_counter.ts. Its first value is arbitrary. */
-  readonly callCounter: { readonly value: number } | undefined;
   /** The address of Go's variable for the end of the used memory. Go zeroes what it gives back. */
   memoryEndAt = 0;
   private readonly module: WasmModule;
@@ -39,7 +37,7 @@ export class Instance {
     const imports: Record<string, Imports> = {};
     for (const [index, each] of wasm.Module.imports(module).entries())
       (imports[each.module] ??= {})[each.name] = (...args) => this.calls[index]?.(...args);
-    const { memory, _start: start, calls } = new wasm.Instance(module, imports).exports;
+    const { memory, _start: start } = new wasm.Instance(module, imports).exports;
     this.image = images.get(module) ?? new Uint8Array(memory.buffer).slice();
     images.set(module, this.image);
     // Go would grow its memory in small steps, and V8 collects garbage at each. Pages cost nothing until
@@ -49,7 +47,6 @@ export class Instance {
     this.memory = memory;
     this.bytes = memory.buffer.byteLength;
     this.start = start;
-    this.callCounter = calls;
   }
 
   /** Returns an instance in its initial state. */

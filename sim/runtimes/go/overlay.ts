@@ -5,6 +5,7 @@
  *
  * - The standard library gets the files in `overlay/`, and calls to them at the start of some functions. An
  *   edit never adds a line, so stack traces keep their line numbers.
+ * - Those that concern goroutines, clocks and randomness are in scheduling_edits.ts.
  * - It also gets the system calls of Linux (linux_library.ts).
  * - Other packages get the files that Linux would compile (linux_files.ts).
  *
@@ -17,7 +18,8 @@ import { packageRoot } from '../../../core/host/package_root.ts';
 import { UsageError } from '../../base/input.ts';
 import { declaredNames } from './declarations.ts';
 import { portToLinux } from './linux_library.ts';
-import { supportedRelease, type Toolchain } from './toolchain.ts';
+import { editScheduling, type Prologues, schedulingFiles, schedulingPrologues } from './scheduling_edits.ts';
+import type { Toolchain } from './toolchain.ts';
 
 /** The new contents of files, by path. */
 export type Overlay = Map<string, string>;
@@ -32,38 +34,14 @@ export const overlayFile = (name: string): string =>
 const unsupported = (feature: string): string => `SimUnsupported("${feature}")`;
 
 /** The statements that are put at the start of functions, by file and function. */
-const prologues: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+const prologues: Prologues = {
   'runtime/os_wasm.go': { osinit: 'simStart()' },
-  'runtime/os_wasip1.go': {
-    nanotime1: 'return simMonotonicClock()',
-    walltime1: 'return simWallClock()',
-  },
-  'runtime/proc.go': {
-    runqget: 'simShuffle(pp)',
-    Gosched: 'simPoint()',
-    getGodebugEarly: 'return "", false',
-  },
-  'runtime/time.go': {
-    modify: 'if !t.isFake { simTimer(float64(when), period > 0) }',
-    timeSleep: 'ns = simSleepNs(ns)',
-  },
-  'runtime/select.go': { selectgo: 'simPoint()' },
-  'runtime/chan.go': Object.fromEntries(
-    ['chansend1', 'chanrecv1', 'chanrecv2', 'selectnbsend', 'selectnbrecv', 'closechan'].map((name) => [
-      name,
-      'simPoint()',
-    ]),
-  ),
+  'runtime/proc.go': { getGodebugEarly: 'return "", false' },
   // On WebAssembly, a traceback from the scheduler's stack runs past its end, and can crash the program.
   'runtime/mprof.go': { mProf_Malloc: 'if getg() == mp.g0 { return }' },
   'runtime/panic.go': { startpanic_m: 'simCrash()' },
   // It would spin.
   'runtime/sigqueue.go': { signalWaitUntilIdle: 'return' },
-  'sync/mutex.go': { Lock: 'simPoint()' },
-  'sync/rwmutex.go': { RLock: 'simPoint()' },
-  'sync/waitgroup.go': { Add: 'simPoint()' },
-  // A loop that waits for a time must let that time pass.
-  'time/time.go': { Now: 'simPoint()', Since: 'simPoint()', Until: 'simPoint()' },
   'os/signal/signal_unix.go': {
     loop: 'simLoop()',
     enableSignal: 'simSetSignal(int32(sig), simNotify)',
@@ -103,8 +81,6 @@ const prologues: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     joinIPv6Group: 'return fd.simJoin(ip)',
   },
   'time/zoneinfo_wasip1.go': { initLocal: 'if simInitLocal() { return }' },
-  // A timer that is due at once may be part of a polling loop.
-  'time/sleep.go': { when: 'if d < 50*Microsecond { simPoint() }' },
   'os/exec/lp_wasm.go': { lookPath: 'simReportChild()' },
   'os/exec/exec.go': { Start: 'c.simRefuse()' },
   'net/sockopt_fake.go': {
@@ -126,25 +102,40 @@ const prologues: Readonly<Record<string, Readonly<Record<string, string>>>> = {
  * Returns the changes to the standard library. Only a user's program needs `reportsPanics`, which reports the
  * panics that it handles. Throws UsageError if a place to edit is missing.
  */
-export function standardOverlay({ root, version }: Toolchain, reportsPanics = true): Overlay {
+export function standardOverlay(
+  { root, version }: Pick<Toolchain, 'root' | 'version'>,
+  reportsPanics = true,
+): Overlay {
   const overlay: Overlay = new Map();
   const pathOf = (file: string): string => join(root, 'src', file);
+  const find = (file: string): string | undefined =>
+    overlay.get(pathOf(file)) ?? (existsSync(pathOf(file)) ? readFileSync(pathOf(file), 'utf8') : undefined);
   const edit = (file: string, anchor: RegExp, replace: (match: string) => string): void => {
-    const path = pathOf(file);
-    const source = overlay.get(path) ?? (existsSync(path) ? readFileSync(path, 'utf8') : '');
+    const source = find(file) ?? '';
     if (!anchor.test(source))
       throw new UsageError(
-        `${version} is not supported: ${path} has no match for ${anchor}. Install an unmodified Go ${supportedRelease} from https://go.dev/dl.`,
+        `detcd cannot adapt the standard library of ${version}: src/${file} has no match for ${anchor}. Unless you have changed that file, this Go is newer than detcd: upgrade detcd, or select an earlier patch release with GOTOOLCHAIN.`,
       );
-    overlay.set(path, source.replace(anchor, replace));
+    overlay.set(pathOf(file), source.replace(anchor, replace));
   };
-  for (const [file, functions] of Object.entries(prologues))
+  for (const [file, functions] of [prologues, schedulingPrologues].flatMap((each) => Object.entries(each)))
     for (const [name, statement] of Object.entries(functions))
       edit(
         file,
         new RegExp(`^func (?:\\([^)]*\\) )?${name}\\(.*?\\{`, 'm'),
         (head) => `${head} ${statement};`,
       );
+  editScheduling(edit);
+  for (const [folder, names] of Object.entries(schedulingFiles))
+    for (const name of names)
+      overlay.set(
+        pathOf(`${folder}/${name}_${addedName}`),
+        overlayFile(`${name}.go`).replace(/^package \w+/m, `package ${posix.basename(folder)}`),
+      );
+  // Go 1.27 marks and escapes parts of a test's log for `go tool test2json`, which does not read it here.
+  edit('testing/testing.go', /^func \(o \*outputWriter\) writeLine[^]*?^\}/m, (body) =>
+    body.replaceAll('o.c.chatty.json', 'false'),
+  );
   edit('runtime/rt0_wasip1_wasm.s', /^TEXT _rt0_wasm_wasip1\(.*/m, () => overlayFile('pause.s'));
   // One thread needs no barrier, so the compiler may inline these. `Casp1` would bring a write barrier along.
   edit('internal/runtime/atomic/atomic_wasm.go', /^\/\/go:noinline(?=\nfunc (?!Casp1))/gm, () => '//');
@@ -169,12 +160,8 @@ export function standardOverlay({ root, version }: Toolchain, reportsPanics = tr
   overlay.set(pathOf('runtime/netpoll_wasip1.go'), overlayFile('netpoll.go'));
   for (const folder of ['runtime', 'syscall', 'net', 'os/signal'])
     overlay.set(pathOf(`${folder}/${addedName}`), overlayFile(`${folder.replace('os/', '')}.go`));
-  for (const name of ['sync', 'time'])
-    overlay.set(
-      pathOf(`${name}/${addedName}`),
-      overlayFile('point.go').replace('package sync', `package ${name}`),
-    );
   portToLinux({
+    has: (file) => find(file) !== undefined,
     read(file) {
       edit(file, /^package /m, (same) => same);
       return overlay.get(pathOf(file)) as string;

@@ -54,15 +54,26 @@ const testIntensities = [
 
 /**
  * Preempts the Go tests on all clients from their start. It has no family, so it also applies without faults.
- * Only then are flaky tests the subject, and stalls may be long.
+ * Only then are flaky tests the subject, and stalls may be long. They spare the tests' timeouts, unless
+ * `allowsOverruns` is set.
  */
-export function testPreemptionStrategies(nemesis: Nemesis, { seed, settings }: WorkloadContext): Strategy[] {
+export function testPreemptionStrategies(
+  nemesis: Nemesis,
+  { seed, settings }: WorkloadContext,
+  allowsOverruns: boolean,
+): Strategy[] {
   function* run(): Script {
     const rung = testIntensities[(Number(seed) - 1) % testIntensities.length];
     const own = rung === undefined ? nemesis.random.pick(testIntensities) : rung;
     const intensity = settings.injectsFaults ? reordering : own;
     for (const client of nemesis.clientMachines)
-      if (intensity !== null) nemesis.preempt(client, { ...intensity, decays: true, forMs: durationMsMax });
+      if (intensity !== null)
+        nemesis.preempt(client, {
+          ...intensity,
+          decays: true,
+          ...(!allowsOverruns && { sparesTimeouts: true }),
+          forMs: durationMsMax,
+        });
     yield* [];
   }
   return [{ name: 'preemption', isDrawn: true, run }];

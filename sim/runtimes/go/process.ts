@@ -157,7 +157,6 @@ export class GoProcess implements Process, Kernel {
     );
     this.instance = instance;
     memory.source = instance.memory;
-    if (instance.callCounter !== undefined) this.scheduler.chargeCalls(instance.callCounter);
     host.onEnd(() => this.release());
     host.readStack = (stack) => this.sitesInTrace(stack).map(({ file, line }) => ({ file, line }));
     const goroutines = new Goroutines(this.memory, this.symbols);
@@ -220,7 +219,10 @@ export class GoProcess implements Process, Kernel {
       this.setResult(0);
       return call(...[0, 8, 16, 24, 32, 40].map((offset) => memory.int64(frameAt + offset)));
     });
-    return (...args) => this.scheduler.finishCall(dispatch(...args) as number);
+    return (number: never, frameAt: never, isFree: number) => {
+      const errno = dispatch(number, frameAt) as number;
+      return isFree === 0 ? this.scheduler.finishCall(errno) : errno;
+    };
   }
 
   private resume(): void {
@@ -364,7 +366,10 @@ export class GoProcess implements Process, Kernel {
       // The runtime calls these two only to give way to other threads.
       sched_yield: () => 0,
       poll_oneoff: () => 0,
-      main: () => this.unsupportedCalls.onMain(),
+      main: () => {
+        scheduler.onMain();
+        this.unsupportedCalls.onMain();
+      },
       hostname: (into: number, room: number) => memory.setText(into, room, host.name),
       crash: () => {
         // Go's report of a deadlock has the stack of only one goroutine.

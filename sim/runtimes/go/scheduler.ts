@@ -1,8 +1,8 @@
 /**
  * Decides when the goroutines of one process run. Go's runtime does the switching, and asks here:
  *
- *     preempt   whether a goroutine stalls at a preemption point: a lock, a channel operation, a reading of
- *               the clock or the return from a system call. A `preempt` fault decides
+ *     preempt   whether a goroutine stalls at a preemption point: a lock, a channel operation, an atomic
+ *               operation or the return from a system call. A `preempt` fault decides
  *     poll      what has happened, once no goroutine can run. If nothing has, the process pauses
  *
  * A turn lasts from one pause to the next, and takes no virtual time. So the clocks are set once per turn,
@@ -10,45 +10,44 @@
  * runnable goroutine is next.
  *
  * A system call moves Go's clock ahead of the machine's. Once that lead is large, the caller waits it out. In
- * a test, so do function calls, because a test may compute until a deadline.
+ * a test, so does long computing (see computing.ts).
  */
-import { nsPerMs } from '../../../core/limits.ts';
 import { msg } from '../../base/message.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import { Kind } from '../../trace/kinds.ts';
-import type { Preemption } from '../../world/preemption.ts';
+import type { Preemption, Stall } from '../../world/preemption.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { drawLatenessNs } from '../../world/time.ts';
 import { formatShortDuration } from '../../faults/fault.ts';
 import type { Moment, RuntimeWaits } from '../../run/world/snapshot.ts';
 import { isInSdk } from './antithesis_sdk.ts';
 import { ownCallSite, requesterOf } from './call_sites.ts';
+import { Computing } from './computing.ts';
 import { Goroutines } from './goroutines.ts';
 import { SharedState, uptimeNs } from './shared_state.ts';
 import { pointsPerSlice, Slices } from './slices.ts';
+import { Stalls } from './stalls.ts';
 import type { Site, Symbols } from './symbols.ts';
 import type { Imports, Memory } from './wasm.ts';
 
 /** The constants of overlay/netpoll.go and overlay/syscall.go. */
 const mustPause = 2;
 const pending = 0xffff;
+/** The flags of `simClassifyCall` in overlay/points.go. */
+const Caller = { isOwn: 1, isFixed: 2 } as const;
+const isAtomic = (name: string): boolean =>
+  name.startsWith('sync/atomic.') || name.startsWith('sync.(*Map).');
 
 const billion = 1_000_000_000n;
-/** Deadlines this close count as the same. Each reading moves Go's clock, so they are never equal. */
+/** Deadlines this close count as the same. Go adds a little to each (see overlay/clock.go). */
 const deadlineSlackNs = 10_000;
 const slotOf = (deadlineNs: number): number => Math.floor(deadlineNs / deadlineSlackNs);
 
 /** The time of a system call. On ext4, a small write takes 6 µs, a new file 12 µs, and a rename 30 µs. */
 const systemCallNs = 20_000;
 const leadNsMax = 500_000;
-/** The time of a function call with its body, on a fast computer. */
-const callNs = 4;
 /** Calls are charged at every this many points. */
 const pointsPerCharge = 8;
-/** After this much computing, a goroutine waits, so that the others and the I/O get their turn. */
-const quantumNs = nsPerMs;
-/** This many calls count as one event of the run's budget. */
-const callsPerEvent = 1000;
 
 /** The scheduler and the clocks of one process. */
 export class GoScheduler {
@@ -57,7 +56,6 @@ export class GoScheduler {
   private readonly symbols: Symbols;
   /** Continues the process until it pauses again. */
   private readonly runTurn: () => void;
-  private readonly onStall: (stallNs: number) => void;
   private readonly lateness: RandomStream;
   /** The queue of events that `poll` has yet to return. */
   private readonly events: number[] = [];
@@ -77,10 +75,9 @@ export class GoScheduler {
   /** The first trace event that `attributeEvents` has not seen. */
   private nextEvent = 0;
   private onNextPoint: ((site: Site | null, sp: number) => void) | null = null;
-  /** Null unless calls take time. `charged` is the counter's value up to which they have. */
-  private callCount: { readonly counter: { readonly value: number }; charged: number } | null = null;
-  /** Since a goroutine last waited for its computing. */
-  private computedNs = 0;
+  /** Null unless calls take time. Then there are no slices. */
+  private readonly computing: Computing | null;
+  private readonly stalls: Stalls;
   private readonly slices: Slices;
   /** Null unless a recorder captures source lines. */
   private readonly goroutines: Goroutines | null = null;
@@ -100,7 +97,8 @@ export class GoScheduler {
     this.memory = memory;
     this.symbols = symbols;
     this.runTurn = runTurn;
-    this.onStall = onStall;
+    this.stalls = new Stalls(host, onStall);
+    this.computing = symbols.build.countsCalls ? new Computing(host.world, memory) : null;
     this.slices = new Slices(host);
     host.machine.isPreemptible = true;
     this.nextEvent = host.world.trace.length;
@@ -112,9 +110,9 @@ export class GoScheduler {
     });
   }
 
-  /** Makes the calls that a counter counts from now on take time. */
-  chargeCalls(counter: { readonly value: number }): void {
-    this.callCount = { counter, charged: counter.value };
+  /** Called when all packages are initialized. Their number must not affect the run. */
+  onMain(): void {
+    this.computing?.reset();
   }
 
   /** Takes the address of the shared variables, and begins the first turn. */
@@ -136,10 +134,10 @@ export class GoScheduler {
   }
 
   private updateQuietPoints(): void {
-    const needsPoints = this.preemption !== null || this.goroutines !== null || this.onNextPoint !== null;
-    const beforeCharge = this.shared.points | (pointsPerCharge - 1);
-    const quiet = this.callCount === null ? pointsPerSlice : Math.min(pointsPerSlice, beforeCharge);
-    this.shared.setQuietPoints(needsPoints ? 0 : quiet);
+    const isObserved = this.goroutines !== null || this.onNextPoint !== null;
+    const quiet = this.computing === null ? pointsPerSlice : this.shared.points | (pointsPerCharge - 1);
+    this.shared.setQuietPoints(isObserved || this.preemption !== null ? 0 : quiet >>> 0);
+    this.shared.setIsObserved(isObserved);
   }
 
   /** See `Kernel.block`. */
@@ -167,30 +165,48 @@ export class GoScheduler {
   /** Calls back with the line that has made the current system call and its stack, as the call returns. */
   locateCall(callback: (site: Site | null, sp: number) => void): void {
     this.onNextPoint = callback;
-    this.shared.setQuietPoints(0);
+    this.updateQuietPoints();
   }
 
   get calls(): Imports {
+    const { symbols, stalls } = this;
     return {
       preempt: (sp: number) => this.preempt(sp),
+      observe: (sp: number) => this.observe(sp, symbols.siteOnStack(sp)),
+      classify_call(sp: number) {
+        const { isOwn, isFixed } = symbols.callerOf(sp, isAtomic);
+        return (isOwn ? Caller.isOwn : 0) | (isFixed ? Caller.isFixed : 0);
+      },
+      is_line_on_stack(pc: number, sp: number) {
+        const site = symbols.siteOfCall(pc >>> 0);
+        return site !== null && symbols.sitesOnStack(sp).some(({ id }) => id === site.id);
+      },
       poll: (delayNs: number) => this.poll(delayNs),
       wait: (goroutine: number) => {
         this.operation.goroutine = goroutine;
         this.nextEvent = this.host.world.trace.length;
       },
       result: (goroutine: number) => this.results.get(goroutine),
-      timer: (whenNs: number, isPeriodic: number) => this.onTimerSet(whenNs - uptimeNs, isPeriodic !== 0),
+      timer_set: (id: number, whenNs: number, isPeriodic: number, isSleep: number) => {
+        const deadlineNs = whenNs - uptimeNs;
+        this.onTimerSet(deadlineNs, isPeriodic !== 0);
+        if (isPeriodic === 0 && isSleep === 0 && this.preemption?.settings.sparesTimeouts === true)
+          stalls.addTimeout(id, deadlineNs, this.shared.clockNs);
+      },
+      timer_stopped: (id: number) => stalls.removeTimeout(id),
+      alarm_set: () => stalls.removeLastTimeout(),
+      stalled_ns: () => stalls.stalledNs,
     };
   }
 
   /** Returns the time on Go's monotonic clock. */
   readMonotonicNs(): number {
-    return uptimeNs + ++this.shared.clockNs;
+    return uptimeNs + this.shared.clockNs;
   }
 
   /** Returns the wall-clock time. */
   readWallNs(): bigint {
-    return this.host.wallNs() + BigInt(++this.shared.clockNs - this.host.nowNs());
+    return this.host.wallNs() + BigInt(this.shared.clockNs - this.host.nowNs());
   }
 
   /** Returns the wall-clock time as whole seconds and the rest. */
@@ -214,7 +230,6 @@ export class GoScheduler {
     this.nextEvent = this.host.world.trace.length;
     if (event !== undefined) return event;
     shared.points = 0;
-    this.computedNs = 0;
     this.deadlineNs = delayNs < 0 ? Infinity : shared.clockNs + delayNs;
     this.arm();
     return mustPause;
@@ -250,11 +265,9 @@ export class GoScheduler {
     recorder.causedBy(this.timerCauses.get(slot) ?? this.timerCauses.get(slot - 1) ?? -1, this.runTurn);
   }
 
-  private preempt(sp: number): boolean {
-    const site = this.symbols.siteOnStack(sp);
-    const computedNs = this.chargeComputing();
-    // Production builds lack the SDK's locks, and a crash during a stall would lose the assertion.
-    if (site !== null && isInSdk(site.file)) return false;
+  /** Gives a stack to those that wait for one. It never changes the run. */
+  private observe(sp: number, site: Site | null): void {
+    if (site !== null && isInSdk(site.file)) return;
     if (this.onNextPoint !== null) {
       this.onNextPoint(site, sp);
       this.onNextPoint = null;
@@ -262,12 +275,19 @@ export class GoScheduler {
     }
     this.attributeEvents(sp);
     if (this.goroutines !== null) this.recordPoint(this.goroutines, sp);
-    const stallNs = Math.max(
-      computedNs,
-      this.shared.points > pointsPerSlice ? this.slices.charge(site) : this.drawStallNs(site),
-    );
-    if (stallNs <= 0) return false;
-    this.block((finish) => this.waitForCpu(stallNs, () => finish(0)));
+  }
+
+  private preempt(sp: number): boolean {
+    const site = this.symbols.siteOnStack(sp);
+    const computedNs = this.chargeComputing();
+    // Production builds lack the SDK's locks, and a crash during a stall would lose the assertion.
+    if (site !== null && isInSdk(site.file)) return false;
+    this.observe(sp, site);
+    const isSliceOver = this.computing === null && this.shared.points > pointsPerSlice;
+    const busyNs = isSliceOver ? this.slices.charge(site) : computedNs;
+    const stall = isSliceOver ? null : this.drawStall(site);
+    if (stall === null && busyNs <= 0) return false;
+    this.block((finish) => this.stalls.wait(stall, busyNs, () => finish(0)));
     return true;
   }
 
@@ -276,31 +296,11 @@ export class GoScheduler {
    * Neither may depend on the points at which Go asks only for a recorder.
    */
   private chargeComputing(): number {
-    const { callCount: count, shared, host } = this;
-    if (count === null) return 0;
-    // Asking is a call too.
-    count.charged++;
-    if (shared.points % pointsPerCharge !== 0) return 0;
-    const calls = (count.counter.value - count.charged) >>> 0;
-    count.charged = count.counter.value;
-    host.world.computingEvents += calls / callsPerEvent;
+    const { computing, shared } = this;
+    if (computing === null || shared.points % pointsPerCharge !== 0) return 0;
     this.updateQuietPoints();
-    shared.clockNs += calls * callNs;
-    this.computedNs += calls * callNs;
-    if (this.computedNs < quantumNs) return 0;
-    this.computedNs = 0;
-    return shared.clockNs - host.nowNs();
-  }
-
-  /**
-   * Calls `proceed` after a stall. A stall that would end during a pause starts again when the process
-   * resumes, so the other goroutines are the first to learn what has happened meanwhile.
-   */
-  private waitForCpu(stallNs: number, proceed: () => void): void {
-    const { scheduler } = this.host.world;
-    const dueNs = scheduler.nowNs + stallNs;
-    this.onStall(stallNs);
-    this.host.post(() => (scheduler.nowNs > dueNs ? this.waitForCpu(stallNs, proceed) : proceed()), stallNs);
+    const computedNs = computing.charge(shared.clockNs);
+    return computedNs === 0 ? 0 : (shared.clockNs += computedNs) - this.host.nowNs();
   }
 
   private recordPoint(goroutines: Goroutines, sp: number): void {
@@ -345,16 +345,18 @@ export class GoScheduler {
       recorder.sources.set(event, source);
   }
 
-  private drawStallNs(site: Site | null): number {
+  private drawStall(site: Site | null): Stall | null {
     const { world, machine } = this.host;
     const { preemption } = this;
     const { nowNs } = world.scheduler;
-    if (preemption === null || site === null) return 0;
-    const stall = preemption.drawStall(site, nowNs);
-    if (stall === null) return 0;
+    if (preemption === null || site === null) return null;
+    const drawn = preemption.drawStall(site, nowNs);
+    if (drawn === null) return null;
+    const stall = { ...drawn, stallNs: this.stalls.limit(drawn.stallNs, this.shared.clockNs) };
     const { line, stallNs } = stall;
     const { lines, stalls, decays } = preemption.settings;
     world.stalledLines.add(line);
+    world.stalledPoints.add(preemption.settings, stall);
     if (decays === true) world.testStalls.add(stall);
     // Without a list there can be thousands.
     if ((lines ?? stalls) !== undefined && world.recorder !== null) {
@@ -366,6 +368,6 @@ export class GoScheduler {
       );
       this.stall = { endNs: nowNs + stallNs, lines: new Set() };
     }
-    return stallNs;
+    return stall;
   }
 }

@@ -10,10 +10,11 @@ const Offset = {
   clockNs: 0,
   wallSeconds: 8,
   wallNs: 16,
-  order: 24,
+  seed: 24,
   points: 32,
   quietPoints: 36,
   hasEvents: 40,
+  isObserved: 41,
 } as const;
 
 /** Go's monotonic clock must not start at 0. */
@@ -25,14 +26,14 @@ export class SharedState {
   private readonly memory: Memory;
   private readonly address: number;
 
-  /** `order` seeds the generator that picks among the runnable goroutines. */
-  constructor(memory: Memory, address: number, order: RandomStream) {
+  /** `random` seeds the streams of all goroutines. */
+  constructor(memory: Memory, address: number, random: RandomStream) {
     this.memory = memory;
     this.address = address;
-    for (const half of [0, 4]) memory.setUint32(address + Offset.order + half, order.below(2 ** 32));
+    for (const half of [0, 4]) memory.setUint32(address + Offset.seed + half, random.below(2 ** 32));
   }
 
-  /** The last reading of the machine's clock. Each is 1 ns later than the one before, as Go's GC expects. */
+  /** Go's monotonic clock. It is the machine's, plus the time that this turn has taken. */
   get clockNs(): number {
     return this.memory.int64(this.address + Offset.clockNs) - uptimeNs;
   }
@@ -57,13 +58,18 @@ export class SharedState {
 
   /** Sets whether `poll` has an event to return. */
   setHasEvents(hasEvents: boolean): void {
-    this.memory.setUint32(this.address + Offset.hasEvents, Number(hasEvents));
+    this.memory.view.setUint8(this.address + Offset.hasEvents, Number(hasEvents));
+  }
+
+  /** Sets whether Go shows its stack at the points that do not count, such as those of a log call. */
+  setIsObserved(isObserved: boolean): void {
+    this.memory.view.setUint8(this.address + Offset.isObserved, Number(isObserved));
   }
 
   /** Sets the machine's monotonic clock and its wall clock. Go's next reading is not before either. */
   setTime(nowNs: number, wallNs: bigint): void {
     const { memory, address } = this;
-    this.clockNs = Math.max(this.clockNs, nowNs - 1);
+    this.clockNs = Math.max(this.clockNs, nowNs);
     memory.setInt64(address + Offset.wallSeconds, Number(wallNs / billion));
     memory.setInt64(address + Offset.wallNs, Number(wallNs % billion) - nowNs - uptimeNs);
   }

@@ -74,6 +74,15 @@ export function isStandardFile({ standardFolders, ownPackages }: GoBuild, path: 
 /** Returns a path from a stack trace without its module's version. */
 export const withoutVersion = (path: string): string => path.replace(/@[^/]*/, '');
 
+/**
+ * Returns the last name in a function's declaration. A closure counts as the function around it, because its
+ * own name depends on what the compiler has inlined: `store.(*Store).Put.func1.2` gives `Put`.
+ */
+function declaredName(name: string): string {
+  const outer = name.replace(/\[.*\]/, '').replace(/(?:\.(?:func|gowrap|deferwrap)?\d+|-range\d+|-fm)+$/, '');
+  return outer.slice(outer.lastIndexOf('.') + 1);
+}
+
 /** The symbol table of one process. */
 export class Symbols {
   readonly build: GoBuild;
@@ -114,6 +123,20 @@ export class Symbols {
   /** Returns the functions on a stack, innermost first, including the inlined ones. */
   activationsOnStack(sp: number): Activation[] {
     return [...this.framesOnStack(sp)].flatMap(({ activations }) => activations);
+  }
+
+  /**
+   * Finds the caller of the operation in a stack's innermost frame, by skipping the functions that `isInside`
+   * accepts. `isFixed` says that the operation's return address alone has decided it.
+   */
+  callerOf(sp: number, isInside: (name: string) => boolean): { isOwn: boolean; isFixed: boolean } {
+    let depth = 0;
+    for (const { activations } of this.framesOnStack(sp)) {
+      const caller = activations.find(({ name }) => !isInside(name));
+      if (caller !== undefined) return { isOwn: caller.site !== null, isFixed: depth <= 1 };
+      depth++;
+    }
+    return { isOwn: false, isFixed: false };
   }
 
   /** Returns the name of the function that owns a stack's innermost frame. */
@@ -166,24 +189,27 @@ export class Symbols {
 
   private activationsIn(func: number, block: number): Activation[] {
     const { memory } = this;
-    const site = this.siteIn(func, block);
-    const nameAt = (field: number): string => memory.cString(this.table(Header.names) + memory.uint32(field));
+    const activationAt = (field: number): Activation => {
+      const name = memory.cString(this.table(Header.names) + memory.uint32(field));
+      return { name, site: this.siteIn(func, block, name) };
+    };
     const tableCount = memory.uint32(func + Func.tableCount);
     const index =
       tableCount > inlineIndexTable ? this.valueAt(func + Func.tables + 4 * inlineIndexTable, block) : -1;
-    if (index < 0) return [{ name: nameAt(func + Func.name), site }];
+    if (index < 0) return [activationAt(func + Func.name)];
     const tree = this.data + memory.uint32(func + Func.tables + 4 * (tableCount + inlineTreeData));
     const call = tree + index * InlinedCall.bytes;
     const callers = this.activationsIn(func, memory.uint32(call + InlinedCall.parent));
-    return [{ name: nameAt(call + InlinedCall.name), site }, ...callers];
+    return [activationAt(call + InlinedCall.name), ...callers];
   }
 
-  private siteIn(func: number, block: number): Site | null {
+  private siteIn(func: number, block: number, functionName: string): Site | null {
     const path = this.fileOf(func, this.valueAt(func + Func.file, block));
     if (isStandardFile(this.build, path)) return null;
     const [file, line] = [withoutVersion(path), this.valueAt(func + Func.line, block)];
     const name = `${file}:${line}`;
-    return { file, line, name, id: lineIdOf(name), isDependency: file !== path };
+    const scope = `${file}:${declaredName(functionName)}`;
+    return { file, line, name, scope, id: lineIdOf(name), isDependency: file !== path };
   }
 
   private table(field: number): number {

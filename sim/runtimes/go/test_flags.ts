@@ -9,6 +9,8 @@ export interface TestFlags {
   readonly isVerbose: boolean;
   readonly hasFullPaths: boolean;
   readonly failsFast: boolean;
+  /** Whether stalls may outlast the tests' timeouts. `-overrun` is detcd's own flag. */
+  readonly allowsOverruns: boolean;
   /** The pattern of `-skip`, if any. */
   readonly skip: string | undefined;
   /** The binary's other flags, and then the words after `-args`. */
@@ -16,9 +18,9 @@ export interface TestFlags {
 }
 
 const valueFlags = ['-run', '-skip', '-count', '-timeout', '-parallel', '-shuffle', '-tags'];
-const switches = ['-v', '-short', '-failfast', '-fullpath'];
+const switches = ['-v', '-short', '-failfast', '-fullpath', '-overrun'];
 /** The binary does not get these as they are. */
-const ownFlags = ['-tags', '-skip', '-v', '-fullpath'];
+const ownFlags = ['-tags', '-skip', '-v', '-fullpath', '-overrun'];
 /** A process has one CPU, so by default the tests that call `t.Parallel` would not overlap. */
 const fixedArgs = ['-test.v=test2json', '-test.fullpath', '-test.paniconexit0', '-test.parallel=8'];
 
@@ -47,6 +49,7 @@ export function parseTestFlags(call: string, words: readonly string[]): TestFlag
     isVerbose: isOn('-v'),
     hasFullPaths: isOn('-fullpath'),
     failsFast: isOn('-failfast'),
+    allowsOverruns: isOn('-overrun'),
     skip: valuesOf(flags, '-skip').at(-1),
     args: [...passed.map((flag) => `-test.${flag.words.join('=').slice(1)}`), ...words.slice(end + 1)],
   };

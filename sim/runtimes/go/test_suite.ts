@@ -58,7 +58,7 @@ export function goSuite(
     files: folders.map(nameOf),
     env,
     prepare: build,
-    strategies: testPreemptionStrategies,
+    strategies: (nemesis, context) => testPreemptionStrategies(nemesis, context, flags.allowsOverruns),
     createRunner: (context) => createRunner(context, recordIn(inputsOf(context.world), build), flags, env),
   };
 }

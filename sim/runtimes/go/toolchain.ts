@@ -1,8 +1,10 @@
 /** Finds and calls the user's Go toolchain, always for the target wasip1/wasm. */
 import { spawnSync } from 'node:child_process';
+import { existsSync, symlinkSync } from 'node:fs';
+import { join, sep } from 'node:path';
 import { UsageError } from '../../base/input.ts';
 
-/** The installed Go. */
+/** One release of Go on this computer. */
 export interface Toolchain {
   /** Such as `go1.26.8`. */
   readonly version: string;
@@ -16,58 +18,72 @@ export interface Toolchain {
 export class GoCommandError extends Error {}
 
 /** The overlay edits Go's own sources, so it fits only the releases that it was written for. */
-export const supportedRelease = '1.26';
+const supportedReleases = ['1.26', '1.27'];
 
-const installHint = `Install Go ${supportedRelease} from https://go.dev/dl and add it to PATH.`;
+/** Names them in messages. */
+export const supportedGo = `Go ${supportedReleases.join(' or ')}`;
 
-/**
- * These replace the user's settings. A downloaded toolchain would be in the module cache, which an overlay
- * cannot change.
- */
-const settings = { GOOS: 'wasip1', GOARCH: 'wasm', GOWASM: '', GOTOOLCHAIN: 'local', CGO_ENABLED: '0' };
+/** These replace the user's settings. */
+const settings = { GOOS: 'wasip1', GOARCH: 'wasm', GOWASM: '', CGO_ENABLED: '0' };
 
 /**
- * Runs `go` in a directory, and returns its standard output. Throws GoCommandError if it fails, and
- * UsageError if Go is not installed.
+ * Runs `go` in a directory, and returns its standard output. With GOROOT in `env`, that toolchain runs,
+ * whichever Go would select. Throws GoCommandError if it fails, and UsageError if Go is not installed.
  */
 export function runGo(
   args: readonly string[],
   directory: string,
   env: Readonly<Record<string, string | undefined>> = {},
 ): string {
-  const { error, status, signal, stdout, stderr } = spawnSync('go', args, {
+  const own = env['GOROOT'] && join(env['GOROOT'], 'bin', process.platform === 'win32' ? 'go.exe' : 'go');
+  // Some distributions keep the command elsewhere. Then it is the one on PATH.
+  const { error, status, signal, stdout, stderr } = spawnSync(own && existsSync(own) ? own : 'go', args, {
     cwd: directory,
-    env: { ...process.env, ...settings, PWD: directory, ...env },
+    env: { ...process.env, ...settings, PWD: directory, ...(own && { GOTOOLCHAIN: 'local' }), ...env },
     encoding: 'utf8',
     maxBuffer: Infinity,
   });
   if (error !== undefined)
     throw new UsageError(
-      `Go programs need the \`go\` command, which cannot be run (${error.message}). ${installHint}`,
+      `Go programs need the \`go\` command, which cannot be run (${error.message}). Install ${supportedGo} from https://go.dev/dl and add it to PATH.`,
     );
   if (status !== 0) throw new GoCommandError(stderr.trim() || `go ${args[0]} ended with ${signal ?? status}`);
   return stdout;
 }
 
 /**
- * Returns the Go on PATH. Throws UsageError if there is none, or if it is not a supported release, and
- * GoCommandError if it does not work.
+ * Returns the toolchain that `go` selects in a directory, by GOTOOLCHAIN and by the `go` and `toolchain`
+ * lines of go.work or go.mod. Go downloads it if necessary. Throws UsageError if Go is missing or the release
+ * is not supported, and GoCommandError if it does not work.
  */
-export function findToolchain(): Toolchain {
+export function findToolchain(directory: string, env: Readonly<Record<string, string>> = {}): Toolchain {
   const [version = '', root = '', moduleCache = ''] = runGo(
     ['env', 'GOVERSION', 'GOROOT', 'GOMODCACHE'],
-    process.cwd(),
-    { GOWORK: 'off' },
+    directory,
+    env,
   ).split(/\r?\n/);
-  if (/^go(\d+\.\d+)/.exec(version)?.[1] !== supportedRelease)
-    throw new UsageError(`Go programs need Go ${supportedRelease}, but \`go\` is ${version}. ${installHint}`);
+  if (!supportedReleases.includes(/^go(\d+\.\d+)/.exec(version)?.[1] ?? ''))
+    throw new UsageError(
+      `Go programs need ${supportedGo}, but \`go\` is ${version}. Install one from https://go.dev/dl, or let Go download it: set GOTOOLCHAIN=go${supportedReleases.at(-1)}.0 or a later patch release.`,
+    );
   return { version, root, moduleCache };
+}
+
+/**
+ * Returns the toolchain under a path that an overlay may change. Go refuses an overlay inside the module
+ * cache, so a downloaded toolchain gets a link in `scratch`.
+ */
+export function outsideModuleCache(toolchain: Toolchain, scratch: string): Toolchain {
+  if (!toolchain.root.startsWith(join(toolchain.moduleCache, sep))) return toolchain;
+  const root = join(scratch, 'goroot');
+  symlinkSync(toolchain.root, root, 'junction');
+  return { ...toolchain, root };
 }
 
 /** Whether a Go that `go()` supports is on PATH. A test can use it to skip itself. */
 export function hasGo(): boolean {
   try {
-    findToolchain();
+    findToolchain(process.cwd(), { GOWORK: 'off' });
     return true;
   } catch (error) {
     if (error instanceof UsageError || error instanceof GoCommandError) return false;

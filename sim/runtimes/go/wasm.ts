@@ -20,8 +20,6 @@ interface WasmApi {
     readonly exports: {
       readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): number };
       readonly _start: () => void;
-      /** Only tests have it: see call_counter.ts. */
-      readonly calls?: { readonly value: number };
     };
   };
   readonly RuntimeError: ErrorConstructor;

@@ -17,6 +17,7 @@ interface ModuleVersion {
 /** The output of `go work edit -json`. */
 interface WorkFile {
   readonly Go?: string;
+  readonly Toolchain?: string;
   readonly Use?: readonly { readonly DiskPath: string }[] | null;
   readonly Replace?: readonly { readonly Old: ModuleVersion; readonly New: ModuleVersion }[] | null;
 }
@@ -34,10 +35,13 @@ export function findWorkspace(directory: string): string | null {
 export function copyWorkspace(path: string, scratch: string): string | null {
   const folder = dirname(path);
   if (textOf(join(folder, 'vendor/modules.txt')).startsWith('## workspace')) return null;
-  const { Go, Use, Replace } = JSON.parse(runGo(['work', 'edit', '-json', path], folder)) as WorkFile;
+  const { Go, Toolchain, Use, Replace } = JSON.parse(
+    runGo(['work', 'edit', '-json', path], folder),
+  ) as WorkFile;
   const absolute = (directory: string): string => JSON.stringify(resolve(folder, directory));
   const lines = [
     ...(Go === undefined ? [] : [`go ${Go}`]),
+    ...(Toolchain === undefined ? [] : [`toolchain ${Toolchain}`]),
     ...(Use ?? []).map(({ DiskPath }) => `use ${absolute(DiskPath)}`),
     ...(Replace ?? []).map(({ Old, New }) => {
       const target = New.Version === undefined ? absolute(New.Path) : `${New.Path} ${New.Version}`;

@@ -13,9 +13,9 @@ import type { RunFile } from '../../trace/codec.ts';
 import { type FaultGroup, scheduleGroupsOf } from '../../trace/summary/fault_groups.ts';
 import { argument, Kind } from '../../trace/kinds.ts';
 import { eventsOfKind } from '../../trace/trace.ts';
-import { stallsAt } from '../../world/preemption.ts';
 import type { Lane } from '../../base/lane.ts';
 import { findObstacle } from '../step_obstacles.ts';
+import type { StalledPoint } from '../../world/preemption.ts';
 import type { Search } from './candidates.ts';
 import { type AcceptedRemoval, mapLazily, removeChunks, removePairs, type TrySubsets } from './removal.ts';
 import { hasUnrestrictedTiming, isForbiddenLine } from '../kept_parts.ts';
@@ -353,15 +353,32 @@ export function removeStalledLines(search: Search): void {
     const fault = search.current.faultSchedule[index];
     if (fault?.kind !== 'preempt') continue;
     // A fault without a list may stall anywhere. First try to limit it to the lines at which it did stall.
-    const lines = (fault.lines ?? search.file.info.stalledLines ?? []).filter((line) =>
-      stallsAt(fault, line),
-    );
+    const isSelective = (fault.oneLineIn ?? fault.points) !== undefined;
+    const lines = isSelective
+      ? [...new Set(stalledPointsOf(search, fault.seed).map(({ line }) => line))]
+      : (fault.lines ?? search.file.info.stalledLines ?? []);
     if (fault.lines === undefined) {
       const stillFails = attemptStallingAt(search, index, lines);
       if (!stillFails) continue;
     }
     removeChunks(lines, (subsets) => attemptLineSets(search, index, [...subsets], misses));
+    attemptPoints(search, index);
   }
+}
+
+function stalledPointsOf(search: Search, seed: number): StalledPoint[] {
+  return (search.file.info.stalledPoints ?? []).filter((each) => each.seed === seed);
+}
+
+/**
+ * Adds their points to the lines of the `preempt` fault at `index`, so that it survives an edit. That comes
+ * last, because an ordinal can change when other stalls go.
+ */
+function attemptPoints(search: Search, index: number): void {
+  const fault = search.current.faultSchedule[index];
+  if (fault?.kind !== 'preempt' || fault.lines === undefined || fault.points !== undefined) return;
+  const points = [...new Set(stalledPointsOf(search, fault.seed).map(({ point }) => point))];
+  if (points.length > 0) attemptReplacement(search, index, { ...fault, points });
 }
 
 /**
@@ -396,7 +413,7 @@ function attemptStallingAt(search: Search, index: number, lines: readonly string
   // An accepted run drops the faults without an effect, so another entry may have this index by now.
   if (fault?.kind !== 'preempt') return false;
   // The list takes the place of a random subset.
-  const { oneLineIn: _, ...narrowed } = { ...fault, lines };
+  const { oneLineIn: _, points: _points, ...narrowed } = { ...fault, lines };
   if (attemptReplacement(search, index, narrowed)) return true;
   return (
     fault.oneIn > 1 && attemptReplacement(search, index, { ...narrowed, oneIn: Math.ceil(fault.oneIn / 2) })

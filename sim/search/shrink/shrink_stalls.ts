@@ -37,6 +37,7 @@ export function shrinkTestStalls(search: Search): void {
   if (stalls.length > 1 && stalls.length <= shortenedMax)
     for (const { line, visit } of stalls)
       shorten(search, (each) => each.line === line && each.visit === visit);
+  attemptList(search, listed() ?? []);
 }
 
 /** Finds the least limit on the length of the selected stalls. */
@@ -54,11 +55,21 @@ function shorten(search: Search, isSelected: (stall: Stall) => boolean): void {
   );
 }
 
+/**
+ * Tries the stalls by line, because an ordinal can change when other stalls go. Only the result gets points.
+ */
 function attemptStalls(search: Search, stalls: readonly Stall[]): boolean {
+  return attemptList(
+    search,
+    stalls.map(({ point: _, ...stall }) => stall),
+  );
+}
+
+function attemptList(search: Search, stalls: readonly Stall[]): boolean {
   const index = search.current.faultSchedule.findIndex(({ kind }) => kind === 'preempt');
   const fault = search.current.faultSchedule[index];
-  if (fault?.kind !== 'preempt') return false;
-  const { lines: _, ...settings } = fault;
+  if (fault?.kind !== 'preempt' || stalls.length === 0) return false;
+  const { lines: _, points: _points, ...settings } = fault;
   const stallNs = Math.max(...stalls.map((each) => each.stallNs));
   return attemptReplacement(search, index, { ...settings, stallNs, stalls });
 }

@@ -18,6 +18,9 @@ func simReserve(uintptr) unsafe.Pointer
 //go:linkname simPoint runtime.simPoint
 func simPoint()
 
+//go:linkname simIsFree runtime.simIsFree
+func simIsFree() bool
+
 // simFinish completes a call. The return from every call is a preemption point.
 func simFinish(errno Errno) Errno {
 	if errno == simPending {
@@ -36,11 +39,11 @@ func SimUnsupported(feature string) Errno { return simFinish(simUnsupported(feat
 //go:wasmimport detcd unsupported
 func simUnsupported(feature string) Errno
 
-// simSystemCall is given six arguments, and stores the result after them.
+// simSystemCall is given six arguments, and stores the result after them. A free call takes no time.
 //
 //go:wasmimport detcd system_call
 //go:noescape
-func simSystemCall(number uint32, frame *[7]uint64) Errno
+func simSystemCall(number uint32, frame *[7]uint64, isFree bool) Errno
 
 // simAddMemory is given the address 0 if the process has no memory left.
 //
@@ -66,10 +69,10 @@ func simHost() string {
 //go:linkname Syscall6
 func Syscall6(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) {
 	frame := [7]uint64{uint64(a1), uint64(a2), uint64(a3), uint64(a4), uint64(a5), uint64(a6)}
-	err = simSystemCall(uint32(trap), &frame)
+	err = simSystemCall(uint32(trap), &frame, simIsFree())
 	if err == simNeedsMemory {
 		if err = simAddMemory(simReserve(uintptr(frame[6])), uint32(frame[6])); err == 0 {
-			err = simSystemCall(uint32(trap), &frame)
+			err = simSystemCall(uint32(trap), &frame, simIsFree())
 		}
 	}
 	if err = simFinish(err); err != 0 {

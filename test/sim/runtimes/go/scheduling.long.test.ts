@@ -1,10 +1,9 @@
 /** The order of goroutines, and the `preempt` fault from its injection to its report. */
-import { describe, expect, it } from 'vitest';
+import { assert, describe, expect, it } from 'vitest';
 import { explained } from '../../../../sim/report/explained_run.ts';
 import { recordedRequest } from '../../../../sim/load/recorded_run.ts';
 import { runScenario } from '../../../../sim/run/run.ts';
 import { shrink } from '../../../../sim/search/shrink/shrink.ts';
-import { stallsAt } from '../../../../sim/world/preemption.ts';
 import { explain, notesOf } from '../../explain/support.ts';
 import { hasGo, lineOf, probe, scenarioOf, simulated } from './support.ts';
 
@@ -69,14 +68,15 @@ describe.runIf(hasGo)('preemption', () => {
           forNs: 2e9,
         }) as const,
     );
-    const requestWith = (isHit: boolean) => ({
-      scenario: scenarioOf({ machines }),
-      seed: '1',
-      faultSchedule: faults.filter((fault) => stallsAt(fault, withdrawal) === isHit).slice(0, 1),
-    });
-    expect(runScenario(requestWith(false)).info.verdict.violations).toEqual([]);
-    const { faultSchedule } = shrink(requestWith(true), { attempts: 100 }).after;
-    expect(faultSchedule).toMatchObject([{ lines: [withdrawal] }]);
+    const scenario = scenarioOf({ machines });
+    const requests = faults.map((fault) => ({ scenario, seed: '1', faultSchedule: [fault] }));
+    const [miss, hit] = [false, true].map((isHit) =>
+      requests.find((each) => (runScenario(each).info.stalledLines ?? []).includes(withdrawal) === isHit),
+    );
+    assert(miss !== undefined && hit !== undefined);
+    expect(runScenario(miss).info.verdict.violations).toEqual([]);
+    const { faultSchedule } = shrink(hit, { attempts: 100 }).after;
+    expect(faultSchedule).toMatchObject([{ lines: [withdrawal], points: [expect.stringContaining(file)] }]);
     expect(faultSchedule[0]).not.toHaveProperty('oneLineIn');
   });
 

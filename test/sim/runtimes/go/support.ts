@@ -7,11 +7,11 @@ import { loader } from '../../../../cli/shared/run_selection.ts';
 import { openRun, type RunRequest } from '../../../../sim/run/run.ts';
 import type { CompleteScenario, Scenario } from '../../../../sim/run/scenario/scenario.ts';
 import { go, type GoOptions, type GoService } from '../../../../sim/runtimes/go/go.ts';
-import { hasGo as isInstalled, supportedRelease } from '../../../../sim/runtimes/go/toolchain.ts';
+import { hasGo as isInstalled, supportedGo } from '../../../../sim/runtimes/go/toolchain.ts';
 import type { RunInfo } from '../../../../sim/trace/run_info.ts';
 import { hasOracle } from '../../../support/oracle.ts';
 
-export const hasGo = hasOracle(`Go ${supportedRelease}`, isInstalled(), 'install it from https://go.dev/dl');
+export const hasGo = hasOracle(supportedGo, isInstalled(), 'install it from https://go.dev/dl');
 
 export const probeFolder = fileURLToPath(new URL('testdata/probe', import.meta.url));
 

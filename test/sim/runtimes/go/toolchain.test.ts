@@ -22,8 +22,19 @@ describe('the toolchain', () => {
     const folder = folderWith({});
     writeFileSync(join(folder, 'go'), '#!/bin/sh\necho go1.21.3\n', { mode: 0o755 });
     vi.stubEnv('PATH', folder);
-    expect(() => buildGo(folder)).toThrow(/need Go 1\.\d+, but `go` is go1\.21\.3/);
+    expect(() => buildGo(folder)).toThrow(/need Go 1\.\d+ or 1\.\d+, but `go` is go1\.21\.3.*GOTOOLCHAIN/);
   });
+
+  it.skipIf(process.platform === 'win32')(
+    "is selected in the program's directory, by the user's GOTOOLCHAIN",
+    () => {
+      const folder = folderWith({ 'app/version': 'go1.99.' });
+      writeFileSync(join(folder, 'go'), '#!/bin/sh\nread v <version\necho $v$GOTOOLCHAIN\n', { mode: 0o755 });
+      vi.stubEnv('PATH', folder);
+      vi.stubEnv('GOTOOLCHAIN', '7');
+      expect(() => buildGo(join(folder, 'app'))).toThrow('`go` is go1.99.7.');
+    },
+  );
 
   it.skipIf(process.platform === 'win32')('counts as missing if it fails', () => {
     const folder = folderWith({});
@@ -34,7 +45,7 @@ describe('the toolchain', () => {
 
   it('must have the sources that the overlay edits', () => {
     const toolchain = { version: 'go1.26.0', root: folderWith({}), moduleCache: '' };
-    expect(() => standardOverlay(toolchain)).toThrow(/go1\.26\.0 is not supported/);
+    expect(() => standardOverlay(toolchain)).toThrow(/cannot adapt the standard library of go1\.26\.0/);
   });
 });
 
