@@ -18,7 +18,7 @@ import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { failureReason } from '../../sim/files/errors.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { runPage } from '../../sim/files/run_files.ts';
-import { headersOf, readViewerFile, viewerFolder } from '../shared/viewer_files.ts';
+import { headersOf, readViewerFile, viewerFolder, withMeta } from '../shared/viewer_files.ts';
 import { readTarball, tarballName } from '../view/tarball.ts';
 import { ReplayServer, type ServerFlags } from '../view/replay_server.ts';
 import { resultsAddress } from '../../sim/trace/queries/replay_requests.ts';
@@ -176,9 +176,6 @@ interface ViewerContent {
   /** Returns the response body for a path, or null for 404. */
   bodyOf(path: string): Promise<Uint8Array | string | null>;
 }
-
-const withMeta = (page: Buffer | string, attributes: string): string =>
-  page.toString().replace('</head>', () => `<meta ${attributes} /></head>`);
 
 /** Reads a file of the viewer or the docs, or the tarball that the start page offers. */
 async function readSiteFile(path: string): Promise<Buffer | string | null> {

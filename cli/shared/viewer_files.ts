@@ -23,10 +23,15 @@ export async function readViewerFile(path: string): Promise<Buffer | null> {
       .then((site) => site.file(withIndex(path).slice(1)))
       .catch(() => null);
   }
-  return /^\/(?:assets\/)?[\w-]+\.\w+$/.test(path)
-    ? readFile(join(viewerFolder(), path)).catch(() => null)
-    : null;
+  if (!/^\/(?:assets\/)?[\w-]+\.\w+$/.test(path)) return null;
+  const file = await readFile(join(viewerFolder(), path)).catch(() => null);
+  // The start page links to the docs only if its server has them.
+  return file !== null && path === '/index.html' ? Buffer.from(withMeta(file, 'name="detcd-docs"')) : file;
 }
+
+/** Adds a `<meta>` element with these attributes to a page. */
+export const withMeta = (page: Buffer | string, attributes: string): string =>
+  page.toString().replace('</head>', () => `<meta ${attributes} /></head>`);
 
 const withIndex = (path: string): string => path.replace(/\/$/, '/index.html');
 

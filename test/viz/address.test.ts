@@ -6,10 +6,11 @@ afterEach(() => void vi.useRealTimers());
 
 /** Binds a view with one parameter, which reports every change as a real view does. */
 function open(fragment: string) {
-  const bar = { href: `http://viewer.test/${fragment}`, writes: 0 };
+  const bar = { href: `http://viewer.test/${fragment}`, writes: 0, earlier: [] as string[] };
   const address = new Address({
     get: () => bar.href,
     replace: (href) => void Object.assign(bar, { href, writes: bar.writes + 1 }),
+    push: (href) => void Object.assign(bar, { href, earlier: [...bar.earlier, bar.href] }),
   });
   const view = {
     step: null as string | null,
@@ -53,6 +54,28 @@ it.each([30, 401])('stays below the limit of Safari with a change every %i ms', 
   await vi.runAllTimersAsync();
   expect(bar.writes).toBeLessThan(100);
   expect(hash()).toBe(`#run=a&step=${view.step}`);
+});
+
+it('goes to a place in a new entry, which keeps only the language and the theme', () => {
+  const { bar, address, view, hash } = open('#run=a&lang=zh&t=5');
+  view.go('2');
+  address.go({ run: 'a', step: '3' });
+  address.go({ run: 'a', step: '3' });
+  expect([view.step, hash()]).toEqual(['3', '#run=a&step=3&lang=zh']);
+  expect(bar.earlier).toEqual(['http://viewer.test/#run=a&lang=zh&t=5&step=2']);
+});
+
+it('removes and reports a refused value and an unknown name, but keeps those of a view', () => {
+  const { address, hash } = open('?utm=1#run=a&step=3&size=big&colour=red&theme=dark');
+  let refusals: readonly string[] = [];
+  address.onRefusals = (messages) => (refusals = messages);
+  expect(address.values.whole('size', 1, 9)).toBe(undefined);
+  address.refuseOthers(['run']);
+  expect(hash()).toBe('#run=a&step=3&theme=dark');
+  expect(refusals).toEqual([
+    'size=big: expected a whole number from 1 to 9',
+    'colour=red: this page has no such parameter',
+  ]);
 });
 
 it('removes a parameter from the query too', () => {

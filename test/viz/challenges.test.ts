@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { runScenario } from '../../sim/run/run.ts';
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
+import { faultsEndOf } from '../../sim/trace/summary/run_figures.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import {
   type Challenge,
@@ -195,7 +196,7 @@ describe('the challenge', () => {
       const { solution, wrong } = attempts[own.id] ?? expect.unreachable('it has no attempts');
       const waited = attempt(challenge, [15]);
       checkPasses(waited);
-      expect(scoreOf(challenge, waited)).toEqual({ status: 'not violated', faults: 0 });
+      expect(scoreOf(challenge, waited)).toEqual({ status: 'not violated', faults: 0, others: [] });
       for (const wait of [0, 1.3]) await checkSolution(challenge, [wait, ...solution]);
       for (const moves of wrong)
         expect(scoreOf(challenge, attempt(challenge, moves)).status).toBe('not violated');
@@ -216,7 +217,42 @@ it("a client's short menu cuts it off and heals it", () => {
   ]);
 });
 
+it.for<readonly [string, readonly Move[], RegExp]>([
+  ['stale-read', [['n2', 'power']], /^[12] of \d+ reads got a response/],
+  ['no-leader', [], /^The cluster always had a leader/],
+  [
+    'no-leader',
+    ['n1', 'n2', 'n3'].flatMap<Move>((name) => [[name, 'power']]).concat(2, [['n1', 'restart']]),
+    /without a leader was [2-5]\./,
+  ],
+  ['two-holders', [['c2', 'cut-off']], /^c1 was the last to take the lock/],
+  ['lost-write', everyMember('kill'), /^1 of \d+ writes were acknowledged/],
+  ['live-lease', [['n3', 'stall']], /^c2 still had its lease/],
+  ['live-lease', [['c2', 'cut-off']], /^No renewal by c2 succeeded after [23]\./],
+])(
+  'the feedback on a failed attempt at %s describes that attempt: %j',
+  { tags: 'slow' },
+  ([id, moves, expected]) => {
+    const model = modelOf(runScenario(requestOf(play(byId(id), moves))));
+    expect(scoreOf(byId(id), model.info).status).toBe('not violated');
+    expect(byId(id).view.describeHolding(model, faultsEndOf(model.info))).toMatch(expected);
+  },
+);
+
 describe('a score', () => {
+  it('leaves out the violations of the recovery phase, but not those before it', { tags: 'slow' }, () => {
+    const challenge = byId('live-lease');
+    const info = attempt(challenge, [['n3', 'stall']]);
+    // The recovery phase ends the stall, and the old leader then revokes the lease.
+    const late = info.verdict.violations[0] ?? expect.unreachable('the recovery phase has no violation');
+    expect(late.atNs).toBeGreaterThan(faultsEndOf(info));
+    const scoreWith = (changes: object) =>
+      scoreOf(challenge, { ...info, verdict: { ...info.verdict, violations: [{ ...late, ...changes }] } });
+    for (const changes of [{}, { id: challenge.goal }])
+      expect(scoreWith(changes)).toEqual({ status: 'not violated', faults: 1, others: [] });
+    expect(scoreWith({ atNs: 5e9 })).toMatchObject({ others: [{ id: late.id }] });
+  });
+
   it('is not given for more faults than the budget', { tags: 'slow' }, () => {
     const challenge = byId('no-leader');
     expect(scoreOf(challenge, attempt(challenge, everyMember('power')))).toMatchObject({

@@ -24,10 +24,23 @@ describe('the URL of a live run', () => {
     expect(named?.spec.faultSchedule).toBe(undefined);
   });
 
-  it('may set the start time, and an invalid one falls back to the default', () => {
+  it('may set the start time', () => {
     expect(at('#live=on&at=4811574096')).toMatchObject({ toNs: 4_811_574_096, toLeader: false });
-    for (const odd of ['-1', '0', 'soon', '1e30'])
-      expect(at(`#live=on&at=${odd}`)).toMatchObject({ toNs: 1_500_000_000, toLeader: true });
+  });
+
+  it.each([
+    'at=-1',
+    'at=soon',
+    'at=1e30',
+    'members=abc',
+    'members=',
+    'clients=0x2',
+    'durationMs=2.5',
+    'knobs=snapshotCount:',
+    'traffic=no',
+    'scenario=calm-days&traffic=on',
+  ])('refuses %s by name', (params) => {
+    expect(() => at(`#live=on&${params}`)).toThrow(`${params.replace(/^.*&|=$/, '')}: `);
   });
 });
 

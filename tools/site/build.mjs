@@ -34,6 +34,6 @@ run('npm', ['pack', '--loglevel=error', '--ignore-scripts', '--pack-destination'
   shell,
   stdio: ['ignore', 'ignore', 'inherit'],
 });
-const tarball = `<meta name="detcd-tarball" content="detcd-${manifest.version}.tgz" />`;
-writeFileSync(join(site, 'index.html'), read(site, 'index.html').replace('</head>', `${tarball}</head>`));
+const metas = `<meta name="detcd-docs" /><meta name="detcd-tarball" content="detcd-${manifest.version}.tgz" />`;
+writeFileSync(join(site, 'index.html'), read(site, 'index.html').replace('</head>', `${metas}</head>`));
 process.stdout.write('the site is in dist/site\n');

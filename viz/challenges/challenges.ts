@@ -6,6 +6,7 @@
 import { isAnnotation, type ScheduledFault, withoutRecovery } from '../../sim/faults/schedule.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { faultsEndOf } from '../../sim/trace/summary/run_figures.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
 import { translatable } from '../model/text.ts';
 import { type GoalView, liveLease, lostWrite, noLeader, staleRead, twoHolders } from './goals.ts';
@@ -34,6 +35,8 @@ export interface Challenge {
   readonly bugs: readonly string[];
   /** Whether the scenario itself makes every disk lie. The faults that do so are then free. */
   readonly isFsyncOff?: boolean;
+  /** Whether the violation shows only when the crashed members restart, which the recovery phase does. */
+  readonly showsAtRestart?: boolean;
 }
 
 /** All challenges, easiest first. */
@@ -134,6 +137,7 @@ export const challenges: readonly Challenge[] = [
     clients: 1,
     bugs: [],
     isFsyncOff: true,
+    showsAtRestart: true,
   },
   {
     id: 'live-lease',
@@ -239,13 +243,18 @@ export function countedFaults(challenge: Challenge, schedule: readonly Scheduled
 
 export type Score =
   | { readonly status: 'solved' | 'over budget'; readonly faults: number; readonly violation: Violation }
-  | { readonly status: 'not violated'; readonly faults: number }
+  /** `others` are the violations of other properties that the attempt caused. */
+  | { readonly status: 'not violated'; readonly faults: number; readonly others: readonly Violation[] }
   | { readonly status: 'forbidden fault'; readonly fault: ScheduledFault }
   /** The run has another scenario, other sizes, other bugs or an edited workload. */
   | { readonly status: 'other run' };
 
-/** Scores a finished run. Any seed is allowed. */
-export function scoreOf(challenge: Challenge, { scenario, options, faultSchedule, verdict }: RunInfo): Score {
+/**
+ * Scores a finished run. Any seed is allowed. The recovery phase is no part of the attempt: the player never
+ * sees it, and it has repairs, partitions and requests of its own.
+ */
+export function scoreOf(challenge: Challenge, info: RunInfo): Score {
+  const { scenario, options, faultSchedule, verdict } = info;
   const isSameRun =
     scenario === challenge.scenario &&
     options.members === challenge.members &&
@@ -258,8 +267,11 @@ export function scoreOf(challenge: Challenge, { scenario, options, faultSchedule
   const fault = counted.flat().find(isForbidden);
   if (fault !== undefined) return { status: 'forbidden fault', fault };
   const faults = counted.length;
-  const violation = verdict.violations.find(({ id }) => id === challenge.goal);
+  const own = verdict.violations.filter(({ atNs }) => atNs <= faultsEndOf(info));
+  const violation = (challenge.showsAtRestart === true ? verdict.violations : own).find(
+    ({ id }) => id === challenge.goal,
+  );
   if (violation !== undefined)
     return { status: faults <= challenge.budget ? 'solved' : 'over budget', faults, violation };
-  return { status: 'not violated', faults };
+  return { status: 'not violated', faults, others: own };
 }

@@ -34,6 +34,8 @@ export interface GoalView {
   pictureAt(model: RunModel, atNs: number, evidence?: Evidence): GoalPicture;
   /** Explains a violation of the property in a finished run. */
   explain(model: RunModel, violation: Violation): Evidence;
+  /** Describes how the property held in a finished run, up to `endNs`. */
+  describeHolding(model: RunModel, endNs: number): string;
 }
 
 const seconds = (ns: number): string => `${(ns / 1e9).toFixed(2)} s`;
@@ -107,6 +109,11 @@ export const staleRead: GoalView = {
       lanes: [read.lane, newer.lane],
     };
   },
+  describeHolding(model, endNs) {
+    const gets = onX(model, endNs, 'get');
+    const served = gets.filter((get) => hasSucceeded(get, endNs)).length;
+    return t`${served} of ${gets.length} reads got a response, and none of them was stale.`;
+  },
 };
 
 /** Whether a log entry at this index has carried an operation. */
@@ -151,6 +158,11 @@ export const lostWrite: GoalView = {
       lostWrite: put.id,
     };
   },
+  describeHolding(model, endNs) {
+    const puts = onX(model, endNs, 'put');
+    const acknowledged = puts.filter((put) => hasSucceeded(put, endNs)).length;
+    return t`${acknowledged} of ${puts.length} writes were acknowledged, and the cluster lost none of those.`;
+  },
 };
 
 // --- The leader
@@ -193,6 +205,17 @@ export const noLeader: GoalView = {
       toNs: atNs,
       lanes: [],
     };
+  },
+  describeHolding(model, endNs) {
+    const reigns = reignsBy(model, endNs).toSorted((a, b) => a.fromNs - b.fromNs);
+    let [ledUntilNs, longestNs] = [reigns[0]?.fromNs ?? 0, 0];
+    for (const { fromNs, toNs } of [...reigns, { fromNs: endNs, toNs: endNs }]) {
+      longestNs = Math.max(longestNs, fromNs - ledUntilNs);
+      ledUntilNs = Math.max(ledUntilNs, toNs);
+    }
+    return longestNs === 0
+      ? t`The cluster always had a leader.`
+      : t`The longest time without a leader was ${seconds(longestNs)}.`;
   },
 };
 
@@ -297,6 +320,12 @@ export const twoHolders: GoalView = {
       lanes: [first.lane, second.lane],
     };
   },
+  describeHolding(model, endNs) {
+    const last = turnsBy(model, endNs).at(-1);
+    return last === undefined
+      ? t`No client took the lock.`
+      : t`${nameOf(model, last.lane)} was the last to take the lock, at ${seconds(last.fromNs)}. The clients never worked at once.`;
+  },
 };
 
 const ttlNsOf = ({ response }: Operation): number => Number(response['ttl'] ?? 0) * 1e9;
@@ -334,5 +363,13 @@ export const liveLease: GoalView = {
       toNs: finder.endNs,
       lanes: [renewal.lane],
     };
+  },
+  describeHolding(model, endNs) {
+    const renewal = lastRenewalBy(model, endNs);
+    if (renewal === undefined) return t`No renewal of the lease succeeded.`;
+    const [name, untilNs] = [nameOf(model, renewal.lane), renewal.startNs + ttlNsOf(renewal)];
+    return untilNs > endNs
+      ? t`${name} still had its lease. It last renewed it at ${seconds(renewal.startNs)}.`
+      : t`No renewal by ${name} succeeded after ${seconds(renewal.endNs)}, so its lease was allowed to expire at ${seconds(untilNs)}.`;
   },
 };

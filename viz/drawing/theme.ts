@@ -138,7 +138,8 @@ export class Theme {
     this.listeners = [];
   }
 
-  private change(name: ThemeName): void {
+  /** Switches the theme without storing it. */
+  change(name: ThemeName): void {
     this.name = name;
     this.apply();
     for (const listener of this.listeners) listener();

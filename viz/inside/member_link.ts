@@ -2,7 +2,9 @@
  * Links to the view inside a member (`#inside`). A link holds the run with its forks, the member and the
  * step.
  */
+import { durationMsMax } from '../../core/limits.ts';
 import { h } from '../drawing/dom.ts';
+import { runValues } from '../model/address_values.ts';
 import { runParams, specOfLink } from '../model/run_link.ts';
 import { linkParams } from '../model/run_source.ts';
 import { t } from '../model/text.ts';
@@ -19,18 +21,22 @@ export async function positionLink({ request, recording, index }: ViewPosition):
   return `#inside=n${recording.member}&${params.toString()}`;
 }
 
-/** Returns the request and the step that a link names. Throws an Error if its fault schedule is corrupt. */
+/** Returns the request and the step that a link names. Throws an Error if one of its values is invalid. */
 export async function linkedRecording(address: URL): Promise<Omit<ViewPosition, 'recording'>> {
-  const params = linkParams(address);
-  const whole = (name: string): number =>
-    Math.max(0, Math.floor(Number(params.get(name)?.replace(/^n/, '')))) || 0;
+  const values = runValues(linkParams(address));
   const spec = await specOfLink(address);
-  const index = whole('step');
+  if (spec === null)
+    for (const name of ['at', 'seed', 'members', 'clients', 'durationMs', 'bugs', 'knobs', 'iv'])
+      values.refuse(name, t`it needs ${'&scenario'}`);
+  // Member 0 stands for the leader.
+  const memberOf = (text: string): number | undefined =>
+    /^(?:on|n?[1-9]\d*)?$/.test(text) ? Number(text.replace(/^o?n/, '')) : undefined;
   const request = recordingFrom(
     spec ?? tour.spec,
-    whole('inside'),
-    spec === null ? tour.fromNs : whole('at'),
+    values.parsed('inside', memberOf, t`expected a member, such as ${'n1'}`) ?? 0,
+    spec === null ? tour.fromNs : Math.floor(values.timeNs('at', durationMsMax * 1e6) ?? 0),
   );
+  const index = values.whole('step', 0, 2 * request.stepsMax) ?? 0;
   return { request: { ...request, stepsMax: request.stepsMax + Math.min(index, request.stepsMax) }, index };
 }
 

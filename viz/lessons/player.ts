@@ -1,16 +1,20 @@
 /**
  * Plays a lesson next to its run: shows the text and the question, sets the time window, and hides future
  * events.
+ *
+ * The address holds the learner's place. A button only moves the address, and `restore` then shows the place,
+ * so a click, Back, a reload and a pasted link all take the same path.
  */
 import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';
+import { pageAddress } from '../model/address.ts';
 import { logLane } from '../model/logs.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { translatable, t, translated } from '../model/text.ts';
 import type { StageSetup, StageStep } from '../panels/stage.ts';
 import { lessons } from './all_lessons.ts';
-import { type Experiment, type Settings, settingsOf } from './experiments/experiment.ts';
+import { type Experiment, initialSettings, type Settings } from './experiments/experiment.ts';
 import { ExperimentView } from './experiments/experiment_view.ts';
 import {
   choiceOrder,
@@ -27,6 +31,8 @@ import {
   resolveScenes,
   stageStepOf,
 } from './lesson.ts';
+import { type LessonPlace, placeParams, readPlace } from './lesson_address.ts';
+import { clearProgress, LessonAnswers, noChoice } from './progress.ts';
 
 interface PlayerHost {
   /**
@@ -34,8 +40,10 @@ interface PlayerHost {
    * page.
    */
   display(model: RunModel): void;
-  /** Called when the learner moves, with the URL parameters that name the new place in the lesson. */
-  moved(params: Readonly<Record<string, string>>): void;
+  /** Refuses the parameters of the address that neither the run's page nor the player reads. */
+  refuseUnused(): void;
+  /** Whether the user allows shortcuts of a single character. */
+  hasSingleKeys(): boolean;
 }
 
 /** Controls which run, time window and question are shown at each step of a lesson. */
@@ -45,8 +53,9 @@ export class LessonPlayer {
   private readonly scenes: readonly Scene[];
   private readonly host: PlayerHost;
   private readonly panel: LessonPanel;
-  /** The learner's choice at each step, so that going back does not repeat the question. */
-  private readonly chosen = new Map<number, number>();
+  private readonly answers: LessonAnswers;
+  /** The steps whose answers a link has revealed. They are not the learner's progress. */
+  private readonly revealed = new Set<number>();
   private place: LessonPosition;
   private stageStep: StageStep | undefined;
   private parts: RunParts | null = null;
@@ -55,26 +64,27 @@ export class LessonPlayer {
   private view: LessonView | null = null;
   /** The experiment's view, from when the learner first opens it. It is detached while a step is shown. */
   private experimentView: ExperimentView | null = null;
-  /** The settings with which the experiment opens, if the URL has named any. */
-  private linkedSettings: Settings | undefined;
   /**
    * Whether the learner is viewing the cluster animation (the stage) rather than the timeline. It is stored
    * here so that the same view opens when a step displays a different run.
    */
   private isOnStage = true;
 
-  /** Throws LessonError if a step does not match its run. `step` counts from 0. */
-  constructor(lesson: Lesson, models: readonly RunModel[], step: number, host: PlayerHost) {
+  /** Starts at the step that the address names. Throws LessonError if a step does not match its run. */
+  constructor(lesson: Lesson, models: readonly RunModel[], host: PlayerHost) {
     this.lesson = lesson;
     this.models = models;
     this.scenes = resolveScenes(lesson, models);
+    this.answers = new LessonAnswers(lesson, this.scenes);
     this.host = host;
-    this.place = { step: Math.min(Math.max(0, step), lesson.steps.length), chosen: null, arrived: false };
+    this.place = { step: this.readAddress().step, chosen: null, arrived: false };
     this.panel = new LessonPanel(lesson, endsOf(lesson, models, this.scenes), {
       choose: (choice) => this.choose(choice),
-      goTo: (next) => this.goTo(next),
+      goTo: (step) => this.go({ step, settings: null }),
       skip: () => this.skip(),
       experiment: () => this.openExperiment(),
+      startOver: () => this.startOver(),
+      answered: () => this.answers.read().map((choice) => choice !== null),
     });
   }
 
@@ -82,28 +92,12 @@ export class LessonPlayer {
    * The run to display: the current step's run, or always the first run if the lesson shows two side by side.
    */
   get model(): RunModel {
-    return this.models[this.runShown] as RunModel;
+    return this.modelAt(this.place.step);
   }
 
-  private get runShown(): number {
-    if (this.lesson.sideBySide === true) return 0;
-    const { steps } = this.lesson;
-    return steps[Math.min(this.place.step, steps.length - 1)]?.run ?? 0;
-  }
-
-  /**
-   * Marks the current step's question as skipped, so that the step opens with its answer already revealed.
-   */
-  skipQuestion(): void {
-    this.chosen.set(this.place.step, -1);
-  }
-
-  /** Makes the lesson open on its experiment, if it has one, with the settings in these URL parameters. */
-  startWithExperiment(params: URLSearchParams): void {
-    const { experiment } = this.lesson;
-    if (experiment === undefined) return;
-    this.linkedSettings = settingsOf(experiment, params);
-    this.place = { ...this.place, isInExperiment: true };
+  private modelAt(step: number): RunModel {
+    const { steps, sideBySide = false } = this.lesson;
+    return this.models[sideBySide ? 0 : (steps[Math.min(step, steps.length - 1)]?.run ?? 0)] as RunModel;
   }
 
   /** Adds the lesson panel to a run's page. */
@@ -125,8 +119,13 @@ export class LessonPlayer {
       this.view.element.classList.add('lesson-view');
       parts.page.querySelector('.center')?.append(this.view.element);
     }
-    const { isInExperiment = false } = this.place;
-    this.enter();
+    pageAddress.bind({
+      read: () => {
+        const settings = this.place.isInExperiment === true ? this.experimentView?.settings : undefined;
+        return placeParams(this.lesson, { step: this.place.step, settings: settings ?? null });
+      },
+      restore: (params) => this.restore(params),
+    });
     const { plain } = this.lesson;
     if (plain !== undefined) parts.page.classList.add('from-zero');
     // Hide the scenario's name, because one like `bug-local-reads` gives away the answer.
@@ -135,44 +134,84 @@ export class LessonPlayer {
     const pair = below === null ? null : { second: below, names };
     if (this.view === null)
       parts.setStage({ plain: plain ?? null, pair, step: () => this.stageStep }, this.isOnStage);
-    // A presentation clicker sends PageUp and PageDown. Handle them wherever the focus is.
-    parts.page.addEventListener(
-      'keydown',
-      (event) => event.key.startsWith('Page') && this.panel.onKey(event),
-    );
-    if (isInExperiment) this.openExperiment();
-    else this.panel.element.focus({ preventScroll: true });
+    // A click on the picture or the header must not take the focus away from the lesson's keys.
+    parts.page.tabIndex = -1;
+    parts.page.addEventListener('keydown', (event) => this.onPageKey(event));
   }
 
-  goTo(step: number): void {
-    const before = this.model;
+  /**
+   * Handles a key outside the panel. A presentation clicker sends PageUp and PageDown. The keys that answer
+   * take precedence over the viewer's shortcuts, until the summary of a lesson that has the viewer's tools.
+   */
+  private onPageKey(event: KeyboardEvent): void {
+    const { key, target } = event;
+    if (key.startsWith('Page')) return this.panel.onKey(event);
+    if (!(target instanceof Element) || target.closest(ownKeys) !== null) return;
+    if (key.startsWith('Arrow') && target === this.parts?.page) return this.panel.onKey(event);
+    const hasTools = this.place.step === this.lesson.steps.length && this.lesson.plain === undefined;
+    if (letterOf(event) < 0 || hasTools || !this.host.hasSingleKeys()) return;
+    event.stopPropagation();
+    this.panel.onKey(event);
+  }
+
+  private go(place: LessonPlace): void {
+    pageAddress.go({ lesson: this.lesson.id, ...placeParams(this.lesson, place) });
+  }
+
+  /** Reads the place that the address names, and refuses the values that do not fit it. */
+  private readAddress(): LessonPlace {
+    const { values } = pageAddress;
+    const place = readPlace(this.lesson, values);
+    if (values.isOn('shown') || values.isOn('embed')) this.revealed.add(place.step);
+    const scene = this.scenes[place.step];
+    const event = this.choiceAt(place.step) === null ? scene?.at : scene?.shown;
+    const endNs = scene && event !== undefined ? timeOf(scene, event) : this.modelAt(place.step).durationNs;
+    values.timeNs('t', endNs);
+    return place;
+  }
+
+  /** Shows the place that the address names. */
+  private restore(params: URLSearchParams): void {
+    const { parts } = this;
+    if (parts === null) return;
+    const { step, settings } = this.readAddress();
+    this.host.refuseUnused();
     this.experimentView?.element.remove();
-    this.parts?.page.classList.remove('in-experiment');
-    this.place = {
-      step: Math.min(Math.max(0, step), this.lesson.steps.length),
-      chosen: null,
-      arrived: false,
-    };
-    this.host.moved({ step: String(this.place.step + 1) });
-    this.isOnStage = this.parts?.page.querySelector('.ring-view') !== null;
-    if (this.model === before) this.enter();
-    else this.host.display(this.model);
-    this.panel.element.focus({ preventScroll: true });
+    parts.page.classList.remove('in-experiment');
+    this.place = { step, chosen: null, arrived: false };
+    if (this.model !== parts.session.model) {
+      this.isOnStage = parts.page.querySelector('.ring-view') !== null;
+      return this.host.display(this.model);
+    }
+    this.enter(params.has('from'));
+    if (settings === null) this.panel.element.focus({ preventScroll: true });
+    else this.showExperiment(parts, settings);
+  }
+
+  private choiceAt(step: number): number | null {
+    return this.answers.read()[step] ?? (this.revealed.has(step) ? noChoice : null);
+  }
+
+  private startOver(): void {
+    clearProgress(this.lesson);
+    this.revealed.clear();
+    this.go({ step: 0, settings: null });
+  }
+
+  /** Opens the experiment with the settings that it had last. */
+  private openExperiment(): void {
+    const { experiment } = this.lesson;
+    if (experiment !== undefined)
+      this.go({
+        step: this.place.step,
+        settings: this.experimentView?.settings ?? initialSettings(experiment),
+      });
   }
 
   /** Shows the experiment instead of the current step, to which the learner can return. */
-  private openExperiment(): void {
-    const { parts, lesson } = this;
-    const { experiment } = lesson;
-    if (parts === null || experiment === undefined) return;
-    const { experimentView: last, linkedSettings } = this;
-    const settings = last?.settings ?? linkedSettings ?? settingsOf(experiment, new URLSearchParams());
-    const moved = (): void => {
-      const values = Object.entries(view.settings).map(([name, value]) => [name, String(value)] as const);
-      this.host.moved({ experiment: 'on', ...Object.fromEntries(values) });
-    };
-    const view = new ExperimentView(experiment, settings, moved);
-    last?.element.remove();
+  private showExperiment(parts: RunParts, settings: Settings): void {
+    const experiment = this.lesson.experiment as Experiment;
+    const view = new ExperimentView(experiment, settings, () => pageAddress.update());
     this.experimentView = view;
     this.place = { ...this.place, isInExperiment: true };
     parts.page.classList.remove('lesson-over');
@@ -180,14 +219,13 @@ export class LessonPlayer {
     parts.page.querySelector('.center')?.append(view.element);
     this.panel.render(this.place, undefined);
     parts.announce(translated(experiment.text));
-    moved();
     view.focus();
   }
 
   /** Plays the animation up to the event that answers the question, and only then shows the answer. */
   private choose(choice: number): void {
     const { step } = this.place;
-    this.chosen.set(step, choice);
+    this.answers.write(step, choice);
     const place = { ...this.place, chosen: choice, isPlaying: true };
     this.place = place;
     const playing = this.reveal();
@@ -218,14 +256,14 @@ export class LessonPlayer {
 
   /**
    * Starts the current step, and advances playback to the event at which the step asks its question. After
-   * the last step, shows the lesson's summary and the whole run.
+   * the last step, shows the lesson's summary and the whole run, or with `keepsWindow` the part that is shown.
    */
-  private enter(): void {
+  private enter(keepsWindow: boolean): void {
     const { parts, curtain, place } = this;
     if (parts === null || curtain === null) return;
     const { step } = place;
     const scene = this.scenes[step];
-    const known = this.chosen.get(step) ?? null;
+    const known = this.choiceAt(step);
     parts.page.classList.toggle('is-asking', scene !== undefined && known === null);
     // A beginners' lesson ends on the picture of its last step.
     this.stage(
@@ -237,7 +275,7 @@ export class LessonPlayer {
       void this.view?.play(step - 1, true);
       parts.page.classList.add('lesson-over');
       this.panel.render({ step, chosen: null, arrived: true }, undefined);
-      parts.session.show({ startNs: 0, endNs: parts.session.model.durationNs });
+      if (!keepsWindow) parts.session.show({ startNs: 0, endNs: parts.session.model.durationNs });
       // In a beginner lesson, leave the animation at the event that the last step revealed.
       if (this.lesson.plain !== undefined) parts.session.select(this.scenes.at(-1)?.shown ?? -1);
       return;
@@ -318,6 +356,14 @@ export class LessonPlayer {
 const marginNs = 300_000;
 const leadNsMin = 15_000_000;
 
+/** The elements that need letters and arrows themselves. */
+const ownKeys = 'input:not([type=range]), textarea, select, dialog, [role=menu], [popover]';
+
+/** Returns the position of the choice that a key stands for, or -1. */
+function letterOf({ key }: KeyboardEvent): number {
+  return key.length === 1 ? 'abcd1234'.indexOf(key.toLowerCase()) % 4 : -1;
+}
+
 function timeOf({ run }: Scene, event: number): number {
   return run.trace.timesNs[event] as number;
 }
@@ -351,7 +397,7 @@ export interface RunParts {
 
 /**
  * The learner's position in a lesson. `chosen` is the index of the chosen answer. It is null until the
- * learner answers, and -1 if the learner clicked "Show me" instead.
+ * learner answers, and `noChoice` if the learner clicked "Show me" instead.
  */
 interface LessonPosition {
   readonly step: number;
@@ -374,6 +420,10 @@ interface LessonActions {
   /** Ends the animation and shows the answer. */
   readonly skip: () => void;
   readonly experiment: () => void;
+  /** Clears the lesson's answers, and returns to its first step. */
+  readonly startOver: () => void;
+  /** Returns for each step whether the learner has answered it. */
+  readonly answered: () => readonly boolean[];
 }
 
 /** The lesson's sidebar panel. It is re-rendered after every step and answer. */
@@ -400,8 +450,7 @@ class LessonPanel {
   onKey(event: KeyboardEvent): void {
     const { key } = event;
     const all = (selector: string) => this.element.querySelectorAll<HTMLElement>(selector);
-    const number = key.length === 1 ? 'abcd1234'.indexOf(key.toLowerCase()) % 4 : -1;
-    let target = all('.choice')[number];
+    let target = all('.choice')[letterOf(event)];
     if (key === 'ArrowRight' || key === 'PageDown')
       target = all('.lesson-show, .lesson-turn > :last-child')[0];
     if (key === 'ArrowLeft' || key === 'PageUp') target = all('.lesson-turn > :first-child')[0];
@@ -440,6 +489,7 @@ class LessonPanel {
   /** Returns the lesson's title and the buttons that lead to its parts. They stay in view when it scrolls. */
   private head({ step, isInExperiment = false }: LessonPosition): HTMLElement {
     const { lesson, actions } = this;
+    const answered = actions.answered();
     const number = lessons.findIndex(({ id }) => id === lesson.id) + 1;
     return h(
       'div',
@@ -449,11 +499,12 @@ class LessonPanel {
         { class: 'lesson-where' },
         h('a', { href: '#lessons' }, t`Lessons`),
         t` \u203a ${number} of ${lessons.length}`,
+        answered.includes(true) && step < lesson.steps.length ? this.startOver() : null,
       ),
       button(t`Notes`, t`Speaker notes, in a separate window`, () => this.openNotes(), 'plain lesson-notes'),
       h('h2', { id: 'lesson-title' }, translated(lesson.title)),
       modelNotice(lesson) === '' ? null : h('p', { class: 'lesson-model' }, modelNotice(lesson)),
-      progress(lesson, isInExperiment ? -1 : step, actions.goTo),
+      progress(lesson, isInExperiment ? -1 : step, answered, actions.goTo),
       lesson.experiment &&
         h(
           'button',
@@ -467,6 +518,11 @@ class LessonPanel {
           t`Experiment`,
         ),
     );
+  }
+
+  private startOver(): HTMLElement {
+    const onclick = this.actions.startOver;
+    return h('button', { type: 'button', class: 'lesson-clear', onclick }, t`Clear my answers`);
   }
 
   private experiment({ title, text, tasks }: Experiment, { step }: LessonPosition): Child[] {
@@ -566,7 +622,7 @@ class LessonPanel {
               type: 'button',
               class: 'lesson-show',
               disabled: !arrived,
-              onclick: () => (isPlaying ? skip() : choose(-1)),
+              onclick: () => (isPlaying ? skip() : choose(noChoice)),
             },
             isPlaying ? t`Skip` : t`Show me`,
           ),
@@ -616,6 +672,7 @@ class LessonPanel {
           translated(lesson.experiment.title),
         ),
       ...(lesson.plain === undefined ? this.nextSteps() : []),
+      this.actions.answered().includes(true) ? this.startOver() : null,
       h(
         'div',
         { class: 'lesson-turn' },
@@ -641,7 +698,12 @@ class LessonPanel {
   }
 }
 
-function progress(lesson: Lesson, now: number, goTo: (step: number) => void): HTMLElement {
+function progress(
+  lesson: Lesson,
+  now: number,
+  answered: readonly boolean[],
+  goTo: (step: number) => void,
+): HTMLElement {
   const items = lesson.steps.map(({ title }, at) =>
     h(
       'li',
@@ -650,11 +712,11 @@ function progress(lesson: Lesson, now: number, goTo: (step: number) => void): HT
         'button',
         {
           type: 'button',
-          class: at < now ? 'past' : at === now ? 'now' : '',
+          class: at === now ? 'now' : answered[at] === true ? 'answered' : '',
           'aria-current': at === now ? 'step' : undefined,
-          // Omit the titles of later steps, which could give away the current step's answer.
+          // Omit the titles of other open steps, which could give away the current step's answer.
           'aria-label':
-            at > now
+            at !== now && answered[at] !== true
               ? t`Step ${at + 1} of ${lesson.steps.length}`
               : t`Step ${at + 1} of ${lesson.steps.length}: ${translated(title)}`,
           onclick: () => goTo(at),
@@ -682,7 +744,7 @@ function newTerms(definitions: readonly string[]): Child {
 }
 
 function renderAnswer(step: LessonStep, scene: Scene, chosen: number | null): HTMLElement {
-  const [right, skipped] = [chosen === step.question.right, chosen === -1];
+  const [right, skipped] = [chosen === step.question.right, chosen === noChoice];
   const head = skipped ? t`This is what happened` : right ? t`Right` : t`Not quite`;
   return h(
     'div',

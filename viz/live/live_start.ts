@@ -2,7 +2,9 @@
  * Parses URLs that start a live run, which is simulated in the browser while the user watches. The form on
  * the page of scenarios builds these URLs.
  */
+import { runValues } from '../model/address_values.ts';
 import { linkParams, liveOptions } from '../model/run_source.ts';
+import { t } from '../model/text.ts';
 import type { RunSpec } from '../model/worker_protocol.ts';
 
 /** A scenario with no workload and no faults. */
@@ -28,19 +30,22 @@ export interface LiveStart {
   readonly toLeader: boolean;
 }
 
-/** Returns the live run that a URL requests, or null. */
+/** Returns the live run that a URL requests, or null. Throws an Error if one of its values is invalid. */
 export function liveStart(address: URL): LiveStart | null {
   const params = linkParams(address);
-  if (params.get('live') !== 'on') return null;
+  const values = runValues(params);
+  if (!values.isOn('live')) return null;
   const scenario = params.get('scenario') ?? '';
   const seed = params.get('seed') ?? '1';
   const options = { durationMs: liveDurationMs, ...liveOptions(params) };
-  const atNs = Number(params.get('at') ?? Number.NaN);
-  const named = atNs > 0 && atNs < options.durationMs * 1e6;
-  const toNs = named ? Math.floor(atNs) : headStartNs;
-  const toLeader = !named;
-  if (scenario !== '') return { spec: { scenario, seed, options }, toNs, toLeader };
-  const busy = params.get('traffic') === 'on';
+  const atNs = values.timeNs('at', options.durationMs * 1e6 - 1);
+  const toNs = Math.floor(atNs ?? headStartNs);
+  const toLeader = atNs === undefined;
+  if (scenario !== '') {
+    values.refuse('traffic', t`a scenario has its own workload`);
+    return { spec: { scenario, seed, options }, toNs, toLeader };
+  }
+  const busy = values.isOn('traffic');
   const empty = { scenario: busy ? busyCluster : emptyCluster, seed, options, faultSchedule: [] };
   return { spec: empty, toNs, toLeader };
 }

@@ -8,10 +8,12 @@
  *     the view opens, or the address   restore()  <-  the parameters
  *     changes within the same run
  *
- * Several views may be bound at once if they own different parameters. Opening a view never changes the
- * address.
+ * Several views may be bound at once if they own different parameters. Opening a view changes the address only
+ * by removing the values that it refuses, which the page then lists.
  */
+import { AddressValues } from './address_values.ts';
 import { linkParams } from './run_source.ts';
+import { t } from './text.ts';
 
 /** Values of URL parameters. Null means that the parameter is absent. */
 export type ViewParams = Readonly<Record<string, string | null>>;
@@ -24,10 +26,12 @@ export interface AddressedView {
   restore(params: URLSearchParams): void;
 }
 
+const fragmentParams = ({ hash }: URL): URLSearchParams => new URLSearchParams(hash.slice(1));
+
 /** Returns the address with these parameters in its fragment. The other parameters stay. */
 export function withParams(address: URL, changes: ViewParams): URL {
   const link = new URL(address);
-  const params = new URLSearchParams(link.hash.slice(1));
+  const params = fragmentParams(link);
   for (const [name, value] of Object.entries(changes)) {
     // The query would show through where the fragment has no value.
     if (link.searchParams.has(name)) link.searchParams.delete(name);
@@ -42,7 +46,12 @@ export function withParams(address: URL, changes: ViewParams): URL {
 interface AddressStore {
   get(): string;
   replace(address: string): void;
+  /** Adds an entry to the history. */
+  push(address: string): void;
 }
+
+/** The parameters that every page has. */
+const commonNames = ['lang', 'theme'];
 
 /** Safari refuses more than 100 writes in 30 s. These limits allow at most 90. */
 const burst = { writes: 15, withinMs: 30_000 };
@@ -50,6 +59,9 @@ const restMs = 400;
 
 /** The address, and the views that are bound to it. */
 export class Address {
+  /** Receives the messages of all refused values, whenever that list changes. */
+  onRefusals: (messages: readonly string[]) => void = () => undefined;
+  private refusals: readonly string[] = [];
   private readonly store: AddressStore;
   private views: AddressedView[] = [];
   private isRestoring = false;
@@ -118,10 +130,63 @@ export class Address {
     this.writesMs.push(performance.now());
     this.store.replace(href);
   }
+
+  /**
+   * Moves to another place of the bound views, from which Back returns. The fragment then has only `params`,
+   * the language and the theme.
+   */
+  go(params: ViewParams): void {
+    this.flush();
+    this.forgetRefusals();
+    const now = new URL(this.store.get());
+    const kept = [...fragmentParams(now)].filter(([name]) => commonNames.includes(name));
+    const { href } = withParams(new URL('#', now), { ...params, ...Object.fromEntries(kept) });
+    if (href !== now.href) {
+      this.writesMs.push(performance.now());
+      this.store.push(href);
+    }
+    this.restore();
+  }
+
+  /** The values of the address now, as `valuesOf` returns them. */
+  get values(): AddressValues {
+    return this.valuesOf(linkParams(new URL(this.store.get())));
+  }
+
+  /** Returns the values to read. One that is refused leaves the address, and is reported to `onRefusals`. */
+  valuesOf(params: URLSearchParams): AddressValues {
+    return new AddressValues(params, (name, message) => {
+      this.set({ [name]: null });
+      this.refusals = [...this.refusals, message];
+      this.onRefusals(this.refusals);
+    });
+  }
+
+  /**
+   * Refuses the parameters of the fragment that are not among `names` and that no bound view owns. The query
+   * is left alone, because other sites add their own parameters to it.
+   */
+  refuseOthers(names: readonly string[]): void {
+    const known = new Set([
+      ...commonNames,
+      ...names,
+      ...this.views.flatMap((view) => Object.keys(view.read())),
+    ]);
+    const { values } = this;
+    for (const name of new Set(fragmentParams(new URL(this.store.get())).keys()))
+      if (!known.has(name)) values.refuse(name, t`this page has no such parameter`);
+  }
+
+  /** Empties the list of refused values. */
+  forgetRefusals(): void {
+    this.refusals = [];
+    this.onRefusals(this.refusals);
+  }
 }
 
 /** The address of this page. */
 export const pageAddress = new Address({
   get: () => location.href,
   replace: (address) => history.replaceState(history.state, '', address),
+  push: (address) => history.pushState(null, '', address),
 });

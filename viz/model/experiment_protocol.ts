@@ -24,8 +24,8 @@ export interface ExperimentSettings {
 export type ExperimentName = keyof ExperimentSettings;
 
 export interface ExperimentOutcomes {
-  /** One election for each seed. Each was observed until it had a winner, or until `endMs`. */
-  readonly timeouts: { readonly elections: readonly Election[]; readonly endMs: number };
+  /** One election for each seed. */
+  readonly timeouts: readonly Election[];
   /** One put for each number of dead members, from 0. */
   readonly clusterSize: readonly PutAfterCrashes[];
   readonly powerCut: PowerCutOutcome;
@@ -40,6 +40,8 @@ export interface ExperimentRequest {
   readonly type: 'experiment';
   readonly name: ExperimentName;
   readonly settings: ExperimentSettings[ExperimentName];
+  /** The seeds to simulate, if the outcome depends on the seed. */
+  readonly seeds: readonly number[];
 }
 
 /** Response to an `ExperimentRequest`. */
@@ -49,6 +51,8 @@ export interface ExperimentResponse {
 }
 
 export interface Election {
+  /** The election was observed until it had a winner, or until this time. */
+  readonly limitMs: number;
   /** The candidacies of each term, in order. Every term but the last ended without a leader. */
   readonly terms: readonly (readonly { readonly member: number; readonly atMs: number }[])[];
   readonly winner: { readonly member: number; readonly atMs: number } | null;

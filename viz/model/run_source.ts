@@ -3,6 +3,7 @@
  * unless it was exported with one (panels/export_dialog.ts).
  */
 import type { Knobs, RunInfo } from '../../sim/trace/run_info.ts';
+import { parseDecimal, runValues } from './address_values.ts';
 import type { Progress } from './load_protocol.ts';
 import { t } from './text.ts';
 import type {
@@ -32,7 +33,7 @@ export interface PageTexts {
   getElementById(id: string): { readonly textContent: string | null } | null;
 }
 
-/** Determines the run's source. An embedded trace takes precedence over the URL. */
+/** Determines the run's source. An embedded trace takes precedence over the URL. Throws as `liveOptions`. */
 export function sourceOf(address: URL, page: PageTexts): RunSource {
   const embedded = embeddedBytes(page, embeddedId);
   if (embedded !== null) return { kind: 'embedded', bytes: embedded };
@@ -60,19 +61,23 @@ export function linkParams(address: URL): URLSearchParams {
   return params;
 }
 
-/** Reads the run's sizes, knobs and injected bugs from URL parameters. */
+/**
+ * Reads the run's sizes, knobs and injected bugs from URL parameters. Throws an Error with a user-facing
+ * message if one is malformed. The worker checks their ranges.
+ */
 export function liveOptions(params: URLSearchParams): LiveOptions {
-  const number = (name: string): number | undefined => {
-    const value = Number(params.get(name) ?? Number.NaN);
-    return Number.isFinite(value) ? value : undefined;
-  };
-  const members = number('members');
-  const clients = number('clients');
-  const durationMs = number('durationMs');
+  const values = runValues(params);
+  const [members, clients, durationMs] = ['members', 'clients', 'durationMs'].map((name) =>
+    values.parsed(name, wholeNumberOf, t`expected a whole number`),
+  );
   const bugs = params.get('bugs')?.split(',').filter(Boolean);
-  const knobs = params.get('knobs');
+  const knobs = values.parsed(
+    'knobs',
+    knobsOf,
+    t`expected names with numbers, such as ${'snapshotCount:10'}`,
+  );
   return {
-    ...(knobs === null ? {} : { knobs: knobsOf(knobs) }),
+    ...(knobs === undefined ? {} : { knobs }),
     ...(members === undefined ? {} : { members }),
     ...(clients === undefined ? {} : { clients }),
     ...(durationMs === undefined ? {} : { durationMs }),
@@ -110,14 +115,20 @@ export function knobsParam(knobs: Knobs): string {
     .join(',');
 }
 
-function knobsOf(params: string): Knobs {
-  const pairs = params.split(',').filter(Boolean);
-  return Object.fromEntries(
-    pairs.map((pair) => {
-      const [name = '', value] = pair.split(':');
-      return [name, Number(value)];
-    }),
-  );
+function wholeNumberOf(text: string): number | undefined {
+  const value = parseDecimal(text);
+  return Number.isInteger(value) ? value : undefined;
+}
+
+function knobsOf(text: string): Knobs | undefined {
+  const knobs = text
+    .split(',')
+    .filter(Boolean)
+    .map((pair) => {
+      const [name = '', ...value] = pair.split(':');
+      return [name, parseDecimal(value.join(':'))] as const;
+    });
+  return knobs.some(([, value]) => Number.isNaN(value)) ? undefined : Object.fromEntries(knobs);
 }
 
 /**

@@ -1,5 +1,8 @@
 /** Values that outlast a visit. localStorage may be blocked, for example on file:// pages. */
 
+/** Holds the id of the lesson with the latest answer. The start page reads it without loading the lessons. */
+export const latestLessonKey = 'detcd-latest-lesson';
+
 /** The values that localStorage has refused. They apply until the viewer is reloaded. */
 const unsaved = new Map<string, string>();
 
@@ -12,12 +15,13 @@ export function readStored(key: string): string | null {
   }
 }
 
-/** Stores a value. It never throws. */
-export function writeStored(key: string, value: string): void {
+/** Stores a value. It never throws. Returns false if the value will not outlast the visit. */
+export function writeStored(key: string, value: string): boolean {
   try {
     localStorage.setItem(key, value);
     unsaved.delete(key);
   } catch {
     unsaved.set(key, value);
   }
+  return !unsaved.has(key);
 }

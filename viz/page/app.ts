@@ -20,25 +20,23 @@ import {
   sourceOf,
   workerClass,
 } from '../model/run_source.ts';
-import { type Language, reasonOf, setLanguage, t } from '../model/text.ts';
+import { reasonOf, t } from '../model/text.ts';
 import { pageAddress, withParams } from '../model/address.ts';
 import { reportPage } from './report_page.ts';
 import { testRunPage } from './test_run_page.ts';
-import { isReportLink, runOfLink, viewParams } from './link.ts';
+import { showRefusals } from './address_notice.ts';
+import { chooseLanguage, followPreferences } from './preferences.ts';
+import { isReportLink, runNames, runOfLink, switchNames, viewParams } from './link.ts';
 import type { SectionHost, SectionRouter } from './section_router.ts';
 import { fetchControls, type OpenRun, openRun } from './run_page.ts';
 import type { LoadFailure } from './start_page.ts';
-import { readStored, writeStored } from '../model/storage.ts';
 
 export async function startApp(root: HTMLElement): Promise<void> {
   takeToken();
   const params = linkParams(new URL(location.href));
   const theme = new Theme(params.get('theme'));
-  await useLanguage(
-    params.get('lang') ??
-      readStored('detcd-language') ??
-      navigator.languages.find((tag) => /^(?:en|zh)\b/.test(tag)),
-  );
+  pageAddress.onRefusals = (messages) => showRefusals(messages, () => pageAddress.forgetRefusals());
+  await followPreferences(theme);
   const app = new App(root, theme);
   app.fromAddress();
   // `detcd view FILE` adds this element.
@@ -46,15 +44,14 @@ export async function startApp(root: HTMLElement): Promise<void> {
   if (file !== null) void app.followFile(decodeURIComponent(file.content));
   addEventListener('hashchange', () => {
     // A new token means that the server was restarted, perhaps with another run.
-    if (takeToken()) location.reload();
-    else app.followAddress();
+    if (takeToken()) return location.reload();
+    pageAddress.forgetRefusals();
+    const translating = followPreferences(theme);
+    if (translating === null) app.followAddress();
+    else void translating.then(() => app.followAddress(true));
   });
   addEventListener('language', (event) => {
-    const { detail: tag } = event as CustomEvent<string>;
-    writeStored('detcd-language', tag);
-    // The address would override the stored choice at the next reload.
-    if (linkParams(new URL(location.href)).has('lang')) pageAddress.set({ lang: tag });
-    void useLanguage(tag).then(() => app.showAgain());
+    void chooseLanguage((event as CustomEvent<string>).detail).then(() => app.showAgain());
   });
   // The history's entry must be up to date before a link or a key leaves it.
   addEventListener(
@@ -68,28 +65,6 @@ export async function startApp(root: HTMLElement): Promise<void> {
       (key === 'F5' || altKey || ctrlKey || metaKey) && pageAddress.flush(),
     true,
   );
-}
-
-// --- Language
-
-// A plugin in vite.config.ts compiles imports that end in `?messages`.
-const [english] = Object.values(
-  import.meta.glob<Language>('../languages/en.json', { query: '?messages', import: 'default', eager: true }),
-);
-const [fetchChinese] = Object.values(
-  import.meta.glob<Language>('../languages/zh.json', { query: '?messages', import: 'default' }),
-);
-
-/**
- * Switches to the language `tag`. The Chinese catalogue is loaded on demand. For any other tag, or if loading
- * fails, the viewer uses English.
- */
-async function useLanguage(tag = ''): Promise<void> {
-  const chinese = tag.startsWith('zh') ? ((await fetchChinese?.().catch(() => null)) ?? null) : null;
-  // The search matches English in either language.
-  setLanguage(english as Language);
-  if (chinese !== null) setLanguage(chinese);
-  document.documentElement.lang = chinese === null ? 'en' : 'zh-Hans';
 }
 
 // --- Navigation
@@ -134,6 +109,7 @@ class App {
       this.whileLoading(name, work);
     },
     display: (model) => this.display(model),
+    openAddress: () => this.fromAddress(),
     toggleTheme: () => this.theme.toggle(),
     fail: (name, reason) => void this.showStart({ name, reason }),
   });
@@ -170,13 +146,32 @@ class App {
     });
   }
 
-  /** Handles a URL change. If the URL names the same run, only the view changes. */
-  followAddress(): void {
+  /**
+   * Handles a URL change. If the URL names the same run, only the view changes. `isTranslated` tells that
+   * the language has changed with it.
+   */
+  followAddress(isTranslated = false): void {
+    for (const name of switchNames) pageAddress.values.isOn(name);
     const address = new URL(location.href);
-    const { model, shown } = this;
-    if (model === null || runOfLink(address) !== this.run) this.fromAddress();
-    else if (shown === null || showsReport(model)) this.display(model);
-    else pageAddress.restore();
+    const { model } = this;
+    const params = linkParams(address);
+    // The stage reads its time only when it opens.
+    const isLessonMoment = params.has('lesson') && params.has('t');
+    if (model === null || runOfLink(address) !== this.run || isLessonMoment) return this.fromAddress();
+    if (isTranslated) this.showAgain();
+    if (this.shown === null || showsReport(model)) return this.display(model);
+    pageAddress.restore();
+    this.refuseUnused(model);
+  }
+
+  /** Refuses the parameters that the displayed run has no use for, and notes the run that the rest names. */
+  private refuseUnused({ info }: RunModel): void {
+    const address = new URL(location.href);
+    if (info.explanation === undefined && !isTestRun(info))
+      for (const name of ['report', 'row']) pageAddress.values.refuse(name, t`this run has no report`);
+    // A lesson's player is bound later, and the router then checks its parameters.
+    if (!linkParams(address).has('lesson')) pageAddress.refuseOthers(runNames(address));
+    this.run = runOfLink(new URL(location.href));
   }
 
   /**
@@ -198,7 +193,17 @@ class App {
     await new Reloader(status, this.workspace, () => this.fromAddress(true)).poll();
   }
 
+  /** Opens the page that the address names, or the start page with the reason why it cannot. */
   fromAddress(isReload = false): void {
+    for (const name of switchNames) pageAddress.values.isOn(name);
+    try {
+      this.openAddress(isReload);
+    } catch (error) {
+      void this.showStart({ name: t`The address`, reason: reasonOf(error) });
+    }
+  }
+
+  private openAddress(isReload: boolean): void {
     const address = new URL(location.href);
     const file = linkParams(address).get('file');
     if (file !== null)
@@ -208,9 +213,9 @@ class App {
       });
     const results = embeddedResults(document);
     if (results !== null) return this.sections.openEmbedded(results);
+    if (this.sections.open(address)) return;
     const source = sourceOf(address, document);
     const live = liveStart(address);
-    if (this.sections.open(address)) return;
     if (live !== null) {
       this.whileLoading(live.spec.scenario, async () => {
         const started = this.workspace.start(live, linkParams(address), isReload);
@@ -219,8 +224,10 @@ class App {
       });
       return;
     }
-    if (source.kind === 'none') void this.showStart(null);
-    else if (source.kind === 'embedded')
+    if (source.kind === 'none') {
+      void this.showStart(null);
+      pageAddress.refuseOthers([]);
+    } else if (source.kind === 'embedded')
       this.load(t`the embedded trace`, () => Promise.resolve(source.bytes), { address: null });
     else if (source.kind === 'url')
       this.load(source.url, () => fetchTrace(source.url), { address: source.url });
@@ -309,6 +316,7 @@ class App {
         : reportPage(model, explanation, this.theme, this.dock);
     replaceChildren(this.root, element);
     pageAddress.bind(view);
+    this.refuseUnused(model);
   }
 
   private enter(model: RunModel): void {
@@ -317,11 +325,6 @@ class App {
     const { explanation, scenario, seed } = model.info;
     document.title = t`${explanation?.test ?? scenario} \u00b7 seed ${seed} \u00b7 detcd`;
     this.model = model;
-    this.run = runOfLink(new URL(location.href));
-    // The address would override the stored choice at the next reload.
-    this.theme.onChange(() => {
-      if (linkParams(new URL(location.href)).has('theme')) pageAddress.set({ theme: this.theme.name });
-    });
   }
 
   /** With `keepsWindow`, the time window of the timeline before stays, as when switching between forks. */
@@ -332,6 +335,7 @@ class App {
     this.shown = shown;
     pageAddress.bind(shown.view, window === undefined);
     if (window !== undefined) shown.parts.session.show(window);
+    this.refuseUnused(model);
     this.sections.guide(shown.parts, new URL(location.href));
     return shown;
   }
@@ -349,6 +353,10 @@ class App {
     this.shown = null;
     this.model = null;
     this.theme.clearListeners();
+    // The address would override the stored choice at the next reload.
+    this.theme.onChange(() => {
+      if (linkParams(new URL(location.href)).has('theme')) pageAddress.set({ theme: this.theme.name });
+    });
   }
 
   private async showStart(failure: LoadFailure | null, number = ++this.loads): Promise<void> {

@@ -3,6 +3,7 @@
  * that the browser's Back button returns from a run to the same list.
  */
 import { h, replaceChildren } from '../drawing/dom.ts';
+import { pageAddress } from '../model/address.ts';
 import { t, translatable, translated } from '../model/text.ts';
 import type { CatalogueEntry } from '../model/worker_protocol.ts';
 import { languageSwitch, logo } from './header.ts';
@@ -59,7 +60,7 @@ export function cataloguePage(scenarios: readonly CatalogueEntry[], params: URLS
     }))
     .concat(failingRuns);
   const subjects = [...new Set(links.map(({ subject }) => subject))];
-  let chosen = subjects.find((subject) => subject === params.get('subject')) ?? null;
+  let chosen = pageAddress.valuesOf(params).oneOf('subject', subjects) ?? null;
 
   const search = h('input', {
     type: 'search',
@@ -106,9 +107,7 @@ export function cataloguePage(scenarios: readonly CatalogueEntry[], params: URLS
 
   function filter(subject: string | null): void {
     chosen = subject;
-    const wanted = Object.entries({ subject: subject ?? '', find: search.value }).filter(([, text]) => text);
-    const query = new URLSearchParams(wanted).toString();
-    history.replaceState(null, '', query === '' ? '#scenarios' : `#scenarios&${query}`);
+    pageAddress.set({ subject, find: search.value || null });
     render();
     search.scrollIntoView({ block: 'nearest' });
   }

@@ -2,6 +2,7 @@
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import { headlineOf } from '../../sim/trace/summary/headline.ts';
+import { faultsEndOf } from '../../sim/trace/summary/run_figures.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { RunParts } from '../lessons/player.ts';
@@ -37,7 +38,8 @@ export async function solutionAddress({ id }: Challenge, info: RunInfo): Promise
 
 /** Returns the fewest faults with which this browser has solved a challenge, after recording `faults`. */
 function bestScore({ id }: Challenge, faults = Infinity): number {
-  const best = Math.min(faults, Number(readStored(`detcd-challenge-${id}`) ?? Infinity));
+  const stored = readStored(`detcd-challenge-${id}`) ?? '';
+  const best = Math.min(faults, /^\d+$/.test(stored) ? Number(stored) : Infinity);
   if (Number.isFinite(best)) writeStored(`detcd-challenge-${id}`, String(best));
   return best;
 }
@@ -117,11 +119,14 @@ function describeScore(challenge: Challenge, score: Score, model: RunModel): Chi
         line(t`The run has ${score.faults}, and the budget is ${challenge.budget}.`),
       ];
     case 'not violated': {
-      const { violations } = info.verdict;
-      const other =
-        violations[0] && translatedMessage(headlineOf(violations[0], violations) ?? violations[0]);
+      const { others } = score;
+      const other = others[0] && translatedMessage(headlineOf(others[0], others) ?? others[0]);
+      const endNs = faultsEndOf(info);
       return [
         head(t`The property still holds`),
+        line(
+          `${t`The check ran until ${(endNs / 1e9).toFixed(2)} s.`} ${challenge.view.describeHolding(model, endNs)}`,
+        ),
         other === undefined ? null : line(t`Your faults broke something else: ${other}`),
         score.faults === 0
           ? null

@@ -2,6 +2,7 @@
 import { download, h } from '../drawing/dom.ts';
 import { lessons } from '../lessons/all_lessons.ts';
 import { type Lesson, modelNotice } from '../lessons/lesson.ts';
+import { clearProgress, hasProgress, lessonToContinue, progressOf } from '../lessons/progress.ts';
 import { simulatorId } from '../model/run_source.ts';
 import { reasonOf, t, translated } from '../model/text.ts';
 import { languageSwitch, logo } from './header.ts';
@@ -13,9 +14,14 @@ const thumbnails = import.meta.glob<string>('./thumbnails/*.png', {
   eager: true,
 });
 
-/** Lists all lessons in the recommended order. */
+/** Lists all lessons in the recommended order, with the learner's progress. */
 export function lessonsPage(): HTMLElement {
-  return h(
+  const clear = (): void => {
+    if (!confirm(t`Clear your answers to all lessons?`)) return;
+    for (const lesson of lessons) clearProgress(lesson);
+    page.replaceWith(lessonsPage());
+  };
+  const page = h(
     'main',
     { class: 'start lessons-page' },
     h(
@@ -29,27 +35,54 @@ export function lessonsPage(): HTMLElement {
         { class: 'lead' },
         t`Each lesson is a real run of the cluster, simulated in your browser. It pauses before something happens, asks what you expect, and then shows the outcome.`,
       ),
+      hasProgress(lessons) ? courseProgress(clear) : null,
       h('ol', { class: 'lesson-cards illustrated' }, ...lessons.map(card)),
       forTeachers(),
     ),
   );
+  return page;
+}
+
+function courseProgress(clear: () => void): HTMLElement {
+  const next = lessonToContinue(lessons);
+  const finished = lessons.filter((lesson) => progressOf(lesson).isFinished).length;
+  return h(
+    'div',
+    { class: 'course-progress' },
+    next &&
+      h('a', { class: 'primary', href: progressOf(next).address }, t`Continue: ${translated(next.title)}`),
+    h('p', {}, t`You have finished ${finished} of ${lessons.length} lessons.`),
+    h('button', { type: 'button', class: 'plain', onclick: clear }, t`Clear my answers`),
+  );
+}
+
+/** Returns the URL fragment at which the learner continues the course, or null if they have not begun. */
+export function continueAddress(): string | null {
+  if (!hasProgress(lessons)) return null;
+  const next = lessonToContinue(lessons);
+  return next === undefined ? '#lessons' : progressOf(next).address;
 }
 
 function card(lesson: Lesson, at: number): HTMLElement {
   const { id, title, summary, steps } = lesson;
+  const { isFinished, answered, address } = progressOf(lesson);
   return h(
     'li',
     {},
     h(
       'a',
-      { class: 'lesson-card', href: `#lesson=${id}` },
+      { class: 'lesson-card', href: address },
       thumbnail(id),
       h(
         'span',
         { class: 'lesson-card-text' },
         h('strong', {}, `${at + 1}. ${translated(title)}`),
         h('span', {}, `${translated(summary)} ${modelNotice(lesson)}`),
-        h('span', { class: 'quiet' }, t`${steps.length} steps`),
+        isFinished
+          ? h('span', { class: 'lesson-progress is-finished' }, t`\u2713 finished`)
+          : answered > 0
+            ? h('span', { class: 'lesson-progress' }, t`${answered} of ${steps.length} steps answered`)
+            : h('span', { class: 'quiet' }, t`${steps.length} steps`),
       ),
     ),
   );

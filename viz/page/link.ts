@@ -3,8 +3,10 @@ import { kindSchemas } from '../../sim/trace/kinds.ts';
 import type { TimeWindow } from '../drawing/frame.ts';
 import { lowerLaneNames } from '../drawing/rows.ts';
 import type { Session } from '../drawing/session.ts';
-import type { ViewParams } from '../model/address.ts';
+import { pageAddress, type ViewParams } from '../model/address.ts';
+import { type AddressValues, parseDecimal } from '../model/address_values.ts';
 import { linkParams } from '../model/run_source.ts';
+import { t } from '../model/text.ts';
 import { windowOfSteps } from '../report/rows.ts';
 
 /** The URL parameters that hold the view of the timeline. */
@@ -28,9 +30,38 @@ const reportNames = ['report', 'row'];
 /** The URL parameters that record the link's format version, and the original run's build and digest. */
 const originNames = ['v', 'build', 'digest'];
 
+/** The URL parameters that define a simulated run. */
+export const specNames = [
+  ...originNames,
+  'scenario',
+  'seed',
+  'members',
+  'clients',
+  'durationMs',
+  'bugs',
+  'knobs',
+  'iv',
+];
+
+/** The switches of a run's view. */
+export const switchNames = ['stage', 'embed', 'internals', 'report'];
+
+/** Returns the parameters that the page of a run reads, besides those of a lesson's place. */
+export function runNames(address: URL): string[] {
+  const params = linkParams(address);
+  const common = [...viewNames, ...reportNames, ...switchNames, 'cmp', 't', 'bug'];
+  if (params.has('lesson')) return [...common, 'lesson', 'shown'];
+  const recorded = ['file', 'trace'].find((name) => params.has(name));
+  if (recorded !== undefined) return [...common, ...originNames, recorded];
+  if (params.has('live')) return [...common, ...specNames, 'challenge', 'live', 'at', 'traffic'];
+  return params.has('scenario') ? [...common, ...specNames, 'challenge'] : common;
+}
+
 /** Returns a URL's parameters without view state. Two URLs with the same result show the same run. */
 export function runOfLink(address: URL): string {
   const params = linkParams(address);
+  // The lesson's player follows the other parameters.
+  if (params.has('lesson')) return `lesson=${params.get('lesson')}${params.has('embed') ? '&embed' : ''}`;
   for (const name of [...viewNames, ...reportNames, ...originNames, 'stage', 'theme', 'lang', 'cmp'])
     params.delete(name);
   params.sort();
@@ -52,7 +83,7 @@ export function isReportLink(address: URL): boolean {
 /** Returns the parameters of a URL's fragment, without those of the report and the timeline. */
 function withoutView(address: URL): URLSearchParams {
   const params = new URLSearchParams(address.hash.slice(1));
-  for (const name of [...timelineNames, ...reportNames]) params.delete(name);
+  for (const name of [...timelineNames, ...reportNames]) if (name !== 'lesson') params.delete(name);
   return params;
 }
 
@@ -95,33 +126,54 @@ export function viewParams(session: Session): ViewParams {
 }
 
 /**
- * Shows the view that URL parameters describe, except for its search. A missing or invalid value stands for
- * its default. A failing run's timeline opens on the failure's steps, unless the URL asks for something else.
+ * Shows the view that the address describes, except for its search. A missing or refused value stands for its
+ * default. A failing run's timeline opens on the failure's steps, unless the URL asks for something else.
  */
 export function restoreView(params: URLSearchParams, session: Session): void {
   const { model } = session;
   const { explanation, lanes, verdict } = model.info;
-  const number = (name: string): number => Number(params.get(name) || Number.NaN);
-  const index = (value: number, count: number): number =>
-    Number.isInteger(value) && value >= 0 && value < count ? value : -1;
-  const [from, to, event] = [number('from'), number('to'), index(number('sel'), model.trace.length)];
-  session.showLanes(lowerLaneNames.find((name) => name === params.get('lanes')) ?? 'clients');
-  if (to > from) session.show({ startNs: from, endNs: to });
+  const values = pageAddress.valuesOf(params);
+  const event = values.whole('sel', 0, model.trace.length - 1) ?? -1;
+  session.showLanes(values.oneOf('lanes', lowerLaneNames) ?? 'clients');
+  const window = linkedWindow(values, model.durationNs);
+  if (window !== null) session.show(window);
   else if (event >= 0) session.reveal(event);
   else if (explanation !== undefined && !timelineNames.some((name) => params.has(name)))
     session.show(windowOfSteps(explanation, model));
   else if (!session.live) session.show({ startNs: 0, endNs: model.durationNs });
-  const violation = index(number('violation') - 1, verdict.violations.length);
+  let violation = -1;
+  if (verdict.violations.length === 0) values.refuse('violation', t`this run has no violation`);
+  else violation = (values.whole('violation', 1, verdict.violations.length) ?? 0) - 1;
   if (violation !== session.violation) session.turnToViolation(violation);
-  const hops = params.get('cone') === 'all' ? Infinity : index(number('cone'), Infinity);
   if (session.cone !== null) session.showCone(null);
   session.select(event);
-  if (hops >= 0) session.showCone(hops);
+  if (event < 0) values.refuse('cone', t`it needs ${'&sel'}`);
+  const hops = event < 0 ? undefined : values.parsed('cone', hopsOf, t`expected ${'all'}, or a whole number`);
+  if (hops !== undefined) session.showCone(hops);
   session.showInside(params.has('internals'));
+  const [laneNames, kindNames] = [lanes.map(({ name }) => name), kindSchemas.map(({ name }) => name)];
+  const [lane, kind] = [values.oneOf('tableLane', laneNames), values.oneOf('tableKind', kindNames)];
+  const table = params.get('table') === '' ? 'all' : values.oneOf('table', ['all', 'hits']);
   session.filterTable({
-    lane: lanes.find(({ name }) => name === params.get('tableLane'))?.id ?? -1,
-    kind: kindSchemas.findIndex(({ name }) => name === params.get('tableKind')),
-    onlyHits: params.get('table') === 'hits',
+    lane: lanes.find(({ name }) => name === lane)?.id ?? -1,
+    kind: kindSchemas.findIndex(({ name }) => name === kind),
+    onlyHits: table === 'hits',
   });
-  session.showTable(params.has('table'));
+  session.showTable(table !== undefined);
+}
+
+function hopsOf(text: string): number | undefined {
+  if (text === 'all') return Infinity;
+  return /^\d+$/.test(text) ? Number(text) : undefined;
+}
+
+/** Reads `from` and `to`. Without one of them, the window reaches that end of the run. */
+function linkedWindow(values: AddressValues, durationNs: number): TimeWindow | null {
+  const fromNs = values.timeNs('from', durationNs);
+  const startNs = fromNs ?? 0;
+  // A window may extend beyond the run. It then shows the run up to its end.
+  const endOf = (text: string): number | undefined =>
+    parseDecimal(text) > startNs ? Math.min(durationNs, parseDecimal(text)) : undefined;
+  const toNs = values.parsed('to', endOf, t`expected a time in nanoseconds, after ${String(startNs)}`);
+  return fromNs === undefined && toNs === undefined ? null : { startNs, endNs: toNs ?? durationNs };
 }

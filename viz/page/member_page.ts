@@ -3,6 +3,7 @@ import { h } from '../drawing/dom.ts';
 import { linkButton, linkedRecording } from '../inside/member_link.ts';
 import { MemberView, record } from '../inside/member_view.ts';
 import { prefersReducedMotion } from '../inside/picture.ts';
+import { runValues } from '../model/address_values.ts';
 import { linkParams } from '../model/run_source.ts';
 import { t } from '../model/text.ts';
 import { languageSwitch, logo } from './header.ts';
@@ -11,6 +12,7 @@ import { languageSwitch, logo } from './header.ts';
 export async function memberPage(address: URL): Promise<HTMLElement> {
   const { request, index } = await linkedRecording(address);
   const recorded = await record(request);
+  runValues(linkParams(address)).whole('step', 0, recorded.recording.steps.length - 1);
   const view = new MemberView();
   const head = h(
     'header',
@@ -24,7 +26,7 @@ export async function memberPage(address: URL): Promise<HTMLElement> {
   );
   // The view can take the focus and play only once the page is in the document.
   requestAnimationFrame(() => {
-    view.open({ ...recorded, index: Math.min(index, recorded.recording.steps.length - 1) });
+    view.open({ ...recorded, index });
     view.focus();
     if (!linkParams(address).has('step') && !prefersReducedMotion()) void view.play();
   });

@@ -91,7 +91,7 @@ export function reportPage(
       row: selected === undefined || selected === first ? null : String(steps.indexOf(selected) + 1),
     }),
     restore: (params) => {
-      const step = steps[Number(params.get('row')) - 1];
+      const step = steps[(pageAddress.valuesOf(params).whole('row', 1, steps.length) ?? 0) - 1];
       if (step !== undefined) diagram.choose(step);
     },
   };

@@ -51,13 +51,21 @@ export function runView({ page, session, search, compare, stage }: AddressedPart
     }).observe(page, { attributeFilter: ['class'] });
   }
   return {
-    read: () => (isRecorded ? { ...viewParams(session), stage: isOnStage() ? 'on' : null } : {}),
+    read: () =>
+      isRecorded
+        ? { ...viewParams(session), ...(isOnStage() ? { stage: 'on' } : { stage: null, t: null }) }
+        : {},
     restore: (params) => {
       if (!params.has('lesson') || params.has('from')) restoreView(params, session);
       search.follow(params.get('filter') ?? '');
       compare.follow(params.get('cmp'));
       const wantsStage = params.has('stage') || params.has('embed');
       const mustToggle = (): boolean => wantsStage !== isOnStage() && (wantsStage || isRecorded);
+      if (!session.live && !params.has('lesson')) {
+        const values = pageAddress.valuesOf(params);
+        if (wantsStage) values.timeNs('t', session.model.durationNs);
+        else values.refuse('t', t`it needs ${'&stage'}`);
+      }
       if (mustToggle()) stage((made) => mustToggle() && made.toggle());
     },
   };

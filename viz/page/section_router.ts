@@ -6,6 +6,7 @@ import { memberPage } from './member_page.ts';
 import { findLesson, lessons } from '../lessons/all_lessons.ts';
 import type { Lesson } from '../lessons/lesson.ts';
 import { LessonPlayer, type RunParts } from '../lessons/player.ts';
+import { pageAddress, withParams } from '../model/address.ts';
 import type { Progress } from '../model/load_protocol.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { linkParams, liveScenarios } from '../model/run_source.ts';
@@ -16,6 +17,8 @@ import { resultsPage } from '../results/results_page.ts';
 import { languageSwitch, logo } from './header.ts';
 import { attachBugPanel, fetchGallery, galleryPage } from './gallery.ts';
 import { lessonsPage } from './lesson_list.ts';
+import { singleKeysOn } from './commands.ts';
+import { runNames, specNames } from './link.ts';
 import { cataloguePage } from './catalogue.ts';
 import '../style/lesson.css';
 import '../style/pages.css';
@@ -26,6 +29,8 @@ export interface SectionHost {
   /** Shows progress while `work` runs. Then displays the run that it produced, or the error that it threw. */
   whileLoading(name: string, work: (progress: Progress) => Promise<RunModel>): void;
   display(model: RunModel): void;
+  /** Opens the page that the address names now. */
+  openAddress(): void;
   toggleTheme(): void;
   /** Shows the start page with an error. */
   fail(name: string, reason: string): void;
@@ -36,6 +41,16 @@ export interface SectionHost {
  * page.
  */
 const dropped = 'dropped';
+
+/** The parameters of each section that shows no run. If an address names several, the first one opens. */
+const sectionNames: Readonly<Record<string, readonly string[]>> = {
+  lessons: [],
+  challenges: [],
+  inside: [...specNames, 'at', 'step'],
+  scenarios: ['subject', 'find'],
+  gallery: [],
+  results: [],
+};
 
 export class SectionRouter {
   private readonly host: SectionHost;
@@ -57,20 +72,25 @@ export class SectionRouter {
     const navigation = ++this.navigation;
     const lesson = params.get('lesson');
     const results = params.get('results');
-    if (lesson !== null) this.openLesson(lesson, params);
-    else if (params.has('lessons')) this.host.show(lessonsPage(), t`Lessons \u00b7 detcd`);
-    else if (params.has('challenges')) this.host.show(challengesPage(), t`Challenges \u00b7 detcd`);
-    else if (params.has('challenge')) this.openChallenge(params.get('challenge') ?? '');
-    else if (params.has('inside')) this.showWhenReady(navigation, t`Inside a member`, memberPage(address));
-    else if (params.has('scenarios'))
+    const section = Object.keys(sectionNames).find((name) => params.has(name));
+    if (lesson !== null) return this.openLesson(navigation, lesson);
+    if (section === undefined) return this.openChallenge(params.get('challenge') ?? '');
+    const { values } = pageAddress;
+    if (section !== 'inside' && section !== 'results' && params.get(section) !== '' && !values.isOn(section))
+      pageAddress.set({ [section]: 'on' });
+    if (section === 'lessons') this.host.show(lessonsPage(), t`Lessons \u00b7 detcd`);
+    else if (section === 'challenges') this.host.show(challengesPage(), t`Challenges \u00b7 detcd`);
+    else if (section === 'inside') this.showWhenReady(navigation, t`Inside a member`, memberPage(address));
+    else if (section === 'scenarios')
       this.showWhenReady(
         navigation,
         t`Scenarios`,
         liveScenarios().then(({ scenarios }) => cataloguePage(scenarios, params)),
       );
-    else if (params.has('gallery'))
+    else if (section === 'gallery')
       this.showWhenReady(navigation, t`Known bugs`, fetchGallery().then(galleryPage));
     else if (results !== null) this.openResultsAt(navigation, results);
+    pageAddress.refuseOthers([section, ...(sectionNames[section] ?? [])]);
   }
 
   /** Opens result files that the user dropped or chose. */
@@ -87,50 +107,48 @@ export class SectionRouter {
   /** Attaches a lesson, a challenge or a bug's description to the displayed run, if the URL names one. */
   guide(parts: RunParts, address: URL): void {
     const params = linkParams(address);
-    const bug = params.get('bug');
+    const values = pageAddress.valuesOf(params);
     // A trace file states its own verdict, so only a run that this page has simulated may be scored.
-    const challenge = challenges.find(({ id }) => id === params.get('challenge') && !params.has('trace'));
+    const id = params.has('trace')
+      ? undefined
+      : values.oneOf(
+          'challenge',
+          challenges.map((each) => each.id),
+        );
+    const challenge = challenges.find((each) => each.id === id);
     if (this.player !== null && params.get('lesson') === this.player.lesson.id) this.player.attach(parts);
     else if (challenge !== undefined) attachChallenge(parts, challenge);
-    else if (bug !== null) {
+    else if (params.has('bug')) {
       fetchGallery()
         .then(({ exhibits }) => {
-          const exhibit = exhibits.find(({ id }) => id === bug);
-          if (exhibit !== undefined && parts.page.isConnected) attachBugPanel(parts, exhibit);
+          if (!parts.page.isConnected) return;
+          const find = (bug: string) => exhibits.find((each) => each.id === bug);
+          const exhibit = values.parsed('bug', find, t`there is no such known bug`);
+          if (exhibit !== undefined) attachBugPanel(parts, exhibit);
         })
         .catch(() => undefined);
     }
   }
 
-  /** Opens a lesson at the step or the experiment that the URL parameters name. */
-  private openLesson(id: string, params: URLSearchParams): void {
+  /** Opens a lesson at the step or the experiment that the address names. */
+  private openLesson(navigation: number, id: string): void {
     const lesson = findLesson(id);
     if (lesson === undefined) {
       const known = lessons.map((each) => each.id).join(', ');
       this.host.fail(t`lesson`, t`expected one of ${known}; got "${id}"`);
       return;
     }
-    const step = Number(params.get('step') ?? '1') - 1;
-    const at = Number.isInteger(step) ? step : 0;
     this.host.whileLoading(translated(lesson.title), async (progress) => {
       // Preload the cluster animation, or the timeline would appear briefly before it.
       await import('../panels/stage.ts');
       const models = this.player?.lesson === lesson ? this.player.models : await loadLesson(lesson, progress);
-      this.player = this.playerOf(lesson, models, at);
-      if (params.has('shown') || params.has('embed')) this.player.skipQuestion();
-      if (params.has('experiment')) this.player.startWithExperiment(params);
+      if (navigation !== this.navigation) return models[0] as RunModel;
+      this.player = new LessonPlayer(lesson, models, {
+        display: (model) => this.host.display(model),
+        refuseUnused: () => pageAddress.refuseOthers(runNames(new URL(location.href))),
+        hasSingleKeys: singleKeysOn,
+      });
       return this.player.model;
-    });
-  }
-
-  private playerOf(lesson: Lesson, models: readonly RunModel[], step: number): LessonPlayer {
-    return new LessonPlayer(lesson, models, step, {
-      display: (model) => this.host.display(model),
-      moved: (params) => {
-        const address = new URL(location.href);
-        address.hash = new URLSearchParams({ lesson: lesson.id, ...params }).toString();
-        history.replaceState(null, '', address);
-      },
     });
   }
 
@@ -142,9 +160,15 @@ export class SectionRouter {
       this.host.fail(t`challenge`, t`expected one of ${known}; got "${id}"`);
       return;
     }
-    // Leave the current run first. If it is an attempt at this challenge, it has the same address.
-    this.host.show(h('main', { class: 'loading' }), 'detcd');
-    location.replace(challengeAddress(challenge));
+    // The values that the address already has, such as a seed, take precedence.
+    const address = new URL(location.href);
+    const start = new URL(challengeAddress(challenge), address);
+    history.replaceState(
+      null,
+      '',
+      withParams(start, Object.fromEntries(new URLSearchParams(address.hash.slice(1)))),
+    );
+    this.host.openAddress();
   }
 
   private openResultsAt(navigation: number, address: string): void {

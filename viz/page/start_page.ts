@@ -5,6 +5,7 @@
 import { button, h, svg } from '../drawing/dom.ts';
 import type { Theme } from '../drawing/theme.ts';
 import { workerClass } from '../model/run_source.ts';
+import { latestLessonKey, readStored } from '../model/storage.ts';
 import { reasonOf, t } from '../model/text.ts';
 import { languageSwitch, logo } from './header.ts';
 import { runHomeCluster } from './home_cluster.ts';
@@ -18,9 +19,24 @@ export interface LoadFailure {
   readonly reason: string;
 }
 
-/** Returns a link to a page of the documentation, or nothing in a saved file, which has no server. */
+/**
+ * Returns a link to a page of the documentation. A server that has the docs says so in a `<meta>` element. A
+ * saved file or a copy of the viewer alone gets no link.
+ */
 function docsLink(page: string, label: string): HTMLElement[] {
-  return location.protocol === 'file:' ? [] : [h('a', { href: `docs/${page}.html` }, label)];
+  const hasDocs = document.querySelector('meta[name="detcd-docs"]') !== null;
+  return hasDocs ? [h('a', { href: `docs/${page}.html` }, label)] : [];
+}
+
+/** Returns the link to the first lesson. For a learner who has begun, it then leads to their place. */
+function lessonsLink(): HTMLElement {
+  const link = h('a', { href: '#lesson=agree', class: 'filled' }, t`Start the lessons`);
+  const leadOn = async (): Promise<void> => {
+    const href = (await import('./lesson_list.ts')).continueAddress();
+    if (href !== null) Object.assign(link, { href, textContent: t`Continue the lessons` });
+  };
+  if (readStored(latestLessonKey) !== null) leadOn().catch(() => undefined);
+  return link;
 }
 
 /**
@@ -103,7 +119,7 @@ function introduction(): HTMLElement {
     h(
       'p',
       { class: 'home-actions' },
-      h('a', { href: '#lesson=agree', class: 'filled' }, t`Start the lessons`),
+      lessonsLink(),
       ...docsLink('tutorials/test-your-service', t`Test my program`),
     ),
   );

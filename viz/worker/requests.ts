@@ -60,8 +60,10 @@ export function requestOf(spec: RunSpec): RunRequest {
       }),
     );
   }
-  if (!/^\d{1,16}$/.test(seed))
-    throw new SpecError(msg('viewer/invalid-seed', 'seed: expected a whole number, got "{seed}"', { seed }));
+  if (!/^\d+$/.test(seed) || !Number.isSafeInteger(Number(seed)))
+    throw new SpecError(
+      msg('viewer/invalid-seed', 'seed: expected a whole number below 2^53, got "{seed}"', { seed }),
+    );
   const bugs = (options.bugs ?? []).map((bug) => {
     if (Object.values(scenario.machines).some((service) => service.bugs?.includes(bug))) return bug;
     throw new SpecError(msg('viewer/unknown-bug', 'there is no injectable bug "{bug}"', { bug }));

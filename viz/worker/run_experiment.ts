@@ -38,6 +38,7 @@ type Observers = {
   readonly [Name in ExperimentName]: (
     settings: ExperimentSettings[Name],
     open: Opener,
+    seeds: readonly number[],
   ) => ExperimentOutcomes[Name];
 };
 
@@ -45,24 +46,23 @@ type Observers = {
 export function runExperiment<Name extends ExperimentName>(
   name: Name,
   settings: ExperimentSettings[Name],
+  seeds: readonly number[],
   onRun?: (run: Run) => void,
 ): ExperimentOutcomes[Name] {
-  return observers[name](settings, (scenario, seed = 1) => {
+  const open: Opener = (scenario, seed = 1) => {
     const run = openRun({ scenario, seed: String(seed), bugs: [] });
     onRun?.(run);
     return run;
-  });
+  };
+  return observers[name](settings, open, seeds);
 }
 
 const startNs = experimentStartMs * nsPerMs;
-/** As many elections as fit into the time in which a control should respond. */
-const electionSeeds = 10;
 
 const observers: Observers = {
-  timeouts({ timeout }, open) {
+  timeouts({ timeout }, open, seeds) {
     const scenario = electionWithTimeout(timeout);
-    const elections = Array.from({ length: electionSeeds }, (_, at) => electionOf(open(scenario, at + 1)));
-    return { elections, endMs: scenario.durationMs };
+    return seeds.map((seed) => ({ ...electionOf(open(scenario, seed)), limitMs: scenario.durationMs }));
   },
 
   clusterSize({ machines }, open) {
@@ -221,7 +221,7 @@ function recordsOnDisk(disk: MemberProcess['disk']): RevisionView[] {
 }
 
 /** Runs until a member leads, and returns the candidacies up to there. */
-function electionOf(run: Run): Election {
+function electionOf(run: Run): Omit<Election, 'limitMs'> {
   const { processes } = clusterOf(run);
   runWhile(run, 200, () => !processes.some(({ member }) => member?.role === 'leader'));
   const { trace } = run;

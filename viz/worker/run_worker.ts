@@ -101,7 +101,7 @@ function handle(request: WorkerRequest): void {
       post(recordMember(request));
       return;
     case 'experiment':
-      post({ type: 'experiment', outcome: runExperiment(request.name, request.settings) });
+      post({ type: 'experiment', outcome: runExperiment(request.name, request.settings, request.seeds) });
       return;
     case 'finish':
       postResult(opened().finish());

@@ -23,13 +23,13 @@ interface TraceEvent {
   readonly args?: { readonly name?: string };
 }
 
-/** Moves every control through its range. After each move, waits until the outcome is painted. */
+/** Moves every control through its range. After each move, waits until its first outcome is painted. */
 function moveControls(page: Page): Promise<void> {
   return page.evaluate(`(async () => {
     const view = document.querySelector('.experiment');
     const painted = () => new Promise((done) => requestAnimationFrame(() => setTimeout(done)));
     const answered = () => new Promise((done) => {
-      new MutationObserver((_, observer) => view.ariaBusy || done(observer.disconnect())).observe(view, { attributes: true });
+      new MutationObserver((_, observer) => done(observer.disconnect())).observe(view.querySelector('.experiment-picture'), { childList: true });
     });
     for (let move = 0; move < ${moves}; move++) {
       console.timeStamp('move');

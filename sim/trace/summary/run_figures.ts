@@ -71,7 +71,7 @@ export function workloadOf(events: ServiceEvents, { measurement }: RunInfo): Ser
 }
 
 /** Returns when the fault phase of a run ended. */
-function faultsEndOf({ measurement, bootMs = 0, options, faultSchedule }: RunInfo): number {
+export function faultsEndOf({ measurement, bootMs = 0, options, faultSchedule }: RunInfo): number {
   return measurement?.faultsEndNs ?? faultsEndNsOf(bootMs + options.durationMs, faultSchedule);
 }
 

@@ -31,6 +31,13 @@ export interface Opened {
   readonly requests: string[];
 }
 
+/** Runs before each document of a page, and acts before the first. about:blank has no storage. */
+const forgetLearner = `try {
+  if (sessionStorage.isOpen === undefined)
+    for (const key of Object.keys(localStorage)) if (/lesson|language/.test(key)) localStorage.removeItem(key);
+  sessionStorage.isOpen = true;
+} catch {}`;
+
 /** A headless browser with a temporary profile, which `close` removes. */
 export class TestBrowser {
   private readonly context: BrowserContext;
@@ -64,9 +71,19 @@ export class TestBrowser {
     return new TestBrowser(context, profile);
   }
 
-  /** Opens a page. Media preferences are applied before it loads. */
-  async open(url: string, media: { readonly reducedMotion?: 'reduce' } = {}): Promise<Opened> {
+  /**
+   * Opens a page. Media preferences are applied before it loads. The visitor has no language and no progress
+   * in the lessons from earlier pages, unless `isReturning`.
+   */
+  async open(
+    url: string,
+    {
+      isReturning = false,
+      ...media
+    }: { readonly reducedMotion?: 'reduce'; readonly isReturning?: boolean } = {},
+  ): Promise<Opened> {
     const page = await this.context.newPage();
+    if (!isReturning) await page.addInitScript(forgetLearner);
     await page.emulateMedia(media);
     const errors: string[] = [];
     const requests: string[] = [];

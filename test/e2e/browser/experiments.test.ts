@@ -9,7 +9,7 @@ import { describePage } from './viewer_fixture.ts';
 const reduced = { reducedMotion: 'reduce' } as const;
 const [laptop, phone] = [
   { width: 1366, height: 768 },
-  { width: 390, height: 844 },
+  { width: 390, height: 664 },
 ];
 
 /** Waits for the outcome of the current settings, and returns its headline. */
@@ -34,7 +34,12 @@ describePage('a lesson’s experiment', (stage) => {
       const last = await headlineOf(page);
       expect(last).not.toBe(first);
       expect(await controlsBox(page)).toEqual(box);
-      expect((box?.y ?? 0) + (box?.height ?? 0)).toBeLessThan(phone.height);
+      // The instructions are on the first screen, and the outcome and the controls fit on one.
+      const [tasks, headline] = await Promise.all(
+        ['.lesson-tasks', '.experiment-headline'].map((part) => page.locator(part).boundingBox()),
+      );
+      expect((tasks?.y ?? 0) + (tasks?.height ?? 0)).toBeLessThan(Math.min(headline?.y ?? 0, phone.height));
+      expect((box?.y ?? 0) + (box?.height ?? 0) - (headline?.y ?? 0)).toBeLessThan(phone.height - 50);
       await page.locator('.experiment [role=status]', { hasText: last ?? '' }).waitFor({ state: 'attached' });
       expect([...(await axeViolations(page)), ...(await accessProblems(page)), ...errors]).toEqual([]);
       await page.close();
@@ -48,6 +53,7 @@ describePage('a lesson’s experiment', (stage) => {
     );
     await page.setViewportSize(phone);
     expect(await headlineOf(page)).toBe('c1 keeps the lock');
+    await page.locator('[name=pause]').scrollIntoViewIfNeeded();
     const { x = 0, y = 0, width = 0 } = (await page.locator('[name=pause]').boundingBox()) ?? {};
     const session = await page.context().newCDPSession(page);
     await session.send('Emulation.setTouchEmulationEnabled', { enabled: true });
@@ -61,7 +67,7 @@ describePage('a lesson’s experiment', (stage) => {
         touchPoints: [{ x: x + width * share, y: y + 18 }],
       });
     await session.send('Input.dispatchTouchEvent', { type: 'touchEnd', touchPoints: [] });
-    await page.waitForURL(/#lesson=lease&experiment=on&pause=8&ttl=2$/);
+    await page.waitForURL(/#lesson=lease&step=2&experiment=on&ttl=2&pause=8$/);
     expect(await headlineOf(page)).toMatch(/^Both clients/);
     await page.locator('.language').click();
     await page.locator('.experiment-headline', { hasText: '两个客户端' }).waitFor();

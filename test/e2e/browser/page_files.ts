@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { extname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { gzipSync } from 'node:zlib';
+import { withMeta } from '../../../cli/shared/viewer_files.ts';
 import { encodeRunFile } from '../../../sim/trace/codec.ts';
 import { type SyntheticOptions, syntheticRun } from '../../viz/synthetic_trace.ts';
 
@@ -37,7 +38,9 @@ export class PageFiles {
         return;
       }
       response.writeHead(200, { 'content-type': contentTypes[extname(file)] ?? 'application/octet-stream' });
-      response.end(readFileSync(file));
+      const content = readFileSync(file);
+      // The start page has the links that it has under `detcd view`, except as /index.html.
+      response.end(pathname === '/' ? withMeta(content, 'name="detcd-docs"') : content);
     });
     this.server = server;
     await new Promise<void>((resolve) => {

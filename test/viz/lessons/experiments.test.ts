@@ -10,8 +10,8 @@ import { clusterOf } from '../../../sim/services/etcd/service.ts';
 import { argument, Kind, type KindName, roleNames } from '../../../sim/trace/kinds.ts';
 import { lessons } from '../../../viz/lessons/all_lessons.ts';
 import { clusterSize } from '../../../viz/lessons/experiments/cluster_size.ts';
-import { type Experiment, type Settings, settingsOf } from '../../../viz/lessons/experiments/experiment.ts';
-import { lockPause } from '../../../viz/lessons/experiments/lock_pause.ts';
+import { type Experiment, type Settings, valuesFrom } from '../../../viz/lessons/experiments/experiment.ts';
+import { confidenceInterval, timeouts } from '../../../viz/lessons/experiments/timeouts.ts';
 import type { ExperimentName, ExperimentRequest } from '../../../viz/model/experiment_protocol.ts';
 import { translated } from '../../../viz/model/text.ts';
 import { runExperiment } from '../../../viz/worker/run_experiment.ts';
@@ -73,6 +73,18 @@ const isSeconds = (ms: number, shown: string, slackMs = 0): boolean =>
 
 const electedMs = (e: Evidence): number[] =>
   e.runs.map((run) => e.becoming('leader', run)[0]?.ms ?? Infinity);
+
+/** Counts the runs in which a term has rival candidates and no leader. */
+const splitCount = (e: Evidence): number =>
+  e.runs.filter((run) => {
+    const terms = e.becoming('candidate', run).map(({ arg }) => arg('term'));
+    const won = e.becoming('leader', run)[0]?.arg('term') ?? Infinity;
+    return terms.some((term, at) => term < won && terms.indexOf(term) < at);
+  }).length;
+
+/** The share of the elections that had a leader by a time. */
+const electedShare = (e: Evidence, byMs: number): number =>
+  electedMs(e).filter((ms) => ms <= byMs).length / e.runs.length;
 
 /** For each put, whether it succeeded, and how many members had crashed by then. */
 const putsOf = (e: Evidence) =>
@@ -161,19 +173,20 @@ type SentenceCheck = (e: Evidence, ...values: string[]) => boolean | readonly bo
 /** Every sentence of each experiment. Each must be shown for some settings. */
 const sentenceChecks: Readonly<Record<ExperimentName, Readonly<Record<string, SentenceCheck>>>> = {
   timeouts: {
-    'The vote splits in {} of {} elections': (e, split, all) => {
-      // A vote is split if a term has rival candidates and no leader.
-      const splitRuns = e.runs.filter((run) => {
-        const terms = e.becoming('candidate', run).map(({ arg }) => arg('term'));
-        const won = e.becoming('leader', run)[0]?.arg('term') ?? Infinity;
-        return terms.some((term, at) => term < won && terms.indexOf(term) < at);
-      });
-      return [splitRuns.length === Number(split), e.runs.length === Number(all)];
-    },
-    'The fastest election has a leader after {} s.': (e, time) => isSeconds(Math.min(...electedMs(e)), time),
-    'The slowest takes {} s.': (e, time) => isSeconds(Math.max(...electedMs(e)), time),
-    'The slowest still has none after {} s.': (e, time) =>
-      e.runs.some((run, at) => electedMs(e)[at] === Infinity && run.nowNs === Number(time) * 1e9),
+    'The vote splits in {} of {} elections': (e, split, all) => [
+      splitCount(e) === Number(split),
+      e.runs.length === Number(all),
+    ],
+    'The probability of a split is between {} % and {} %.': (e, ...ends) =>
+      confidenceInterval(splitCount(e), e.runs.length).map((end, at) => (100 * end).toFixed(0) === ends[at]),
+    'The fastest tenth of the elections have a leader within {} s.': (e, time) => [
+      electedShare(e, Number(time) * 1000 + 50) >= 0.1,
+      electedShare(e, Number(time) * 1000 - 50) < 0.1,
+    ],
+    'The slowest tenth take longer than {} s.': (e, time) => [
+      electedShare(e, Number(time) * 1000 - 50) <= 0.9,
+      time === '10' || electedShare(e, Number(time) * 1000 + 50) >= 0.9,
+    ],
   },
   clusterSize: {
     'No machine may die': (e) => tolerates(e, 0),
@@ -291,7 +304,9 @@ const numbersIn = (text: string): Set<string> => new Set(text.match(/[nc]?\d+(?:
 /** Checks the text of one outcome. Returns the templates of its sentences, and whether it is adverse. */
 function checkOutcome(experiment: Experiment, settings: Settings): readonly [string[], boolean] {
   const runs: Run[] = [];
-  const outcome = runExperiment(experiment.id, settings as ExperimentRequest['settings'], (run) =>
+  // The viewer also shows the outcome of the first seeds alone.
+  const seeds = valuesFrom(1, 20);
+  const outcome = runExperiment(experiment.id, settings as ExperimentRequest['settings'], seeds, (run) =>
     runs.push(run),
   );
   const read = (): string[] => {
@@ -359,12 +374,39 @@ describe('an experiment', () => {
     );
   });
 
+  it(
+    'on timeouts agrees with its lesson: each wider range has fewer splits, and a later leader',
+    { tags: 'long' },
+    () => {
+      const seeds = valuesFrom(1, timeouts.seeds ?? 0);
+      const results = (timeouts.controls['timeout']?.values ?? []).map((timeout) => {
+        const elections = runExperiment('timeouts', { timeout: Number(timeout) }, seeds);
+        const splits = elections.filter(({ terms }) => terms.some((term) => term.length > 1)).length;
+        const [low, high] = confidenceInterval(splits, seeds.length);
+        return {
+          splits,
+          low,
+          high,
+          firstMs: Math.min(...elections.map(({ winner }) => winner?.atMs ?? Infinity)),
+        };
+      });
+      expect(results.length).toBeGreaterThan(3);
+      for (const [at, wider] of results.entries()) {
+        expect(wider.splits).toBeLessThan(results[at - 1]?.splits ?? Infinity);
+        expect(wider.firstMs).toBeGreaterThan(results[at - 1]?.firstMs ?? 0);
+        // Two steps apart, the difference exceeds the spread that the picture shows.
+        expect(wider.high).toBeLessThan(results[at - 2]?.low ?? 1);
+      }
+      expect(timeouts.text).toContain(`${seeds.length} times`);
+    },
+  );
+
+  // The expected values solve (hits / n - p)^2 = 1.96^2 p (1 - p) / n for p.
   it.each([
-    ['', { pause: 2, ttl: 4 }],
-    ['pause=0&ttl=2', { pause: 0, ttl: 2 }],
-    ['pause=3.4&ttl=1000000', { pause: 3.5, ttl: 8 }],
-    ['pause=long&ttl=', { pause: 2, ttl: 4 }],
-  ])('takes only values of its controls from the URL parameters "%s"', (params, settings) => {
-    expect(settingsOf(lockPause, new URLSearchParams(params))).toEqual(settings);
+    [5, 10, 0.2366, 0.7634],
+    [0, 10, 0, 0.2775],
+    [81, 263, 0.2553, 0.3662],
+  ])('shows the Wilson interval of %i in %i', (hits, trials, low, high) => {
+    expect(confidenceInterval(hits, trials)).toEqual([expect.closeTo(low, 3), expect.closeTo(high, 3)]);
   });
 });

@@ -8,6 +8,7 @@
  *
  * The picture and the description use only the outcome and the settings, so they never predict a run.
  */
+import type { AddressValues } from '../../model/address_values.ts';
 import type {
   ExperimentName,
   ExperimentOutcomes,
@@ -47,6 +48,11 @@ export interface Experiment<Values extends Settings = Settings, Outcome = unknow
   /** Suggestions of what to find out. */
   readonly tasks: readonly string[];
   readonly controls: { readonly [Name in keyof Values]: Control<Values[Name]> };
+  /**
+   * The number of seeds to simulate, if the outcome depends on the seed (default: one run). The outcome is
+   * then a list with one item per seed, and it is also shown while it is incomplete.
+   */
+  readonly seeds?: number;
   describe(outcome: Outcome, settings: Values): OutcomeText;
   /** Draws an outcome. The picture's size must not depend on it, or a dragged slider would move. */
   draw(outcome: Outcome, settings: Values): HTMLElement;
@@ -65,19 +71,17 @@ export function valuesFrom(first: number, last: number, step = 1): number[] {
   return Array.from({ length: Math.round((last - first) / step) + 1 }, (_, at) => first + at * step);
 }
 
-/**
- * Reads an experiment's settings from URL parameters. A slider takes its nearest value, and a control whose
- * parameter is missing or invalid takes its initial one.
- */
-export function settingsOf({ controls }: Experiment, params: URLSearchParams): Settings {
-  const valueOf = ({ values, initial }: Control, given: string): Setting => {
-    if (typeof initial === 'string') return values.includes(given) ? given : initial;
-    const wanted = Number.parseFloat(given);
-    const distance = (value: Setting): number => Math.abs(Number(value) - wanted);
-    return values.reduce((best, value) => (distance(value) < distance(best) ? value : best), initial);
-  };
+export function initialSettings({ controls }: Experiment): Settings {
+  return Object.fromEntries(Object.entries(controls).map(([name, { initial }]) => [name, initial]));
+}
+
+/** Reads an experiment's settings. A control whose parameter is missing or refused has its initial value. */
+export function settingsOf({ controls }: Experiment, address: AddressValues): Settings {
   return Object.fromEntries(
-    Object.entries(controls).map(([name, control]) => [name, valueOf(control, params.get(name) ?? '')]),
+    Object.entries(controls).map(([name, { values, initial }]) => [
+      name,
+      address.oneOf(name, values) ?? initial,
+    ]),
   );
 }
 
