@@ -18,6 +18,7 @@ describe("the client of the simulator's worker", () => {
     type: 'experiment',
     name: 'clusterSize',
     settings: { machines },
+    seeds: [],
   });
 
   it('skips the requests that a newer one has replaced', async () => {

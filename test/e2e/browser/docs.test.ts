@@ -24,6 +24,7 @@ describePage('the docs under detcd view', (stage) => {
     expect(await page.locator('.home-install pre').innerText()).toMatch(
       new RegExp(`^npm pack ${home}(detcd-\\S+\\.tgz)\\nnpm install --save-dev \\./\\1$`),
     );
+    expect(await page.locator('.home-bar a[href="docs/index.html"]').count()).toBe(1);
     await page.close();
   });
 

@@ -116,12 +116,8 @@ export class ExperimentView {
     const before = this.samples.get(key) ?? [];
     if (before.length === wanted) return { outcome: before, isComplete: true };
     const seeds = valuesFrom(before.length + 1, Math.min(wanted ?? 1, before.length + batchSeeds));
-    const response = await simulator.sendLatest({
-      type: 'experiment',
-      name,
-      settings,
-      seeds,
-    } as ExperimentRequest);
+    const request = { type: 'experiment', name, settings: settings as unknown, seeds } as ExperimentRequest;
+    const response = await simulator.sendLatest(request);
     if (response === null) return null;
     if (wanted === undefined) return { outcome: response.outcome, isComplete: true };
     const outcome = [...before, ...(response.outcome as readonly unknown[])];
