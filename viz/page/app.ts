@@ -412,7 +412,10 @@ class LazySections {
   /** Opens the section that the URL names. Returns false if it names none. */
   open(address: URL): boolean {
     if (!isSectionAddress(address)) return false;
-    this.enter((router) => router.open(address));
+    this.enter((router) => {
+      // The user may have moved on while the router was loading.
+      if (runOfLink(address) === runOfLink(new URL(location.href))) router.open(address);
+    });
     return true;
   }
 

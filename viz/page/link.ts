@@ -53,7 +53,8 @@ export function runNames(address: URL): string[] {
   if (params.has('lesson')) return [...common, 'lesson', 'shown'];
   const recorded = ['file', 'trace'].find((name) => params.has(name));
   if (recorded !== undefined) return [...common, ...originNames, recorded];
-  if (params.has('live')) return [...common, ...specNames, 'challenge', 'live', 'at', 'traffic'];
+  if (params.has('live'))
+    return [...common, ...specNames, 'challenge', 'live', 'at', 'traffic', 'acts', 'now'];
   return params.has('scenario') ? [...common, ...specNames, 'challenge'] : common;
 }
 

@@ -33,8 +33,8 @@ describePage('the learner’s place', (stage) => {
     await page.getByRole('link', { name: 'Continue the lessons' }).click();
     await page.locator('.choice:enabled').last().click();
     expect(hashOf(page)).toBe(`#lesson=${lessons[2]?.id}`);
-    await page.locator('.lesson-steps button').nth(2).click();
-    await atStep(page, 3);
+    await paste(page, `lesson=${lessons[2]?.id}&step=${(lessons[2]?.steps.length ?? 0) + 1}`);
+    await page.waitForSelector('.lesson-home');
     expect(await page.locator('.lesson-steps .answered').allTextContents()).toEqual(['1']);
     await page.goBack();
     await page.reload();
@@ -98,16 +98,13 @@ describePage('the learner’s place', (stage) => {
   );
 
   it.each([
-    ['.ring-view', { x: 5, y: 60 }],
-    ['.ring-machines [data-lane]', undefined],
-    ['.top h1', undefined],
-  ])('takes A as an answer after a click on %s', async (selector, position) => {
-    const { page } = await stage.browser.open(`${stage.home}#lesson=agree&step=2`, still);
+    ['agree', '.ring-machines circle'],
+    ['election', '.ring-machines circle'],
+    ['agree', '.top h1'],
+  ])('takes A as an answer in %s after a click on %s', async (id, selector) => {
+    const { page } = await stage.browser.open(`${stage.home}#lesson=${id}&step=2`, still);
     await page.waitForSelector('.ring-machines circle');
-    await page
-      .locator(selector)
-      .first()
-      .click({ force: true, ...(position && { position }) });
+    await page.locator(selector).first().click({ force: true });
     await page.keyboard.press('a');
     await page.waitForSelector('.lesson-answer');
     expect(await page.locator('.choice').first().getAttribute('aria-pressed')).toBe('true');
