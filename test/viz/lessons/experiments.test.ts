@@ -177,7 +177,7 @@ const sentenceChecks: Readonly<Record<ExperimentName, Readonly<Record<string, Se
       splitCount(e) === Number(split),
       e.runs.length === Number(all),
     ],
-    'The probability of a split is between {} % and {} %.': (e, ...ends) =>
+    'The probability of a split is between {}% and {}%.': (e, ...ends) =>
       confidenceInterval(splitCount(e), e.runs.length).map((end, at) => (100 * end).toFixed(0) === ends[at]),
     'The fastest tenth of the elections have a leader within {} s.': (e, time) => [
       electedShare(e, Number(time) * 1000 + 50) >= 0.1,

@@ -29,7 +29,7 @@ export function confidenceInterval(hits: number, trials: number): readonly [low:
   return [Math.max(0, middle - margin) / (trials + z * z), Math.min(1, (middle + margin) / (trials + z * z))];
 }
 
-const formatPercent = (share: number): string => `${Math.round(100 * share)} %`;
+const formatPercent = (share: number): string => `${Math.round(100 * share)}%`;
 
 /** Draws when the elections ended. A column has those with a split vote on top of the others. */
 function histogram(chart: TimeChart, elections: readonly Election[], endMs: number): HTMLElement {
@@ -57,7 +57,7 @@ function shareMeter(elections: readonly Election[]): HTMLElement {
   const [low, high] = confidenceInterval(split, elections.length);
   const axis = new TimeChart(1);
   const lane = axis.lane(
-    t`Split votes, with the 95 % confidence interval`,
+    t`Split votes, with the 95% confidence interval`,
     axis.bar('pending', low, high),
     axis.mark('pending', split / elections.length, [0, 1]),
   );
