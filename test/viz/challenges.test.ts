@@ -218,13 +218,9 @@ it("a client's short menu cuts it off and heals it", () => {
 });
 
 it.for<readonly [string, readonly Move[], RegExp]>([
-  ['stale-read', [['n2', 'power']], /^[12] of \d+ reads got a response/],
+  ['stale-read', [2, ['n2', 'power']], /^2 of \d+ reads got a response/],
   ['no-leader', [], /^The cluster always had a leader/],
-  [
-    'no-leader',
-    ['n1', 'n2', 'n3'].flatMap<Move>((name) => [[name, 'power']]).concat(2, [['n1', 'restart']]),
-    /without a leader was [2-5]\./,
-  ],
+  ['no-leader', [['n1', 'power']], /without a leader was (?:0\.9|[12]\.)/],
   ['two-holders', [['c2', 'cut-off']], /^c1 was the last to take the lock/],
   ['lost-write', everyMember('kill'), /^1 of \d+ writes were acknowledged/],
   ['live-lease', [['n3', 'stall']], /^c2 still had its lease/],

@@ -2,7 +2,6 @@
  * Links to the view inside a member (`#inside`). A link holds the run with its forks, the member and the
  * step.
  */
-import { durationMsMax } from '../../core/limits.ts';
 import { h } from '../drawing/dom.ts';
 import { runValues } from '../model/address_values.ts';
 import { runParams, specOfLink } from '../model/run_link.ts';
@@ -34,7 +33,7 @@ export async function linkedRecording(address: URL): Promise<Omit<ViewPosition, 
   const request = recordingFrom(
     spec ?? tour.spec,
     values.parsed('inside', memberOf, t`expected a member, such as ${'n1'}`) ?? 0,
-    spec === null ? tour.fromNs : Math.floor(values.timeNs('at', durationMsMax * 1e6) ?? 0),
+    spec === null ? tour.fromNs : Math.floor(values.timeNs('at', Number.MAX_SAFE_INTEGER) ?? 0),
   );
   const index = values.whole('step', 0, 2 * request.stepsMax) ?? 0;
   return { request: { ...request, stepsMax: request.stepsMax + Math.min(index, request.stepsMax) }, index };

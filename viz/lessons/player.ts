@@ -256,7 +256,7 @@ export class LessonPlayer {
 
   /**
    * Starts the current step, and advances playback to the event at which the step asks its question. After
-   * the last step, shows the lesson's summary and the whole run, or with `keepsWindow` the part that is shown.
+   * the last step, shows the lesson's summary and the whole run, unless `keepsWindow`.
    */
   private enter(keepsWindow: boolean): void {
     const { parts, curtain, place } = this;

@@ -8,8 +8,8 @@
  *     the view opens, or the address   restore()  <-  the parameters
  *     changes within the same run
  *
- * Several views may be bound at once if they own different parameters. Opening a view changes the address only
- * by removing the values that it refuses, which the page then lists.
+ * Several views may be bound at once if they own different parameters. Opening a view changes the address
+ * only by removing the values that it refuses, which the page then lists.
  */
 import { AddressValues } from './address_values.ts';
 import { linkParams } from './run_source.ts';

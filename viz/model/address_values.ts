@@ -1,8 +1,8 @@
 /**
  * Reads the values of an address. A value is used as typed or refused, and never replaced by a similar one.
  *
- * A value that defines the run, such as `members`, is read with `runValues`, which throws: without it there is
- * nothing to show. A value of the view, such as `step`, is read with `pageAddress.values`: the page opens
+ * A value that defines the run, such as `members`, is read with `runValues`, which throws: without it there
+ * is nothing to show. A value of the view, such as `step`, is read with `pageAddress.values`: the page opens
  * without it, and shows the refusal.
  */
 import { t } from './text.ts';
