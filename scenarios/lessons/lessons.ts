@@ -249,6 +249,33 @@ const lessonReplication: EtcdScenario = {
   },
 };
 
+// --- conflicting logs
+
+const lessonConflict: EtcdScenario = {
+  name: 'lesson-conflict',
+  description:
+    'A partitioned leader appends entries that are never committed. It returns when its successor has crashed.',
+  machines: { etcd: etcd({ members: 3, preVote: false }) },
+  clients: 4,
+  durationMs: 13_000,
+  links: visibleLinks,
+  *workload() {},
+  *nemesis(nemesis) {
+    const first = yield* nemesis.untilLeader();
+    yield* nemesis.sleep(500);
+    nemesis.isolate(first);
+    for (const client of [1, 2, 3]) yield* putX(nemesis, client, first, client, 20);
+    const second = yield* nemesis.untilLeader(5000, first);
+    yield* nemesis.sleep(300);
+    // Meanwhile the first leader campaigns until its term is the highest, so that only its log counts against it.
+    yield* putX(nemesis, 4, second, 4, 3500);
+    nemesis.crash(second, 'keep');
+    // A follower ignores vote requests for one election timeout after the last message from its leader.
+    yield* nemesis.sleep(1000);
+    nemesis.heal();
+  },
+};
+
 // --- split vote
 
 const lessonSplitVote: EtcdScenario = {
@@ -544,6 +571,7 @@ export const lessonScenarios: readonly EtcdScenario[] = [
   ...introLessons,
   lessonElection,
   lessonReplication,
+  lessonConflict,
   lessonSplitVote,
   lessonPreVoteOff,
   lessonPreVoteOn,

@@ -1,10 +1,12 @@
 /**
- * The scenarios that the viewer shows from inside one member. They have no workload: the nemesis sends every
- * request, so a fork that drops the later faults also drops the later requests.
+ * The scenarios that the viewer shows from inside one member. Where it can, the nemesis sends every request,
+ * so that a fork that drops the later faults also drops the later requests.
  */
+import { bytes } from '../../core/client/keys.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { ClientCall } from '../../sim/services/etcd/faults/client.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/workload/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { untilMs } from '../workloads/timetable.ts';
 
@@ -81,8 +83,9 @@ const tour = storageScenario(
 
 const wal = storageScenario(
   'lesson-wal',
-  'A single member loses power before it has synced a put, and again after it has acknowledged one.',
-  [1, initialKeys],
+  'A single member loses power while it writes a put, and again after it has acknowledged one.',
+  // No key is written twice, because old revisions are the subject of a later lesson.
+  [1, Object.entries({ a: 'ant', b: 'bee', c: 'cat', d: 'dog', e: 'eel', f: 'fox' })],
   function* (caller) {
     const { nemesis, member } = caller;
     function* restart(): Script {
@@ -90,16 +93,16 @@ const wal = storageScenario(
       yield* nemesis.untilLeader();
       yield* nemesis.sleep(requestMs);
     }
-    yield* caller.put('x', 2);
-    nemesis.failpoint(member, 'walBeforeSync', 0, 'drop');
-    yield* caller.put('x', 3);
+    yield* caller.put('x', 'owl');
+    nemesis.failpoint(member, 'walBeforeSync', 0, 'tear');
+    yield* caller.put('y', 'pig');
     yield* restart();
     // The backend commits 100 ms after a write, so this crash comes between the response and that commit.
-    yield* caller.put('x', 4, 50);
+    yield* caller.put('z', 'yak', 50);
     nemesis.crash(member, 'drop');
     yield* nemesis.sleep(requestMs);
     yield* restart();
-    yield* caller.send({ kind: 'get', key: 'x' });
+    yield* caller.send({ kind: 'get', key: 'z' });
   },
 );
 
@@ -128,5 +131,57 @@ const mvcc = storageScenario(
   },
 );
 
+const putOf = ([key, value]: readonly [string, number]) =>
+  ({ kind: 'put', put: { key: bytes(key), value: bytes(String(value)) } }) as const;
+
+/** Waits for a request's turn, counted from 0. */
+const untilTurn = (client: WorkloadClient, turn: number): Script =>
+  untilMs(client, storageStartMs + 1 + turn * requestMs);
+
+/** The revision that opens both accounts. */
+const openingRevision = 2;
+
+/** Reads two accounts at one revision, with a request for each, and tries to pay into the first. */
+function* audit(client: WorkloadClient): Script {
+  const read = (key: string) =>
+    client.etcd.call({ kind: 'range', range: { key: bytes(key), revision: openingRevision } });
+  yield* untilTurn(client, 0);
+  yield* read('a');
+  yield* untilTurn(client, 2);
+  yield* read('b');
+  yield* untilTurn(client, 3);
+  yield* client.etcd.txn({
+    compare: [{ target: 'MOD', result: 'EQUAL', key: bytes('a'), mod_revision: openingRevision }],
+    success: [putOf(['a', 61])],
+    failure: [],
+  });
+  yield* untilTurn(client, 5);
+  yield* read('b');
+}
+
+/** Opens two accounts, moves money between them, and compacts. */
+function* transfer(client: WorkloadClient): Script {
+  const write = (balances: Readonly<Record<string, number>>) =>
+    client.etcd.txn({ compare: [], success: Object.entries(balances).map(putOf), failure: [] });
+  yield* untilTurn(client, -1);
+  yield* write({ a: 60, b: 40 });
+  yield* untilTurn(client, 1);
+  yield* write({ a: 30, b: 70 });
+  yield* untilTurn(client, 4);
+  yield* client.etcd.compact(openingRevision + 1);
+}
+
+const isolation: EtcdScenario = {
+  ...storageScenario(
+    'lesson-isolation',
+    'One client reads two accounts at one revision, while another moves money between them and compacts.',
+    [1, []],
+    function* () {},
+  ),
+  clients: 2,
+  durationMs: 8000,
+  workload: (client) => (client.number === 1 ? audit(client) : transfer(client)),
+};
+
 /** The scenarios of the view inside a member, and of the lessons on storage. */
-export const storageScenarios: readonly EtcdScenario[] = [tour, wal, mvcc];
+export const storageScenarios: readonly EtcdScenario[] = [tour, wal, mvcc, isolation];

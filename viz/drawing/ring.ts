@@ -4,7 +4,7 @@
  * (sim/trace/machine_view.ts).
  *
  * The picture fills its SVG element. It is laid out in CSS pixels, so that text stays legible on a phone, and
- * is scaled up only on large screens. Instants can be drawn in any order. panels/stage.ts animates them.
+ * is scaled up only on large screens and for a projector. Instants can be drawn in any order. panels/stage.ts animates them.
  */
 import type { Lane } from '../../sim/base/lane.ts';
 import { machineOfClient } from '../model/connections.ts';
@@ -12,7 +12,7 @@ import { Group, groupNames } from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { networkAt, type Side } from '../model/sides.ts';
 import { t, translated } from '../model/text.ts';
-import { type Box, RingCanvas, textWidth } from './ring_canvas.ts';
+import { type Box, legibleSizeMin, RingCanvas, textWidth } from './ring_canvas.ts';
 import { drawClients } from './ring_clients.ts';
 import {
   type BeginnerLevel,
@@ -44,12 +44,18 @@ export interface RingView {
   readonly highlight?: Highlight | undefined;
   /** The goal of a challenge, which is drawn before any other table. */
   readonly goal?: GoalPicture | undefined;
+  /** Whether the picture is for a projector (default false). */
+  readonly isPresented?: boolean;
   /** For a picture that is not on the page: its size in pixels, and the playback time in ms. */
   readonly offscreen?: { readonly width: number; readonly height: number; readonly nowMs: number };
 }
 
 /** A picture that is larger than this is scaled up instead of getting more detail. */
 const usualSize = { width: 860, height: 560 };
+/** The size in pixels of the smallest label on a projector. The excess covers rounding. */
+const presentedSizeMin = 15.05;
+/** The least height of a ring, and what a row of clients adds to it. */
+const [ringHeightMin, clientsHeight] = [96, 44];
 /** A client's card needs this much width. */
 const clientPitchMin = 140;
 const clientsMax = 6;
@@ -87,10 +93,11 @@ export class Ring {
     const { element, view } = this;
     const { width, height } = view.offscreen ?? { width: element.clientWidth, height: element.clientHeight };
     if (width === 0 || height === 0) return;
-    const scale = Math.max(1, Math.min(width / usualSize.width, height / usualSize.height));
-    const instant = this.instantOn(
-      new RingCanvas(view.palette, width / scale, height / scale, view.plain !== null),
-    );
+    const usualScale = Math.max(1, Math.min(width / usualSize.width, height / usualSize.height));
+    const scale = Math.max(usualScale, view.isPresented === true ? presentedSizeMin / legibleSizeMin : 1);
+    // A beginners' picture has less in it. The scale for a projector is needed only by the smallest labels.
+    const font = Math.max(12, Math.round(((view.plain === null ? 14 : 17) * usualScale) / scale));
+    const instant = this.instantOn(new RingCanvas(view.palette, width / scale, height / scale, font));
     const { canvas } = instant;
     const area = this.drawTablesAndLegend(instant);
     const size = `${width} ${height}`;
@@ -118,7 +125,7 @@ export class Ring {
     drawClients(frame);
     drawLinks(frame);
     drawMessages(frame);
-    canvas.commit(element);
+    canvas.commit(element, scale);
   }
 
   private instantOn(canvas: RingCanvas): Instant {
@@ -197,20 +204,26 @@ export class Ring {
     const [width, height] = [canvas.width, canvas.height - (hasLegend ? legendHeight : 0)];
     const hasLog = focus.subjects.includes('log');
     // A goal's chart is low, and needs the whole width for its time axis.
-    const isWide = width > 1.72 * height && width > 640 && (goal === undefined || canvas.isSmall || hasLog);
+    const isWide = width > 1.72 * height && width > 540 && (goal === undefined || canvas.isSmall || hasLog);
     const gap = canvas.isSmall ? 4 : 12;
+    const tablesWidth = isWide ? 0.44 * width : Math.min(width - 2, 820);
     const tables: Table[] = goal === undefined ? [] : [goalTable(instant, goal)];
     let used = tables.reduce((sum, table) => sum + heightOf(canvas, table) + gap, 0);
+    // The ring keeps enough room for its circles, but gives way to a table that a lesson's text refers to.
+    const ringHeightFor = (subject: Subject): number => {
+      if (isOwnChoice || goal !== undefined) return isWide ? 0 : 0.55 * height;
+      if (subject !== 'message') return -Infinity;
+      return isWide ? 0 : ringHeightMin + (instant.clients.length > 0 ? clientsHeight : 0);
+    };
     for (const subject of machines.length > detailedMax ? [] : focus.subjects) {
-      const table = tableOf(instant, subject);
+      const table = tableOf(instant, subject, tablesWidth);
       if (table === null) continue;
       const needed = used + heightOf(canvas, table) + gap;
-      // The ring keeps enough room for its circles.
-      if (needed > (isWide ? height : height - (isOwnChoice || goal ? 0.55 * height : 150))) continue;
-      tables.push(table);
+      if (needed > height - ringHeightFor(subject)) continue;
+      // A message comes and goes, and must not move the other tables.
+      tables.splice(subject === 'message' ? 0 : tables.length, 0, table);
       used = needed;
     }
-    const tablesWidth = isWide ? 0.44 * width : Math.min(width - 2, 820);
     const x = isWide ? width - tablesWidth - 1 : (width - tablesWidth) / 2;
     let y = isWide ? (height - used) / 2 : height - used;
     const markedNames = machines.flatMap(({ lane }) => (instant.marked.has(lane.id) ? lane.name : []));

@@ -107,13 +107,13 @@ export class RingCanvas {
   private readonly boxes: Box[] = [];
   private readonly discs: (Point & { readonly radius: number })[] = [];
 
-  /** `hasLargeType` is for beginners' lessons, whose pictures have less in them. */
-  constructor(palette: Palette, width: number, height: number, hasLargeType: boolean) {
+  /** `font` is the usual font size, unless the picture is small. */
+  constructor(palette: Palette, width: number, height: number, font: number) {
     this.palette = palette;
     this.width = width;
     this.height = height;
     this.isSmall = width < 420 || height < 380;
-    this.font = this.isSmall ? 11 : hasLargeType ? 17 : 14;
+    this.font = this.isSmall ? legibleSizeMin : font;
   }
 
   add(layer: Layer, shape: Attributes): void {
@@ -232,8 +232,11 @@ export class RingCanvas {
     }
   }
 
-  /** Makes the element show this frame. */
-  commit(element: SVGSVGElement): void {
+  /**
+   * Makes the element show this frame, which it enlarges by `scale`. A label's `font-size` is its size on the
+   * screen, so its layer undoes that scale.
+   */
+  commit(element: SVGSVGElement, scale: number): void {
     const viewBox = `0 0 ${Math.round(this.width)} ${Math.round(this.height)}`;
     assign(element, {
       viewBox,
@@ -243,13 +246,21 @@ export class RingCanvas {
     });
     for (const [at, [layer, tag]] of Object.entries(layerTags).entries()) {
       const group = element.children[at] ?? element.appendChild(svg('g', { class: `ring-${layer}` }));
-      const shapes = this.shapes.get(layer as Layer) ?? [];
+      const drawn = this.shapes.get(layer as Layer) ?? [];
+      const isScaled = tag === 'text' && scale !== 1;
+      assign(group, isScaled ? { transform: `scale(${1 / scale})` } : {});
+      const shapes = isScaled ? drawn.map((label) => enlarged(label, scale)) : drawn;
       const children = [...group.children];
       const elements = tag === 'text' ? matchByPosition(children, shapes) : children;
       shapes.forEach((shape, index) => assign(elements[index] ?? group.appendChild(svg(tag, {})), shape));
       for (const unused of elements.slice(shapes.length)) unused?.remove();
     }
   }
+}
+
+function enlarged(label: Attributes, scale: number): Attributes {
+  const [x, y, size] = ['x', 'y', 'font-size'].map((name) => scale * Number(label[name]));
+  return { ...label, x: x as number, y: y as number, 'font-size': size as number };
 }
 
 /** The attributes that each element was last given. Comparing with them is cheaper than reading the DOM. */
@@ -314,7 +325,8 @@ export function textWidth(text: string, size: number, weight = 500): number {
   return (width * size) / measuredSize;
 }
 
-const legibleSizeMin = 11;
+/** No label is smaller than this, before the picture is scaled. */
+export const legibleSizeMin = 11;
 
 function shortened(text: string, size: number, weight: number, widthMax: number): string {
   const width = textWidth(text, size, weight);

@@ -87,7 +87,10 @@ export function latestOperation({ operations }: RunModel, lane: LaneId, atNs: nu
 
 /** The progress of a client's watch. */
 export interface WatchProgress {
+  /** The position after which it waits for changes. */
   readonly revision: number;
+  /** The last change that it received. A v2 watcher that starts over skips those up to `revision`. */
+  readonly received: number;
   readonly atNs: number;
   /** Whether it uses etcd's v2 API, which numbers changes instead of revisions. */
   readonly isV2: boolean;
@@ -112,6 +115,7 @@ export function watchProgress(
   if (last !== undefined)
     return {
       revision: trace.arg(last, watchedRevision),
+      received: trace.arg(last, watchedRevision),
       atNs: trace.timesNs[last] as number,
       isV2: false,
       error: null,
@@ -125,7 +129,7 @@ export function watchProgress(
     if (index === undefined) continue;
     const error = request?.refused ?? null;
     const revision = error === null ? Math.max(index, (request?.waitIndex ?? 0) - 1) : index;
-    return { revision, atNs: trace.timesNs[event] as number, isV2: true, error };
+    return { revision, received: index, atNs: trace.timesNs[event] as number, isV2: true, error };
   }
   return null;
 }

@@ -30,6 +30,7 @@ export type BeginnerLevel = 'glance' | 'copies' | 'leaders' | 'terms';
  * - Below each machine: its `values`, its `quorum` or its `suspicions`.
  * - In a table: the `log` with its commands, only the log's `terms`, the part of it that `snapshots`
  *   replaced, `leases`, the history for `watches`, the `quota` and key `ranges`.
+ * - Above the tables: the names and fields of one `message`.
  * - On heartbeats: a label, for `reads` that depend on them.
  */
 export type Subject =
@@ -43,6 +44,7 @@ export type Subject =
   | 'watches'
   | 'quota'
   | 'ranges'
+  | 'message'
   | 'reads';
 
 /** Limits the stage to what a lesson is about. */
@@ -52,6 +54,8 @@ export interface StageFocus {
   readonly keys?: readonly string[];
   /** The index of a log entry whose column is marked and kept in sight. Default: none. */
   readonly markedEntry?: number;
+  /** The send events for the subject `message`, in order. It shows the last one that has happened. */
+  readonly sends?: readonly number[];
   /** Whether to leave out the clients and their messages (default false). */
   readonly hidesClients?: boolean;
 }

@@ -9,6 +9,7 @@ import type { LaneId } from '../../sim/base/lane.ts';
 import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import type { LogEntryView } from '../../sim/trace/machine_view.ts';
+import { describeEntries } from '../model/describe_log.ts';
 import {
   Group,
   isOwn,
@@ -364,6 +365,10 @@ function labelOf({ model, plain, machines, focus, goal }: RingFrame, row: number
     if (raftType >= 0) return translated(typeOf(raftType).label);
     return /^[a-z]+(?:[A-Z][a-z]+)+$/.test(name) ? plainName(name) : label;
   }
+  const count = name === 'MsgApp' ? trace.arg(send, sendEntries) : 0;
+  // A table of terms has no commands that a label could refer to.
+  if (count > 0 && focus.subjects.includes('terms'))
+    return describeEntries(trace.arg(send, sendIndex) + 1, trace.arg(send, sendIndex) + count);
   const entries = name === 'MsgApp' ? entriesOf(model, row, plain !== null) : '';
   if (entries !== '' || plain === 'glance') return entries;
   if (group === Group.vote) return messageChip(trace, messages, row, { hasTerm: false });
@@ -378,7 +383,7 @@ function labelOf({ model, plain, machines, focus, goal }: RingFrame, row: number
     return focus.subjects.includes('reads') && name === 'MsgHeartbeat' ? t`heartbeat` : '';
   switch (name) {
     case 'MsgApp':
-      return trace.arg(send, sendEntries) > 0 ? t`append` : t`commit ${trace.arg(send, sendCommit)}`;
+      return count > 0 ? t`append` : t`commit ${trace.arg(send, sendCommit)}`;
     case 'MsgAppResp':
       return trace.arg(send, sendReject) === 1 ? t`rejected` : t`ack ${trace.arg(send, sendIndex)}`;
     case 'MsgReadIndex':

@@ -1,8 +1,10 @@
 /**
  * Draws the stage's tables, which have a heading and one row for each machine: logs, snapshots, leases, the
- * history for watches, the quota and key ranges.
+ * history for watches, the quota and key ranges. A message's fields are laid out as a table too.
  */
 import type { LogEntryView, LogView } from '../../sim/trace/machine_view.ts';
+import { laneName } from '../model/describe_event.ts';
+import { paperMessage } from '../model/paper_messages.ts';
 import { formatCount, t, translated } from '../model/text.ts';
 import { remainingMs, type StageLog } from '../model/views.ts';
 import { type Attributes, type Box, type RingCanvas, textWidth, tint } from './ring_canvas.ts';
@@ -16,6 +18,8 @@ export interface Table {
   /** Samples of the table's marks, with their meaning. */
   readonly key?: readonly { readonly text: string; readonly looks: Attributes }[];
   readonly rows: readonly TableRow[];
+  /** Whether the rows are lines of text, which need less height (default false). */
+  readonly isText?: boolean;
   /** Draws a line of column labels above the rows. */
   readonly drawColumns?: (box: Box) => void;
 }
@@ -27,13 +31,14 @@ interface TableRow {
 }
 
 /** Returns the table of a subject, or null if the subject has none or no machine has anything for it. */
-export function tableOf(instant: Instant, subject: Subject): Table | null {
+export function tableOf(instant: Instant, subject: Subject, width: number): Table | null {
   const make = tables[subject];
-  const table = make?.(instant) ?? null;
+  const table = make?.(instant, width) ?? null;
   return table === null || table.rows.length === 0 ? null : table;
 }
 
-const tables: Partial<Record<Subject, (instant: Instant) => Table>> = {
+const tables: Partial<Record<Subject, (instant: Instant, width: number) => Table>> = {
+  message: messageFields,
   log: (instant) => logTable(instant, instant.model.views !== undefined),
   terms: (instant) => logTable(instant, false),
   snapshots: snapshotTable,
@@ -45,9 +50,10 @@ const tables: Partial<Record<Subject, (instant: Instant) => Table>> = {
 
 function metricsOf(
   { isSmall, font }: RingCanvas,
-  { rows, drawColumns }: Table,
+  { rows, drawColumns, isText = false }: Table,
 ): Record<'head' | 'columns' | 'pitch', number> {
-  const pitch = isSmall ? (rows.length > 3 ? 18 : 22) : rows.length > 4 ? 27 : 32;
+  const barPitch = isSmall ? (rows.length > 3 ? 17 : 20) : font + (rows.length > 4 ? 13 : 18);
+  const pitch = isText ? font + 4 : barPitch;
   return { head: font + (isSmall ? 6 : 10), columns: drawColumns === undefined ? 0 : font + 2, pitch };
 }
 
@@ -125,6 +131,42 @@ function machineRows<Part>(
         if (part !== undefined) draw(part, box);
       },
     }));
+}
+
+// --- A message
+
+/** Shows a Raft message under both of its names, with the paper's fields on as many lines as they need. */
+function messageFields({ canvas, model, atNs, focus }: Instant, width: number): Table {
+  const { trace, messages } = model;
+  const nameOf = (lane: number): string => laneName(model, lane);
+  const send = focus.sends?.findLast((event) => (trace.timesNs[event] as number) <= atNs) ?? -1;
+  const message = paperMessage(trace, send, nameOf);
+  if (message === undefined) return { title: '', rows: [] };
+  const size = Math.max(11, canvas.font - 1);
+  const lines: { name: string; value: string; x: number }[][] = [];
+  let x = Infinity;
+  for (const field of message.fields) {
+    const needed = textWidth(field.name, size) + 4 + textWidth(field.value, size, 700);
+    if (x + needed > width - 10) {
+      lines.push([]);
+      x = 0;
+    }
+    lines.at(-1)?.push({ ...field, x });
+    x += needed + size;
+  }
+  const drawLine = (fields: (typeof lines)[number], box: Box): void => {
+    for (const { name, value, x: left } of fields) {
+      const point = { x: box.x + left, y: middleOf(box) };
+      const used = canvas.write(name, point, { size, fill: canvas.palette.muted, anchor: 'start' });
+      canvas.write(value, { ...point, x: point.x + used + 4 }, { size, weight: 700, anchor: 'start' });
+    }
+  };
+  const receiver = messages.to[messages.rowOfEvent[send] as number] as number;
+  return {
+    title: t`${nameOf(trace.lanes[send] as number)} to ${nameOf(receiver)}: ${message.name}`,
+    isText: true,
+    rows: lines.map((fields) => ({ name: '', draw: (box) => drawLine(fields, box) })),
+  };
 }
 
 // --- Logs
@@ -429,11 +471,15 @@ function historyTable(instant: Instant): Table {
     .map(({ id, name }) => ({ id, name, progress: watchProgress(model, id, atNs) }))
     .filter(({ id, progress }) => progress !== null || model.rare.get(id)?.watched.refs[0] !== undefined)
     .slice(0, 3);
-  const slowest = Math.min(newest, ...watchers.flatMap(({ progress }) => progress?.revision ?? []));
+  const slowest = Math.min(newest, ...watchers.flatMap(({ progress }) => progress?.received ?? []));
   const kept: RevisionLooks = [{ fill: tint(palette, data, 0.4) }, palette.ink];
   const discarded: RevisionLooks = [{ fill: 'none', stroke: palette.faint }, palette.muted];
   const received: RevisionLooks = [{ fill: tint(palette, watch, 0.4) }, palette.ink];
   const pending: RevisionLooks = [{ fill: 'none', stroke: watch, 'stroke-dasharray': '3 3' }, palette.muted];
+  const skipped: RevisionLooks = [
+    { fill: tint(palette, palette.faultText), stroke: palette.faultText },
+    palette.faultText,
+  ];
   const drawCells = (box: Box, looksOf: (revision: number) => RevisionLooks | undefined): void => {
     const wanted = textWidth(String(Math.max(10, newest)), size, 600) + size;
     const slots = Math.max(3, Math.floor(box.width / wanted));
@@ -457,8 +503,9 @@ function historyTable(instant: Instant): Table {
     const looksOf = (revision: number): RevisionLooks | undefined => {
       if (progress === null || revision > newest) return undefined;
       if (revision > progress.revision) return pending;
-      // A v2 watcher may have skipped the changes before its position.
-      return revision === progress.revision || !progress.isV2 ? received : undefined;
+      if (revision > progress.received) return skipped;
+      // A v2 watcher may also have skipped the changes before its last event.
+      return revision === progress.received || !progress.isV2 ? received : undefined;
     };
     rows.push({ name, draw: (box) => drawCells(box, looksOf) });
   }
@@ -469,7 +516,9 @@ function historyTable(instant: Instant): Table {
       ...(hasDiscarded ? [{ text: t`discarded`, looks: discarded[0] }] : []),
       { text: t`kept`, looks: kept[0] },
       { text: t`seen`, looks: received[0] },
-      { text: t`not yet`, looks: pending[0] },
+      watchers.some(({ progress }) => progress !== null && progress.received < progress.revision)
+        ? { text: t`skipped`, looks: skipped[0] }
+        : { text: t`not yet`, looks: pending[0] },
     ],
     rows,
   };

@@ -228,7 +228,7 @@ export function captionOf(step: MemberStep, member: number): Caption {
     case 'exit':
       return caption(
         ['log'],
-        t`The process ends`,
+        change.panic === undefined ? t`The process ends` : t`${name} panics, and its process ends`,
         t`Its memory is gone. The page cache belongs to the operating system, so it survives.`,
       );
     case 'openBackend':
@@ -284,6 +284,7 @@ function recoveryCaption({ regained, replaced, leader, isNewLeader }: Recovery, 
 
 function responseTitle({ client, label, result }: RequestView): string {
   if (result?.isError === true) return t`${client} gets an error: ${result.text}`;
+  if (result?.isConditionFalse === true) return t`${client} gets its response: the condition is false`;
   return result === undefined || result.text === ''
     ? t`${client} gets its response: ${label} is done`
     : t`${client} gets its response: the value is ${result.text}`;

@@ -212,18 +212,18 @@ export class MemberView {
     const { title, detail, parts } = captionOf(step, recording.member);
     const { memory } = step.state;
     const isFork = this.parents.length > 0;
+    const emphasis = isFork ? undefined : this.emphasisAt?.(index);
     const role = memory === null ? t`down` : translated(plainName(memory.role));
     replaceChildren(
       this.title,
       h('span', { class: 'member-name' }, `n${recording.member} \u00b7 ${role}`),
-      title,
+      emphasis?.headline ?? title,
     );
     const explanation =
       recording.steps.length === 1
         ? t`Nothing happens next. Send the member a request, or cut its power.`
         : detail;
     this.detail.textContent = this.isInLesson && !isFork ? '' : explanation;
-    const emphasis = isFork ? undefined : this.emphasisAt?.(index);
     this.picture.show(step, (recording.steps[index - 1] ?? step).state, parts, isAnimated, emphasis);
     this.slider.max = String(this.lastIndex);
     this.slider.value = String(index);

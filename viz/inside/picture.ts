@@ -18,28 +18,38 @@ import type {
   MemberStep,
   MemoryView,
   PageView,
+  Panic,
   RequestView,
   RevisionView,
+  TornRecord,
   WalRecordView,
 } from '../model/member_recording.ts';
 import { t } from '../model/text.ts';
 import { formatBytes, type PartName } from './captions.ts';
 
 /** How many items of each list fit into its part. */
-const shown = { entries: 4, cachedRecords: 2, cachedPages: 5, durableRecords: 6 };
+const shown = { entries: 4, cachedRecords: 2, cachedPages: 5, durableRecords: 6, sectors: 4 };
 const flightMs = 550;
+/** The factors by which a lesson's picture may be enlarged, largest first. */
+const zooms = [1.7, 1.55, 1.4, 1.3, 1.2, 1.1, 1];
 
 /** Whether the user has asked for as little animation as possible. */
 export function prefersReducedMotion(): boolean {
   return matchMedia('(prefers-reduced-motion: reduce)').matches;
 }
 
-/** The part of the picture that a lesson's step is about. */
+/** The way in which a lesson shows a step. */
 export interface Emphasis {
   /** All other parts are left out, and so is a tier without any. */
   readonly parts: readonly PartName[];
+  /** The parts that the lesson's text is about. A phone has room only for these. */
+  readonly subject: readonly PartName[];
   /** Drawings to put above the tiers. */
   readonly figures: readonly HTMLElement[];
+  /** Whether records are drawn with their revisions. Otherwise a commit also shows the tree that it replaces. */
+  readonly hasRevisions: boolean;
+  /** Default: the step's caption. */
+  readonly headline: string | undefined;
 }
 
 /** Returns the revision that a step creates or looks up, or -1. */
@@ -57,10 +67,14 @@ export class MemberPicture {
   });
 
   private revealed: PartName | undefined;
+  private zoom = 1;
 
   constructor() {
     this.element.append(h('div', { class: 'spinner' }));
-    new ResizeObserver(() => this.reveal(this.revealed)).observe(this.element);
+    new ResizeObserver(() => {
+      this.fit(zooms);
+      this.reveal(this.revealed);
+    }).observe(this.element);
   }
 
   /**
@@ -78,8 +92,14 @@ export class MemberPicture {
     const isMoving = isAnimated && !prefersReducedMotion();
     const { scrollTop } = element;
     const oldPlaces = isMoving ? this.places() : null;
-    replaceChildren(element, ...new StepDrawing(step, before, active).tiers());
+    replaceChildren(
+      element,
+      ...new StepDrawing(step, before, active, emphasis?.hasRevisions ?? true).tiers(),
+    );
     if (emphasis !== undefined) this.emphasize(emphasis);
+    element.classList.toggle('in-course', emphasis !== undefined);
+    // During an animation, text that keeps changing its size would distract.
+    this.fit(isMoving ? zooms.filter((zoom) => zoom <= this.zoom) : zooms);
     element.scrollTop = scrollTop;
     if (oldPlaces !== null) this.animate(oldPlaces);
     this.reveal(active[0], isMoving);
@@ -95,9 +115,34 @@ export class MemberPicture {
     element.scrollTo({ top, behavior: isMoving ? 'smooth' : 'instant' });
   }
 
-  private emphasize({ parts, figures }: Emphasis): void {
-    for (const part of this.element.querySelectorAll<HTMLElement>('[data-part]'))
-      if (!parts.includes(part.dataset['part'] as PartName)) part.remove();
+  /**
+   * Enlarges a lesson's text by the first factor at which everything fits its box. The boxes then have fixed
+   * places. If no factor fits, they take the height that they need, and the picture scrolls.
+   */
+  private fit(factors: readonly number[]): void {
+    const { element } = this;
+    const boxes = [element, ...element.querySelectorAll('.member-part, .member-figures, .item, code, td')];
+    const fits = (zoom: number): boolean => {
+      element.style.setProperty('--zoom', String(zoom));
+      return boxes.every(
+        (box) =>
+          (box.matches('.item, code') || box.scrollHeight <= box.clientHeight + 1) &&
+          (box.matches('.page') || box.scrollWidth <= box.clientWidth + 1),
+      );
+    };
+    element.classList.add('is-fitted');
+    const zoom = element.classList.contains('in-course') ? factors.find(fits) : undefined;
+    this.zoom = zoom ?? 1;
+    element.style.setProperty('--zoom', String(this.zoom));
+    element.classList.toggle('is-fitted', zoom !== undefined);
+  }
+
+  private emphasize({ parts, subject, figures }: Emphasis): void {
+    for (const part of this.element.querySelectorAll<HTMLElement>('[data-part]')) {
+      const name = part.dataset['part'] as PartName;
+      if (parts.includes(name)) part.classList.toggle('is-aside', !subject.includes(name));
+      else part.remove();
+    }
     for (const tier of this.element.querySelectorAll('.tier:not(:has([data-part]))')) tier.remove();
     if (figures.length > 0) this.element.prepend(h('div', { class: 'member-figures' }, ...figures));
   }
@@ -170,13 +215,39 @@ function pageName({ kind }: PageView): string {
   }[kind];
 }
 
+function panicNotice({ text, message }: Panic): HTMLElement {
+  return h(
+    'div',
+    { class: 'member-panic' },
+    message === undefined ? null : h('p', {}, h('b', {}, t`received`), ' ', message),
+    h('p', {}, h('b', {}, text)),
+  );
+}
+
+/** Draws a torn record's sectors and checksum. Once it `isCutOff`, the member has computed the checksum too. */
+function tornItem({ sectors, checksums }: TornRecord, isCutOff: boolean): HTMLElement {
+  const sector = (isKept: boolean): HTMLElement =>
+    h('i', { class: isKept ? 'sector' : 'sector is-missing' }, isKept ? t`kept` : t`lost`);
+  const line = (name: string, crc: string): HTMLElement => row(tag(name), code(crc));
+  return item(
+    'is-torn',
+    { key: 'torn', isFocus: true },
+    h('b', {}, isCutOff ? t`torn record, cut off` : t`torn record`),
+    sectors.length > shown.sectors ? null : row(tag(t`sectors`), ...sectors.map(sector)),
+    checksums && line(t`stored`, checksums.stored),
+    checksums && isCutOff ? line(t`computed`, checksums.computed) : null,
+  );
+}
+
 /** Builds the elements of one step. */
 class StepDrawing {
   private readonly step: MemberStep;
   private readonly before: MemberInternals;
   private readonly active: readonly PartName[];
+  private readonly hasRevisions: boolean;
 
-  constructor(step: MemberStep, before: MemberInternals, active: readonly PartName[]) {
+  constructor(step: MemberStep, before: MemberInternals, active: readonly PartName[], hasRevisions: boolean) {
+    this.hasRevisions = hasRevisions;
     this.step = step;
     this.before = before;
     this.active = active;
@@ -196,6 +267,7 @@ class StepDrawing {
         ...parts,
       );
     return [
+      ...(change.kind === 'exit' && change.panic !== undefined ? [panicNotice(change.panic)] : []),
       tier('memory', t`Memory`, t`ends with the process`, isEnd, this.memoryParts(memory)),
       tier('cache', t`Page cache`, t`written, not synced`, isCrash, [
         this.part('cachedWal', t`WAL`, this.cachedWal(cache)),
@@ -241,6 +313,7 @@ class StepDrawing {
       // The lookup comes before the response, but both are seen in the same sample.
       if (result === undefined || (change.kind === 'lookup' && id === requests.at(-1)?.id)) return t`waiting`;
       if (result.isError) return t`\u2717 error`;
+      if (result.isConditionFalse) return t`\u2717 condition false`;
       return result.text === '' ? t`\u2713 done` : `\u2713 ${result.text}`;
     };
     return [
@@ -248,6 +321,7 @@ class StepDrawing {
         item(
           request.result === undefined ? 'is-pending' : '',
           { key: `request-${request.id}`, isFocus: 'request' in change && change.request.id === request.id },
+          h('b', {}, request.client),
           code(request.label),
           tag(outcome(request)),
         ),
@@ -327,8 +401,7 @@ class StepDrawing {
             from: at === batch.length - 1 ? `entry-${applied}` : `batch-${record.revision}`,
             isFocus: record.revision === focusRevisionOf(this.step),
           },
-          number(record.revision),
-          code(recordText(record)),
+          ...this.record(record),
         ),
       ),
       batchDeletes === 0
@@ -336,6 +409,11 @@ class StepDrawing {
         : item('is-tombstone', { key: 'deletes', isFocus: true }, t`delete ${batchDeletes} records`),
       note(t`consistent index ${consistentIndex}`),
     ];
+  }
+
+  /** A revision follows its record after an @, as in a request, so that it does not look like an index. */
+  private record(record: RevisionView): Child[] {
+    return [code(recordText(record)), this.hasRevisions ? tag(`@${record.revision}`) : null];
   }
 
   // --- The WAL
@@ -361,8 +439,17 @@ class StepDrawing {
   }
 
   private durableWal(): Child[] {
-    const durable = this.step.state.wal.records.filter(({ isDurable }) => isDurable);
-    return durable.slice(-shown.durableRecords).map((record) => this.walRecord(record));
+    const { change, state } = this.step;
+    const cutOff = change.kind === 'readWal' ? change.cutOff : undefined;
+    const torn = cutOff ?? state.wal.torn;
+    const durable = state.wal.records.filter(({ isDurable }) => isDurable);
+    return [
+      // A torn record takes the room of several others.
+      ...durable
+        .slice(torn === undefined ? -shown.durableRecords : -2)
+        .map((record) => this.walRecord(record)),
+      torn && tornItem(torn, cutOff !== undefined),
+    ];
   }
 
   // --- The database
@@ -373,6 +460,7 @@ class StepDrawing {
       if (meta !== undefined) return t`\u2192 page ${meta.root}`;
       const [first, last] = [records[0]?.revision, records.at(-1)?.revision];
       if (first === undefined) return '';
+      if (!this.hasRevisions) return records.map(({ key }) => key).join(' ');
       return first === last ? t`revision ${first}` : t`revisions ${first}\u2013${last}`;
     };
     const isFocus = this.active[0] === 'cachedDb';
@@ -405,6 +493,17 @@ class StepDrawing {
     );
   }
 
+  /** Returns the pages that a commit has just replaced. They are free, but still have their contents. */
+  private oldTree(): Child {
+    const [{ change, state }, { path, leaves }] = [this.step, this.before.database];
+    if (change.kind !== 'metaSynced' || this.hasRevisions) return null;
+    const replaced = leaves.filter(({ id }) => !state.database.leaves.some((leaf) => leaf.id === id));
+    const pages = [...path, ...replaced].map((page) =>
+      item('page is-old', { key: `old-${page.id}`, from: `node-${page.id}` }, this.pageHead(page)),
+    );
+    return h('div', { class: 'old-tree' }, tag(t`old tree`), ...pages);
+  }
+
   private database(): Child[] {
     const { pages, pageCount, pageBytes, freeCount, consistentIndex, path, leaves, leafCount } =
       this.step.state.database;
@@ -431,8 +530,7 @@ class StepDrawing {
               class: `record${record.revision === focusRevisionOf(this.step) ? ' is-focus' : ''}`,
               'data-key': `record-${record.revision}`,
             },
-            number(record.revision),
-            code(recordText(record)),
+            ...this.record(record),
           ),
         ),
       );
@@ -447,6 +545,7 @@ class StepDrawing {
         ...cells,
         pageCount > pages.length ? tag(t`${pageCount - pages.length} more`) : null,
       ),
+      this.oldTree(),
       h(
         'div',
         { class: 'tree' },

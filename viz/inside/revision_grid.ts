@@ -28,6 +28,8 @@ interface GridOptions {
   readonly focus?: number;
   /** The revisions at which a read succeeds. If given, a last row shows them. */
   readonly readable?: readonly number[];
+  /** A client that keeps reading at one revision. If given, a last row points at that revision. */
+  readonly reader?: { readonly client: string; readonly revision: number } | undefined;
 }
 
 /** Returns the history at a step of a recording, whose first step must show all records of the database. */
@@ -35,7 +37,14 @@ export function historyAt(steps: readonly MemberStep[], index: number): Revision
   const { keys = [], compacted = -1 } = steps[index]?.state.memory ?? {};
   const written = [
     ...(steps[0]?.state.database.leaves.flatMap(({ records }) => records) ?? []),
-    ...steps.slice(0, index + 1).flatMap(({ change }) => (change.kind === 'store' ? change.record : [])),
+    // A transaction stores several records under one revision.
+    ...steps
+      .slice(0, index + 1)
+      .flatMap(({ change, state }) =>
+        change.kind === 'store'
+          ? (state.memory?.batch.filter(({ revision }) => revision === change.record.revision) ?? [])
+          : [],
+      ),
   ];
   // The key index lists only the newest revisions of a key, and counts the others.
   const kept = keys.flatMap(({ key, revisions, omitted }) =>
@@ -58,7 +67,7 @@ export function revisionGrids(history: RevisionHistory, options: GridOptions): H
 function grid(
   title: string,
   history: RevisionHistory,
-  { lastRevision, focus, readable }: GridOptions,
+  { lastRevision, focus, readable, reader }: GridOptions,
 ): HTMLElement {
   const { written, compacted } = history;
   const first = written[0]?.revision ?? lastRevision;
@@ -85,6 +94,8 @@ function grid(
     readable?.includes(revision) === true
       ? h('b', { class: 'is-good', role: 'img', 'aria-label': t`succeeds` }, '\u2713')
       : h('b', { class: 'is-bad', role: 'img', 'aria-label': t`fails` }, '\u2717');
+  const pointer = (revision: number): HTMLElement | null =>
+    revision === reader?.revision ? h('b', {}, t`\u2191 reads here`) : null;
   return h(
     'table',
     { class: 'revision-grid' },
@@ -92,6 +103,7 @@ function grid(
     h('thead', {}, h('tr', {}, h('th', { scope: 'row', title: t`revision` }, t`rev`), ...head)),
     h('tbody', {}, ...keys.map((key) => row(key, (revision) => cellOf(history, key, revision)))),
     readable === undefined ? null : h('tfoot', {}, row('get', read)),
+    reader === undefined ? null : h('tfoot', {}, row(reader.client, pointer)),
   );
 }
 
@@ -105,6 +117,7 @@ function cellOf(
   const { value } = record;
   if (record.revision < revision)
     return value === null || revision < compacted ? null : h('span', { class: 'is-carried' }, value);
-  if (!kept.some((each) => each.revision === revision)) return h('del', {}, value ?? '\u2020');
+  if (!kept.some((each) => each.key === key && each.revision === revision))
+    return h('del', {}, value ?? '\u2020');
   return h('b', { class: value === null ? 'is-record is-deleted' : 'is-record' }, value ?? '\u2020');
 }

@@ -5,6 +5,7 @@ import { t } from '../model/text.ts';
 import { lockPause } from './experiments/lock_pause.ts';
 import { readMode } from './experiments/read_mode.ts';
 import {
+  becomes,
   begins,
   between,
   count,
@@ -18,6 +19,7 @@ import {
   nsOf,
   operationOf,
   returns,
+  returnsLater,
   sent,
   thereafter,
   laneNameAt,
@@ -76,24 +78,17 @@ export const readIndex: Lesson = {
       waits: 'a follower to be partitioned',
       when: injected('partition'),
       camera: { beforeMs: 15, afterMs: 8 },
-      terms: [
-        'A *linearizable* read sees every write that was acknowledged before it began.',
-        'Each value of x names its writer and counts that client’s writes: c1.7 is write 7 of c1.',
-      ],
-      text: 'The program has an injected bug (local-reads): a member serves reads from its local state. Three clients write x, and three read it. Now a follower is partitioned from the other members, but not from its clients.',
+      terms: ['A *linearizable* read sees every write acknowledged before it began.'],
+      text: 'With an injected bug (local-reads), members read their own copies. A follower is partitioned.',
       question: {
-        prompt: 'A client reads x from that follower. What does the read return?',
-        choices: [
-          'An error, because it has lost its leader',
-          'The value that x had before the partition began',
-          'The newest value, after the partition heals',
-        ],
+        prompt: 'What does its client read?',
+        choices: ['An error', 'An old value', 'The newest value'],
         right: 1,
       },
       reveal: stale,
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} reads a stale value`,
       answer: ({ run, at, shown }) =>
-        t`${between(run, at, shown)} after the partition, ${laneNameAt(run, shown)} reads x = ${valueRead(operationOf(run, shown))} with the usual latency. Nothing in the response shows that the value is stale.`,
+        t`After ${between(run, at, shown)}, ${laneNameAt(run, shown)} reads x = ${valueRead(operationOf(run, shown))}. Nothing shows that it is stale.`,
       assert: {
         claim: 'The read succeeded, and no order of the operations explains its result.',
         holds: ({ run, shown }) =>
@@ -107,24 +102,19 @@ export const readIndex: Lesson = {
       waits: 'a replay of that read',
       when: (run) => contradiction(run).read?.invokeEvent ?? -1,
       camera: { beforeMs: 30, afterMs: 25 },
-      terms: ['A *checker* is a program that searches a run for a broken guarantee.'],
       text: ({ run }) => {
         const { read, write } = contradiction(run);
-        return t`The checker rejects this run. ${nameOf(run, write?.lane ?? 0)} had its write of ${write && formatAssignment(write)} acknowledged. Only then did ${nameOf(run, read?.lane ?? 0)} begin the read that returned the older value ${valueRead(read)}.`;
+        return t`A *checker* rejects this run. ${nameOf(run, write?.lane ?? 0)} had ${write && formatAssignment(write)} acknowledged. Only then did ${nameOf(run, read?.lane ?? 0)} begin to read ${valueRead(read)}.`;
       },
       question: {
-        prompt: 'If the read had begun before that write was acknowledged, would the old value be correct?',
-        choices: [
-          'Yes: the read could then come before the write',
-          'No: a read must see every write that has begun',
-          'Only if the leader had served the read itself',
-        ],
+        prompt: 'Could a read that overlaps the write return that?',
+        choices: ['Yes: either order is allowed', 'No: the write had begun', 'Only on the leader'],
         right: 0,
       },
       reveal: itsReturn,
       outcome: 'The read missed an earlier write',
       answer:
-        'Yes. Two concurrent operations may take effect in either order. But this write was acknowledged before the read began, so the read must see it, whichever member serves it.',
+        'Concurrent operations may take effect in either order. But this read began after the acknowledgement.',
       assert: {
         claim: 'The violation names the read, and a write that returned before the read began.',
         holds: ({ run }) => contradiction(run).write !== undefined,
@@ -134,24 +124,20 @@ export const readIndex: Lesson = {
       title: 'The correct protocol',
       run: 1,
       waits: 'a member to receive a read',
-      when: sent('MsgReadIndex'),
+      // By then x has a value, and the stage no longer shows the votes of the election.
+      when: thereafter(becomes('leader'), thereafter(returnsLater(350), sent('MsgReadIndex'))),
       camera: { beforeMs: 4, afterMs: 4 },
-      terms: ['*ReadIndex* is Raft’s way to serve a linearizable read.'],
       text: ({ run, at }) =>
-        t`This is the same scenario without the bug. ${laneNameAt(run, at)} has received a read of x, and asks the leader which index it must apply before it responds.`,
+        t`Without the bug, ${laneNameAt(run, at)} first asks the leader for its commit index. That is *ReadIndex*.`,
       question: {
         prompt: 'Can the leader respond immediately?',
-        choices: [
-          'Yes: a leader always knows the newest commit index',
-          'No: it first confirms with a majority that it is the leader',
-          'No: it first commits an entry for the read in its log',
-        ],
+        choices: ['Yes: it knows best', 'No: it may be deposed', 'No: it logs the read first'],
         right: 1,
       },
       reveal: delivered('MsgReadIndexResp'),
       outcome: 'A majority confirms the leader',
       answer: ({ run, at, shown }) =>
-        t`The leader sends a round of heartbeats: if a majority still follows it, no other leader can have committed a newer entry. That takes ${between(run, at, shown)} and adds nothing to the log. Then the member waits until it has applied that index, and responds.`,
+        t`A round of heartbeats confirms that a majority still follows it. After ${between(run, at, shown)} the follower has the index. It responds once it has applied that far.`,
       assert: {
         claim: 'A follower acknowledged a heartbeat between the ReadIndex request and its response.',
         holds: ({ run, at, shown }) => count(run, delivered('MsgHeartbeatResp'), at, shown) > 0,
@@ -163,21 +149,17 @@ export const readIndex: Lesson = {
       waits: 'the same partition',
       when: (run, after) => failedRead(run, injected('partition')(run, after)),
       camera: { beforeMs: 25, afterMs: 40 },
-      terms: ['A *serializable* read returns a member’s own copy, like the quick get of the first lesson.'],
-      text: 'The follower is partitioned as before, and a client reads x from it.',
+      terms: ['A *serializable* read returns a member’s own copy.'],
+      text: 'A client reads x from the partitioned follower again.',
       question: {
-        prompt: 'What does the read return this time?',
-        choices: [
-          'The old value, with a warning',
-          'No value at all, only an error',
-          'The new value, from the leader',
-        ],
+        prompt: 'What does it get?',
+        choices: ['The old value', 'No value at all', 'The newest value'],
         right: 1,
       },
       reveal: itsReturn,
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} gets no value`,
       answer: ({ run, at, shown }) =>
-        t`The read times out after ${between(run, at, shown)}, because the follower can’t confirm that its state is current. The client can retry on another member. A member that can’t reach a majority gives up availability to stay consistent. A client that accepts stale values can request a serializable read instead.`,
+        t`The read times out after ${between(run, at, shown)}. Without a majority, a member gives up availability to stay consistent. A serializable read would succeed, but be stale.`,
       assert: {
         claim: 'The read returned no value, and the run passed every check.',
         holds: ({ run, at, shown }) =>
@@ -223,24 +205,16 @@ export const leaseExpiry: Lesson = {
       waits: 'c1 to get its lease',
       when: returns(succeeded('leaseGrant')),
       camera: { beforeMs: 80, afterMs: 60 },
-      terms: [
-        'A *lease* is a timer in the cluster, and its length is its *TTL*. Its owner *renews* it to start it over.',
-        'A *transaction* checks a condition and changes keys in one indivisible step.',
-      ],
-      text: 'c1 is granted a lease of 2 s. It takes a lock with a transaction, which puts the key “lock” with that lease only if the key does not exist. The key exists as long as the lease does.',
+      terms: ['A *lease* ends after its *TTL*, unless its owner *renews* it.'],
+      text: 'c1 gets a lease of 2 s. It creates the key “lock”, which ends with that lease.',
       question: {
-        prompt: 'How often does c1 renew a lease of 2 s?',
-        choices: [
-          'Once, just before the 2 s are over',
-          'Three times in those 2 s',
-          'Never, while it stays connected',
-        ],
+        prompt: 'How often does it renew?',
+        choices: ['Once per TTL', 'Three times per TTL', 'Never, while it is connected'],
         right: 1,
       },
       reveal: thereafter(renewed, renewed),
       outcome: 'c1 keeps renewing its lease',
-      answer:
-        'It renews every 0.67 s, so if one renewal is lost, the next still arrives in time. An open connection does not keep a lease alive: only a renewal that reaches the leader does.',
+      answer: 'It renews every 0.67 s, so one lost renewal does no harm.',
       assert: {
         claim: 'Two consecutive renewals are a third of the TTL apart.',
         holds: ({ run, shown }) => {
@@ -255,21 +229,16 @@ export const leaseExpiry: Lesson = {
       waits: 'c1 to be partitioned',
       when: injected('partition'),
       camera: { beforeMs: 500, afterMs: 100 },
-      terms: ['To *revoke* a lease is to end it and delete its keys.'],
-      text: 'c1 is partitioned from every member. c2 watches the key and waits to acquire the lock.',
+      text: 'c1 is partitioned. c2 watches the key.',
       question: {
-        prompt: 'Which machine decides to delete the key?',
-        choices: [
-          'Every member, each by its own clock',
-          'The leader, through an entry in the log',
-          'The member that c1 was last connected to',
-        ],
+        prompt: 'Who decides to delete it?',
+        choices: ['Each member by itself', 'The leader', 'The member that c1 used'],
         right: 1,
       },
       reveal: watchNotified,
       outcome: 'The lease and its key are gone',
       answer: ({ run, shown }) =>
-        t`The leader tracks the expiry. ${between(run, lastRenewal(run), shown)} after the last renewal, c2 is notified of the deletion: the revocation went through the log, so every member deleted the key at the same revision. A new leader would have started the timer over, so a lease can outlast its TTL.`,
+        t`The leader *revokes* the lease through the log. ${between(run, lastRenewal(run), shown)} after the last renewal, c2 sees the deletion. A new leader would restart the TTL.`,
       assert: {
         claim: 'The key was deleted between 2 s and 4 s after the last renewal.',
         holds: ({ run, shown }) => {
@@ -283,21 +252,16 @@ export const leaseExpiry: Lesson = {
       waits: 'c2 to take the key',
       when: begins(isTransaction),
       camera: { beforeMs: 900, afterMs: 60 },
-      terms: ['A *fencing token* is a number that grows with each new holder of a lock.'],
-      text: 'c2 gets a lease of its own, and sends the same transaction: put the key with that lease, only if it does not exist. A plain put would let two waiting clients both take the lock. c1 is still running, but receives no responses.',
+      text: 'c2 creates the key, in a transaction that requires its absence. c1 still runs.',
       question: {
-        prompt: 'What must c1 assume about its lock?',
-        choices: [
-          'It holds the lock until a member tells it otherwise',
-          'It is safe only for 2 s after its last renewal',
-          'It holds the lock, because it never released it',
-        ],
+        prompt: 'How long may c1 trust its lock?',
+        choices: ['Until told otherwise', 'One TTL after renewing', 'Until it releases the lock'],
         right: 1,
       },
       reveal: itsReturn,
       outcome: 'c2 holds the lock, with a lease',
       answer:
-        'c1 must count the 2 s from when it sent its last acknowledged renewal, and then stop. c2 now holds the lock, so any later work of c1 would overlap with it. The revision that created the key serves as a fencing token: a store that checks it can reject late writes from c1.',
+        'c2 now holds the lock. The key’s revision is a *fencing token*: it grows with each holder, so a store can reject late writes from c1.',
       assert: {
         claim: 'The transaction of c2 found no key and created it, and c1’s last renewal got no response.',
         holds: ({ run, shown }) => {
@@ -334,21 +298,16 @@ export const quotaAlarm: Lesson = {
       waits: 'the first write',
       when: stored,
       camera: { beforeMs: 300, afterMs: 300 },
-      terms: ['The *quota* is the limit on the size of a member’s database file.'],
-      text: 'A client writes 1,000 bytes at a time, to forty keys in turn. One value for each key takes 40 KB in all. Each member limits its database to 160 KB (etcd’s default is 2 GB).',
+      text: 'A client keeps overwriting forty keys, 40 KB in all. The database’s size limit, or *quota*, is 160 KB.',
       question: {
-        prompt: 'Will the database ever be full?',
-        choices: [
-          'No: a new value replaces the old one',
-          'Yes: the old values are all kept as well',
-          'No: old values go when space is short',
-        ],
+        prompt: 'Will it ever be full?',
+        choices: ['No: values are replaced', 'Yes: old values stay', 'No: old values expire'],
         right: 1,
       },
       reveal: refused,
       outcome: 'The database is full',
       answer: ({ run, at, shown }) =>
-        t`After ${count(run, stored, at - 1, shown)} writes, a put gets the error “database space exceeded”. etcd keeps old revisions so that watches can resume and clients can read past states. An operator or an auto-compaction policy must decide how many to keep.`,
+        t`After ${count(run, stored, at - 1, shown)} writes, a put gets the error “database space exceeded”. Old revisions stay until a compaction.`,
       assert: {
         claim: 'Each of the forty keys was written at least twice before the database was full.',
         holds: ({ run, at, shown }) => count(run, stored, at - 1, shown) > 2 * 40,
@@ -359,17 +318,15 @@ export const quotaAlarm: Lesson = {
       waits: 'a read',
       when: begins(({ method }) => method === 'range' || method === 'get'),
       camera: { beforeMs: 500, afterMs: 40 },
-      terms: ['An *alarm* is a flag that all members share. To *disarm* it is to clear it.'],
-      text: 'One member’s rejection has raised an alarm through the log: every member now rejects writes that need space, so the replicas stay identical.',
+      text: 'The rejection has raised an *alarm* through the log. Until an operator *disarms* it, every member rejects puts.',
       question: {
         prompt: 'Do reads work?',
-        choices: ['Yes, and so do deletes', 'No: the alarm stops every request', 'Only at the leader'],
+        choices: ['Yes, and so do deletes', 'No: the alarm stops everything', 'Only at the leader'],
         right: 0,
       },
       reveal: itsReturn,
       outcome: 'The read succeeds',
-      answer:
-        'Reads need no space, and deletes and compactions are needed to recover. The alarm blocks only puts, also within transactions, and new leases.',
+      answer: 'Reads need no space, and deletes and compactions are needed to recover.',
       assert: {
         claim: 'The read succeeded.',
         holds: ({ run, shown }) => operationOf(run, shown)?.status === Status.ok,
@@ -382,18 +339,14 @@ export const quotaAlarm: Lesson = {
       camera: { beforeMs: 300, afterMs: 60 },
       text: 'An operator deletes the keys.',
       question: {
-        prompt: 'Is that enough to make the file smaller?',
-        choices: [
-          'Yes: a delete frees the key’s pages',
-          'No: compact, then defragment',
-          'No: it takes a compaction, and no more',
-        ],
+        prompt: 'What makes the file smaller?',
+        choices: ['The delete is enough', 'Compaction, then defragmentation', 'A compaction alone'],
         right: 1,
       },
       reveal: thereafter(defragmented, thereafter(defragmented, defragmented)),
       outcome: 'The files are small again',
       answer:
-        'A delete only adds a tombstone at a new revision. Compaction discards old revisions and leaves free pages in the file, and defragmentation then rewrites the file on each member in turn, blocking that member meanwhile.',
+        'A delete only adds a tombstone at a new revision. Compaction frees pages, and defragmentation then rewrites each member’s file.',
       assert: {
         claim: 'The store was compacted before it was defragmented.',
         holds: ({ run, at, shown }) => count(run, returns(succeeded('compact')), at, shown) === 1,
@@ -408,17 +361,13 @@ export const quotaAlarm: Lesson = {
       text: 'The databases are small now.',
       question: {
         prompt: 'Are writes accepted?',
-        choices: [
-          'Yes: the alarm ends when there is space',
-          'Not until an operator disarms the alarm',
-          'Not until every member has been restarted',
-        ],
+        choices: ['Yes: the alarm has ended', 'Only after disarming', 'Only after a restart'],
         right: 1,
       },
       reveal: stored,
       outcome: 'Puts succeed again',
       answer: ({ run, at, shown }) =>
-        t`The alarm is part of the replicated state, and stays until an operator disarms it. ${between(run, at, shown)} later it has been disarmed, and the next put succeeds.`,
+        t`The alarm is replicated state, and does not end by itself. ${between(run, at, shown)} later it has been disarmed, and the next put succeeds.`,
       assert: {
         claim: 'No put succeeded between the first rejection and the disarming of the alarm.',
         holds: ({ run, shown }) => {

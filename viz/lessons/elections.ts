@@ -45,26 +45,18 @@ export const election: Lesson = {
       when: becomes('candidate'),
       stopsBefore: true,
       camera: { beforeMs: 400, afterMs: 20 },
-      shows: { subjects: [], hidesClients: true },
-      terms: [
-        'A *member* is a machine that follows Raft’s rules. The members form a *cluster*.',
-        'A member’s *timeout* is the length of its timer. It *times out* when the timer ends.',
-      ],
-      text: ({ run, at }) =>
-        t`Three members have started. Each waits for a message from a leader, with a random timeout of 1 to 2 seconds. No message arrives. The first member to time out is ${laneNameAt(run, at)}.`,
+      shows: { subjects: ['message'], hidesClients: true },
+      terms: ['A *cluster* consists of *members*. A member’s *timeout* is its timer’s length.'],
+      text: ({ run, at }) => t`No leader is heard. The timeout of ${laneNameAt(run, at)} ends first.`,
       question: {
-        prompt: ({ run, at }) => t`What does ${laneNameAt(run, at)} do first?`,
-        choices: [
-          'It increments its term and votes for itself',
-          'It declares itself leader of the current term',
-          'It waits until a second member times out',
-        ],
+        prompt: 'What does it do?',
+        choices: ['It votes for itself', 'It declares itself leader', 'It keeps waiting'],
         right: 0,
       },
       reveal: sent('MsgVote'),
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} asks for votes`,
       answer: ({ run, at }) =>
-        t`${laneNameAt(run, at)} increments its term to ${arg(run, at, 'role', 'term')} and votes for itself. It saves both on its disk, and only then requests votes. The first election is for term 2, because a new cluster starts in term 1, without a leader.`,
+        t`${laneNameAt(run, at)} saves term ${arg(run, at, 'role', 'term')} and its own vote to disk. Then it sends RequestVote. In the paper, the first election is for term 1.`,
       assert: {
         claim: 'The candidate requested votes in its new term.',
         holds: ({ run, at, shown }) =>
@@ -77,18 +69,17 @@ export const election: Lesson = {
       waits: 'a vote request to arrive',
       when: delivered('MsgVote'),
       camera: { beforeMs: 25, afterMs: 6 },
-      shows: { subjects: [], hidesClients: true },
-      text: ({ run, at }) =>
-        t`The request reaches ${laneNameAt(run, at)}, which has not voted in this term. The dots above the candidate count its votes.`,
+      shows: { subjects: ['message'], hidesClients: true },
+      text: ({ run, at }) => t`RequestVote reaches ${laneNameAt(run, at)}, which has not voted in this term.`,
       question: {
-        prompt: 'There are three members. How many votes does the candidate need, including its own?',
-        choices: ['Three: every member', 'Two: a majority', 'One, if it has no rival'],
+        prompt: 'How many votes does the candidate need?',
+        choices: ['All three', 'Two: a majority', 'Only its own'],
         right: 1,
       },
       reveal: becomes('leader'),
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} wins with two votes`,
       answer: ({ run, shown }) =>
-        t`One more vote makes two of three, so ${laneNameAt(run, shown)} becomes leader without waiting for the third. Any two majorities share a member, and each member votes once per term, so a term has at most one leader. A new leader first sends an empty entry, a *no-op*, which commits all earlier entries with it.`,
+        t`With two of three, ${laneNameAt(run, shown)} leads. Each member votes once per term, so a term has at most one leader. Its first entry is an empty *no-op*.`,
       assert: {
         claim: 'It became leader on the first vote response.',
         holds: ({ run, at, shown }) => count(run, delivered('MsgVoteResp'), at, shown) === 1,
@@ -100,23 +91,19 @@ export const election: Lesson = {
       when: event('crash'),
       camera: { beforeMs: 300, afterMs: 150 },
       terms: [
-        'A member that *crashes* dies: it loses its memory, but keeps its disk.',
-        'These members run *etcd*, a program that stores values under names, or *keys*.',
+        'A *crash* wipes memory, but not the disk.',
+        'These members run *etcd*, which stores values under *keys*.',
       ],
-      text: ({ run, at }) => t`${laneNameAt(run, at)} has crashed. Its heartbeats (small and grey) stop.`,
+      text: ({ run, at }) => t`${laneNameAt(run, at)} has crashed. Its heartbeats stop.`,
       question: {
         prompt: 'When do the others act?',
-        choices: [
-          'Immediately: they see that the connection broke',
-          'After a timeout without any heartbeat',
-          'When a client reports that its write failed',
-        ],
+        choices: ['Immediately', 'After a timeout', 'When a write fails'],
         right: 1,
       },
       reveal: becomes('candidate'),
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} times out`,
       answer: ({ run, at, shown }) =>
-        t`${between(run, at, shown)} later, ${laneNameAt(run, shown)} reaches its election timeout without a heartbeat and becomes a candidate. Until there is a new leader, no client can write.`,
+        t`${between(run, at, shown)} later, ${laneNameAt(run, shown)} times out and becomes a candidate. Until there is a new leader, no client can write.`,
       assert: {
         claim: 'One election timeout, about 1 to 2 s, passed between the crash and the next election.',
         holds: ({ run, at, shown }) => {
@@ -133,20 +120,16 @@ export const election: Lesson = {
       camera: { beforeMs: 200, afterMs: 60 },
       terms: ['A leader *steps down* when it stops leading.'],
       text: ({ run, at }) =>
-        t`There is a new leader in a higher term. ${laneNameAt(run, at)} restarts from the state on its disk: its log, and term 2.`,
+        t`There is a new leader. ${laneNameAt(run, at)} restarts with the log and the term on its disk.`,
       question: {
         prompt: 'What is its role now?',
-        choices: [
-          'Leader, because its disk says that it was elected',
-          'Follower, until it times out or hears a leader',
-          'Candidate, so that it can regain its leadership',
-        ],
+        choices: ['Leader, as before', 'Follower', 'Candidate, to win again'],
         right: 1,
       },
       reveal: onItsLane(becomes('follower', (run, at) => arg(run, at, 'role', 'leader') > 0)),
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} follows the new leader`,
       answer: ({ run, shown }) =>
-        t`Every member starts as a follower. The first message with a higher term, ${arg(run, shown, 'role', 'term')}, shows ${laneNameAt(run, shown)} that there is a newer leader to follow.`,
+        t`Every member starts as a follower. A message of term ${arg(run, shown, 'role', 'term')} tells ${laneNameAt(run, shown)} whom to follow.`,
       assert: {
         claim: 'It is a follower in a higher term than the one in which it was leader.',
         holds: ({ run, at, shown }) =>
@@ -185,20 +168,16 @@ export const splitVote: Lesson = {
       waits: 'the leader to crash',
       when: event('crash'),
       camera: { beforeMs: 300, afterMs: 250 },
-      text: 'Four members run on a slow network: every message takes 0.1 s, which is the interval between two heartbeats. The leader crashes. A second member’s timer may expire before the first candidate’s vote requests arrive.',
+      text: 'Four members run on a slow network. The leader crashes.',
       question: {
         prompt: 'How many votes does a candidate need now?',
-        choices: [
-          'Two: a majority of those left',
-          'Three: a majority of all four',
-          'One more than any other candidate',
-        ],
+        choices: ['Two of the three left', 'Three of all four', 'More than its rivals'],
         right: 1,
       },
       reveal: thereafter(campaigns, thereafter(campaigns, campaigns)),
       outcome: 'Three candidates in one term',
       answer:
-        'A majority is counted over all members, including those that are down: three of four. Here all three remaining members become candidates at almost the same time, in the same term.',
+        'Members that are down still count, so it needs three. Here all three become candidates at almost the same time.',
       assert: {
         claim: 'Three members became candidates in the same term.',
         holds: (scene) => {
@@ -214,20 +193,16 @@ export const splitVote: Lesson = {
       waits: 'the first vote request to arrive',
       when: delivered('MsgVote'),
       camera: { beforeMs: 300, afterMs: 20 },
-      text: 'Each candidate has voted for itself, and has persisted that vote so that it votes only once in this term.',
+      text: 'Each candidate has already voted for itself.',
       question: {
         prompt: 'How does this term end?',
-        choices: [
-          'The candidate with the longest log wins it',
-          'No candidate wins, and it has no leader',
-          'The candidate that asked first wins it',
-        ],
+        choices: ['The longest log wins', 'Without any leader', 'The first to ask wins'],
         right: 1,
       },
       reveal: becomes('follower'),
       outcome: 'No candidate wins this term',
       answer: ({ run, shown }) =>
-        t`All vote requests are rejected. ${laneNameAt(run, shown)} can no longer win and reverts to follower, so the term ends without a leader. That costs time, but no client received a wrong result.`,
+        t`All vote requests are rejected. In etcd, ${laneNameAt(run, shown)} then becomes a follower. In the paper, it stays a candidate until its next timeout.`,
       assert: {
         claim: 'No member has become leader since the crash.',
         holds: ({ run, shown }) => {
@@ -241,24 +216,17 @@ export const splitVote: Lesson = {
       waits: 'the next candidate',
       when: campaigns,
       camera: { beforeMs: 300, afterMs: 30 },
-      terms: [
-        'A *split vote* is an election that no candidate wins. *Latency* is the time that a message takes.',
-      ],
-      text: ({ run, at }) =>
-        t`Some time later ${laneNameAt(run, at)} tries again. Nothing about the network has changed.`,
+      terms: ['A *split vote* has no winner. *Latency* is a message’s travel time.'],
+      text: ({ run, at }) => t`${laneNameAt(run, at)} tries again.`,
       question: {
-        prompt: 'Why should it go better this time?',
-        choices: [
-          'Members that lost once no longer stand',
-          'Each member drew a new random timeout for this term',
-          'A tie goes to the member with the highest id',
-        ],
+        prompt: 'Why should it go better now?',
+        choices: ['Losers stop competing', 'Timeouts are random', 'The highest id wins ties'],
         right: 1,
       },
       reveal: becomes('leader'),
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} wins the next term`,
       answer: ({ run, at, shown }) =>
-        t`The other members’ timers had not expired yet. It requested votes, and became leader ${between(run, at, shown)} later. Randomness breaks ties: the wider the range of timeouts relative to the network latency, the rarer split votes are.`,
+        t`The other timers are still running, so it wins ${between(run, at, shown)} later. The more timeouts vary relative to latency, the rarer split votes are.`,
       assert: {
         claim: 'The term that produced a leader had only one candidate.',
         holds: (scene) =>
@@ -305,25 +273,20 @@ export const preVote: Lesson = {
       when: injected('partition'),
       camera: { beforeMs: 400, afterMs: 400 },
       terms: [
-        'A *partition* is a break in the network. It *heals* when the network is repaired.',
-        '*PreVote* refines the election that you know. Before a member becomes a candidate, it asks for *pre-votes*.',
+        'A *partition* breaks the network until it *heals*.',
+        'With *PreVote*, a member collects *pre-votes* before an election.',
       ],
-      text: ({ run }) =>
-        t`Two clusters run the same scenario: the first without PreVote, the second with it. In both, ${nameOf(run, isolated(run))} is partitioned from the other two for 5 s. The leader is on the other side, and still has a majority.`,
+      text: ({ run }) => t`In both clusters, ${nameOf(run, isolated(run))} is partitioned.`,
       question: {
-        prompt: ({ run }) => t`Without PreVote: what does ${nameOf(run, isolated(run))} do?`,
-        choices: [
-          'It remains a follower until a leader reaches it',
-          'It starts a new election at every timeout',
-          'It elects itself, as the only member it can see',
-        ],
+        prompt: 'What does it do without PreVote?',
+        choices: ['It waits as a follower', 'It keeps starting elections', 'It elects itself'],
         right: 1,
       },
       reveal: thereafter(isolatedCampaigns, thereafter(isolatedCampaigns, isolatedCampaigns)),
       outcome: ({ run, shown }) =>
         t`${laneNameAt(run, shown)} has reached term ${arg(run, shown, 'role', 'term')}`,
       answer: ({ run, at, shown }) =>
-        t`It starts one election after another. It was in term ${termOf(run, isolated(run), at)}, and is now in term ${arg(run, shown, 'role', 'term')}. The other members are unaffected so far.`,
+        t`Each timeout starts an election. Its term climbs from ${termOf(run, isolated(run), at)} to ${arg(run, shown, 'role', 'term')}.`,
       assert: {
         claim: 'Its term increased by three, while the leader’s did not change.',
         holds: ({ run, at, shown }) => {
@@ -342,20 +305,15 @@ export const preVote: Lesson = {
       when: onIsolated(becomes('preCandidate')),
       camera: { beforeMs: 1800, afterMs: 1200 },
       text: ({ run, at }) =>
-        t`With PreVote, ${laneNameAt(run, at)} first asks whether the others would vote for it. It gets no response, because its requests are dropped.`,
+        t`With PreVote, ${laneNameAt(run, at)} first asks whether the others would vote for it. Its requests are dropped.`,
       question: {
-        prompt: 'What is its term when the partition heals?',
-        choices: [
-          'As high as without PreVote',
-          'The same as before the partition',
-          'One higher than before the partition',
-        ],
+        prompt: 'What is its term afterwards?',
+        choices: ['Much higher', 'The same as before', 'One higher than before'],
         right: 1,
       },
       reveal: injected('heal'),
       outcome: ({ run }) => t`${nameOf(run, isolated(run))} is still in the same term`,
-      answer:
-        'Its term is unchanged. It increments its term only if a majority would vote for it, however long it is isolated.',
+      answer: 'Its term is unchanged. It starts an election only if a majority would vote for it.',
       assert: {
         claim: 'With PreVote no member changed its term during the partition.',
         holds: ({ run, at, shown }) =>
@@ -373,20 +331,16 @@ export const preVote: Lesson = {
       when: injected('heal'),
       camera: { beforeMs: 500, afterMs: 40 },
       text: ({ run, at }) =>
-        t`The partition heals. Without PreVote, ${nameOf(run, isolated(run))} receives a heartbeat with term ${termOf(run, reachableLeader(run, at), at)}, which is lower than its own.`,
+        t`The partition heals. Without PreVote, ${nameOf(run, isolated(run))} receives a heartbeat of the lower term ${termOf(run, reachableLeader(run, at), at)}.`,
       question: {
         prompt: 'What happens then?',
-        choices: [
-          'It goes back to the lower term, and follows the leader',
-          'It responds with its higher term, and the leader steps down',
-          'It becomes leader at once, as its term is the highest',
-        ],
+        choices: ['It returns to that term', 'The leader steps down', 'It leads at once'],
         right: 1,
       },
       reveal: becomes('follower', (run, at) => laneOf(run, at) !== isolated(run)),
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} steps down`,
       answer: ({ run, shown }) =>
-        t`${laneNameAt(run, shown)} sees a higher term and steps down immediately, as Raft requires. A member that was unreachable has deposed a healthy leader, and the whole cluster waits for an election.`,
+        t`Its response carries the higher term, so ${laneNameAt(run, shown)} steps down. The cluster loses a healthy leader, and waits for an election.`,
       assert: {
         claim: 'The member that stepped down was the leader.',
         holds: ({ run, at, shown }) => laneOf(run, shown) === reachableLeader(run, at),
@@ -401,17 +355,13 @@ export const preVote: Lesson = {
       text: ({ run }) => t`With PreVote, ${nameOf(run, isolated(run))} is in the same term as its leader.`,
       question: {
         prompt: 'What happens this time?',
-        choices: [
-          'It wins the election that it was asking for',
-          'It follows the leader, and nothing else changes',
-          'The leader is confirmed in a new election',
-        ],
+        choices: ['It wins an election', 'It simply follows', 'The leader is elected again'],
         right: 1,
       },
       reveal: thereafter(onItsLane(becomes('follower')), returnsLater(2500)),
       outcome: 'The leader stays in place',
       answer: ({ run, at, shown }) =>
-        t`It becomes a follower on the first message, and the leader stays in place. Compare the next ${between(run, at, shown)}: with PreVote writes continue, and without it the leader steps down and writes stall.`,
+        t`It follows the leader, which stays in place. For the next ${between(run, at, shown)}, writes continue here, but stall without PreVote.`,
       assert: {
         claim: 'With PreVote the leader stayed and puts succeeded. Without it the leader stepped down.',
         holds: (scene) => {
@@ -426,7 +376,7 @@ export const preVote: Lesson = {
       },
     },
   ],
-  end: 'A response with a higher term deposes even a healthy leader. PreVote ensures that a member increments its term only if it could win (Raft thesis, 9.6). Since version 3.5, etcd uses it by default.',
+  end: 'A response with a higher term deposes even a healthy leader. PreVote prevents that. It is from the Raft thesis (9.6), not the paper, and etcd uses it by default since version 3.5.',
 };
 
 /** Returns the leader on the majority side of the partition. */

@@ -406,15 +406,15 @@ const majority: Lesson = {
       when: requests('put x = 2'),
       camera,
       text: ({ run, at }) =>
-        t`All five are back. Then the network breaks: ${names(run, minority(run))} are on one side, three machines on the other. c1 asks ${nameOf(run, requestTarget(run, at))}, the leader: put x = 2.`,
+        t`The network breaks: ${names(run, minority(run))} are cut off. c1 asks ${nameOf(run, requestTarget(run, at))}, the leader: put x = 2.`,
       question: {
-        prompt: 'Will c1 receive “done” this time?',
+        prompt: 'Will c1 receive “done”?',
         choices: ['Yes: the leader decides', 'Yes: two machines have it', 'No: two are too few'],
         right: 2,
       },
       reveal: returnedAnd(becomes('leader')),
-      answer: ({ run, shown }) =>
-        t`Two of five are not a majority, so x = 2 stays dashed: it does not count, and c1 gives up. An election needs a majority, too. The other three are a majority: they have chosen ${nameOf(run, leaderAt(run, shown))} as their leader.`,
+      answer: ({ run, at, shown }) =>
+        t`Two of five are too few, so x = 2 stays dashed. ${nameOf(run, requestTarget(run, at))} hears no majority, and stops leading. The other three have chosen ${nameOf(run, leaderAt(run, shown))}.`,
       assert: {
         claim: 'The old leader’s side has two machines, and no copy is 2. The other side has a new leader.',
         holds: ({ run, at, shown }) =>
@@ -432,7 +432,7 @@ const majority: Lesson = {
       waits: 'the network to be repaired',
       when: injected('heal'),
       camera: { ...camera, beforeMs: 1200 },
-      text: 'c2 has sent put x = 3 to the new leader, and has received “done”. Now the network is repaired.',
+      text: 'The new leader has stored x = 3 for c2. Now the network is repaired.',
       question: {
         prompt: 'What will the five copies be?',
         choices: ['All are 2', 'All are 3', 'Two are 2, three are 3'],
@@ -441,7 +441,7 @@ const majority: Lesson = {
       reveal: copied(3, 5),
       outcome: 'All five machines have x = 3',
       answer:
-        'Once a client has received “done”, its change is never lost. Five machines cannot form two groups of three, so only one side can accept changes. That prevents a *split brain*, in which two sides accept conflicting changes.',
+        'A change that is done is never lost. Only one side can have a majority. That prevents a *split brain*: two sides that accept conflicting changes.',
       assert: {
         claim: 'c2 received “done” for x = 3. All five have 3 now, and no copy was ever 2.',
         holds: ({ run, at, shown }) => {

@@ -1,11 +1,12 @@
 /** Lets a lesson play its steps inside a member instead of on the stage. */
-import type { LessonView, Scene } from './lesson.ts';
+import { type Lesson, type LessonStep, type LessonView, renderText, type Scene } from './lesson.ts';
 import type { ChangeKind, MemberStep } from '../model/member_recording.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { specOf } from '../model/run_source.ts';
+import { t } from '../model/text.ts';
 import type { RecordRequest } from '../model/worker_protocol.ts';
 import { present } from '../panels/stage.ts';
-import { captionOf, type PartName } from '../inside/captions.ts';
+import type { PartName } from '../inside/captions.ts';
 import type { RecordedMember } from '../inside/forks.ts';
 import { MemberView, record } from '../inside/member_view.ts';
 import { type Emphasis, focusRevisionOf, prefersReducedMotion } from '../inside/picture.ts';
@@ -14,21 +15,28 @@ import { historyAt, revisionGrids } from '../inside/revision_grid.ts';
 /**
  * The steps at which the view rests for a lesson step's question, and for its answer. Each is the member's
  * first step of that kind from the time of the lesson step's event on. Null stands for its last step before
- * that time. `subject` lists the parts that the lesson step is about, the most important first. If it is
- * given, the other parts are left out.
+ * that time. `subject` lists the parts that the lesson step is about, the most important first.
  */
 export type Stops = readonly [
   question: ChangeKind | null,
   answer: ChangeKind | null,
-  subject?: readonly PartName[],
+  subject: readonly PartName[],
 ];
 
 /** A lesson's plan for the view inside a member. */
 export interface InsidePlan {
   /** Returns the number of the member to show. */
   readonly member: (run: RunModel) => number;
-  /** Whether to draw the store as keys against revisions, above the member's parts (default false). */
-  readonly showsRevisions?: boolean;
+  /** The parts to draw. They are the same in every step, so that each keeps its place. */
+  readonly parts: readonly PartName[];
+  /**
+   * If set, the store is drawn as keys against revisions, above the parts. That grid has room up to `last`,
+   * so that its cells keep their size while it has few. Otherwise no revision is shown.
+   */
+  readonly revisions?: {
+    readonly last: number;
+    readonly reader?: { readonly client: string; readonly revision: number };
+  };
   /** One entry for each step of the lesson. */
   readonly stops: readonly Stops[];
 }
@@ -39,13 +47,14 @@ const lessonStepsMax = 3000;
 /** A lesson plays faster than the view's own playback, and at most this many steps at a time. */
 const [lessonSpeed, playedStepsMax] = [2, 14];
 
-/** The grid of revisions has room up to here, so that its cells keep their size while it has few. */
-const lastRevisionMin = 7;
-
 const timeOf = (run: RunModel, event: number): number => run.trace.timesNs[event] as number;
 
 /** Returns the request for the recording that covers all of a lesson's steps in one run. */
-export function lessonRecording(plan: InsidePlan, scenes: readonly Scene[], run: RunModel): RecordRequest {
+export function lessonRecording(
+  plan: Pick<InsidePlan, 'member'>,
+  scenes: readonly Scene[],
+  run: RunModel,
+): RecordRequest {
   const own = scenes.filter((scene) => scene.run === run);
   return {
     type: 'record',
@@ -74,23 +83,39 @@ export function stopsOf(
 
 /** Returns what stands out at each step of a recording, while the view plays to the step `target`. */
 function emphasisOf(
-  { showsRevisions = false }: InsidePlan,
+  { parts, revisions }: InsidePlan,
   steps: readonly MemberStep[],
   target: number,
-  parts: readonly PartName[],
+  { subject, headline }: Pick<Emphasis, 'subject' | 'headline'>,
 ): (index: number) => Emphasis {
-  if (!showsRevisions) return () => ({ parts, figures: [] });
-  const lastRevision = Math.max(lastRevisionMin, steps[target]?.state.memory?.revision ?? 0);
+  const lastRevision = Math.max(revisions?.last ?? 0, steps[target]?.state.memory?.revision ?? 0);
   return (index) => {
-    const focus = focusRevisionOf(steps[index] as MemberStep);
-    return { parts, figures: revisionGrids(historyAt(steps, index), { lastRevision, focus }) };
+    const step = steps[index] as MemberStep;
+    const { change } = step;
+    const grid = { lastRevision, focus: focusRevisionOf(step), reader: revisions?.reader };
+    // The caption of this step would name its revision.
+    const applied =
+      revisions === undefined && change.kind === 'store'
+        ? t`Entry ${change.entry.index} is applied`
+        : undefined;
+    return {
+      parts,
+      subject,
+      figures: revisions === undefined ? [] : revisionGrids(historyAt(steps, index), grid),
+      hasRevisions: revisions !== undefined,
+      headline: index === target ? headline : applied,
+    };
   };
 }
 
 const recordings = new WeakMap<RunModel, Promise<RecordedMember>>();
 
-/** Returns the `view` of a lesson that follows this plan. */
-export function insideView(plan: InsidePlan): (scenes: readonly Scene[]) => LessonView {
+/** Returns the lesson with a `view` that follows this plan. */
+export function playedInside(plan: InsidePlan, lesson: Lesson): Lesson {
+  return { ...lesson, view: insideView(plan, lesson) };
+}
+
+function insideView(plan: InsidePlan, lesson: Lesson): (scenes: readonly Scene[]) => LessonView {
   return (scenes) => {
     const view = new MemberView({ present });
     /** The step at which the last call of `play` was to rest, or -1. */
@@ -109,17 +134,16 @@ export function insideView(plan: InsidePlan): (scenes: readonly Scene[]) => Less
       const target = stopsOf(recorded.recording.steps, scene, stops)[Number(isAnswered)] as number;
       const isPlayed = rested >= 0 && rested < target && !prefersReducedMotion();
       const [, , subject] = stops;
-      const { steps, member } = recorded.recording;
-      // Showing the answer's parts any earlier would give it away.
-      const answerParts = isAnswered ? captionOf(steps[target] as MemberStep, member).parts : [];
+      const { title, outcome = title } = lesson.steps[step] as LessonStep;
+      const headline = renderText(isAnswered ? outcome : title, scene);
       view.open(
         { ...recorded, index: isPlayed ? Math.max(rested, target - playedStepsMax) : target },
         target,
-        subject && emphasisOf(plan, steps, target, [...subject, ...answerParts]),
+        emphasisOf(plan, recorded.recording.steps, target, { subject, headline }),
       );
       rested = target;
       if (isPlayed) await view.play(lessonSpeed);
-      if (!isAnswered && subject?.[0] !== undefined && call === calls) view.reveal(subject[0]);
+      if (subject[0] !== undefined && call === calls) view.reveal(subject[0]);
     };
     return {
       element: view.element,

@@ -86,7 +86,7 @@ export interface LessonStep {
   readonly stopsBefore?: boolean;
   readonly camera: Camera;
   /** The details that the stage draws in this step. Default: the lesson's `shows`. */
-  readonly shows?: StageFocus;
+  readonly shows?: Lesson['shows'];
   /** Definitions of the terms that this step is the first to use. Each term is marked with *asterisks*. */
   readonly terms?: readonly string[];
   /** Describes the situation at the `when` event. The learner cannot see later events yet. */
@@ -94,7 +94,7 @@ export interface LessonStep {
   readonly question: Question;
   /** Finds the event that answers the question. Later events stay hidden. */
   readonly reveal: EventFinder;
-  /** The stage's headline once it rests at that event, in about thirty characters. Default: the title. */
+  /** The picture's headline once it rests at that event, in about thirty characters. Default: the title. */
   readonly outcome?: LessonText;
   /** Explains what happened. It is shown once the learner has answered or skipped the question. */
   readonly answer: LessonText;
@@ -210,6 +210,9 @@ export function stageStepOf(lesson: Lesson, step: LessonStep, scene: Scene, isOp
   const named = [texts[0], ...lanes.map((lane) => nameOf(run, lane)), texts[1]]
     .join(' ')
     .match(/\bc\d+\b(?!\.\d)/g);
+  const shows = step.shows ?? lesson.shows;
+  const focus = typeof shows === 'function' ? shows(run) : shows;
+  const events = [...(step.stopsBefore === true ? [] : [at]), ...(isOpen ? [] : [shown])];
   return {
     title: translated(step.title),
     outcome: isOpen || step.outcome === undefined ? undefined : renderText(step.outcome, scene),
@@ -220,7 +223,8 @@ export function stageStepOf(lesson: Lesson, step: LessonStep, scene: Scene, isOp
     questionNs: nsOf(run, at) - 1,
     endNs: nsOf(run, isOpen ? at : shown) - 1,
     clients: [...new Set(named)],
-    focus: step.shows ?? (typeof lesson.shows === 'function' ? lesson.shows(run) : lesson.shows),
+    focus: focus && { ...focus, sends: events.flatMap((each) => sendBehind(run, each) ?? []) },
+    asideEndNs: lesson.sideBySide === true ? nextQuestionAside(lesson, step, scene) : Infinity,
     highlight: highlightOf(
       {
         ...scene,
@@ -231,6 +235,19 @@ export function stageStepOf(lesson: Lesson, step: LessonStep, scene: Scene, isOp
       isOpen,
     ),
   };
+}
+
+/** Returns the time just before the next question that is about another run, or Infinity if there is none. */
+function nextQuestionAside(lesson: Lesson, step: LessonStep, { run, runs }: Scene): number {
+  const later = resolveScenes(lesson, runs).slice(lesson.steps.indexOf(step));
+  const next = later.find((scene) => scene.run !== run);
+  return next === undefined ? Infinity : nsOf(next.run, next.at) - 1;
+}
+
+/** Returns the send of the message that an event is about, or that has led to it. */
+function sendBehind({ trace }: RunModel, first: number): number | undefined {
+  for (let at = first; at >= 0; at = trace.causes[at] as number) if (trace.kinds[at] === Kind.send) return at;
+  return undefined;
 }
 
 /** The length of the chain of causes in which `originOf` looks for a client. */

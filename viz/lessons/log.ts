@@ -1,8 +1,8 @@
-/** Lessons on the log: how an entry is committed, and two bugs that lose an entry that seemed committed. */
+/** Lessons on the log: how an entry is committed, and a bug that loses an entry that seemed committed. */
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import type { LaneId } from '../../sim/base/lane.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
-import { insideView } from './inside_view.ts';
+import { type InsidePlan, playedInside } from './inside_view.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import {
@@ -26,7 +26,6 @@ import {
   returns,
   sent,
   commitOf,
-  stateOf,
   thereafter,
   laneNameAt,
 } from './lesson.ts';
@@ -40,6 +39,8 @@ const applies: EventFinder = onItsLane(event('apply'));
 const followerCommits: EventFinder = event('commit', (run, at) => leaderAt(run, at) !== laneOf(run, at));
 const carriesEntries = sent('MsgApp', (run, at) => arg(run, at, 'send', 'entries') > 0);
 
+const logAndMessage = { subjects: ['log', 'message'], hidesClients: true } as const;
+
 export const replication: Lesson = {
   id: 'replication',
   title: 'A write is replicated',
@@ -52,24 +53,21 @@ export const replication: Lesson = {
       waits: 'a put to begin',
       when: thereafter(becomes('leader'), thereafter(returns(isPut), begins(isPut))),
       camera: { beforeMs: 15, afterMs: 12 },
+      shows: { subjects: ['log', 'message'] },
       terms: [
-        'To *replicate* an entry is to copy it to the other members, or *replicas*. The leader *appends* it to its log, and sends it in a message that is also called an append.',
-        'Data is safe on disk only once the member *syncs* it, with a slow call named *fsync*.',
+        'To *replicate* an entry, the leader sends an *append*: AppendEntries.',
+        'A member *syncs* data to disk with *fsync*.',
       ],
-      text: 'A client sends a put to any member, and that member forwards it to the leader, which appends an entry to its log. The entry must be replicated to the other members and written to disk.',
+      text: 'A follower forwards a put to the leader.',
       question: {
-        prompt: 'What does the leader do first?',
-        choices: [
-          'It syncs the entry to disk, and then sends it',
-          'It sends the entry while its disk is syncing',
-          'It responds to the client, and then sends it',
-        ],
+        prompt: 'Which comes first?',
+        choices: ['Syncing, then sending', 'Neither: both at once', 'The response'],
         right: 1,
       },
       reveal: carriesEntries,
       outcome: 'The leader sends while it syncs',
       answer: ({ run, shown }) =>
-        t`${laneNameAt(run, shown)} sends the entry immediately, because its own disk is just one of three (Raft thesis, 10.2.1). Its own fsync is still in progress.`,
+        t`${laneNameAt(run, shown)} sends while it syncs. The paper does not forward: it redirects the client.`,
       assert: {
         claim: 'The leader sent the append before its own fsync completed.',
         holds: ({ run, shown }) => {
@@ -85,21 +83,22 @@ export const replication: Lesson = {
       waits: 'the first response to the append',
       when: delivered('MsgAppResp'),
       camera: { beforeMs: 40, afterMs: 6 },
-      terms: ['A follower *acknowledges* (ack) an entry by responding that it has it.'],
-      text: 'One of the two followers has synced the entry to disk and acknowledges it. The other follower’s response has not arrived yet.',
+      shows: logAndMessage,
+      terms: ['A follower *acknowledges* (ack) an entry once it has synced it.'],
+      text: 'Only one follower has acknowledged the entry.',
       question: {
-        prompt: 'What does the leader know now?',
+        prompt: 'Is it committed?',
         choices: [
-          'The entry is committed, because two of three have it',
-          'Nothing yet: both followers must have the entry',
-          'Nothing yet: the follower must apply it first',
+          'Yes: two of three have it',
+          'No: both followers must acknowledge',
+          'No: none has applied it',
         ],
         right: 0,
       },
       reveal: thereafter(leaderCommits, applies),
       outcome: 'The entry is committed',
       answer: ({ run, shown }) =>
-        t`${laneNameAt(run, shown)} counts a majority, including itself, and marks the entry as committed: every later leader will have it. Then it applies the entry.`,
+        t`${laneNameAt(run, shown)} records each follower’s last entry as *matchIndex*. With itself it counts a majority, so it commits and applies the entry.`,
       assert: {
         claim: 'One acknowledgement was enough.',
         holds: ({ run, at, shown }) =>
@@ -111,23 +110,18 @@ export const replication: Lesson = {
       waits: 'the other follower to respond',
       when: delivered('MsgAppResp'),
       camera: { beforeMs: 60, afterMs: 6 },
-      terms: [
-        'An entry’s *index* is its position in the log. The *commit index* is that of the last committed entry.',
-      ],
-      text: 'The followers have the entry, but do not know that it is committed, and so they have not applied it.',
+      shows: logAndMessage,
+      terms: ['An *index* is a position in the log. The *commit index* marks the last committed entry.'],
+      text: 'The followers have not applied the entry.',
       question: {
-        prompt: 'How do they learn it?',
-        choices: [
-          'The leader’s next message carries its own commit index',
-          'They ask each other, and count who has that index',
-          'They advance the commit index after their fsync',
-        ],
+        prompt: 'How do they learn it is committed?',
+        choices: ['From the leader', 'From each other', 'From their own fsync'],
         right: 0,
       },
       reveal: thereafter(followerCommits, applies),
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} learns of the commit`,
       answer: ({ run, shown }) =>
-        t`${laneNameAt(run, shown)} reads the commit index from an append and applies the entry. A follower learns of a commit later than its leader, so its copy can be *stale*: older than the newest write.`,
+        t`${laneNameAt(run, shown)} reads *leaderCommit* from the next append. Until then its copy is *stale*: out of date.`,
       assert: {
         claim: 'The follower’s commit index did not exceed the leader’s.',
         holds: ({ run, shown }) => {
@@ -142,16 +136,15 @@ export const replication: Lesson = {
       waits: 'a partition',
       when: injected('partition'),
       camera: { beforeMs: 60, afterMs: 20 },
-      text: 'A follower is partitioned from the other two members. The client uses only one member, which is one of those two.',
+      text: 'A follower is partitioned. The client uses another member.',
       question: {
         prompt: 'What happens to the next put?',
-        choices: ['It waits until all are back', 'It succeeds just as before', 'It is rejected as unsafe'],
+        choices: ['It waits for everyone', 'It succeeds as before', 'It is rejected'],
         right: 1,
       },
       reveal: thereafter(begins(isPut), itsReturn),
       outcome: 'Two of three are enough',
-      answer: ({ run, shown }) =>
-        t`It succeeds, because two of three are a majority. The leader keeps sending to the third member, but those messages are dropped. ${laneNameAt(run, shown)} notices nothing.`,
+      answer: 'It succeeds, because two of three are a majority. Appends to the third member are dropped.',
       assert: {
         claim: 'The put was acknowledged, and the partitioned member has not committed it.',
         holds: ({ run, shown }) => {
@@ -165,14 +158,12 @@ export const replication: Lesson = {
       waits: 'the partition to heal',
       when: injected('heal'),
       camera: { beforeMs: 60, afterMs: 20 },
-      text: 'The partition heals. The follower lacks the entries of the last 0.7 s.',
+      shows: logAndMessage,
+      terms: ['For each follower, *nextIndex* is the next entry to send.'],
+      text: 'The partition heals. The follower lacks entries.',
       question: {
-        prompt: 'Which member works out what is missing?',
-        choices: [
-          'The follower: it asks the other follower for the entries',
-          'The leader: it goes back when an append is rejected',
-          'Neither: the leader always resends its whole log',
-        ],
+        prompt: 'How does it get them?',
+        choices: ['From the other follower', 'The leader goes back', 'The whole log is resent'],
         right: 1,
       },
       reveal: thereafter(
@@ -181,7 +172,7 @@ export const replication: Lesson = {
       ),
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} has caught up`,
       answer: ({ run, at, shown }) =>
-        t`${laneNameAt(run, shown)} rejects an append that does not follow its last entry, and reports where its log ends. The leader resends from there, and ${between(run, at, shown)} after the partition healed the follower has caught up.`,
+        t`${laneNameAt(run, shown)} rejects an append that would leave a gap. The leader lowers nextIndex, and has filled the gap after ${between(run, at, shown)}.`,
       assert: {
         claim: 'The member that was partitioned appended the entries, and now has every committed entry.',
         holds: ({ run, shown }) => {
@@ -226,7 +217,18 @@ function slow(run: RunModel): number {
   return (JSON.parse(run.trace.text(at, 0)) as { readonly member: number }).member;
 }
 
-export const fsyncLoss: Lesson = {
+const fsyncPlan: InsidePlan = {
+  member: slow,
+  parts: ['log', 'cachedWal', 'wal'],
+  stops: [
+    [null, 'acknowledge', ['cachedWal', 'log']],
+    [null, 'readWal', ['log', 'wal']],
+    ['readWal', 'exit', ['log']],
+    [null, 'readWal', ['log', 'wal']],
+  ],
+};
+
+export const fsyncLoss = playedInside(fsyncPlan, {
   id: 'fsync',
   title: 'What a power failure destroys',
   summary: 'Why a member must wait for fsync before it responds, shown with a bug that skips the wait.',
@@ -239,15 +241,6 @@ export const fsyncLoss: Lesson = {
     },
     { name: 'without the bug', scenario: 'bug-respond-before-fsync', seed: '1' },
   ],
-  view: insideView({
-    member: slow,
-    stops: [
-      [null, 'acknowledge'],
-      [null, 'readWal'],
-      [null, 'exit'],
-      [null, 'readWal'],
-    ],
-  }),
   steps: [
     {
       title: 'A slow disk',
@@ -255,19 +248,15 @@ export const fsyncLoss: Lesson = {
       when: injected('disk'),
       camera: { beforeMs: 4, afterMs: 6 },
       text: ({ run }) =>
-        t`The program has an injected bug (respond-before-fsync): members respond as soon as they have written, without waiting for fsync. The disk of n${slow(run)} now takes at least 0.1 s for every fsync.`,
+        t`With an injected bug (respond-before-fsync), members do not wait for fsync. On n${slow(run)}, one takes at least 0.1 s.`,
       question: {
-        prompt: ({ run }) => t`How soon does n${slow(run)} acknowledge the next entry?`,
-        choices: [
-          'After 0.1 s, when its fsync has completed',
-          'Immediately, as if its disk were fast',
-          'Never, because the leader stops waiting',
-        ],
+        prompt: 'When does it acknowledge the next entry?',
+        choices: ['After its fsync', 'Immediately', 'Never'],
         right: 1,
       },
       reveal: slowAcknowledges,
-      answer:
-        'It acknowledges immediately. The entry is only in its page cache, where it can be read back as if it were on disk.',
+      outcome: 'An unsynced entry is acknowledged',
+      answer: 'It acknowledges immediately. The entry is only in its page cache.',
       assert: {
         claim: 'The member completed no fsync between the disk slowdown and its first acknowledgement.',
         holds: ({ run, at, shown }) => lastBefore(run, 'syncDone', laneOf(run, shown), shown) < at,
@@ -278,21 +267,18 @@ export const fsyncLoss: Lesson = {
       waits: 'the member to lose power',
       when: event('crash'),
       camera: { beforeMs: 250, afterMs: 30 },
-      terms: ['Each value of x names its writer and counts that client’s writes: c1.7 is write 7 of c1.'],
+      terms: ['The value c1.7 is write 7 of c1.'],
       text: ({ run, at }) =>
-        t`${laneNameAt(run, at)} loses power. It had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
+        t`${laneNameAt(run, at)} loses power. It has acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
       question: {
-        prompt: 'What is it sure to find when it restarts?',
-        choices: [
-          'Everything that it had acknowledged',
-          'Only what a completed fsync had covered',
-          'Nothing, because its WAL is now corrupt',
-        ],
+        prompt: 'What is sure to survive?',
+        choices: ['All it acknowledged', 'Only what it synced', 'Nothing at all'],
         right: 1,
       },
       reveal: restarted,
+      outcome: 'Acknowledged entries are lost',
       answer: ({ run, at, shown }) =>
-        t`Its log has ${arg(run, shown, 'recovered', 'entries')} entries. It had acknowledged ${acknowledged(run, laneOf(run, at), at)}, so it has lost entries that the leader relies on.`,
+        t`Its log has ${arg(run, shown, 'recovered', 'entries')} entries. The leader still counts on all ${acknowledged(run, laneOf(run, at), at)}.`,
       assert: {
         claim: 'It restarted with fewer entries than it had acknowledged.',
         holds: ({ run, at, shown }) =>
@@ -304,19 +290,16 @@ export const fsyncLoss: Lesson = {
       waits: 'the restarted member’s next event',
       when: event('role', (run, at) => laneOf(run, at) === slow(run)),
       camera: { beforeMs: 10, afterMs: 6 },
-      text: 'The leader remembers the last index that this member acknowledged, and continues from there.',
+      text: 'The leader’s next heartbeat carries the last acknowledged index as leaderCommit.',
       question: {
-        prompt: 'What does the member do when a heartbeat carries that index as the commit index?',
-        choices: [
-          'It accepts the index, and gets the entries later',
-          'It panics, because its log is too short',
-          'It asks the leader for its whole database',
-        ],
+        prompt: 'What does the member do?',
+        choices: ['It accepts the index', 'It panics', 'It requests the whole database'],
         right: 1,
       },
       reveal: event('failed'),
+      outcome: ({ run, shown }) => t`The heartbeat makes ${laneNameAt(run, shown)} panic`,
       answer:
-        'It panics, correctly: this is impossible if every member keeps what it acknowledged. If a majority had lost the entries, an acknowledged write could be gone without any member noticing.',
+        'That index is beyond its log, so it panics. Had a majority lost those entries, acknowledged writes could vanish unnoticed.',
       assert: {
         claim: 'The member that lost entries panicked, and the run failed.',
         holds: ({ run, shown }) => laneOf(run, shown) === slow(run) && !run.info.verdict.passed,
@@ -329,19 +312,16 @@ export const fsyncLoss: Lesson = {
       when: event('crash'),
       camera: { beforeMs: 250, afterMs: 30 },
       text: ({ run, at }) =>
-        t`This is the same scenario without the bug: a member responds only after its fsync completes. ${laneNameAt(run, at)} was slow, but it had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
+        t`Without the bug, a member responds only after fsync. ${laneNameAt(run, at)} acknowledges up to ${acknowledged(run, laneOf(run, at), at)}, and loses power.`,
       question: {
-        prompt: 'What does it find when it restarts this time?',
-        choices: [
-          'It lacks the last few that it acknowledged',
-          'It has every entry that it acknowledged',
-          'It has every entry that it ever received',
-        ],
+        prompt: 'What survives this time?',
+        choices: ['Less than it acknowledged', 'All it acknowledged', 'All it received'],
         right: 1,
       },
       reveal: restarted,
-      answer: ({ run, at, shown }) =>
-        t`It has ${arg(run, shown, 'recovered', 'entries')} entries, at least as many as it acknowledged, and gets the rest from the leader. The power failure destroyed only unacknowledged entries. (It was down for ${between(run, at, shown)}.)`,
+      outcome: 'No acknowledged entry is lost',
+      answer: ({ run, shown }) =>
+        t`It has ${arg(run, shown, 'recovered', 'entries')} entries, and gets the rest from the leader. The power failure destroyed only unacknowledged entries.`,
       assert: {
         claim: 'It has every entry that it acknowledged, and the run passed every check.',
         holds: ({ run, at, shown }) =>
@@ -352,211 +332,4 @@ export const fsyncLoss: Lesson = {
     },
   ],
   end: 'A write is not durable until it is synced. An acknowledgement guarantees durability, so it must come after the fsync.',
-};
-
-// --- Lesson: Figure 8 of the Raft paper
-
-const leads = becomes('leader');
-const ownTerm = (run: RunModel, at: number): number => arg(run, at, 'role', 'term');
-
-/** Finds the third election, whose winner still holds an uncommitted entry from an earlier term. */
-const leadsAgain: EventFinder = thereafter(leads, thereafter(leads, leads));
-
-/** Finds the election of the second leader. */
-const secondElection: EventFinder = thereafter(injected('partition'), leads);
-const secondTerm = (run: RunModel): number => ownTerm(run, secondElection(run, -1));
-
-/** Returns the index at which the first two leaders append different entries. */
-const contestedIndex = (run: RunModel): number =>
-  arg(run, thereafter(secondElection, onItsLane(event('append')))(run, -1), 'append', 'firstIndex');
-
-/** Returns the term of a member's entry at that index right after an event. */
-function contestedTerm(run: RunModel, lane: LaneId, at: number): number | undefined {
-  const contested = contestedIndex(run);
-  const { log } = run.facts.stateAt(lane, at);
-  return log?.find(({ lastIndex }) => lastIndex >= contested)?.term ?? undefined;
-}
-
-export const figure8: Lesson = {
-  id: 'figure-8',
-  title: 'Figure 8',
-  summary:
-    'Why a leader counts replicas only for entries of its own term: the counterexample from the Raft paper.',
-  shows: (run) => ({ subjects: ['terms'], markedEntry: contestedIndex(run), hidesClients: true }),
-  runs: [
-    {
-      name: 'with the bug',
-      scenario: 'bug-commit-earlier-term',
-      seed: '1',
-      bugs: ['commit-earlier-term'],
-    },
-    { name: 'without the bug', scenario: 'bug-commit-earlier-term', seed: '1' },
-  ],
-  steps: [
-    {
-      title: 'An entry on two of five',
-      waits: 'the leader’s appends to be blocked',
-      when: injected('partition'),
-      camera: { beforeMs: 300, afterMs: 60 },
-      text: ({ run, at }) =>
-        t`Five members run on slow links. From now on, appends from n${firstLeaderAt(run, at)}, the leader of term 2, reach only one follower, so new entries are on two of five members. The first of them is entry ${contestedIndex(run)}, in the marked column.`,
-      question: {
-        prompt: 'Are those entries committed?',
-        choices: [
-          'Yes: the leader has appended them',
-          'No: that takes three of five members',
-          'Yes, once both have synced them',
-        ],
-        right: 1,
-      },
-      reveal: injected('partition'),
-      outcome: ({ run }) => t`Entry ${contestedIndex(run)} is on only two members`,
-      answer:
-        'No, and no client gets an acknowledgement. Now those two are partitioned from the other three, which will soon time out.',
-      assert: {
-        claim: 'The leader’s log grew, and the new entries are not committed.',
-        holds: ({ run, at, shown }) => {
-          const leader = firstLeaderAt(run, at);
-          const appends = event('append', (r, e) => laneOf(r, e) === leader);
-          return count(run, appends, at, shown) > 0;
-        },
-      },
-    },
-    {
-      title: 'Another leader',
-      waits: 'the three to elect a leader',
-      when: leads,
-      camera: { beforeMs: 400, afterMs: 60 },
-      text: ({ run, at }) =>
-        t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}, elected by three members that never received those last entries of term 2. It appends its own entry at index ${contestedIndex(run)}, where the old leader has an entry of term 2.`,
-      question: {
-        prompt: 'Is that safe?',
-        choices: [
-          'Yes: the entries of term 2 there were never committed',
-          'No: it should have fetched the old entries first',
-          'No: two logs must never differ at one index',
-        ],
-        right: 0,
-      },
-      reveal: injected('heal'),
-      outcome: ({ run, at }) => t`${laneNameAt(run, at)} has a different entry ${contestedIndex(run)}`,
-      answer: ({ run, at }) =>
-        t`It is safe. But before its entry is replicated, ${laneNameAt(run, at)} is partitioned and the other members are reconnected.`,
-      assert: {
-        claim: 'Its entry is only in its own log.',
-        holds: ({ run, at, shown }) => {
-          const others = event(
-            'append',
-            (r, e) => laneOf(r, e) !== laneOf(run, at) && arg(r, e, 'append', 'term') === ownTerm(run, at),
-          );
-          return count(run, others, at, shown) === 0;
-        },
-      },
-    },
-    {
-      title: 'The old entry is replicated',
-      waits: 'one of the first two to lead again',
-      when: leads,
-      camera: { beforeMs: 300, afterMs: 100 },
-      text: ({ run, at }) =>
-        t`${laneNameAt(run, at)} leads term ${ownTerm(run, at)}. It has the entries of term 2 and replicates them. Soon entry ${contestedIndex(run)} is on four of five members.`,
-      question: {
-        prompt: 'A majority has an entry of term 2. Can the leader of a later term consider it committed?',
-        choices: [
-          'Yes: an entry on a majority can never be lost',
-          'No: another leader could still overwrite it later on',
-          'Yes, provided that no member has rejected it',
-        ],
-        right: 1,
-      },
-      reveal: onItsLane(event('commit')),
-      outcome: ({ run, shown }) =>
-        t`${laneNameAt(run, shown)} commits entry ${contestedIndex(run)} too early`,
-      answer: ({ run, shown }) =>
-        t`This program has an injected bug (commit-earlier-term): it counts replicas for entries of any term. ${laneNameAt(run, shown)} commits up to ${arg(run, shown, 'commit', 'index')}, an entry of term 2, and applies it.`,
-      assert: {
-        claim:
-          'The first entry that it commits is from an earlier term: no entry of its own term is on three members yet.',
-        holds: ({ run, at, shown }) =>
-          arg(run, shown, 'commit', 'index') <= lastIndexOfTerm(run, laneOf(run, shown), 2, shown) &&
-          ownTerm(run, at) > 2,
-      },
-    },
-    {
-      title: 'The second leader returns',
-      waits: 'it to be elected once more',
-      terms: [
-        'A member votes only for a candidate whose log is at least as *up to date* as its own. The log whose last entry has the higher term is more up to date. With equal terms, the longer log is.',
-      ],
-      when: leads,
-      camera: { beforeMs: 300, afterMs: 60 },
-      text: ({ run, at }) =>
-        t`The first two are partitioned again, and ${laneNameAt(run, at)} is reconnected. Its last entry has term ${secondTerm(run)} and those of its two voters have term 2, so it wins the election and leads term ${ownTerm(run, at)}.`,
-      question: {
-        prompt: 'What happens to the committed entry?',
-        choices: [
-          'It stays, because a majority has it',
-          ({ run }) => t`It is overwritten by an entry of term ${secondTerm(run)}`,
-          'The new leader copies it from a voter',
-        ],
-        right: 1,
-      },
-      reveal: onItsLane(event('commit', (run, at) => arg(run, at, 'commit', 'index') >= contestedIndex(run))),
-      outcome: ({ run }) => t`Committed entry ${contestedIndex(run)} is overwritten`,
-      answer: ({ run, at }) =>
-        t`${laneNameAt(run, at)} overwrites it on both of its voters: in the marked column, their 2 has become a ${secondTerm(run)}. It commits and applies its own entry ${contestedIndex(run)}, although the leader before it has applied a different one. Raft must never allow that.`,
-      assert: {
-        claim: ({ run }) =>
-          t`Two members replaced their entry ${contestedIndex(run)}, and the checker found a leader without a committed entry.`,
-        holds: ({ run, at, shown }) =>
-          run.members.filter(
-            ({ id }) => contestedTerm(run, id, at) === 2 && contestedTerm(run, id, shown) === secondTerm(run),
-          ).length === 2 && run.info.verdict.violations.some(({ id }) => id === 'raft/leader-completeness'),
-      },
-    },
-    {
-      title: 'The correct commit rule',
-      run: 1,
-      waits: 'the same leader, in the run without the bug',
-      when: leadsAgain,
-      camera: { beforeMs: 300, afterMs: 100 },
-      text: ({ run, at }) =>
-        t`This is the same scenario with the correct rule. ${laneNameAt(run, at)} leads term ${ownTerm(run, at)} and replicates the entries of term 2.`,
-      question: {
-        prompt: 'When does it consider them committed?',
-        choices: [
-          'Once all five members have the entries of term 2',
-          'Once three members have an entry of its own term',
-          'Once three members have acknowledged them a second time',
-        ],
-        right: 1,
-      },
-      reveal: onItsLane(event('commit')),
-      outcome: ({ run }) => t`Entry ${contestedIndex(run)} is safely committed`,
-      answer: ({ run, at, shown }) =>
-        t`An entry of term ${ownTerm(run, at)} on three members is final, because a member that lacks it can no longer be elected. Committing it also commits every earlier entry, up to index ${arg(run, shown, 'commit', 'index')}. That is why a new leader appends an empty entry first.`,
-      assert: {
-        claim: 'The first entry that it commits is from its own term, and the run passed every check.',
-        holds: ({ run, at, shown }) =>
-          arg(run, shown, 'commit', 'index') > lastIndexOfTerm(run, laneOf(run, shown), 2, shown) &&
-          ownTerm(run, at) > 2 &&
-          run.info.verdict.passed,
-      },
-    },
-  ],
-  end: 'An entry is not committed just because a majority has it. The majority must also have an entry from the leader’s own term.',
-};
-
-function firstLeaderAt(run: RunModel, at: number): number {
-  const found = run.members.find(({ id }) => stateOf(run, id, at).role === 'leader');
-  return found?.id ?? 0;
-}
-
-/** Returns the last index at which a member appended an entry of `term`, up to the event `before`. */
-function lastIndexOfTerm(run: RunModel, lane: LaneId, term: number, before: number): number {
-  const appends = event('append', (r, e) => laneOf(r, e) === lane && arg(r, e, 'append', 'term') === term);
-  let last = 0;
-  for (let at = appends(run, -1); at >= 0 && at <= before; at = appends(run, at))
-    last = arg(run, at, 'append', 'firstIndex') + arg(run, at, 'append', 'count') - 1;
-  return last;
-}
+});

@@ -61,22 +61,18 @@ export const snapshotInstall: Lesson = {
       waits: 'the leader to save a snapshot',
       when: thereafter(injected('partition'), leaderSaves),
       camera: { beforeMs: 900, afterMs: 100 },
-      terms: ['A *snapshot* is a copy of a member’s whole state: every key with its value.'],
+      terms: ['A *snapshot* is a member’s whole state at one index.'],
       text: ({ run, at }) =>
-        t`${nameOf(run, isolated(run))} is partitioned. ${laneNameAt(run, at)} has just saved a snapshot of its whole state as of entry ${arg(run, at, 'snapshotSaved', 'index')}.`,
+        t`${nameOf(run, isolated(run))} is partitioned. ${laneNameAt(run, at)} has saved a snapshot at entry ${arg(run, at, 'snapshotSaved', 'index')}.`,
       question: {
         prompt: 'What is a snapshot for?',
-        choices: [
-          'To undo entries that turn out to be wrong',
-          'To let the member discard most of its old entries',
-          'To serve reads without asking the leader',
-        ],
+        choices: ['To undo entries', 'To discard old entries', 'To serve reads locally'],
         right: 1,
       },
       reveal: leaderSaves,
       outcome: ({ run, shown }) => t`Entries up to ${compactedUpTo(run, shown)} are discarded`,
       answer: ({ run, shown }) =>
-        t`A log that only grows eventually fills memory and disk. Here a member takes a snapshot after more than ${snapshotCount} new entries, and keeps the last ${kept} in memory (etcd 3.6’s defaults are 10,000 and 5,000). The next snapshot is at ${savedAt(run, shown)}: the entries up to ${compactedUpTo(run, shown)} are then discarded. etcd need not copy its keys for this, because its database file already has them.`,
+        t`After the next snapshot, at ${savedAt(run, shown)}, the entries up to ${compactedUpTo(run, shown)} are discarded. etcd need not copy its keys: its backend is the snapshot.`,
       assert: {
         claim: () => t`The snapshots are ${snapshotCount + 1} entries apart.`,
         holds: ({ run, at, shown }) => savedAt(run, shown) - savedAt(run, at) === snapshotCount + 1,
@@ -87,22 +83,18 @@ export const snapshotInstall: Lesson = {
       waits: 'the partition to heal',
       when: injected('heal'),
       camera: { beforeMs: 150, afterMs: 20 },
+      shows: { subjects: ['snapshots', 'message'], hidesClients: true },
       text: ({ run, at }) =>
-        t`${nameOf(run, isolated(run))} is back. Its log ends at ${logEnd(run, at)}. The leader has committed ${commitOf(run, leaderAt(run, at), at)} entries, and its log begins at ${compactedUpTo(run, at) + 1}.`,
+        t`${nameOf(run, isolated(run))} is back. Its log ends at ${logEnd(run, at)}. The leader’s begins at ${compactedUpTo(run, at) + 1}.`,
       question: {
-        prompt:
-          'The follower rejects the next append and reports where its log ends. What can the leader send?',
-        choices: [
-          'The entries from there on, as it always does',
-          'Its whole state, instead of the entries',
-          'Only its newest entries, leaving a gap',
-        ],
+        prompt: 'What can the leader send?',
+        choices: ['The missing entries', 'Its whole state', 'Only its newest entries'],
         right: 1,
       },
       reveal: sent('MsgSnap'),
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} sends a snapshot`,
       answer: ({ run, shown }) =>
-        t`${laneNameAt(run, shown)} sends a fresh snapshot: the state after entry ${arg(run, event('snapshotInstalled')(run, shown), 'snapshotInstalled', 'index')}, instead of the entries up to there. Clients continue to write meanwhile.`,
+        t`${laneNameAt(run, shown)} sends InstallSnapshot with the state after entry ${arg(run, event('snapshotInstalled')(run, shown), 'snapshotInstalled', 'index')}. The paper sends it in chunks, and etcd as one message.`,
       assert: {
         claim: 'The follower needed entries that the leader had already discarded.',
         holds: ({ run, at }) => logEnd(run, at) < compactedUpTo(run, at),
@@ -114,21 +106,17 @@ export const snapshotInstall: Lesson = {
       when: event('deliver', (run, at) => arg(run, at, 'deliver', 'type') === 7),
       camera: { beforeMs: 40, afterMs: 15 },
       text: ({ run, at }) =>
-        t`The snapshot has arrived at ${laneNameAt(run, at)}, which has its own database and log.`,
+        t`The snapshot reaches ${laneNameAt(run, at)}, which has its own database and log.`,
       question: {
         prompt: 'What happens to them?',
-        choices: [
-          'The keys that it lacks are merged into them',
-          'Both are replaced by the snapshot’s contents',
-          'Its log is kept, and replayed on the snapshot',
-        ],
+        choices: ['Missing keys are merged in', 'Both are replaced', 'The log is replayed'],
         right: 1,
       },
       reveal: event('snapshotInstalled'),
       outcome: ({ run, shown }) =>
         t`${laneNameAt(run, shown)} jumps to entry ${arg(run, shown, 'snapshotInstalled', 'index')}`,
       answer: ({ run, at, shown }) =>
-        t`${laneNameAt(run, shown)} jumps from entry ${logEnd(run, at)} to entry ${arg(run, shown, 'snapshotInstalled', 'index')} in one step, with every key as of that entry. It syncs the snapshot file first and then records it in the WAL, so a restart can recover from a crash between the two.`,
+        t`${laneNameAt(run, shown)} jumps from entry ${logEnd(run, at)} to entry ${arg(run, shown, 'snapshotInstalled', 'index')}. It syncs the snapshot before it records it in the WAL, so a crash in between is harmless.`,
       assert: {
         claim: 'It skipped entries that it never received.',
         holds: ({ run, at, shown }) =>
@@ -144,19 +132,15 @@ export const snapshotInstall: Lesson = {
       camera: { beforeMs: 60, afterMs: 40 },
       text: 'Meanwhile the leader has appended more entries.',
       question: {
-        prompt: 'How does the member get the entries after the snapshot?',
-        choices: [
-          'In a second, smaller snapshot',
-          'As appends, from the leader’s log',
-          'By asking the other follower for them',
-        ],
+        prompt: 'How does the follower get them?',
+        choices: ['In another snapshot', 'As ordinary appends', 'From the other follower'],
         right: 1,
       },
       reveal: event('apply', (run, at) => laneOf(run, at) === isolated(run)),
       outcome: ({ run, shown }) =>
         t`${laneNameAt(run, shown)} continues with entry ${arg(run, shown, 'apply', 'index')}`,
       answer: ({ run, shown }) =>
-        t`It gets them as appends, because the leader still has them. ${laneNameAt(run, shown)} applies entry ${arg(run, shown, 'apply', 'index')} and is a follower like any other.`,
+        t`It gets them as appends, because the leader still has them. ${laneNameAt(run, shown)} applies entry ${arg(run, shown, 'apply', 'index')}.`,
       assert: {
         claim: 'Its first appended entry directly follows the snapshot.',
         holds: ({ run, at }) => {
@@ -204,18 +188,17 @@ export const membershipChange: Lesson = {
       waits: 'a machine to be added',
       when: requested('addLearner'),
       camera: { beforeMs: 120, afterMs: 40 },
-      terms: ['A *voter* is a member that has a vote. A *quorum* is a majority of the voters.'],
+      terms: ['A *quorum* is a majority of the *voters*.'],
       text: ({ run }) =>
-        t`The cluster has three members, and n${memberOf(run, 'addLearner')} is about to join. It is added as a *learner*: it receives the log, but has no vote.`,
+        t`n${memberOf(run, 'addLearner')} joins three members as a *learner*: it gets the log, but no vote.`,
       question: {
-        prompt: 'Its log is empty. How many members now make a majority?',
-        choices: ['Two of three, just as before', 'Three of four, from now on', 'Three, once it has the log'],
+        prompt: 'What is the quorum now?',
+        choices: ['Still two of three', 'Three of four', 'Three, after catching up'],
         right: 0,
       },
       reveal: event('apply', (run, at) => laneOf(run, at) === memberOf(run, 'addLearner')),
       outcome: 'The quorum is still two of three',
-      answer: ({ run, shown }) =>
-        t`Two: learners don’t count. A voter with an empty log would count toward the quorum immediately, so one more failure would block all commits until it had caught up. ${laneNameAt(run, shown)} starts and catches up without affecting clients.`,
+      answer: 'Learners don’t count. A voter with an empty log would raise the quorum before it could help.',
       assert: {
         claim: 'The other members kept committing while it caught up.',
         holds: ({ run, at, shown }) => {
@@ -229,21 +212,17 @@ export const membershipChange: Lesson = {
       waits: 'its promotion',
       when: requested('promoteMember'),
       camera: { beforeMs: 200, afterMs: 60 },
-      terms: ['A *promotion* turns a learner into a voter.'],
-      text: ({ run }) => t`Now an operator requests the promotion of n${memberOf(run, 'promoteMember')}.`,
+      text: ({ run }) =>
+        t`An operator requests the *promotion* of n${memberOf(run, 'promoteMember')} to a voter.`,
       question: {
-        prompt: 'When does the leader accept the request?',
-        choices: [
-          'Immediately, because an operator asks for it',
-          'When the learner has nearly caught up',
-          'When every voter has agreed to it',
-        ],
+        prompt: 'When is that accepted?',
+        choices: ['Always', 'Once it has caught up', 'Once every voter has agreed'],
         right: 1,
       },
       reveal: learnerCommitsPromotion,
       outcome: 'The quorum becomes three of four',
       answer:
-        'The leader rejects the request until the learner has 90% of its log. The change is an ordinary log entry: a member that applies it counts four voters from then on, so a majority is three. Changing one member at a time ensures that every old majority overlaps every new majority.',
+        'The learner needs 90% of the log. In etcd, a change counts once it is applied. In the paper, it counts once it is appended, and goes through *joint consensus*.',
       assert: {
         claim: 'The learner had nearly caught up with the leader when it was promoted.',
         holds: ({ run, at, shown }) =>
@@ -256,20 +235,16 @@ export const membershipChange: Lesson = {
       when: requested('removeMember'),
       camera: { beforeMs: 150, afterMs: 120 },
       text: ({ run, at }) =>
-        t`An operator requests the removal of n${memberOf(run, 'removeMember')}, which is the leader of term ${stateOf(run, leaderAt(run, at), at).term ?? 0}.`,
+        t`An operator removes n${memberOf(run, 'removeMember')}, the leader of term ${stateOf(run, leaderAt(run, at), at).term ?? 0}.`,
       question: {
         prompt: 'What happens?',
-        choices: [
-          'It is rejected, because a leader can’t be removed',
-          'It commits its own removal, and another is elected',
-          'It leaves at once, and its successor commits the change',
-        ],
+        choices: ['The request is rejected', 'It commits its own removal', 'It leaves before the commit'],
         right: 1,
       },
       reveal: becomes('leader'),
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} is the new leader`,
       answer: ({ run, at, shown }) =>
-        t`The leader replicates the entry that removes it, and leaves the cluster once that entry is committed. ${between(run, at, shown)} after the request, ${laneNameAt(run, shown)} leads the three remaining members.`,
+        t`The leader commits the entry that removes it, and leaves. ${between(run, at, shown)} after the request, ${laneNameAt(run, shown)} leads the three remaining members.`,
       assert: {
         claim: 'The removed member was the leader, and a single election replaced it.',
         holds: ({ run, at, shown }) =>
@@ -280,5 +255,5 @@ export const membershipChange: Lesson = {
       },
     },
   ],
-  end: 'A membership change is a log entry. Change one member at a time, and add new members as learners first.',
+  end: 'A membership change is a log entry. etcd changes one member at a time, so that old and new majorities overlap. Add new members as learners first.',
 };

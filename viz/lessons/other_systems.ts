@@ -45,21 +45,17 @@ const sameFault: Lesson = {
       waits: 'a client to write',
       when: noted(/^c1 writes/),
       camera: { beforeMs: 600, afterMs: 300 },
-      terms: ['*Redis* is another store for keys. *Sentinel* is its program that replaces a failed leader.'],
-      text: 'The first cluster is etcd, and the second is Redis with Sentinel. In both, the leader and the client c1 have just been partitioned from the other two machines. Now c1 writes x.',
+      terms: ['*Redis* is another store. Its *Sentinel* replaces failed leaders.'],
+      text: 'In both clusters, c1 and the leader are partitioned. c1 writes x.',
       question: {
-        prompt: 'Does etcd acknowledge the write?',
-        choices: [
-          'No: c1 waits, and then times out',
-          'Yes: the leader has x on its disk',
-          'Yes, and it replicates x later',
-        ],
+        prompt: 'Does etcd acknowledge it?',
+        choices: ['No: c1 times out', 'Yes, once synced', 'Yes, at once'],
         right: 0,
       },
       reveal: noted(/^c1 stored/),
       outcome: 'etcd does not acknowledge x',
-      answer:
-        'etcd acknowledges a write only when a majority has it on disk. Neither this leader nor c1 can reach a majority, so the request from c1 times out. A timeout does not tell c1 whether its write will take effect.',
+      answer: ({ run, at }) =>
+        t`Without a majority, the write times out. ${nameOf(run, leaderAt(run, at))} also steps down: that is etcd’s *CheckQuorum*, which the paper lacks.`,
       assert: {
         claim: 'The leader appended the write from c1, and did not acknowledge it.',
         holds: ({ run, at, shown }) =>
@@ -79,18 +75,14 @@ const sameFault: Lesson = {
       camera: { beforeMs: 600, afterMs: 300 },
       text: 'Redis calls its leader the *primary*. It receives the same write, and cannot reach its replicas either.',
       question: {
-        prompt: 'How does Redis respond to c1?',
-        choices: [
-          'It makes c1 wait for a replica',
-          'It reports that its replicas are gone',
-          'It reports that x is stored',
-        ],
+        prompt: 'How does it respond?',
+        choices: ['It waits for a replica', 'With an error', 'With success'],
         right: 2,
       },
       reveal: noted(/^c1 stored/),
       outcome: 'Redis acknowledges x',
       answer: ({ run, at, shown }) =>
-        t`c1 gets its acknowledgement after ${between(run, at, shown)}. The primary responds first, and replicates asynchronously, so no other machine has x.`,
+        t`c1 gets its acknowledgement after ${between(run, at, shown)}. The primary replicates asynchronously, so no other machine has x.`,
       assert: {
         claim: 'The write from c1 was acknowledged.',
         holds: ({ run, shown }) => noteAt(run, shown) === 'c1 stored {"result":true}',
@@ -102,20 +94,16 @@ const sameFault: Lesson = {
       waits: 'the network to heal',
       when: injected('heal'),
       camera: { beforeMs: 9000, afterMs: 500 },
-      text: 'Meanwhile the Sentinels on the other two machines have chosen a new primary. Now the partition heals, and a little later c2 reads x.',
+      text: 'The other side has chosen a new primary. The partition heals, and c2 reads x.',
       question: {
         prompt: 'Does c2 find it?',
-        choices: [
-          'No: the old primary discards all of its data',
-          'Yes: the two primaries merge their data',
-          'Yes: an acknowledged write always wins',
-        ],
+        choices: ['No: x is discarded', 'Yes: the data is merged', 'Yes: it was acknowledged'],
         right: 0,
       },
       reveal: noted(/^c2 found/),
       outcome: 'The acknowledged write is lost',
       answer:
-        'The old primary becomes a replica and does a full resync from the new one. x is lost, although the write from c1 was acknowledged. The setting min-replicas-to-write limits such losses, but does not prevent them.',
+        'The old primary replaces its data with the new one’s. The acknowledged x is lost. The setting min-replicas-to-write only limits such losses.',
       assert: {
         claim: 'A full resync happened, and c2 did not find x.',
         holds: ({ run, at, shown }) =>
@@ -143,19 +131,17 @@ const zookeeper: Lesson = {
       waits: 'a write to be acknowledged',
       when: noted(/^c1 stored \{"result":true/),
       camera: { beforeMs: 100, afterMs: 40 },
-      terms: [
-        '*ZooKeeper* is a store like etcd, with a consensus protocol of its own. It calls its members servers.',
-      ],
-      text: 'A majority has x, and c1 has its acknowledgement. But the leader’s messages to the server that c2 uses are delayed. Now c2 reads x.',
+      terms: ['*ZooKeeper* is a store like etcd, with its own protocol.'],
+      text: 'c1 has written x. c2 reads it from a server that lags behind.',
       question: {
         prompt: 'What does c2 receive?',
-        choices: ['x is there, immediately', 'x is there, after a wait', 'There is no x, immediately'],
+        choices: ['x, immediately', 'x, after a wait', 'No x, immediately'],
         right: 2,
       },
       reveal: noted(/^c2 found/),
       outcome: 'c2 does not find x',
       answer:
-        'A ZooKeeper server serves reads from its local state, without contacting the leader. That is allowed: each client sees changes in order, but not always the newest.',
+        'A ZooKeeper server reads its own copy. Each client sees changes in order, but not always the newest.',
       assert: {
         claim: 'c2 read after the write from c1 was acknowledged, and did not find x.',
         holds: ({ run, at, shown }) =>
@@ -167,16 +153,16 @@ const zookeeper: Lesson = {
       waits: 'c2 to request a sync',
       when: requests(/sync/),
       camera: { beforeMs: 100, afterMs: 40 },
-      text: 'c2 tries again. This time it first asks its server to catch up with the leader: ZooKeeper calls that sync.',
+      text: 'c2 first asks its server to catch up with the leader. ZooKeeper calls that sync.',
       question: {
-        prompt: 'What happens this time?',
-        choices: ['It waits, and then finds x', 'It finds x without any wait', 'It waits, but finds no x'],
+        prompt: 'What does c2 receive now?',
+        choices: ['x, after a wait', 'x, immediately', 'No x, after a wait'],
         right: 0,
       },
       reveal: noted(/^c2 found/),
       outcome: 'c2 waits, and then finds x',
       answer: ({ run, at, shown }) =>
-        t`The response takes ${between(run, at, shown)}, until the leader’s messages arrive. Then the read finds x. But a sync is no guarantee: a leader that has been replaced, and does not know it yet, can still answer it.`,
+        t`It finds x after ${between(run, at, shown)}. But sync is no guarantee: a deposed leader can still answer it.`,
       assert: {
         claim: 'c2 found x, after the network had healed.',
         holds: ({ run, at, shown }) =>
@@ -189,16 +175,16 @@ const zookeeper: Lesson = {
       waits: 'c2 to read',
       when: requests(/^get x/),
       camera: { beforeMs: 150, afterMs: 40 },
-      text: 'The second cluster is etcd. Here too, the write of x by c1 is acknowledged, and the leader’s messages to the server that c2 uses are delayed. c2 reads x with the default options.',
+      text: 'In etcd, the follower lags in the same way. c2 reads x with the default options.',
       question: {
         prompt: 'What does c2 receive?',
-        choices: ['x is there, after a wait', 'x is there, immediately', 'There is no x, immediately'],
+        choices: ['x, after a wait', 'x, immediately', 'No x, immediately'],
         right: 0,
       },
       reveal: itsReturn,
       outcome: 'c2 waits, and then finds x',
       answer: ({ run, at, shown }) =>
-        t`Before every read, the follower asks the leader which index it must apply first. So the response takes ${between(run, at, shown)}, about as long as ZooKeeper’s sync. Unlike ZooKeeper’s, this leader first confirms with a majority that it still leads.`,
+        t`ReadIndex takes ${between(run, at, shown)}, about as long as sync. Unlike ZooKeeper’s, this leader first confirms with a majority that it still leads.`,
       assert: {
         claim: 'The follower sent a ReadIndex request, and c2 found x after the network had healed.',
         holds: ({ run, at, shown }) =>
@@ -234,23 +220,16 @@ const manyGroups: Lesson = {
       waits: 'the split request',
       when: requests(/split/),
       camera: { beforeMs: 60, afterMs: 20 },
-      terms: [
-        'A *range* is all keys between two keys. A *Raft group* is a set of members with one log and one leader.',
-      ],
-      text: 'As in TiKV and CockroachDB, the keys here are divided into ranges, and each range is a Raft group. The first range has grown, so c1, which manages range placement, requests a split.',
+      text: 'As in TiKV, each *range* of keys is a *Raft group* with its own log. c1 splits a range.',
       question: {
         prompt: 'How does the new half get a leader?',
-        choices: [
-          'The leader of the first range leads them all',
-          'c1 appoints one, as it manages placement',
-          'Its replicas hold an election of their own',
-        ],
+        choices: ['It shares the old one', 'c1 appoints one', 'It holds an election'],
         right: 2,
       },
       reveal: thereafter(itsReturn, logged(/^leads the ranges from .*"\w"/)),
       outcome: ({ run, shown }) => t`${laneNameAt(run, shown)} leads the new range`,
       answer: ({ run, shown }) =>
-        t`${laneNameAt(run, shown)} has won the election. From now on the two halves have separate logs, and can move to different machines. So adding machines can increase write throughput.`,
+        t`${laneNameAt(run, shown)} has won the election. The halves can now move to different machines, which increases write throughput.`,
       assert: {
         claim: 'A candidate requested votes in the new range.',
         holds: ({ run, at, shown }) => count(run, logged(/MsgVote of "\w"/), at, shown) > 0,
@@ -261,25 +240,17 @@ const manyGroups: Lesson = {
       waits: 'a client to give up waiting',
       when: noted(/gave-up-on/),
       camera: { beforeMs: 450, afterMs: 30 },
-      terms: [
-        'A *transaction*, such as a transfer, changes several keys: all or none. A *rollback* cancels it.',
-        'The request “status” asks for a transaction’s record, and “end” writes it.',
-      ],
       text: ({ run, at }) =>
-        t`A transfer locks two accounts, and commits by writing a commit record at the first one. ${noteAt(run, at).slice(0, 2)} has hit such a lock, and has checked ten times for the commit record. There is none.`,
+        t`A transfer locks its accounts, and commits with one record. ${noteAt(run, at).slice(0, 2)} finds a lock, but no such record.`,
       question: {
         prompt: 'What may it do?',
-        choices: [
-          'Write a rollback record in its place',
-          'Remove the lock, and write nothing',
-          'Only wait for the lock’s owner to return',
-        ],
+        choices: ['Record a cancellation', 'Just remove the lock', 'Only wait'],
         right: 0,
       },
       reveal: thereafter(requests(/end/), itsReturn),
       outcome: 'The transfer is rolled back',
       answer:
-        'Whichever record comes first in that range’s log wins, the commit or the rollback. If the other client resumes and tries to commit, its commit is rejected. TiKV waits until the lock’s TTL has expired before it rolls back.',
+        'It writes a *rollback* record, with the request “end”. The first record in the log wins, so a late commit is rejected.',
       assert: {
         claim: 'The transfer was rolled back, and every audit of the run found all the money.',
         holds: ({ run, shown }) =>
@@ -293,20 +264,15 @@ const manyGroups: Lesson = {
       when: injected('partition'),
       camera: { beforeMs: 40, afterMs: 20 },
       shows: { subjects: ['values', 'log'], keys: ['a', 'b'] },
-      text: 'The second cluster is etcd, with one Raft group for all keys. c1 has sent a transfer between two accounts, and is disconnected before it gets a response. Soon c2 reads both accounts.',
+      text: 'etcd has one Raft group. c1 sends a transfer, and is disconnected. c2 reads both accounts.',
       question: {
         prompt: 'What does c2 see?',
-        choices: [
-          'A lock, which it has to clear',
-          'All of the transfer, or none',
-          'One account changed, one not',
-        ],
+        choices: ['A lock to clear', 'All or nothing', 'Half of the transfer'],
         right: 1,
       },
       reveal: noted(/^c2 found/),
       outcome: 'c2 sees the whole transfer',
-      answer:
-        'The whole transfer is a single log entry. The cluster commits it without its client, so there is no lock to leave behind.',
+      answer: 'The whole transfer is a single log entry. It commits without its client, and leaves no lock.',
       assert: {
         claim: 'c1 got no response. c2 found both accounts changed, with one request.',
         holds: ({ run, at, shown }) =>
@@ -336,24 +302,17 @@ const gossip: Lesson = {
       waits: 'a machine to crash',
       when: event('crash'),
       camera: { beforeMs: 1500, afterMs: 400 },
-      terms: [
-        'A *ping* asks a machine whether it is alive. To *gossip* is to pass news to a few random machines, which pass it on.',
-      ],
-      text: ({ run, at }) =>
-        t`Every second, each machine pings one other machine. ${laneNameAt(run, at)} has just crashed, and will not respond to the next ping.`,
+      terms: ['A *ping* asks whether a machine is alive. *Gossip* spreads news to random machines.'],
+      text: ({ run, at }) => t`${laneNameAt(run, at)} has crashed, and will miss a ping.`,
       question: {
         prompt: 'What happens next?',
-        choices: [
-          'The machine that pinged it declares it dead',
-          'Others ping it too, and then it is suspected',
-          'The others elect a leader, which then decides',
-        ],
+        choices: ['It is declared dead', 'Others ping it too', 'A leader decides'],
         right: 1,
       },
       reveal: logged(/is suspect/),
       outcome: ({ run, at, shown }) => t`${laneNameAt(run, shown)} suspects ${laneNameAt(run, at)}`,
       answer: ({ run, at, shown }) =>
-        t`One lost ping proves little. Only when other machines get no response either does ${laneNameAt(run, shown)} suspect it, ${between(run, at, shown)} after the crash, and gossip that to the rest.`,
+        t`One lost ping proves little. When others fail too, ${laneNameAt(run, shown)} gossips a suspicion, ${between(run, at, shown)} after the crash.`,
       assert: {
         claim: 'The suspected machine is the one that crashed.',
         holds: ({ run, at, shown }) =>
@@ -365,21 +324,17 @@ const gossip: Lesson = {
       waits: 'the suspicion to spread',
       when: logged(/is suspect/),
       camera: { beforeMs: 800, afterMs: 600 },
-      text: 'A machine that is only slow would receive the suspicion and refute it. A crashed machine can’t.',
+      text: 'A slow machine would refute the suspicion. A crashed machine can’t.',
       question: {
         prompt: 'Which machine declares it dead?',
-        choices: [
-          'Any machine that has waited long enough',
-          'A majority of the machines, by a vote',
-          'Only the machine that suspected it first',
-        ],
+        choices: ['Any that waited long enough', 'A majority, by a vote', 'Only the first to suspect it'],
         right: 0,
       },
       reveal: logged(/is dead/),
       outcome: ({ run, shown }) =>
         t`${laneNameAt(run, shown)} declares ${laneNameAt(run, event('crash')(run, -1))} dead`,
       answer: ({ run, at, shown }) =>
-        t`${laneNameAt(run, shown)} does, ${between(run, at, shown)} later. The other machines’ suspicions have shortened the wait. There is no vote, so this works without a majority. For the same reason, the two halves of a partitioned network each declare the other dead.`,
+        t`${laneNameAt(run, shown)} does, ${between(run, at, shown)} later. There is no vote, so both sides of a partition would declare each other dead.`,
       assert: { claim: 'No machine was ever a leader.', holds: ({ run }) => becomes('leader')(run, -1) < 0 },
     },
     {
@@ -389,11 +344,10 @@ const gossip: Lesson = {
       when: event('crash'),
       camera: { beforeMs: 500, afterMs: 400 },
       shows: { subjects: ['suspicions', 'quorum', 'reads'], hidesClients: true },
-      text: ({ run, at }) =>
-        t`The second cluster is etcd. Its ${laneNameAt(run, at)} crashes at the same time.`,
+      text: ({ run, at }) => t`In etcd, ${laneNameAt(run, at)} crashes at the same time.`,
       question: {
         prompt: 'Which machine declares it dead?',
-        choices: ['The leader, after a timeout', 'A majority, by a vote', 'None of the members does'],
+        choices: ['The leader', 'A majority, by a vote', 'No member'],
         right: 2,
       },
       reveal: (run, crash) =>
@@ -404,7 +358,7 @@ const gossip: Lesson = {
         )(run, crash),
       outcome: ({ run, at }) => t`${laneNameAt(run, at)} is still a member`,
       answer: ({ run, at, shown }) =>
-        t`${between(run, at, shown)} later the leader still sends it heartbeats. It remains a member, and counts toward the quorum size, until an operator removes it.`,
+        t`${between(run, at, shown)} later the leader still sends it heartbeats. It counts toward the quorum until an operator removes it.`,
       assert: {
         claim:
           'The same machine crashed at the same time in both runs. Gossip has declared it dead, while etcd’s leader still sends it heartbeats.',

@@ -1,7 +1,7 @@
 /** The lessons on storage. They play inside one member (viz/inside) instead of on the stage. */
 import { compaction } from './experiments/compaction.ts';
 import { powerCut } from './experiments/power_cut.ts';
-import { insideView } from './inside_view.ts';
+import { type InsidePlan, playedInside } from './inside_view.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import {
@@ -10,9 +10,7 @@ import {
   event,
   type EventFinder,
   itself,
-  laneNameAt,
   laneOf,
-  type Lesson,
   nsOf,
   onItsLane,
   type operationOf,
@@ -63,42 +61,41 @@ function requestedAt(run: RunModel, at: number): ReturnType<typeof operationOf> 
 
 // --- Lesson: the write-ahead log
 
-export const writeAheadLog: Lesson = {
+const walPlan: InsidePlan = {
+  member,
+  parts: ['api', 'log', 'batch', 'cachedWal', 'cachedDb', 'wal', 'db'],
+  stops: [
+    ['request', 'walWrite', ['cachedWal', 'api']],
+    ['walSync', 'response', ['wal', 'api', 'batch']],
+    ['response', 'metaSynced', ['db']],
+    ['crash', 'readWal', ['wal']],
+    ['response', 'openBackend', ['db']],
+    ['readWal', 'store', ['wal', 'log', 'batch']],
+  ],
+};
+
+export const writeAheadLog = playedInside(walPlan, {
   id: 'wal',
   experiment: powerCut,
   title: 'The write-ahead log',
   summary: 'Follow one put down to the disk, cut the power twice, and watch the member recover.',
-  runs: [{ name: 'one member', scenario: 'lesson-wal', seed: '1' }],
-  view: insideView({
-    member,
-    stops: [
-      ['request', 'walWrite', ['api', 'cachedWal', 'cachedDb']],
-      ['walSync', 'response', ['cachedWal', 'wal', 'api', 'batch']],
-      ['response', 'metaSynced', ['db', 'batch']],
-      ['walWrite', 'readWal', ['cachedWal', 'wal', 'log']],
-      ['response', 'openBackend', ['api', 'batch', 'db']],
-      ['readWal', 'store', ['log', 'batch', 'db']],
-    ],
-  }),
+  runs: [{ name: 'one member', scenario: 'lesson-wal', seed: '21' }],
   steps: [
     {
       title: 'A put arrives',
       waits: 'a request',
       when: request,
       camera,
-      text: 'You are looking inside n1, the only member of its cluster. It stores its Raft log in the write-ahead log or *WAL*, which is one file so far. It stores its keys in another, a database called the *backend*. Now c1 sends put x = 2.',
+      text: 'n1 keeps its log in the write-ahead log (*WAL*), and its keys in the *backend*. c1 puts x = owl.',
       question: {
-        prompt: 'Where does n1 write the put first?',
-        choices: [
-          'To the backend, so that reads can see it',
-          'To the end of the WAL, as a log entry',
-          'To both files, at the very same time',
-        ],
+        prompt: 'Which file is written first?',
+        choices: ['The backend', 'The WAL', 'Both at once'],
         right: 1,
       },
       reveal: event('write'),
+      outcome: 'Entry 11 is in the page cache',
       answer:
-        'It appends entry 14 to the WAL. The record only reaches the *page cache*, where the operating system keeps a file’s changes in memory.',
+        'Entry 11 goes to the WAL. So far it is only in the *page cache*, the operating system’s memory.',
       assert: {
         claim: 'The first write after the request went to the WAL.',
         holds: ({ run, shown }) => isOfWal(run, shown),
@@ -109,19 +106,16 @@ export const writeAheadLog: Lesson = {
       waits: 'the next system call',
       when: event('syncStart'),
       camera,
-      text: 'The system call *fsync* copies a file’s changes from the page cache to the disk. Now n1 calls it on the WAL. Later it will *apply* the entry, which means that it carries out the put.',
+      text: 'n1 calls fsync, which copies the record from the page cache to the disk.',
       question: {
         prompt: 'When does c1 get its response?',
-        choices: [
-          'At once, while the fsync is still running',
-          'When the entry is synced and applied',
-          'When the backend is on the disk as well',
-        ],
+        choices: ['During the fsync', 'Once the entry is applied', 'Once the backend is synced'],
         right: 1,
       },
       reveal: response,
+      outcome: 'c1 has its response',
       answer:
-        'After the fsync, n1 commits the entry, applies it and responds. The new value is not in the backend’s file yet. It waits in the *batch*, where the backend collects changes in memory.',
+        'After the fsync, n1 commits the entry, applies it and responds. The value waits in the *batch*, the backend’s changes in memory.',
       assert: {
         claim: 'Before the response, the WAL was synced and the backend was not written.',
         holds: (scene) => during(scene, walSynced) === 1 && during(scene, backendWrite) === 0,
@@ -132,46 +126,41 @@ export const writeAheadLog: Lesson = {
       waits: 'the response',
       when: itself,
       camera,
-      text: 'The backend’s file is divided into *pages* of 4 KB. They form a *B+tree*: a search tree whose leaves hold the records. Within 100 ms, n1 commits the batch to this file.',
+      text: 'The backend is a *B+tree* of *pages*. Soon n1 saves the batch.',
       question: {
-        prompt: 'How does x = 2 get into the tree?',
-        choices: [
-          'The page of its leaf is overwritten in place',
-          'Changed pages are copied to unused ones',
-          'The whole file is written a second time',
-        ],
+        prompt: 'How does x get into the tree?',
+        choices: ['Its leaf is overwritten', 'Changed pages are copied', 'The whole file is rewritten'],
         right: 1,
       },
       reveal: batchCommitted,
+      outcome: 'A new tree replaces the old one',
       answer:
-        'It writes four new pages and syncs them, so the old tree stays intact. Then a single *meta page* switches to the new tree. The same commit saves the *consistent index*, 14: the last entry whose change the backend contains.',
+        'The old tree stays intact until one *meta page* switches to the copies. The new tree records its last entry, 11, as the *consistent index*.',
       assert: {
-        claim: 'The commit wrote four pages and a meta page, and left the rest of the file alone.',
-        holds: (scene) => during(scene, backendWrite) === 5,
+        claim: 'The member synced the new pages first, and the meta page after them.',
+        holds: (scene) => during(scene, backendSynced) === 2,
       },
     },
     {
       title: 'A power loss',
-      waits: 'another put',
-      when: thereafter(request, event('write')),
+      waits: 'the power to fail',
+      when: event('crash'),
       camera,
-      text: 'Next, c1 sends put x = 3, and n1 writes it to the WAL as entry 15. The power fails before n1 calls fsync.',
+      text: 'The power fails while n1 writes entry 12. Only some of its sectors reach the disk: the record is *torn*.',
       question: {
-        prompt: 'At worst, where does the log end after the restart?',
-        choices: [
-          'At entry 15, because the write had succeeded',
-          'At entry 14, the last one that was synced',
-          'It is empty, because it was held in memory',
-        ],
+        prompt: 'What does the restart do?',
+        choices: ['It applies the remains', 'It drops the record', 'It gives up'],
         right: 1,
       },
       reveal: event('recovered'),
+      outcome: 'The torn record is cut off',
       answer:
-        'This power loss has wiped out the page cache, so the log ends at entry 14. No guarantee is broken, because c1 never got a response.',
+        'The record’s *checksum* (crc) does not match its bytes, so n1 cuts it off. That is safe: c1 never got a response.',
       assert: {
-        claim: 'The member recovered 14 entries, and had not responded to the put.',
+        claim: 'The member shortened its WAL, and recovered 11 entries.',
         holds: (scene) =>
-          arg(scene.run, scene.shown, 'recovered', 'entries') === 14 && during(scene, response) === 0,
+          arg(scene.run, scene.shown, 'recovered', 'entries') === 11 &&
+          during(scene, event('truncate', isOfWal)) > 0,
       },
     },
     {
@@ -179,19 +168,15 @@ export const writeAheadLog: Lesson = {
       waits: 'a third put',
       when: thereafter(request, response),
       camera,
-      text: 'Now n1 leads again, and has acknowledged put x = 4 as entry 16. This time, the power fails before it commits the batch.',
+      text: 'n1 has acknowledged put z = yak, entry 13. The power fails before it saves the batch.',
       question: {
-        prompt: 'Which value of x is in the backend at the restart?',
-        choices: [
-          '4, because n1 has acknowledged that put',
-          '3, because that was the put before it',
-          '2, from the last commit of a batch',
-        ],
+        prompt: 'Is z in the backend afterwards?',
+        choices: ['Yes: it was acknowledged', 'Yes, but torn', 'No: the batch is gone'],
         right: 2,
       },
       reveal: event('recovered'),
-      answer:
-        'The backend has x = 2, and its consistent index is still 14. The acknowledged put is missing from it.',
+      outcome: 'The backend lacks z',
+      answer: 'The acknowledged put is missing. The backend’s consistent index is still 11.',
       assert: {
         claim: 'The backend was not written between the response and the power loss.',
         holds: ({ run, at }) => count(run, backendWrite, at, event('crash')(run, at)) === 0,
@@ -202,27 +187,28 @@ export const writeAheadLog: Lesson = {
       waits: 'the restart',
       when: itself,
       camera,
-      text: 'The WAL was synced before the response, so it restores the log up to entry 16.',
+      text: 'The WAL was synced before the response, so it still has entry 13.',
       question: {
-        prompt: 'Which entries does n1 apply to the backend now?',
+        prompt: 'Which entries does n1 apply now?',
         choices: [
-          'All of them, starting again from entry 1',
-          'Only those after its consistent index',
-          'None, so c1 has to send its put again',
+          'All of them, from the start',
+          'Those after the consistent index',
+          'None: c1 must send it again',
         ],
         right: 1,
       },
-      reveal: event('apply', (run, at) => arg(run, at, 'apply', 'index') === 16),
+      reveal: event('apply', (run, at) => arg(run, at, 'apply', 'index') === 13),
+      outcome: 'The WAL brings z back',
       answer:
-        'It skips the entries up to 14, which would otherwise take effect twice. As soon as it leads again, it applies entry 16, and x = 4 is back.',
+        'It skips the entries up to 11, which would otherwise take effect twice. Entry 13 brings z = yak back.',
       assert: {
-        claim: 'After the restart, the member applied entries 15 and 16 and no earlier one.',
+        claim: 'After the restart, the member applied entries 12 and 13 and no earlier one.',
         holds: (scene) => during(scene, event('apply')) === 2,
       },
     },
   ],
-  end: 'A member syncs the WAL before it responds, and lets the backend lag behind. After a crash, the consistent index tells it which entries to apply again.',
-};
+  end: 'A member syncs the WAL before it responds, and lets the backend lag behind. After a crash, checksums find a torn record, and the consistent index tells which entries to apply again.',
+});
 
 // --- Lesson: MVCC
 
@@ -231,44 +217,42 @@ const compactRequest = event(
   (run, at) => requestedAt(run, at)?.label.startsWith('compact') === true,
 );
 
-export const mvcc: Lesson = {
+const mvccPlan: InsidePlan = {
+  member,
+  parts: ['api', 'index', 'db'],
+  revisions: { last: 7 },
+  stops: [
+    ['request', 'metaSynced', ['index']],
+    ['request', 'lookup', ['api', 'index']],
+    ['request', 'metaSynced', ['index']],
+    ['request', 'metaSynced', ['db']],
+    ['request', 'response', ['api']],
+    ['request', 'defragRename', ['db']],
+  ],
+};
+
+export const mvcc = playedInside(mvccPlan, {
   id: 'mvcc',
   experiment: compaction,
   title: 'MVCC: revisions and compaction',
   summary: 'Why a database that only overwrites and deletes keeps growing, and what makes it shrink.',
   runs: [{ name: 'three members', scenario: 'lesson-mvcc', seed: '1' }],
-  view: insideView({
-    member,
-    showsRevisions: true,
-    stops: [
-      ['request', 'metaSynced', ['index', 'db']],
-      ['request', 'lookup', ['api']],
-      ['request', 'metaSynced', ['db']],
-      ['request', 'metaSynced', ['db']],
-      ['request', 'response', ['api']],
-      ['request', 'defragRename', ['db']],
-    ],
-  }),
   steps: [
     {
       title: 'A second put',
       waits: 'a request',
       when: request,
       camera,
-      text: ({ run, at }) =>
-        t`You are looking inside the leader, ${laneNameAt(run, at)}, which stores x = cat and y = ant. Each request that changes keys gets the next number of one counter, its *revision*. The *key index* lists the revisions of each key. Now c1 sends put x = dog.`,
+      text: 'Each change gets the next number of one counter, its *revision*. The *key index* lists each key’s revisions. c1 puts x = dog.',
       question: {
-        prompt: 'What happens to the old value of x?',
-        choices: [
-          'It is overwritten with the new value',
-          'It stays, under its own revision',
-          'It stays only in the WAL, as an entry',
-        ],
+        prompt: 'What happens to x = cat?',
+        choices: ['It is overwritten', 'It stays readable', 'Only the WAL keeps it'],
         right: 1,
       },
       reveal: batchCommitted,
+      outcome: 'The old value stays',
       answer:
-        'The backend now has x = cat at revision 2, and x = dog at revision 4. Keeping old versions like this is called multi-version concurrency control, or *MVCC*.',
+        'cat stays at revision 2, and dog gets revision 4. This is multi-version concurrency control, or *MVCC*.',
       assert: {
         claim: 'The put created revision 4.',
         holds: ({ run, at }) => arg(run, onItsLane(event('apply'))(run, at), 'apply', 'revision') === 4,
@@ -279,19 +263,15 @@ export const mvcc: Lesson = {
       waits: 'a read',
       when: request,
       camera,
-      text: 'A client can also read a key as it was at an earlier revision. Now c1 asks for x as it was at revision 2.',
+      text: 'c1 asks for x as it was at revision 2, written @2.',
       question: {
-        prompt: 'How does the leader find that value?',
-        choices: [
-          'It replays the entries of its WAL up to revision 2',
-          'Through the key index, and then the B+tree',
-          'It takes the newest value and undoes the last put',
-        ],
+        prompt: 'How does the member find that value?',
+        choices: ['It replays its WAL', 'Through the key index', 'It undoes the last put'],
         right: 1,
       },
       reveal: response,
-      answer:
-        'First it confirms with ReadIndex that it still leads. The key index then leads from x to revision 2, and the B+tree holds that record: x = cat.',
+      outcome: 'At revision 2, x is cat',
+      answer: 'The key index leads from x to revision 2, and the B+tree holds that record: x = cat.',
       assert: {
         claim: 'The read was served without writing to any file.',
         holds: (scene) => during(scene, event('write')) === 0,
@@ -305,16 +285,13 @@ export const mvcc: Lesson = {
       text: 'The backend holds three records. Now c1 deletes y.',
       question: {
         prompt: 'How many records does it hold afterwards?',
-        choices: [
-          'Two: the record of y is removed',
-          'Three: the record of y is emptied',
-          'Four: a record for y is added',
-        ],
+        choices: ['Two', 'Still three', 'Four'],
         right: 2,
       },
       reveal: batchCommitted,
+      outcome: 'A delete adds a record',
       answer:
-        'A delete adds a *tombstone*, drawn as †, which says that y ends at revision 5. The record y = ant is still there, so a delete frees no space.',
+        'A delete adds a *tombstone* (†), which ends y at revision 5. The record y = ant is still there, so a delete frees no space.',
       assert: {
         claim: 'The delete created revision 5.',
         holds: ({ run, at }) => arg(run, onItsLane(event('apply'))(run, at), 'apply', 'revision') === 5,
@@ -326,20 +303,17 @@ export const mvcc: Lesson = {
       when: compactRequest,
       camera,
       text: ({ run, at }) =>
-        t`After 12 more puts of x, each padded to 700 bytes, the file has grown to ${backendBytes(run, at) / 1024} KB. A *compaction* discards the history before a given revision. Now c1 compacts at the newest one, 17.`,
+        t`After 12 more puts, the file has ${backendBytes(run, at) / 1024} KB. c1 requests a *compaction*, which discards the history before revision 17.`,
       question: {
-        prompt: 'What happens to the size of the file?',
-        choices: [
-          'It shrinks to the pages that are still in use',
-          'It stays the same, with more free pages',
-          'It grows by one tombstone for each old record',
-        ],
+        prompt: 'What happens to the file’s size?',
+        choices: ['It shrinks', 'It stays the same', 'It grows by the tombstones'],
         right: 1,
       },
       // The first commit records that a compaction has begun, and the second one deletes the records.
       reveal: thereafter(batchCommitted, batchCommitted),
+      outcome: 'Old revisions go, the size stays',
       answer: ({ run, shown }) =>
-        t`Only the newest record of x is left, and y is gone with its tombstone. The file still has ${backendBytes(run, shown) / 1024} KB. But 8 of its 11 pages are now free, and later writes can reuse them.`,
+        t`Only the newest x is left. The file still has ${backendBytes(run, shown) / 1024} KB. But 8 of its 11 pages are free for later writes.`,
       assert: {
         claim: 'The compaction neither truncated nor extended the file.',
         holds: (scene) =>
@@ -355,16 +329,13 @@ export const mvcc: Lesson = {
       text: 'Once more, c1 asks for x as it was at revision 2.',
       question: {
         prompt: 'What does it get?',
-        choices: [
-          'The value cat, which is recovered from the WAL',
-          'The oldest value that is left, which is yak',
-          'An error, because that revision is gone',
-        ],
+        choices: ['cat, from the WAL', 'yak, the oldest left', 'An error'],
         right: 2,
       },
       reveal: response,
+      outcome: 'Revision 2 cannot be read',
       answer:
-        'It gets the error “required revision has been compacted”. A member never substitutes another revision for the requested one.',
+        'It gets the error “required revision has been compacted”. A member never substitutes another revision.',
       assert: {
         claim: 'The read failed because its revision was compacted.',
         holds: ({ run, at }) => requestedAt(run, at)?.result.includes('compacted') === true,
@@ -375,19 +346,16 @@ export const mvcc: Lesson = {
       waits: 'one more request',
       when: request,
       camera,
-      text: 'Finally, c1 asks the leader for a *defragmentation*, which rewrites the backend’s file.',
+      text: 'c1 asks the leader for a *defragmentation*, which rewrites the backend’s file.',
       question: {
         prompt: 'What does that free?',
-        choices: [
-          'Old revisions that the compaction has missed',
-          'Disk space, on this one member only',
-          'Disk space, on every member of the cluster',
-        ],
+        choices: ['More old revisions', 'Space on this member', 'Space on every member'],
         right: 1,
       },
       reveal: event('rename'),
+      outcome: 'The file shrinks',
       answer: ({ run, shown }) =>
-        t`The new file has the same record and no free page, so it takes only ${copyBytes(run, shown) / 1024} KB. The request does not go through the Raft log, so the followers’ files stay as large as they were. A member serves no reads or writes while it defragments, so operators do it one member at a time.`,
+        t`The new file has no free page, and takes ${copyBytes(run, shown) / 1024} KB. The followers’ files are unchanged. A member serves nothing meanwhile, so operators defragment one at a time.`,
       assert: {
         claim: 'Only the leader replaced its file, and the new one is smaller.',
         holds: ({ run, at, shown }) =>
@@ -397,4 +365,107 @@ export const mvcc: Lesson = {
     },
   ],
   end: 'Every put adds a record, and so does every delete of an existing key. Compaction turns old records into free pages, and only defragmentation makes the file smaller.',
+});
+
+// --- Lesson: a reader during writes
+
+const isolationPlan: InsidePlan = {
+  member,
+  parts: ['api'],
+  revisions: { last: 4, reader: { client: 'c1', revision: 2 } },
+  stops: [
+    ['request', 'response', ['api']],
+    ['request', 'response', ['api']],
+    ['request', 'response', ['api']],
+    ['response', 'response', ['api']],
+  ],
 };
+
+export const isolation = playedInside(isolationPlan, {
+  id: 'isolation',
+  title: 'MVCC: reading during writes',
+  summary: 'How a slow reader sees one consistent state without a lock, and what can still make it fail.',
+  runs: [{ name: 'one member', scenario: 'lesson-isolation', seed: '1' }],
+  steps: [
+    {
+      title: 'A transfer',
+      waits: 'a transfer',
+      when: thereafter(request, request),
+      camera,
+      text: 'c1 is adding up two accounts, and has read a = 60 at revision 2. c2 moves 30 from a to b, in one indivisible *transaction*.',
+      question: {
+        prompt: 'Must c2 wait for c1?',
+        choices: ['Yes: c1 has locked a', 'No: it adds a revision', 'No: c1 is aborted'],
+        right: 1,
+      },
+      reveal: response,
+      outcome: 'Both keys change in one revision',
+      answer: 'Both keys change in revision 3. Revision 2 stays as it was.',
+      assert: {
+        claim: 'The transfer created exactly one revision, 3.',
+        holds: ({ run, at }) => arg(run, event('apply')(run, at), 'apply', 'revision') === 3,
+      },
+    },
+    {
+      title: 'The second account',
+      waits: 'the reader to continue',
+      when: request,
+      camera,
+      text: 'c1 now reads b, again at revision 2.',
+      question: {
+        prompt: 'Which sum does it get?',
+        choices: ['60 + 40', '60 + 70', 'None: the read fails'],
+        right: 0,
+      },
+      reveal: response,
+      outcome: 'c1 still sees b = 40',
+      answer:
+        'It reads 40, so its sum is correct. The newest b, 70, would count the transfer twice. Reading everything at one revision gives *snapshot isolation*.',
+      assert: {
+        claim: 'The read returned the value from before the transfer.',
+        holds: ({ run, at }) => requestedAt(run, at)?.result === 'b = 40',
+      },
+    },
+    {
+      title: 'The reader writes',
+      waits: 'the reader to write',
+      when: request,
+      camera,
+      text: 'c1 adds 1 to the 60 that it read. Its transaction has a condition: a is unchanged since revision 2.',
+      question: {
+        prompt: 'What is a afterwards?',
+        choices: ['61', '31', '30'],
+        right: 2,
+      },
+      reveal: response,
+      outcome: 'The condition stops the write',
+      answer:
+        'The condition is false, so nothing changes. A plain put of 61 would undo half of the transfer: a *lost update*. c1 must read again, and retry.',
+      assert: {
+        claim: 'The transaction changed no key.',
+        holds: ({ run, at }) => requestedAt(run, at)?.response['succeeded'] === false,
+      },
+    },
+    {
+      title: 'A compaction',
+      waits: 'a compaction',
+      when: thereafter(compactRequest, response),
+      camera,
+      text: 'c2 has compacted the history before revision 3. c1 reads b at revision 2 once more.',
+      question: {
+        prompt: 'What does it get?',
+        choices: ['40: readers are protected', 'An error', '70, the newest value'],
+        right: 1,
+      },
+      reveal: response,
+      outcome: 'The reader’s revision is gone',
+      answer:
+        'The read fails. etcd does not remember a reader between its requests, so compaction cannot wait for it. c1 must start over at a newer revision.',
+      assert: {
+        claim: 'The read failed because its revision was compacted.',
+        holds: ({ run, at }) => requestedAt(run, request(run, at))?.result.includes('compacted') === true,
+      },
+    },
+  ],
+  end: 'Readers and writers do not block each other. Read at one revision, make a write depend on what you read, and compact only history that no reader needs.',
+});

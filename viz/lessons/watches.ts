@@ -42,24 +42,17 @@ export const watchResume: Lesson = {
       waits: 'c2 to receive changes',
       when: thereafter(receives(1), receives(1)),
       camera: { beforeMs: 250, afterMs: 30 },
-      terms: [
-        'A *watch* is a request to be told of every change. The changes arrive on a connection called a *stream*.',
-      ],
-      text: ({ run, at }) =>
-        t`c1 writes, and c2 watches. c2 has just received revision ${revision(run, at)}: every write increments the revision, identically on all members.`,
+      terms: ['A *watch* delivers every change on a *stream*.'],
+      text: ({ run, at }) => t`c1 writes, and c2 watches. c2 has received revision ${revision(run, at)}.`,
       question: {
-        prompt: 'What must c2 remember to resume on another member?',
-        choices: [
-          'The time of the last event',
-          'The last revision that it received',
-          'The id that its member gave the watch',
-        ],
+        prompt: 'What must c2 remember to resume elsewhere?',
+        choices: ['The time', 'Its last revision', 'The id of its watch'],
         right: 1,
       },
       reveal: receives(1),
       outcome: ({ run, shown }) => t`c2 is at revision ${revision(run, shown)}`,
       answer: ({ run, shown }) =>
-        t`A single number is enough. It is now ${revision(run, shown)}, so a watch that starts at ${revision(run, shown) + 1} has no duplicates and no gaps.`,
+        t`Revisions are the same on all members. It is at ${revision(run, shown)} now, so resuming at ${revision(run, shown) + 1} leaves no gap.`,
       assert: {
         claim: 'The next response continued with the next revision.',
         holds: ({ run, at, shown }) => revision(run, shown) === revision(run, at) + 1,
@@ -71,20 +64,16 @@ export const watchResume: Lesson = {
       when: event('crash'),
       camera: { beforeMs: 400, afterMs: 120 },
       text: ({ run, at }) =>
-        t`The watch stream of c2 is served by ${laneNameAt(run, at)}. Now the process of ${laneNameAt(run, at)} is killed. Its machine keeps running.`,
+        t`${laneNameAt(run, at)} serves the watch. Its process is killed, but its machine keeps running.`,
       question: {
         prompt: 'What does c2 notice?',
-        choices: [
-          'Nothing, until a timeout',
-          'Its connection closes right away',
-          'The leader takes over the stream',
-        ],
+        choices: ['Nothing, until a timeout', 'Its connection closes', 'The leader takes over'],
         right: 1,
       },
       reveal: begins,
       outcome: 'c2 reconnects right away',
       answer: ({ run, at, shown }) =>
-        t`The operating system closes the connections of a process that has exited. Only ${between(run, at, shown)} after the crash, c2 has a new stream to another member, starting after its last revision.`,
+        t`The operating system closes the connections. Only ${between(run, at, shown)} after the crash, c2 has resumed on another member.`,
       assert: {
         claim: 'c2 had a new stream in less than 0.3 s.',
         holds: ({ run, at, shown }) => nsOf(run, shown) - nsOf(run, at) < 3e8,
@@ -95,21 +84,16 @@ export const watchResume: Lesson = {
       waits: 'the next member to crash',
       when: event('crash'),
       camera: { beforeMs: 400, afterMs: 120 },
-      text: ({ run, at }) =>
-        t`Now c2 is connected to ${laneNameAt(run, at)}. That whole machine dies without closing its connections. The other two elect a new leader, and c1 keeps writing.`,
+      text: ({ run, at }) => t`Now c2 uses ${laneNameAt(run, at)}. That whole machine dies.`,
       question: {
         prompt: 'What does c2 notice first?',
-        choices: [
-          'Only that nothing arrives any more',
-          'Its connection closes at once',
-          'An event from the new leader',
-        ],
+        choices: ['Only silence', 'Its connection closes', 'A new leader'],
         right: 0,
       },
       reveal: begins,
       outcome: 'c2 gives up after 11 s of silence',
       answer:
-        'A dead machine is as silent as a key that does not change. c2 finds out by *keepalive*, a probe of the connection, and here has a new stream after 11 s. etcd’s Go client sends such probes only if you set DialKeepAliveTime, and at most every 10 s. Without that setting, its watch can stay silent for hours.',
+        'A dead machine is as silent as an unchanged key. A *keepalive* probe finds out after 11 s. etcd’s Go client sends none unless you set DialKeepAliveTime.',
       assert: {
         claim: 'c2 received nothing for at least 10 s, and its member is still down.',
         holds: ({ run, at, shown }) =>
@@ -123,20 +107,16 @@ export const watchResume: Lesson = {
       waits: 'the cluster to keep writing',
       when: (_, newStream) => newStream + 1,
       camera: { beforeMs: 11_300, afterMs: 60 },
-      text: 'Meanwhile c1 has written more. Members do not share the state of their watches.',
+      text: 'Meanwhile c1 has written more. Members do not share their watches.',
       question: {
         prompt: 'What does c2 get?',
-        choices: [
-          'Only the changes from now on',
-          'Every change since its last one',
-          'The current value of every key',
-        ],
+        choices: ['Only future changes', 'Every change in between', 'The current values'],
         right: 1,
       },
       reveal: receives(2),
       outcome: ({ run, shown }) => t`c2 catches up to revision ${revision(run, shown)}`,
       answer: ({ run, shown }) =>
-        t`It gets ${arg(run, shown, 'watched', 'count')} changes in one batch, up to revision ${revision(run, shown)}. Every member keeps every revision until it is compacted, so any member can serve the watch. If those revisions had been compacted, c2 would get an error instead of silently missing them.`,
+        t`It gets ${arg(run, shown, 'watched', 'count')} changes in one batch, up to revision ${revision(run, shown)}. Every member keeps that history. After a compaction, c2 would get an error instead.`,
       assert: {
         claim: 'c2 received exactly as many changes as there were revisions, with no gaps and no duplicates.',
         holds: ({ run, shown }) =>
@@ -218,6 +198,9 @@ function missed(run: RunModel, { waitIndex, etcdIndex }: V2WatchNote): number {
   return found;
 }
 
+/** Returns the last change that the slow client has received before its absence. */
+const lastReceived = (run: RunModel): number => noteAt(run, lastBeforeAbsence(run, -1)).event.index;
+
 const receivesBatch = event('watched', (run, at) => arg(run, at, 'watched', 'count') > 0);
 
 function receivedUpTo(run: RunModel, last: number): number {
@@ -242,24 +225,17 @@ export const v2Watch: Lesson = {
       waits: 'a program to be busy for a long time',
       when: lastBeforeAbsence,
       camera: { beforeMs: 150, afterMs: 150 },
-      terms: [
-        'etcd has an old API, *v2*, and a current one, *v3*. etcd 3.6 no longer serves v2, and the other lessons use v3.',
-      ],
       text: ({ run, at }) =>
-        t`${slow} runs next to a member and watches the key /d/x through etcd’s v2 API, with one request for each change. It has just received change ${noteAt(run, at).event.index}, and takes eleven seconds to process it. The other clients keep writing.`,
+        t`c6 watches /d/x through etcd’s old API, *v2*. After change ${noteAt(run, at).event.index}, it is busy for eleven seconds.`,
       question: {
-        prompt: 'How much history does a member keep for v2 watchers?',
-        choices: [
-          'Whatever a watcher has not read yet',
-          'The last 1,000 changes of all keys together',
-          'The last 1,000 changes of each key',
-        ],
+        prompt: 'How much history does v2 keep?',
+        choices: ['All that is unread', '1,000 changes in all', '1,000 changes per key'],
         right: 1,
       },
       reveal: overwritten,
       outcome: ({ run, at }) => t`Change ${noteAt(run, at).event.index + 1} is discarded`,
       answer: ({ run, at, shown }) =>
-        t`It keeps a ring buffer of 1,000 changes. ${between(run, at, shown)} later ${prompt}, which watches continuously, receives change ${noteAt(run, shown).event.index}. That change has overwritten the one that ${slow} needs next, regardless of free disk space.`,
+        t`It keeps a ring buffer of 1,000 changes. ${between(run, at, shown)} later, change ${noteAt(run, shown).event.index} overwrites the one that c6 needs.`,
       assert: {
         claim: 'The two events are more than 1,000 changes apart.',
         holds: ({ run, at, shown }) => noteAt(run, shown).event.index - noteAt(run, at).event.index > kept,
@@ -272,17 +248,16 @@ export const v2Watch: Lesson = {
       // does not give away the answer.
       when: (run, after) => requests(401)(run, after) - 1,
       camera: { beforeMs: 400, afterMs: 60 },
-      text: () =>
-        t`${slow} has finished its work and requests the change after the last one that it received.`,
+      text: 'c6 requests its next change.',
       question: {
         prompt: 'What does it get?',
-        choices: ['All missed changes, in order', 'The last 1,000 changes', 'An error, and no changes'],
+        choices: ['All missed changes', 'The last 1,000 changes', 'Nothing but an error'],
         right: 2,
       },
       reveal: requests(401),
       outcome: 'c6 gets an error',
       answer: ({ run, shown }) =>
-        t`Error 401: “the event in requested index is outdated and cleared”. It requested index ${noteAt(run, shown).waitIndex}, and the member is at ${noteAt(run, shown).etcdIndex.toLocaleString('en-US')}. At least the loss is reported.`,
+        t`Error 401: “the event in requested index is outdated and cleared”. It requested index ${noteAt(run, shown).waitIndex}, and the member is at ${noteAt(run, shown).etcdIndex.toLocaleString('en-US')}.`,
       assert: {
         claim: 'The member returned error 401, and the requested index is more than 1,000 changes old.',
         holds: ({ run, shown }) => {
@@ -296,20 +271,16 @@ export const v2Watch: Lesson = {
       waits: 'the program to start over',
       when: noted(slow, 'v2-watch-cleared'),
       camera: { beforeMs: 100, afterMs: 100 },
-      text: 'It follows etcd’s documentation: it reads the key’s current value, and watches again from the member’s current index.',
+      text: 'c6 reads the key’s current value, and watches again from the current index.',
       question: {
-        prompt: 'Which of the missed changes will it receive?',
-        choices: [
-          'None: it sees only their end result',
-          'All of them, but a little later',
-          'Those that are among the last 1,000',
-        ],
+        prompt: 'Which missed changes will it receive?',
+        choices: ['None of them', 'All, but later', 'The newest ones'],
         right: 0,
       },
       reveal: requests(null),
-      outcome: ({ run, at }) => t`c6 has missed ${missed(run, noteAt(run, at))} changes`,
-      answer: ({ run, at, shown }) =>
-        t`Its next watch begins at ${noteAt(run, shown).waitIndex.toLocaleString('en-US')}. While it was busy, /d/x changed ${missed(run, noteAt(run, at))} times, as observed by ${prompt}. ${slow} will not receive any of those changes.`,
+      outcome: ({ run, at }) => t`c6 skips changes ${lastReceived(run) + 1} to ${noteAt(run, at).etcdIndex}`,
+      answer: ({ run, at }) =>
+        t`It skips the changes that the table marks. ${missed(run, noteAt(run, at))} of them were to /d/x.`,
       assert: {
         claim: 'The new watch starts after the index in the error, and the key changed in between.',
         holds: ({ run, at, shown }) =>
@@ -322,20 +293,16 @@ export const v2Watch: Lesson = {
       waits: 'the network to heal',
       when: injected('heal'),
       camera: { beforeMs: 300, afterMs: 150 },
-      text: 'This run uses the v3 API. c1 makes 1,200 changes, 20 in each revision, and c2 watches them but was partitioned early. Now it can reach the members again, and has missed more than 1,000 changes, too.',
+      text: 'This run uses the current API, *v3*. c2 was partitioned, and has missed more than 1,000 changes too.',
       question: {
         prompt: 'What does c2 get?',
-        choices: [
-          'An error, as with v2',
-          'Only the current value of each key',
-          'All missed changes, in order',
-        ],
+        choices: ['An error, as with v2', 'The current values', 'All missed changes'],
         right: 2,
       },
       reveal: receivesBatch,
       outcome: 'c2 has every change',
       answer: ({ run, shown }) =>
-        t`It gets ${arg(run, shown, 'watched', 'count').toLocaleString('en-US')} events, starting after the last revision that it received. A v3 watch reads from the store’s history instead of a bounded queue, and v3 keeps every revision until it is compacted.`,
+        t`It gets ${arg(run, shown, 'watched', 'count').toLocaleString('en-US')} events, without a gap. A v3 watch reads the store’s history, which lasts until a compaction.`,
       assert: {
         claim: 'c2 has received all 1,200 changes, each exactly once.',
         holds: ({ run, shown }) => receivedUpTo(run, shown) === changes,

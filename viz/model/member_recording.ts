@@ -69,9 +69,13 @@ export type MemberChange =
   | { readonly kind: 'acknowledge' | 'acknowledged'; readonly index: number; readonly peer: number }
   | { readonly kind: 'readConfirmed' | 'skip' | 'snapshot'; readonly index: number }
   | { readonly kind: 'walWrite' | 'walSync' | 'walSynced'; readonly records: readonly WalRecordView[] }
-  | { readonly kind: 'lyingSync' | 'openBackend' | 'exit' }
-  /** `missing` has the entries that the log had before the crash, and that the WAL has not restored. */
-  | { readonly kind: 'readWal'; readonly missing?: readonly EntryView[] }
+  | { readonly kind: 'lyingSync' | 'openBackend' }
+  | { readonly kind: 'exit'; readonly panic?: Panic }
+  /**
+   * `missing` has the entries that the log had before the crash, and that the WAL has not restored. `cutOff`
+   * is the record that the recovery has removed from the WAL.
+   */
+  | { readonly kind: 'readWal'; readonly missing?: readonly EntryView[]; readonly cutOff?: TornRecord }
   /** `page` is the page of the database file that holds the record, or null if the batch holds it. */
   | { readonly kind: 'lookup'; readonly key: string; readonly revision: number; readonly page: number | null }
   /** `isRepeated` tells whether the member had already applied the entry before a crash. */
@@ -86,6 +90,13 @@ export type MemberChange =
   | { readonly kind: 'pagesWrite'; readonly pages: readonly number[] }
   | { readonly kind: 'metaWrite' | 'metaSynced' | 'defragCopy' | 'defragRename' }
   | { readonly kind: 'crash'; readonly lostEntries: number };
+
+/** The error that ended a member's process. */
+export interface Panic {
+  readonly text: string;
+  /** The Raft message that the member was handling, with its names and fields. */
+  readonly message?: string;
+}
 
 /** The effect of an append on the entries that the member lost in a crash. */
 export interface Recovery {
@@ -142,7 +153,13 @@ export interface RequestView {
   /** The request as one would write it, such as `put x = 1`. */
   readonly label: string;
   /** The response, once the member has sent it. `text` is a value, an error message or empty. */
-  readonly result?: { readonly isError: boolean; readonly text: string; readonly revision: number };
+  readonly result?: {
+    readonly isError: boolean;
+    readonly text: string;
+    readonly revision: number;
+    /** Whether it is a transaction whose condition was false. */
+    readonly isConditionFalse: boolean;
+  };
 }
 
 export interface EntryView {
@@ -176,6 +193,15 @@ export interface WalView {
   readonly unsyncedCount: number;
   readonly durableBytes: number;
   readonly isSyncing: boolean;
+  /** Set if the segment ends in a record of which a power loss has kept only a part. */
+  readonly torn?: TornRecord;
+}
+
+export interface TornRecord {
+  /** For each of its sectors, whether that reached the disk. */
+  readonly sectors: readonly boolean[];
+  /** The checksum in its header, and that of its bytes. Absent if the record cannot be parsed. */
+  readonly checksums?: { readonly stored: string; readonly computed: string };
 }
 
 export interface WalRecordView {

@@ -108,6 +108,8 @@ export interface StageStep extends StepNews {
   readonly stopsBefore: boolean;
   readonly focus: StageFocus | undefined;
   readonly highlight: Highlight;
+  /** The time at which the other of two runs waits, so that it gives away no later answer. */
+  readonly asideEndNs: number;
 }
 
 /**
@@ -524,11 +526,20 @@ export class Stage {
 
   /** Returns how to draw a run. Of a lesson's two runs, the one that its step is not about is dimmed. */
   private viewAt(atNs: number, session = this.session): RingView {
-    const common = { palette: palettes[this.theme.name], plain: this.plain };
+    const isPresented = document.documentElement.classList.contains('presenting');
+    const common = { palette: palettes[this.theme.name], plain: this.plain, isPresented };
     if (this.challenge === undefined) {
-      const { focus, clients, highlight } = this.lessonStep() ?? {};
-      const isAside = highlight !== undefined && session !== this.looking;
-      return { ...common, focus, clients, highlight: isAside ? { marked: [], lit: [] } : highlight };
+      const { focus, clients, highlight, asideEndNs } = this.lessonStep() ?? {};
+      if (highlight === undefined || session === this.looking)
+        return { ...common, focus, clients, highlight };
+      // While this run waits for its question, an earlier response would look like the answer.
+      const hidesClients = focus?.hidesClients === true || asideEndNs !== Infinity;
+      return {
+        ...common,
+        focus: focus && { ...focus, hidesClients },
+        clients,
+        highlight: { marked: [], lit: [] },
+      };
     }
     const [{ goal }, evidence, { model }] = [this.challenge, this.evidenceAt(atNs), this];
     return {
@@ -552,9 +563,16 @@ export class Stage {
     if (!picture.isConnected) return;
     const side = looking === this.session ? 'first' : 'second';
     if (pair !== null && pictures.dataset['looking'] !== side) pictures.dataset['looking'] = side;
-    new Ring(picture, this.model, atNs, this.viewAt(atNs)).draw();
+    const timeOf = (session: Session): number =>
+      session === looking ? atNs : Math.min(atNs, this.lessonStep()?.asideEndNs ?? Infinity);
+    new Ring(picture, this.model, timeOf(this.session), this.viewAt(atNs)).draw();
     if (pair !== null)
-      new Ring(this.otherPicture, pair.second.model, atNs, this.viewAt(atNs, pair.second)).draw();
+      new Ring(
+        this.otherPicture,
+        pair.second.model,
+        timeOf(pair.second),
+        this.viewAt(atNs, pair.second),
+      ).draw();
     const news = this.headlineAt(atNs);
     if (this.news.textContent !== news) this.news.textContent = news;
     this.clock.textContent = formatVirtualTime(Math.round(atNs / 1e6) * 1e6);

@@ -6,6 +6,7 @@ import { MessageType } from '../../core/raft/message.ts';
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import type { MemberChange, MemberInternals, MemoryView, WalRecordView } from '../model/member_recording.ts';
+import { paperMessage } from '../model/paper_messages.ts';
 
 /** Two consecutive samples of a member, and the trace events on its lane between them. */
 export interface SamplePair {
@@ -23,8 +24,12 @@ export function changesBetween(pair: SamplePair): MemberChange[] {
     const count = ({ wal }: MemberInternals): number => wal.entryCount;
     return [{ kind: 'crash', lostEntries: Math.max(0, count(before) - count(after)) }];
   }
-  if (after.memory === null) return before.memory === null ? [] : [{ kind: 'exit' }];
-  if (before.memory === null) return [{ kind: 'openBackend' }, { kind: 'readWal' }];
+  if (after.memory === null) return before.memory === null ? [] : [exitOf(pair)];
+  if (before.memory === null)
+    return [
+      { kind: 'openBackend' },
+      { kind: 'readWal', ...(before.wal.torn && { cutOff: before.wal.torn }) },
+    ];
   if (has(Kind.snapshotInstalled)) return [{ kind: 'snapshot', index: after.memory.applied }];
   return [
     ...raftChanges(before.memory, after.memory),
@@ -33,6 +38,17 @@ export function changesBetween(pair: SamplePair): MemberChange[] {
     ...walChanges(pair),
     ...databaseChanges(pair),
   ];
+}
+
+function exitOf({ trace, events }: SamplePair): MemberChange {
+  const failure = events.find((event) => trace.kinds[event] === Kind.failed);
+  if (failure === undefined) return { kind: 'exit' };
+  const text = trace.text(failure, 0);
+  const delivery = events.findLast((event) => trace.kinds[event] === Kind.deliver);
+  const raft = paperMessage(trace, trace.causes[delivery ?? -1] ?? -1, (lane) => `n${lane}`);
+  if (raft === undefined) return { kind: 'exit', panic: { text } };
+  const fields = raft.fields.map(({ name, value }) => `${name} ${value}`);
+  return { kind: 'exit', panic: { text, message: `${raft.name}: ${fields.join(', ')}` } };
 }
 
 function raftChanges(before: MemoryView, after: MemoryView): MemberChange[] {

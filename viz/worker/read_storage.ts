@@ -14,6 +14,7 @@ import {
   toText,
 } from '../../core/base/bytes.ts';
 import { ProtobufError } from '../../core/base/protobuf.ts';
+import { sectorBytes } from '../../core/limits.ts';
 import { type Entry, EntryType } from '../../core/raft/entry.ts';
 import { decodeEntry, decodeHardState } from '../../core/raft/wire.ts';
 import { dbPath, walDirectory } from '../../core/server/boot.ts';
@@ -29,7 +30,8 @@ import {
   Pages,
   PageView as SerializedNode,
 } from '../../core/storage/backend/tree.ts';
-import { RecordType, SegmentReader } from '../../core/storage/wal/record.ts';
+import { frameLength, lengthFieldBytes, RecordType, SegmentReader } from '../../core/storage/wal/record.ts';
+import { isTornTail, isZero } from '../../core/storage/wal/tail.ts';
 import { decodeRecord, MvccError } from '../../core/store/mvcc/revision.ts';
 import type { VirtualDisk } from '../../sim/world/disk/disk.ts';
 import type {
@@ -37,12 +39,21 @@ import type {
   EntryView,
   PageView,
   RevisionView,
+  TornRecord,
   WalRecordView,
   WalView,
 } from '../model/member_recording.ts';
 
 /** How many items of each list a view holds. */
-const shown = { walRecords: 12, hexBytes: 48, pages: 60, leaves: 4, leafRecords: 5, characters: 10 };
+const shown = {
+  walRecords: 12,
+  hexBytes: 48,
+  pages: 60,
+  leaves: 4,
+  leafRecords: 5,
+  characters: 10,
+  txnOperations: 2,
+};
 
 // --- Labels
 
@@ -57,6 +68,8 @@ export function requestLabel(request: ClientRequest | RaftRequest): string {
   if (request.kind === 'put') return `put ${clipped(request.put.key)} = ${clipped(request.put.value)}`;
   if (request.kind === 'delete_range') return `delete ${clipped(request.delete_range.key)}`;
   if (request.kind === 'compact') return `compact ${request.compact.revision}`;
+  if (request.kind === 'txn' && request.txn.success.length <= shown.txnOperations)
+    return `txn ${request.txn.success.map(requestLabel).join(', ')}`.trimEnd();
   if (request.kind !== 'range') return request.kind.replaceAll('_', ' ');
   const { key, revision = 0 } = request.range;
   return `get ${clipped(key)}${revision > 0 ? ` @${revision}` : ''}`;
@@ -89,7 +102,8 @@ export function readWal(disk: VirtualDisk, isSyncing: boolean): WalView {
   let durableBytes = 0;
   while (durableBytes < cached.length && cached[durableBytes] === durable[durableBytes]) durableBytes++;
   const frames: { start: number; end: number; type: RecordType; data: Uint8Array }[] = [];
-  for (const reader = new SegmentReader(cached, 0); reader.next();)
+  const reader = new SegmentReader(cached, 0);
+  while (reader.next())
     frames.push({ start: reader.frameStart, end: reader.offset, type: reader.type, data: reader.data });
   const synced = frames.filter(({ end }) => end <= durableBytes);
   const unsynced = frames.slice(synced.length);
@@ -112,7 +126,19 @@ export function readWal(disk: VirtualDisk, isSyncing: boolean): WalView {
     unsyncedCount: unsynced.length,
     durableBytes: synced.at(-1)?.end ?? 0,
     isSyncing,
+    ...(reader.damage !== null && isTornTail(reader) && { torn: tornRecordAt(reader) }),
   };
+}
+
+/** Describes the record at which a reader has stopped. A lost sector reads as zeros, or is not in the file. */
+function tornRecordAt({ bytes, offset, damage }: SegmentReader): TornRecord {
+  const length = bytes.length - offset < lengthFieldBytes ? 0 : frameLength(bytes, offset);
+  const end = offset + lengthFieldBytes + length;
+  const sectors: boolean[] = [];
+  for (let start = offset - (offset % sectorBytes); start < end; start += sectorBytes)
+    sectors.push(!isZero(bytes, Math.max(start, offset), Math.min(start + sectorBytes, end)));
+  if (damage?.kind !== 'crcMismatch') return { sectors };
+  return { sectors, checksums: { stored: damage.found, computed: damage.expected } };
 }
 
 function payloadOf(type: RecordType, data: Uint8Array): Pick<WalRecordView, 'entry' | 'hardState'> {

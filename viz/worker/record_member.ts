@@ -164,7 +164,8 @@ export class MemberRecorder implements MemberProbe {
     const isError = response.kind === 'error';
     const text = isError ? response.message.replace(/^(?:\w+: )+/, '') : clipped(pair?.value);
     const revision = pair?.mod_revision ?? this.process.member?.revision ?? 0;
-    const request = { ...pending, result: { isError, text, revision } };
+    const isConditionFalse = response.kind === 'txn' && !response.txn.succeeded;
+    const request = { ...pending, result: { isError, text, revision, isConditionFalse } };
     this.requests.set(envelope, request);
     if (pair !== undefined) {
       const page = this.database.pageOfRevision.get(revision) ?? null;

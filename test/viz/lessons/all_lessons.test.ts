@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { lessons } from '../../../viz/lessons/all_lessons.ts';
+import { course, lessons } from '../../../viz/lessons/all_lessons.ts';
 import { renderText, resolveScenes } from '../../../viz/lessons/lesson.ts';
 import { translated } from '../../../viz/model/text.ts';
 import { sample } from '../../support/runs.ts';
@@ -7,7 +7,7 @@ import { itHoldsWithSeeds } from '../../support/seeded_items.ts';
 import { inChinese } from '../languages.ts';
 import { checkEnd, checkLesson, checkNoHints, checkVerdicts } from './check_lesson.ts';
 import { simulateRuns } from './simulate_runs.ts';
-import { checkStageText } from './stage_text.ts';
+import { checkStageText, checkSubjects } from './stage_text.ts';
 import { patternOf, standardTerms } from './technical_terms.ts';
 
 const directory = new URL('../../../viz/lessons/', import.meta.url);
@@ -23,6 +23,7 @@ describe('the lesson', () => {
       checkLesson(lesson);
       checkNoHints(lesson);
       checkStageText(lesson);
+      checkSubjects(lesson);
       checkEnd(lesson);
     });
   }
@@ -61,3 +62,21 @@ it.for(sample(['en', 'zh'] as const, (language) => language === 'en'))(
     }
   },
 );
+
+it('a step has at most 60 words on average, from its title to its answer', { tags: 'slow' }, () => {
+  const counts = lessons.flatMap((lesson) =>
+    resolveScenes(lesson, simulateRuns(lesson)).map((scene, at) => {
+      const { title, terms = [], text, question, answer } = lesson.steps[at] as (typeof lesson.steps)[number];
+      const all = [title, ...terms, text, question.prompt, ...question.choices, answer];
+      return all.flatMap((each) => renderText(each, scene).split(' ')).length;
+    }),
+  );
+  expect(counts.reduce((sum, count) => sum + count) / counts.length).toBeLessThanOrEqual(60);
+});
+
+it('the lessons outside the course keep their ids', () => {
+  expect(lessons.filter((lesson) => !course.includes(lesson)).map(({ id }) => id)).toEqual([
+    'v2-watch',
+    'quota',
+  ]);
+});

@@ -15,7 +15,6 @@ import {
   resolveScenes,
   choiceOrder,
 } from '../../../viz/lessons/lesson.ts';
-import { snapshotInstall } from '../../../viz/lessons/members.ts';
 import { watchResume } from '../../../viz/lessons/watches.ts';
 import { translated } from '../../../viz/model/text.ts';
 import { newsAt } from '../../../viz/panels/stage_news.ts';
@@ -74,19 +73,9 @@ describe('lessons', () => {
       )
       .join(' ');
 
-  it('on snapshots quote numbers that match the scenario', { tags: 'slow' }, () => {
-    expect(findScenario('lesson-snapshot')).toMatchObject({
-      machines: { etcd: { options: { snapshotCount: 20, catchUpEntries: 5 } } },
-    });
-    const [, snapshot, discarded] =
-      /more than 20 .* at (\d+): the entries up to (\d+) are then discarded/.exec(textOf(snapshotInstall)) ??
-      [];
-    expect(Number(snapshot) - Number(discarded)).toBe(5);
-  });
-
   it('on watches distinguish a killed process from a silent machine crash', { tags: 'slow' }, () => {
     expect(textOf(watchResume)).toMatch(
-      /process of n\d is killed.*Only \d+(?:\.\d+)? ms after.*whole machine dies.*after 11 s.*DialKeepAliveTime/,
+      /process is killed.*Only \d+(?:\.\d+)? ms after.*whole machine dies.*after 11 s.*DialKeepAliveTime/,
     );
   });
 

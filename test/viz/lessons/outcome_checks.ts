@@ -119,13 +119,10 @@ export const outcomeChecks: Readonly<Record<string, readonly StatementChecks[]>>
     },
     { 'c6 gets an error': (w) => logged(w, /^c6 .*"refused":401/) },
     {
-      'c6 has missed {} changes': (w, count) =>
-        w
-          .all('note', /^c4 v2-watch-event.*?"node":\{"key":"\/d\/x"/)
-          .map((each) => fieldOf(w, each, 'index'))
-          .filter(
-            (index) => index >= fieldOf(w, w.at, 'waitIndex') && index < fieldOf(w, w.shown, 'waitIndex'),
-          ).length === Number(count),
+      'c6 skips changes {} to {}': (w, first, last) => [
+        fieldOf(w, w.at, 'waitIndex') === Number(first),
+        fieldOf(w, w.shown, 'waitIndex') === Number(last) + 1,
+      ],
     },
     { 'c2 has every change': (w) => w.arg(w.shown, 'revision') === w.state(w.leader(), w.shown).revision },
   ],
@@ -137,6 +134,49 @@ export const outcomeChecks: Readonly<Record<string, readonly StatementChecks[]>>
         w.members.map((name) => (w.view(name, w.shown).quota?.sizeBytes ?? Infinity) < 40_000),
     },
     { 'Puts succeed again': (w) => w.is(w.shown, 'return ok', put) },
+  ],
+  wal: [
+    { 'Entry 11 is in the page cache': (w) => w.is(w.shown, 'write', /\.wal$/) },
+    { 'c1 has its response': (w) => w.is(w.shown, 'responseSend to=c1') },
+    { 'A new tree replaces the old one': (w) => w.during('syncDone', /db$/) === 2 },
+    { 'The torn record is cut off': (w) => w.during('truncate', /\.wal$/) },
+    { 'The backend lacks z': (w) => w.all('write', /db$/, w.at, w.next('crash')).length === 0 },
+    { 'The WAL brings z back': (w) => w.is(w.shown, 'apply index=13') },
+  ],
+  fsync: [
+    { 'An unsynced entry is acknowledged': (w) => !w.during(`${w.laneName(w.shown)} syncDone`) },
+    {
+      'Acknowledged entries are lost': (w) =>
+        w.arg(w.shown, 'entries') < w.arg(w.last(`${w.laneName(w.at)} send MsgAppResp reject=0`), 'index'),
+    },
+    { 'The heartbeat makes {} panic': (w, it) => w.is(w.shown, `${it} failed`, /panic/) },
+    {
+      'No acknowledged entry is lost': (w) =>
+        w.arg(w.shown, 'entries') >= w.arg(w.last(`${w.laneName(w.at)} send MsgAppResp reject=0`), 'index'),
+    },
+  ],
+  mvcc: [
+    { 'The old value stays': (w) => w.after('c1 return ok', /^range x.*cat/) },
+    { 'At revision 2, x is cat': (w) => w.is(w.next('c1 return'), 'return ok', /cat/) },
+    { 'A delete adds a record': (w) => w.during(`${w.leader()} apply revision=5`) },
+    { 'Old revisions go, the size stays': (w) => !w.during('truncate') },
+    { 'Revision 2 cannot be read': (w) => w.is(w.next('c1 return'), 'return', /compacted/) },
+    { 'The file shrinks': (w) => w.is(w.shown, `${w.leader()} rename`) },
+  ],
+  isolation: [
+    { 'Both keys change in one revision': (w) => w.during('apply revision=3') === 1 },
+    { 'c1 still sees b = 40': (w) => w.is(w.next('c1 return'), 'return ok', /40$/) },
+    { 'The condition stops the write': (w) => w.state('n1', w.shown).revision === 3 },
+    { 'The reader’s revision is gone': (w) => w.is(w.next('c1 return'), 'return', /compacted/) },
+  ],
+  'log-conflict': [
+    {
+      'The logs differ from entry {}': (w, index) =>
+        w.having({ index: Number(index), term: 2 }, w.shown).length === 1,
+    },
+    { '{} refuses its vote': (w, it) => w.is(w.shown, `${it} send MsgVoteResp reject=1`) },
+    { '{} rejects the append': (w, it) => w.is(w.shown, `${it} send MsgAppResp reject=1`) },
+    { '{} has the leader’s entries': (w, it) => w.having(w.top(w.leader()), w.shown).includes(it) },
   ],
   'figure-8': [
     { 'Entry {} is on only two members': (w, index) => withEntry(w, index, 2).length === 2 },

@@ -15,6 +15,7 @@ import { restNs } from '../../../viz/panels/stage.ts';
 import { newsAt } from '../../../viz/panels/stage_news.ts';
 import { isThorough } from '../../support/runs.ts';
 import { inChinese } from '../languages.ts';
+import { drawnSubjects } from './drawn_subjects.ts';
 import { simulateRuns } from './simulate_runs.ts';
 
 /** Draws instants of a run. Returns the stage's labels, before any is shortened. */
@@ -22,6 +23,7 @@ export function labelsAt(
   run: RunModel,
   timesNs: readonly number[],
   view: Omit<RingView, 'palette'>,
+  size = { width: 930, height: 620 },
 ): string[] {
   // Without a canvas, the stage estimates the width of a text.
   vi.stubGlobal('document', { createElement: () => ({ getContext: () => null }) });
@@ -30,7 +32,7 @@ export function labelsAt(
   const write = vi.spyOn(RingCanvas.prototype, 'write');
   const commit = vi.spyOn(RingCanvas.prototype, 'commit').mockReturnValue();
   try {
-    const offscreen = { width: 930, height: 620, nowMs: 0 };
+    const offscreen = { ...size, nowMs: 0 };
     for (const atNs of timesNs)
       new Ring({} as SVGSVGElement, run, atNs, { ...view, palette: palettes.light, offscreen }).draw();
     return write.mock.calls.map(([text]) => text);
@@ -46,6 +48,9 @@ export function labelsAt(
  */
 const traceText =
   /[{}[\]"|→↛\p{Cc}]|\w\(|\w\.\.|\(none\)|\bMsg[A-Z]|\b[a-z]+(?:[A-Z][a-z]+|_[a-z]+)\b|\.\d{4}|\d{9}|\b(?:logs|notes|failed|unknown|etcdserver): |\b(?:undefined|null|NaN)\b/u;
+/** The names that the Raft paper and etcd give to messages and fields, which the course teaches. */
+const paperNames =
+  /\b(?:(?:prev|last)Log(?:Index|Term)|(?:next|match)Index|(?:leader|candidate)Id|leaderCommit|voteGranted|rejectHint|logTerm)\b|^n\d to n\d: .* \(Msg\w+\)$/g;
 /** A label or a headline that is longer than this is cut off on a phone. */
 const [labelLengthMax, headlineLengthMax] = [34, 36];
 /** Each step is drawn at about this many instants, besides its question and its answer. */
@@ -68,7 +73,7 @@ export function checkStageText(lesson: Lesson): void {
     const { text, question, answer, assert } = step;
     for (const each of [text, question.prompt, ...question.choices, answer, assert.claim])
       prose.add(renderText(each, scene));
-    if (lesson.view !== undefined) return;
+    if (lesson.view !== undefined) return void headlines.add(renderText(step.outcome ?? step.title, scene));
     const [open, answered] = [
       stageStepOf(lesson, step, scene, true),
       stageStepOf(lesson, step, scene, false),
@@ -93,7 +98,37 @@ export function checkStageText(lesson: Lesson): void {
       headlines.add(news);
     }
   }
-  expect.soft([...prose, ...headlines, ...labels].filter((text) => traceText.test(text))).toEqual([]);
+  const plainly = (texts: Set<string>): string[] => [...texts].map((text) => text.replaceAll(paperNames, ''));
+  expect.soft([prose, headlines, labels].flatMap(plainly).filter((text) => traceText.test(text))).toEqual([]);
   expect.soft([...headlines].filter(({ length }) => length > headlineLengthMax)).toEqual([]);
-  expect.soft([...labels].filter(({ length }) => length > labelLengthMax)).toEqual([]);
+  expect.soft(plainly(labels).filter(({ length }) => length > labelLengthMax)).toEqual([]);
+}
+
+/** The sizes that the stage has in windows of 1366 by 768, of 390 by 664, and of 1280 by 720 in Present. */
+const screens = [
+  { width: 934, height: 620, isPresented: false },
+  { width: 374, height: 262, isPresented: false },
+  { width: 762, height: 610, isPresented: true },
+];
+
+/** Checks that the stage draws each step's subject at its answer, on each screen. */
+export function checkSubjects(lesson: Lesson): void {
+  const subjects = drawnSubjects[lesson.id] ?? [];
+  expect(subjects, 'one entry of drawn_subjects.ts for each step').toHaveLength(lesson.steps.length);
+  // Only a browser can lay out the view inside a member.
+  if (lesson.view !== undefined) return;
+  resolveScenes(lesson, simulateRuns(lesson)).forEach((scene, at) => {
+    const answered = stageStepOf(lesson, lesson.steps[at] as LessonStep, scene, false);
+    const atNs = restNs(scene.run, scene.shown, answered);
+    for (const { isPresented, ...size } of screens) {
+      const labels = labelsAt(
+        scene.run,
+        [atNs],
+        { ...answered, plain: lesson.plain ?? null, isPresented },
+        size,
+      );
+      for (const pattern of subjects[at] ?? [])
+        expect.soft(`|${labels.join('|')}|`, `step ${at + 1}, ${size.width} px wide`).toMatch(pattern);
+    }
+  });
 }

@@ -8,7 +8,7 @@
  */
 import { findScenario } from '../../../scenarios/catalogue.ts';
 import type { RunQuery } from './run_query.ts';
-import { mvcc, wal } from './storage_checks.ts';
+import { isolation, mvcc, wal } from './storage_checks.ts';
 import { isEtcdService } from '../../../sim/services/etcd/service.ts';
 
 type Condition = boolean | number;
@@ -194,35 +194,34 @@ const majority: StatementChecks[] = [
     'That is a *majority*: two of three, or three of five.': general,
   },
   {
-    'All five are back.': (w) => w.holding(1).length === 5 && w.inRole('down').length === 0,
-    'Then the network breaks: {} and {} are on one side, three machines on the other.': (w, one, two) =>
-      w.cutOff() === `${one} ${two}`,
+    'The network breaks: {} are cut off.': (w, two) => w.cutOff() === two.replace(' and ', ' '),
     'c1 asks {}, the leader: put x = 2.': (w, requested) => [
       w.is(w.at, `c1 invoke via=${requested}`, /^put x = 2 /),
       w.leader() === requested,
       w.cutOff().includes(requested),
     ],
-    'Two of five are not a majority, so x = 2 stays dashed: it does not count, and c1 gives up.': (w) => [
+    'Two of five are too few, so x = 2 stays dashed.': (w) => [
       w.having(w.top(w.leader(), w.shown), w.shown).length === 2,
       !w.during(`${w.leader()} commit`),
       w.during('c1 return unknown'),
     ],
-    'An election needs a majority, too.': general,
-    'The other three are a majority: they have chosen {} as their leader.': (w, next) => [
-      w.leader(w.shown) === next,
-      !w.cutOff().includes(next),
+    '{} hears no majority, and stops leading.': (w, old) => [
+      w.leader() === old,
+      w.during(`${old} role follower term=${w.term(old)}`),
+      w.role(old, w.shown) !== 'leader',
     ],
+    'The other three have chosen {}.': (w, next) => [w.leader(w.shown) === next, !w.cutOff().includes(next)],
   },
   {
-    'c2 has sent put x = 3 to the new leader, and has received “done”.': (w) =>
+    'The new leader has stored x = 3 for c2.': (w) =>
       w.before(`c2 return ok via=${w.leader()}`, /^put x = 3 /),
     'Now the network is repaired.': (w) => w.is(w.at, 'fault', heal),
-    'Once a client has received “done”, its change is never lost.': (w) => [
+    'A change that is done is never lost.': (w) => [
       w.holding(3).length === 3,
       w.holding(3, w.shown).length === 5,
     ],
-    'Five machines cannot form two groups of three, so only one side can accept changes.': general,
-    'That prevents a *split brain*, in which two sides accept conflicting changes.': general,
+    'Only one side can have a majority.': general,
+    'That prevents a *split brain*: two sides that accept conflicting changes.': general,
   },
   {
     'A leader, a term and a majority: these three ideas are the heart of *Raft*, the set of rules that these machines follow.':
@@ -281,53 +280,37 @@ const log: StatementChecks[] = [
 
 const election: StatementChecks[] = [
   {
-    'Three members have started.': (w) => w.before('boot') === 3,
-    'Each waits for a message from a leader, with a random timeout of 1 to 2 seconds.': general,
-    'No message arrives.': (w) => !w.before('deliver'),
-    'The first member to time out is {}.': (w, first) => [
+    'No leader is heard.': (w) => !w.before('deliver'),
+    'The timeout of {} ends first.': (w, first) => [
       w.laneName(w.at) === first,
       w.before('role candidate') === 1,
     ],
-    '{} increments its term to {} and votes for itself.': (w, it, raised) =>
+    '{} saves term {} and its own vote to disk.': (w, it, raised) => [
       w.all(`${it} vote term=${raised} votedFor=${it}`, undefined, -1, w.shown).length,
-    'It saves both on its disk, and only then requests votes.': (w) =>
       w.next(`${w.laneName(w.at)} syncDone`, /wal/) < w.next('send MsgVote', undefined, -1),
-    'The first election is for term 2, because a new cluster starts in term 1, without a leader.': (w) => [
-      w.arg(w.at, 'term') === 2,
-      ...w.members.map((name) => w.before(`${name} role follower term=1`)),
-      w.all('role leader term=1').length === 0,
     ],
+    'Then it sends RequestVote.': (w) => w.is(w.shown, 'send MsgVote'),
+    'In the paper, the first election is for term 1.': general,
   },
   {
-    'The request reaches {}, which has not voted in this term.': (w, it) => [
+    'RequestVote reaches {}, which has not voted in this term.': (w, it) => [
       w.is(w.at, `${it} deliver MsgVote`),
       !w.before(`${it} vote term=2`),
     ],
-    'The dots above the candidate count its votes.': (w) =>
-      [w.at, w.shown].map((each, more) => w.view(w.leader(w.shown), each).votes?.granted === 1 + more),
-    'There are three members.': (w) => w.members.length === 3,
-    'One more vote makes two of three, so {} becomes leader without waiting for the third.': (w, it) => [
+    'With two of three, {} leads.': (w, it) => [
       w.leader(w.shown) === it,
       w.during(`${it} deliver MsgVoteResp`) === 1,
     ],
-    'Any two majorities share a member, and each member votes once per term, so a term has at most one leader.':
-      general,
-    'A new leader first sends an empty entry, a *no-op*, which commits all earlier entries with it.': (w) => {
+    'Each member votes once per term, so a term has at most one leader.': general,
+    'Its first entry is an empty *no-op*.': (w) => {
       const { entries = [] } = w.view(w.leader(w.shown), w.shown).log ?? {};
       return entries.find((entry) => entry.term === 2)?.command === 'no-op';
     },
   },
   {
     '{} has crashed.': (w, old) => [w.is(w.at, `${old} crash`), w.leader(w.at - 2) === old],
-    'Its heartbeats (small and grey) stop.': (w) => [
-      w.before('send MsgHeartbeat'),
-      !w.during('send MsgHeartbeat'),
-    ],
-    '{} later, {} reaches its election timeout without a heartbeat and becomes a candidate.': (
-      w,
-      time,
-      next,
-    ) => [
+    'Its heartbeats stop.': (w) => [w.before('send MsgHeartbeat'), !w.during('send MsgHeartbeat')],
+    '{} later, {} times out and becomes a candidate.': (w, time, next) => [
       w.time() === time,
       w.is(w.shown, `${next} role candidate`),
       w.ms(w.last(`${next} deliver from=${w.laneName(w.at)}`, undefined, w.shown)) >= 900,
@@ -338,21 +321,14 @@ const election: StatementChecks[] = [
     ],
   },
   {
-    'There is a new leader in a higher term.': (w) => [
-      w.role(w.leader()) === 'leader',
-      w.term(w.leader()) > 2,
-    ],
-    '{} restarts from the state on its disk: its log, and term 2.': (w, old) => [
+    'There is a new leader.': (w) => [w.role(w.leader()) === 'leader', w.term(w.leader()) > 2],
+    '{} restarts with the log and the term on its disk.': (w, old) => [
       w.is(w.at, `${old} boot`),
       w.arg(w.next(`${old} recovered`), 'entries'),
       w.is(w.next(`${old} role`), 'role term=2'),
     ],
     'Every member starts as a follower.': (w) => w.is(w.next(`${w.laneName(w.at)} role`), 'role follower'),
-    'The first message with a higher term, {}, shows {} that there is a newer leader to follow.': (
-      w,
-      higher,
-      old,
-    ) => [
+    'A message of term {} tells {} whom to follow.': (w, higher, old) => [
       w.during(`${old} deliver`) === 1,
       w.is(w.shown, `${old} role follower term=${higher} leader=${w.leader()}`),
     ],
@@ -365,53 +341,47 @@ const election: StatementChecks[] = [
 
 const splitVote: StatementChecks[] = [
   {
-    'Four members run on a slow network: every message takes 0.1 s, which is the interval between two heartbeats.':
-      (w) => [
-        w.members.length === 4,
-        w
-          .all('deliver', undefined, -1, w.shown)
-          .every((each) => within(w.ms(w.run.trace.causes[each], each), 100, 101)),
-      ],
+    'Four members run on a slow network.': (w) => [
+      w.members.length === 4,
+      w
+        .all('deliver', undefined, -1, w.shown)
+        .every((each) => within(w.ms(w.run.trace.causes[each], each), 100, 101)),
+    ],
     'The leader crashes.': (w) => w.is(w.at, `${w.leader(w.at - 2)} crash`),
-    'A second member’s timer may expire before the first candidate’s vote requests arrive.': general,
-    'A majority is counted over all members, including those that are down: three of four.': general,
-    'Here all three remaining members become candidates at almost the same time, in the same term.': (w) => [
+    'Members that are down still count, so it needs three.': general,
+    'Here all three become candidates at almost the same time.': (w) => [
       w.during(`role candidate term=${w.arg(w.shown, 'term')}`) === 3,
       w.ms(w.next('role candidate')) < 100,
     ],
   },
   {
-    'Each candidate has voted for itself, and has persisted that vote so that it votes only once in this term.':
-      (w) =>
-        w.members
-          .filter((name) => w.role(name) !== 'down')
-          .map(
-            (name) =>
-              w.last(`${name} vote term=${w.term(name)} votedFor=${name}`) <
-              w.last(`${name} syncDone`, /wal/),
-          ),
+    'Each candidate has already voted for itself.': (w) =>
+      w.members
+        .filter((name) => w.role(name) !== 'down')
+        .map(
+          (name) =>
+            w.last(`${name} vote term=${w.term(name)} votedFor=${name}`) < w.last(`${name} syncDone`, /wal/),
+        ),
     'All vote requests are rejected.': (w) => [
       w.all(`send MsgVoteResp term=${w.term(w.laneName(w.at))} reject=1`).length === 3 * 2,
     ],
-    '{} can no longer win and reverts to follower, so the term ends without a leader.': (w, it) => [
+    'In etcd, {} then becomes a follower.': (w, it) => [
       w.is(w.shown, `${it} role follower term=${w.term(it)}`),
       !w.after(`role leader term=${w.term(it)}`),
     ],
-    'That costs time, but no client received a wrong result.': passed,
+    'In the paper, it stays a candidate until its next timeout.': general,
   },
   {
-    'Some time later {} tries again.': (w, it) => [
+    '{} tries again.': (w, it) => [
       w.is(w.at, `${it} role candidate`),
       w.all(`${it} role candidate`, undefined, w.last('crash'), w.at).length === 2,
     ],
-    'Nothing about the network has changed.': (w) => w.before('fault') === w.before('fault', /"crash"/),
-    'The other members’ timers had not expired yet.': (w) => !w.during('role candidate'),
-    'It requested votes, and became leader {} later.': (w, time) => [
+    'The other timers are still running, so it wins {} later.': (w, time) => [
+      !w.during('role candidate'),
       w.leader(w.shown) === w.laneName(w.at),
       w.time() === time,
     ],
-    'Randomness breaks ties: the wider the range of timeouts relative to the network latency, the rarer split votes are.':
-      general,
+    'The more timeouts vary relative to latency, the rarer split votes are.': general,
   },
   {
     '*Safety* (no wrong result) never depends on timing, but *liveness* (progress) does.': general,
@@ -425,91 +395,85 @@ const lastPartitioned = (w: RunQuery): string => w.cutOff(w.last('fault', partit
 
 const prevote: StatementChecks[] = [
   {
-    'Two clusters run the same scenario: the first without PreVote, the second with it.': (w) =>
+    'In both clusters, {} is partitioned.': (w, away) => [
+      ...bothPartitions(w).map(
+        (each) => each.cutOff() === away && each.ms(each.at, each.next('fault', heal)) === 5000,
+      ),
       bothPartitions(w)
         .map((each) => each.all('send MsgPreVote').length > 0)
         .join() === 'false,true',
-    'In both, {} is partitioned from the other two for 5 s.': (w, away) =>
-      bothPartitions(w).map(
-        (each) => each.cutOff() === away && each.ms(each.at, each.next('fault', heal)) === 5000,
-      ),
-    'The leader is on the other side, and still has a majority.': (w) => [
-      ...bothPartitions(w).map((each) => each.leader() !== each.cutOff()),
-      w.during(`${w.leader()} commit`),
     ],
-    'It starts one election after another.': (w) => w.during(`${w.cutOff()} role candidate`) > 2,
-    'It was in term {}, and is now in term {}.': (w, was, is) => [
+    'Each timeout starts an election.': (w) => w.during(`${w.cutOff()} role candidate`) > 2,
+    'Its term climbs from {} to {}.': (w, was, is) => [
       w.term(w.cutOff()) === number(was),
       w.term(w.cutOff(), w.shown) === number(is),
     ],
-    'The other members are unaffected so far.': (w) => w.during('role') === w.during(`${w.cutOff()} role`),
   },
   {
     'With PreVote, {} first asks whether the others would vote for it.': (w, away) => [
       w.cutOff() === away,
       w.during(`${away} send MsgPreVote`),
     ],
-    'It gets no response, because its requests are dropped.': (w) => [
+    'Its requests are dropped.': (w) => [
       w.during('drop MsgPreVote'),
       !w.during('deliver MsgPreVote'),
       !w.during('send MsgPreVoteResp'),
     ],
     'Its term is unchanged.': (w) =>
       w.term(w.cutOff(), w.shown) === w.term(w.cutOff(), w.last('fault', partition)),
-    'It increments its term only if a majority would vote for it, however long it is isolated.': general,
+    'It starts an election only if a majority would vote for it.': general,
   },
   {
     'The partition heals.': (w) => w.is(w.at, 'fault', heal),
-    'Without PreVote, {} receives a heartbeat with term {}, which is lower than its own.': (w, away, low) => [
+    'Without PreVote, {} receives a heartbeat of the lower term {}.': (w, away, low) => [
       w.during(`send MsgHeartbeat to=${away} term=${low}`),
       w.during(`${away} deliver MsgHeartbeat`),
       number(low) < w.term(away),
     ],
-    '{} sees a higher term and steps down immediately, as Raft requires.': (w, old) => [
+    'Its response carries the higher term, so {} steps down.': (w, old) => [
       w.is(w.shown, `${old} role follower`),
       w.term(old, w.shown) > w.term(old),
       w.ms(w.next(`${old} deliver from=${lastPartitioned(w)}`)) === 0,
     ],
-    'A member that was unreachable has deposed a healthy leader, and the whole cluster waits for an election.':
-      (w) => [
-        w.leader() === w.laneName(w.shown),
-        !w.before('crash'),
-        w.inRole('leader', w.shown).length === 0,
-        w.after('role leader'),
-      ],
+    'The cluster loses a healthy leader, and waits for an election.': (w) => [
+      w.leader() === w.laneName(w.shown),
+      !w.before('crash'),
+      w.inRole('leader', w.shown).length === 0,
+      w.after('role leader'),
+    ],
   },
   {
     'With PreVote, {} is in the same term as its leader.': (w, away) => [
       lastPartitioned(w) === away,
       w.term(away) === w.term(w.leader()),
     ],
-    'It becomes a follower on the first message, and the leader stays in place.': (w) => [
+    'It follows the leader, which stays in place.': (w) => [
       w.ms(w.at, w.next(`${lastPartitioned(w)} role follower`)) === 0,
       !w.during(`${w.leader()} role`),
     ],
-    'Compare the next {}: with PreVote writes continue, and without it the leader steps down and writes stall.':
-      (w, time) => {
-        const slowestMs = (each: RunQuery): number => {
-          const puts = each.all('return', put, each.at).filter((last) => each.ms(each.at, last) < w.ms());
-          return Math.max(
-            ...puts
-              .filter((last) => each.via(last) !== lastPartitioned(each))
-              .map((last) => each.ms(each.run.trace.causes[last], last)),
-          );
-        };
-        const without = w.other(0, 'fault', heal);
-        return [
-          w.time() === time,
-          within(slowestMs(w), 0, 200),
-          slowestMs(without) > 500,
-          without.after(`${without.leader()} role follower`),
-        ];
-      },
+    'For the next {}, writes continue here, but stall without PreVote.': (w, time) => {
+      const slowestMs = (each: RunQuery): number => {
+        const puts = each.all('return', put, each.at).filter((last) => each.ms(each.at, last) < w.ms());
+        return Math.max(
+          ...puts
+            .filter((last) => each.via(last) !== lastPartitioned(each))
+            .map((last) => each.ms(each.run.trace.causes[last], last)),
+        );
+      };
+      const without = w.other(0, 'fault', heal);
+      return [
+        w.time() === time,
+        within(slowestMs(w), 0, 200),
+        slowestMs(without) > 500,
+        without.after(`${without.leader()} role follower`),
+      ];
+    },
   },
   {
     'A response with a higher term deposes even a healthy leader.': general,
-    'PreVote ensures that a member increments its term only if it could win (Raft thesis, 9.6).': general,
-    'Since version 3.5, etcd uses it by default.': general,
+    'PreVote prevents that.': general,
+    'It is from the Raft thesis (9.6), not the paper, and etcd uses it by default since version 3.5.':
+      general,
   },
 ];
 
@@ -517,41 +481,31 @@ const prevote: StatementChecks[] = [
 
 const replication: StatementChecks[] = [
   {
-    'A client sends a put to any member, and that member forwards it to the leader, which appends an entry to its log.':
-      (w) => [
-        w.is(w.at, 'invoke', put),
-        w.during(`${w.via(w.at)} send MsgProp to=${w.leader()}`),
-        w.ms(w.shown, w.next(`${w.leader()} append`)) === 0,
-      ],
-    'The entry must be replicated to the other members and written to disk.': general,
-    '{} sends the entry immediately, because its own disk is just one of three (Raft thesis, 10.2.1).': (
-      w,
-      it,
-    ) => [w.is(w.shown, `${it} send MsgApp entries=1`), w.ms(w.next(`${it} deliver MsgProp`)) === 0],
-    'Its own fsync is still in progress.': (w) => [
+    'A follower forwards a put to the leader.': (w) => [
+      w.is(w.at, 'invoke', put),
+      w.during(`${w.via(w.at)} send MsgProp to=${w.leader()}`),
+      w.ms(w.shown, w.next(`${w.leader()} append`)) === 0,
+    ],
+    '{} sends while it syncs.': (w, it) => [
+      w.is(w.shown, `${it} send MsgApp entries=1`),
+      w.ms(w.next(`${it} deliver MsgProp`)) === 0,
       w.ms(w.shown, w.next(`${w.leader()} syncStart`, /wal/)) === 0,
       w.ms(w.shown, w.next(`${w.leader()} syncDone`, /wal/)) > 0,
     ],
+    'The paper does not forward: it redirects the client.': general,
   },
   {
-    'One of the two followers has synced the entry to disk and acknowledges it.': (w) => {
-      const response = w.run.trace.causes[w.at] as number;
-      const it = w.laneName(response);
-      return [
-        w.arg(response, 'index') === w.top(w.leader()).index,
-        w.last(`${it} append`) < w.last(`${it} syncDone`, /wal/, response),
-      ];
-    },
-    'The other follower’s response has not arrived yet.': (w) =>
+    'Only one follower has acknowledged the entry.': (w) =>
       w.all('deliver MsgAppResp', undefined, w.last(`${w.leader()} append`), w.at).length === 1,
-    '{} counts a majority, including itself, and marks the entry as committed: every later leader will have it.':
-      (w, it) => [w.during(`${it} commit index=${w.top(it).index}`), w.ms() === 0],
-    'Then it applies the entry.': (w) => w.during(`${w.leader()} apply index=${w.top(w.leader()).index}`),
+    '{} records each follower’s last entry as *matchIndex*.': (w, it) => [
+      w.is(w.at, `${it} deliver MsgAppResp`),
+      w.arg(arriving(w), 'index') === w.top(it).index,
+    ],
+    'With itself it counts a majority, so it commits and applies the entry.': (w) =>
+      ['commit', 'apply'].map((kind) => w.during(`${w.leader()} ${kind} index=${w.top(w.leader()).index}`)),
   },
   {
-    'The followers have the entry, but do not know that it is committed, and so they have not applied it.': (
-      w,
-    ) => {
+    'The followers have not applied the entry.': (w) => {
       const entry = w.top(w.leader());
       return [
         w.having(entry).length === 3,
@@ -559,16 +513,15 @@ const replication: StatementChecks[] = [
         w.before(`apply index=${entry.index}`) === 1,
       ];
     },
-    '{} reads the commit index from an append and applies the entry.': (w, it) => [
+    '{} reads *leaderCommit* from the next append.': (w, it) => [
       w.ms(w.next(`${it} deliver MsgApp`)) === 0,
       w.during(`${it} apply index=${w.top(w.leader()).index}`),
     ],
-    'A follower learns of a commit later than its leader, so its copy can be *stale*: older than the newest write.':
-      general,
+    'Until then its copy is *stale*: out of date.': general,
   },
   {
-    'A follower is partitioned from the other two members.': (w) => w.role(w.cutOff()) === 'follower',
-    'The client uses only one member, which is one of those two.': (w) => [
+    'A follower is partitioned.': (w) => w.role(w.cutOff()) === 'follower',
+    'The client uses another member.': (w) => [
       kinds(w.all('c1 invoke', put, -1, w.shown).map((each) => w.via(each))) === 1,
       w.via(w.shown) !== w.cutOff(),
     ],
@@ -576,26 +529,19 @@ const replication: StatementChecks[] = [
       w.is(w.shown, 'return ok', put),
       w.having(w.top(w.leader(), w.shown), w.shown).length === 2,
     ],
-    'The leader keeps sending to the third member, but those messages are dropped.': (w) =>
+    'Appends to the third member are dropped.': (w) =>
       w.during(`${w.cutOff()} drop MsgApp from=${w.leader()}`),
-    '{} notices nothing.': (w, client) => [
-      w.is(w.shown, `${client} return ok`),
-      w.during(`${client} requestSend`) === 1,
-    ],
   },
   {
     'The partition heals.': (w) => w.is(w.at, 'fault', heal),
-    'The follower lacks the entries of the last 0.7 s.': (w) => [
+    'The follower lacks entries.': (w) => [
       w.ms(w.last('fault', partition), w.at) === 700,
       w.top(lastPartitioned(w)).index === w.top(w.leader(), w.last('fault', partition)).index,
       w.top(lastPartitioned(w)).index < w.top(w.leader()).index,
     ],
-    '{} rejects an append that does not follow its last entry, and reports where its log ends.': (w, it) =>
+    '{} rejects an append that would leave a gap.': (w, it) =>
       w.during(`${it} send MsgAppResp reject=1 hint=${w.top(it).index}`),
-    'The leader resends from there, and {} after the partition healed the follower has caught up.': (
-      w,
-      time,
-    ) => [
+    'The leader lowers nextIndex, and has filled the gap after {}.': (w, time) => [
       w.during(`send MsgApp to=${lastPartitioned(w)} index=${w.top(lastPartitioned(w)).index}`),
       w.time() === time,
       w.having(w.top(w.leader()), w.shown).length === 3,
@@ -612,9 +558,9 @@ const acknowledged = (w: RunQuery, name: string): number =>
 
 const fsync: StatementChecks[] = [
   {
-    'The program has an injected bug (respond-before-fsync): members respond as soon as they have written, without waiting for fsync.':
-      (w) => hasBug(w, 'respond-before-fsync'),
-    'The disk of {} now takes at least 0.1 s for every fsync.': (w, slow) =>
+    'With an injected bug (respond-before-fsync), members do not wait for fsync.': (w) =>
+      hasBug(w, 'respond-before-fsync'),
+    'On {}, one takes at least 0.1 s.': (w, slow) =>
       w
         .all(`${slow} syncDone`, undefined, w.next(`${slow} syncStart`), w.next('crash'))
         .map((each) => w.ms(w.run.trace.causes[each], each) >= 100),
@@ -622,48 +568,44 @@ const fsync: StatementChecks[] = [
       w.is(w.shown, 'send MsgAppResp reject=0'),
       w.ms(w.last(`${w.laneName(w.shown)} deliver MsgApp`, undefined, w.shown)) === 0,
     ],
-    'The entry is only in its page cache, where it can be read back as if it were on disk.': (w) => [
+    'The entry is only in its page cache.': (w) => [
       w.during(`${w.laneName(w.shown)} write`, /wal/),
       !w.during(`${w.laneName(w.shown)} syncDone`),
     ],
   },
   {
     '{} loses power.': (w, it) => w.is(w.at, `${it} crash drop`),
-    'It had acknowledged the entries up to {}.': (w, index) =>
+    'It has acknowledged the entries up to {}.': (w, index) =>
       acknowledged(w, w.laneName(w.at)) === number(index),
     'Its log has {} entries.': (w, entries) =>
       w.is(w.shown, `${w.laneName(w.at)} recovered entries=${entries}`),
-    'It had acknowledged {}, so it has lost entries that the leader relies on.': (w, index) => [
+    'The leader still counts on all {}.': (w, index) => [
       acknowledged(w, w.laneName(w.at)) === number(index),
       w.top(w.laneName(w.at), w.shown).index < number(index),
       w.before(`${w.leader()} deliver MsgAppResp from=${w.laneName(w.at)}`),
     ],
   },
   {
-    'The leader remembers the last index that this member acknowledged, and continues from there.': (w) =>
+    'The leader’s next heartbeat carries the last acknowledged index as leaderCommit.': (w) =>
       w.arg(w.last(`send MsgHeartbeat to=${w.laneName(w.at)}`, undefined, w.shown), 'commit') ===
       acknowledged(w, w.laneName(w.at)),
-    'It panics, correctly: this is impossible if every member keeps what it acknowledged.': (w) => [
+    'That index is beyond its log, so it panics.': (w) => [
       w.is(w.shown, `${w.laneName(w.at)} failed`),
       w.ms(w.next(`${w.laneName(w.at)} deliver MsgHeartbeat`)) === 0,
     ],
-    'If a majority had lost the entries, an acknowledged write could be gone without any member noticing.':
-      general,
+    'Had a majority lost those entries, acknowledged writes could vanish unnoticed.': general,
   },
   {
-    'This is the same scenario without the bug: a member responds only after its fsync completes.': (w) => [
+    'Without the bug, a member responds only after fsync.': (w) => [
       ...isSameScenario(w, 'respond-before-fsync'),
       w.ms(w.last(`${w.laneName(w.at)} syncDone`, /wal/), w.last(`${w.laneName(w.at)} send MsgAppResp`)) ===
         0,
     ],
-    '{} was slow, but it had acknowledged the entries up to {}.': (w, it, index) => [
+    '{} acknowledges up to {}, and loses power.': (w, it, index) => [
       w.before('fault', new RegExp(`"disk",.*"member":${it.slice(1)}\\b`)),
       acknowledged(w, it) === number(index),
     ],
-    'It has {} entries, at least as many as it acknowledged, and gets the rest from the leader.': (
-      w,
-      entries,
-    ) => [
+    'It has {} entries, and gets the rest from the leader.': (w, entries) => [
       w.is(w.shown, `recovered entries=${entries}`),
       number(entries) >= acknowledged(w, w.laneName(w.at)),
       w.after(`${w.laneName(w.at)} append firstIndex=${number(entries) + 1}`),
@@ -672,7 +614,6 @@ const fsync: StatementChecks[] = [
       w.top(w.laneName(w.at), w.at - 1).index > w.arg(w.shown, 'entries'),
       passed(w),
     ],
-    '(It was down for {}.)': (w, time) => w.time() === time,
   },
   {
     'A write is not durable until it is synced.': general,
@@ -690,116 +631,165 @@ const oldEntry = (w: RunQuery): { index: number; term: number } => {
   );
   return { index: index + 1, term: 2 };
 };
+/** The send event of the message that the step's question is about. */
+const arriving = (w: RunQuery): number => w.run.trace.causes[w.at] as number;
+const oldLeader = (w: RunQuery): string => w.laneName(w.next('role leader', undefined, -1));
+/** The first entry that the old leader appends while it is partitioned. */
+const strayEntry = (w: RunQuery): { index: number; term: number } => ({
+  index: w.arg(w.next(`${oldLeader(w)} append`, undefined, w.next('fault', partition, -1)), 'firstIndex'),
+  term: 2,
+});
+
+const logConflict: StatementChecks[] = [
+  {
+    'While partitioned, {} has appended three entries of term 2.': (w, old) => [
+      w.cutOff() === old,
+      w.top(old).term === 2,
+      w.top(old).index === strayEntry(w).index + 2,
+    ],
+    'Now {} leads the other side.': (w, it) => [w.is(w.at, `${it} role leader`), it !== oldLeader(w)],
+    'It commits two entries of its own term.': (w) => w.arg(w.shown, 'index') === strayEntry(w).index + 1,
+    'Now the logs *conflict*: one index has different terms.': (w) =>
+      w.having(strayEntry(w), w.shown).join() === oldLeader(w),
+  },
+  {
+    'The new leader has crashed.': (w) => w.inRole('down').join() === w.laneName(w.last('role leader')),
+    '{} is back, and requests a vote with the longest log.': (w, old) => [
+      w.is(arriving(w), `${old} send MsgVote`),
+      ...w.members.map((name) => name === old || w.top(name).index < w.top(old).index),
+    ],
+    'A log is more *up to date* if its lastLogTerm is higher, and length only breaks ties.': (w) =>
+      w.arg(arriving(w), 'logTerm') < w.top(w.laneName(w.at)).term,
+    'This *election restriction* protects committed entries.': general,
+  },
+  {
+    'The next leader sends {} an append.': (w, it) => [
+      w.is(w.at, `${it} deliver MsgApp from=${w.leader()}`),
+      it === oldLeader(w),
+    ],
+    'It must follow entry {} (*prevLogIndex*), of term {} (*prevLogTerm*).': (w, index, own) =>
+      w.is(arriving(w), `send index=${index} logTerm=${own}`),
+    'Its own entry there has term 2, so this *consistency check* fails.': (w) => [
+      w.having({ index: w.arg(arriving(w), 'index'), term: 2 }).join() === oldLeader(w),
+      w.is(w.shown, 'send reject=1'),
+    ],
+    'Logs that share an entry also share all earlier ones.': general,
+  },
+  {
+    'The leader receives the rejection.': (w) => [
+      w.laneName(w.at) === w.leader(),
+      w.is(arriving(w), 'send reject=1'),
+    ],
+    'The leader lowers nextIndex to {}, and {} replaces its entries from there.': (w, index, it) => [
+      w.during(`send MsgApp to=${it} index=${number(index) - 1}`),
+      w.having(strayEntry(w), w.shown).length === 0,
+    ],
+    'The paper goes back one entry per rejection.': general,
+    'etcd uses the follower’s hint to skip several.': (w) => [
+      w.during('send MsgApp') === 1,
+      w.arg(arriving(w), 'index') > strayEntry(w).index,
+    ],
+  },
+  {
+    'A leader never changes its own entries, and overwrites those that conflict with them.': general,
+    'That is safe, because only a member with every committed entry can be elected.': general,
+  },
+];
+
 const firstTwo = (w: RunQuery): string => w.cutOff(w.next('fault', /"partition"(?!.*only)/, -1));
 
 const figure8: StatementChecks[] = [
   {
-    'Five members run on slow links.': (w) => [
-      w.members.length === 5,
-      w.ms(w.run.trace.causes[w.last('deliver')], w.last('deliver')) >= 40,
-    ],
-    'From now on, appends from {}, the leader of term 2, reach only one follower, so new entries are on two of five members.':
-      (w, it) => [w.leader() === it, w.term(it) === 2, w.having(oldEntry(w), w.shown).length === 2],
-    'The first of them is entry {}, in the marked column.': (w, index) => [
+    'Links marked “partly blocked” drop appends.': (w) => w.is(w.at, 'fault', /"only":\["MsgApp"\]/),
+    'So entry {} from {} reaches only one follower.': (w, index, it) => [
       oldEntry(w).index === number(index),
-      w.having(oldEntry(w)).includes(w.leader()),
+      w.leader() === it,
+      w.having(oldEntry(w), w.shown).length === 2,
     ],
-    'No, and no client gets an acknowledgement.': (w) => [
+    'Two of five are too few.': (w) => [
       w.state(w.leader(), w.shown).commit < oldEntry(w).index,
       !w.during('invoke ok', put),
     ],
-    'Now those two are partitioned from the other three, which will soon time out.': (w) => [
+    'Now those two are partitioned.': (w) => [
       w.cutOff(w.shown) === w.having(oldEntry(w), w.shown).join(' '),
       !w.cutOff(w.shown).includes(w.laneName(w.next('role candidate'))),
     ],
+    'The blocked links will stop the next leader’s appends too.': (w) =>
+      w.after(`drop MsgApp from=${w.laneName(w.next('role leader'))} partition`),
   },
   {
-    '{} leads term {}, elected by three members that never received those last entries of term 2.': (
-      w,
-      it,
-      own,
-    ) => [
+    'The other three elect {} in term {}.': (w, it, own) => [
       w.is(w.at, `${it} role leader term=${own}`),
       w.having(oldEntry(w)).join(' ') === w.cutOff(),
       w.before(`send MsgVoteResp term=${own} to=${it} reject=0`) === 2,
     ],
-    'It appends its own entry at index {}, where the old leader has an entry of term 2.': (w, index) => [
+    'It appends a different entry {}.': (w, index) => [
       oldEntry(w).index === number(index),
       w.having({ index: number(index), term: w.arg(w.at, 'term') }, w.shown).includes(w.laneName(w.at)),
     ],
     'It is safe.': (w) => w.members.map((name) => w.state(name).commit < oldEntry(w).index),
-    'But before its entry is replicated, {} is partitioned and the other members are reconnected.': (
-      w,
-      it,
-    ) => [
+    'But before its entry is replicated, {} is partitioned and the others are reconnected.': (w, it) => [
       w.cutOff(w.shown) === it,
       w.having({ index: oldEntry(w).index, term: w.term(it) }, w.shown).join() === it,
     ],
   },
   {
     '{} leads term {}.': (w, it, own) => w.is(w.at, `${it} role leader term=${own}`),
-    'It has the entries of term 2 and replicates them.': (w) => [
+    'It replicates the old entry {} to a majority.': (w, index) => [
+      w.having({ index: number(index), term: 2 }, w.shown).length === 4,
       w.having(oldEntry(w)).includes(w.laneName(w.at)),
       w.during(`${w.laneName(w.at)} send MsgApp index=${oldEntry(w).index - 1}`),
     ],
-    'Soon entry {} is on four of five members.': (w, index) =>
-      w.having({ index: number(index), term: 2 }, w.shown).length === 4,
-    'A majority has an entry of term 2.': (w) => w.having(oldEntry(w), w.shown).length >= 3,
-    'This program has an injected bug (commit-earlier-term): it counts replicas for entries of any term.': (
+    'It may not.': general,
+    'But with this run’s injected bug (commit-earlier-term), {} commits and applies entry {}.': (
       w,
-    ) => hasBug(w, 'commit-earlier-term'),
-    '{} commits up to {}, an entry of term 2, and applies it.': (w, it, index) => [
+      it,
+      index,
+    ) => [
+      hasBug(w, 'commit-earlier-term'),
       w.is(w.shown, `${it} commit index=${index}`),
       oldEntry(w).index === number(index),
       w.ms(w.next(`${it} apply index=${index}`)) === 0,
     ],
   },
   {
-    'The first two are partitioned again, and {} is reconnected.': (w, it) => [
+    '{} returns, and the first two are partitioned.': (w, it) => [
       w.cutOff() === firstTwo(w),
       w.laneName(w.at) === it,
       w.before(`${it} role leader`) === 2,
     ],
-    'Its last entry has term {} and those of its two voters have term 2, so it wins the election and leads term {}.':
-      (w, last, own) => {
-        const votes = w.all(`vote term=${own} votedFor=${w.laneName(w.at)}`);
-        return [
-          votes.map((each) => w.top(w.laneName(each), each).term).join() === `${last},2,2`,
-          w.is(w.at, `role leader term=${own}`),
-        ];
-      },
-    '{} overwrites it on both of its voters: in the marked column, their 2 has become a {}.': (
-      w,
-      it,
-      later,
-    ) => [
+    'Its last entry has term {}, so it wins term {}.': (w, last, own) => {
+      const votes = w.all(`vote term=${own} votedFor=${w.laneName(w.at)}`);
+      return [
+        votes.map((each) => w.top(w.laneName(each), each).term).join() === `${last},2,2`,
+        w.is(w.at, `role leader term=${own}`),
+      ];
+    },
+    '{} overwrites it with term {} on two members.': (w, it, later) => [
       w.leader() === it,
       w.having(oldEntry(w)).length === 4,
       w.having(oldEntry(w), w.shown).join(' ') === firstTwo(w),
       w.having({ index: oldEntry(w).index, term: number(later) }, w.shown).length === 3,
     ],
-    'It commits and applies its own entry {}, although the leader before it has applied a different one.': (
-      w,
-      index,
-    ) => [
+    'Now members have applied different entries at index {}.': (w, index) => [
       w.ms(w.next(`${w.leader()} apply index=${index}`)) === 0,
       w.before(`${w.laneName(w.last('role leader', undefined, w.at - 9))} apply index=${index}`),
     ],
     'Raft must never allow that.': general,
   },
   {
-    'This is the same scenario with the correct rule.': (w) => isSameScenario(w, 'commit-earlier-term'),
-    '{} leads term {} and replicates the entries of term 2.': (w, it, own) => [
+    'Without the bug, {} leads term {} and replicates the old entries.': (w, it, own) => [
+      ...isSameScenario(w, 'commit-earlier-term'),
       w.is(w.at, `${it} role leader term=${own}`),
       w.having(oldEntry(w), w.shown).length > w.having(oldEntry(w)).length,
     ],
-    'An entry of term {} on three members is final, because a member that lacks it can no longer be elected.':
-      (w, own) => w.having({ index: w.arg(w.shown, 'index'), term: number(own) }, w.shown).length >= 3,
-    'Committing it also commits every earlier entry, up to index {}.': (w, index) => [
+    'Once a majority has an entry of term {}, no member without it can win.': (w, own) =>
+      w.having({ index: w.arg(w.shown, 'index'), term: number(own) }, w.shown).length >= 3,
+    'That commits everything up to {}.': (w, index) => [
       w.is(w.shown, `${w.laneName(w.at)} commit index=${index}`),
       w.state(w.laneName(w.at)).commit < oldEntry(w).index,
     ],
-    'That is why a new leader appends an empty entry first.': general,
+    'Hence a leader’s no-op.': general,
   },
   {
     'An entry is not committed just because a majority has it.': general,
@@ -816,41 +806,31 @@ const kept = (w: RunQuery): number => Number(settings(w)['catchUpEntries']);
 const snapshot: StatementChecks[] = [
   {
     '{} is partitioned.': (w, away) => w.cutOff() === away,
-    '{} has just saved a snapshot of its whole state as of entry {}.': (w, it, index) =>
+    '{} has saved a snapshot at entry {}.': (w, it, index) =>
       w.is(w.at, `${it} snapshotSaved index=${index}`),
-    'A log that only grows eventually fills memory and disk.': general,
-    'Here a member takes a snapshot after more than 20 new entries, and keeps the last 5 in memory (etcd 3.6’s defaults are 10,000 and 5,000).':
-      (w) => [savedAt(w, w.shown) - savedAt(w, w.at) === 21, kept(w) === 5],
-    'The next snapshot is at {}: the entries up to {} are then discarded.': (w, index, gone) => [
+    'After the next snapshot, at {}, the entries up to {} are discarded.': (w, index, gone) => [
       savedAt(w, w.shown) === number(index),
       number(gone) === number(index) - kept(w),
     ],
-    'etcd need not copy its keys for this, because its database file already has them.': general,
+    'etcd need not copy its keys: its backend is the snapshot.': general,
   },
   {
     '{} is back.': (w, away) => [w.is(w.at, 'fault', heal), lastPartitioned(w) === away],
     'Its log ends at {}.': (w, index) => w.top(lastPartitioned(w)).index === number(index),
-    'The leader has committed {} entries, and its log begins at {}.': (w, commit, first) => [
-      w.state(w.leader()).commit === number(commit),
-      savedAt(w, w.at) - kept(w) + 1 === number(first),
+    'The leader’s begins at {}.': (w, first) => savedAt(w, w.at) - kept(w) + 1 === number(first),
+    '{} sends InstallSnapshot with the state after entry {}.': (w, it, index) => [
+      w.is(w.shown, `${it} send MsgSnap`),
+      w.state(it, w.shown).applied === number(index),
     ],
-    'The follower rejects the next append and reports where its log ends.': (w) =>
-      w.during(`${lastPartitioned(w)} send MsgAppResp reject=1 hint=${w.top(lastPartitioned(w)).index}`),
-    '{} sends a fresh snapshot: the state after entry {}, instead of the entries up to there.': (
-      w,
-      it,
-      index,
-    ) => [w.is(w.shown, `${it} send MsgSnap`), w.state(it, w.shown).applied === number(index)],
-    'Clients continue to write meanwhile.': (w) =>
-      w.all('return ok', put, w.shown, w.next('snapshotInstalled')).length,
+    'The paper sends it in chunks, and etcd as one message.': general,
   },
   {
-    'The snapshot has arrived at {}, which has its own database and log.': (w, it) => [
+    'The snapshot reaches {}, which has its own database and log.': (w, it) => [
       w.is(w.at, `${it} deliver MsgSnap`),
       w.before(`${it} write`, /snap\/db$/),
       w.top(it).index,
     ],
-    '{} jumps from entry {} to entry {} in one step, with every key as of that entry.': (w, it, was, is) => [
+    '{} jumps from entry {} to entry {}.': (w, it, was, is) => [
       w.top(it).index === number(was),
       !w.during(`${it} apply`),
       w.is(
@@ -858,8 +838,8 @@ const snapshot: StatementChecks[] = [
         `${it} snapshotInstalled index=${is} revision=${w.arg(w.last(`${w.leader()} apply index=${is}`), 'revision')}`,
       ),
     ],
-    'It syncs the snapshot file first and then records it in the WAL, so a restart can recover from a crash between the two.':
-      (w) => w.next(`${w.laneName(w.at)} syncDone`, /snap/) < w.next(`${w.laneName(w.at)} write`, /wal/),
+    'It syncs the snapshot before it records it in the WAL, so a crash in between is harmless.': (w) =>
+      w.next(`${w.laneName(w.at)} syncDone`, /snap/) < w.next(`${w.laneName(w.at)} write`, /wal/),
   },
   {
     'Meanwhile the leader has appended more entries.': (w) =>
@@ -868,7 +848,7 @@ const snapshot: StatementChecks[] = [
       w.ms(w.last(`${w.laneName(w.at)} deliver MsgApp`), w.at) === 0,
       w.all('send MsgSnap').length === 1,
     ],
-    '{} applies entry {} and is a follower like any other.': (w, it, index) => [
+    '{} applies entry {}.': (w, it, index) => [
       w.is(w.shown, `${it} apply index=${index}`),
       w.role(it, w.shown) === 'follower',
     ],
@@ -881,41 +861,31 @@ const isRequested = (w: RunQuery, request: string, name: string): boolean =>
 
 const membership: StatementChecks[] = [
   {
-    'The cluster has three members, and {} is about to join.': (w, it) => [
+    '{} joins three members as a *learner*: it gets the log, but no vote.': (w, it) => [
       w.before('boot') === 3,
       isRequested(w, 'addLearner', it),
-    ],
-    'It is added as a *learner*: it receives the log, but has no vote.': (w) => [
       w.during('log', /voters=\(1 2 3\) learners=\(4\)/),
       w.during('n4 append'),
     ],
-    'Its log is empty.': (w) => w.top('n4').index === 0,
-    'Two: learners don’t count.': general,
-    'A voter with an empty log would count toward the quorum immediately, so one more failure would block all commits until it had caught up.':
-      general,
-    '{} starts and catches up without affecting clients.': (w, it) => [
-      w.during(`${it} boot`),
-      w.after(`${it} apply index=${w.top(w.leader()).index}`),
-      w.during('invoke') === w.during('invoke ok'),
+    'Learners don’t count.': general,
+    'A voter with an empty log would raise the quorum before it could help.': general,
+  },
+  {
+    'An operator requests the *promotion* of {} to a voter.': (w, it) => isRequested(w, 'promoteMember', it),
+    'The learner needs 90% of the log.': (w) => w.top('n4').index >= 0.9 * w.top(w.leader()).index,
+    'In etcd, a change counts once it is applied.': (w) => [
+      w.during('n4 append'),
+      w.ms(w.next('n4 log', /voters=\(1 2 3 4\)/)) === 0,
     ],
+    'In the paper, it counts once it is appended, and goes through *joint consensus*.': general,
   },
   {
-    'Now an operator requests the promotion of {}.': (w, it) => isRequested(w, 'promoteMember', it),
-    'The leader rejects the request until the learner has 90% of its log.': (w) =>
-      w.top('n4').index >= 0.9 * w.top(w.leader()).index,
-    'The change is an ordinary log entry: a member that applies it counts four voters from then on, so a majority is three.':
-      (w) => [w.during('n4 append'), w.ms(w.next('n4 log', /voters=\(1 2 3 4\)/)) === 0],
-    'Changing one member at a time ensures that every old majority overlaps every new majority.': general,
-  },
-  {
-    'An operator requests the removal of {}, which is the leader of term {}.': (w, it, own) => [
+    'An operator removes {}, the leader of term {}.': (w, it, own) => [
       isRequested(w, 'removeMember', it),
       w.leader() === it,
       w.term(it) === number(own),
     ],
-    'The leader replicates the entry that removes it, and leaves the cluster once that entry is committed.': (
-      w,
-    ) => [
+    'The leader commits the entry that removes it, and leaves.': (w) => [
       w.during(`${w.leader()} send MsgApp entries=1`),
       w.during(
         `${w.leader()} log`,
@@ -935,7 +905,8 @@ const membership: StatementChecks[] = [
   },
   {
     'A membership change is a log entry.': general,
-    'Change one member at a time, and add new members as learners first.': general,
+    'etcd changes one member at a time, so that old and new majorities overlap.': general,
+    'Add new members as learners first.': general,
   },
 ];
 
@@ -943,73 +914,62 @@ const membership: StatementChecks[] = [
 
 const readIndex: StatementChecks[] = [
   {
-    'The program has an injected bug (local-reads): a member serves reads from its local state.': (w) => [
+    'With an injected bug (local-reads), members read their own copies.': (w) => [
       hasBug(w, 'local-reads'),
       !w.before('send MsgReadIndex'),
     ],
-    'Three clients write x, and three read it.': (w) =>
-      [/^put x /, /^get x /].map(
-        (pattern) => kinds(w.all('invoke', pattern, -1, w.at).map((each) => w.laneName(each))) === 3,
-      ),
-    'Now a follower is partitioned from the other members, but not from its clients.': (w) => [
+    'A follower is partitioned.': (w) => [
       w.role(w.cutOff()) === 'follower',
       w.during(`${w.cutOff()} requestDeliver`),
     ],
-    'A client reads x from that follower.': (w) => w.during(`invoke via=${w.cutOff()}`, /^get x /),
-    '{} after the partition, {} reads x = {} with the usual latency.': (w, time, client, value) => [
+    'After {}, {} reads x = {}.': (w, time, client, value) => [
+      w.time() === time,
       w.laneName(w.shown) === client,
       w.text(w.shown) === `get x -> = ${value}`,
       w.via(w.shown) === w.cutOff(),
-      w.time() === time,
-      w.ms(w.run.trace.causes[w.shown]) < 5,
     ],
-    'Nothing in the response shows that the value is stale.': (w) => [
+    'Nothing shows that it is stale.': (w) => [
       w.is(w.shown, 'return ok'),
       w.arg(w.shown, 'revision') < w.arg(w.last('return ok', put, w.shown), 'revision'),
     ],
   },
   {
-    'The checker rejects this run.': (w) => !passed(w),
-    '{} had its write of x = {} acknowledged.': (w, client, value) =>
-      w.before(`${client} return ok`, new RegExp(`^put x = ${value} `)),
-    'Only then did {} begin the read that returned the older value {}.': (w, client, value) => [
+    'A *checker* rejects this run.': (w) => !passed(w),
+    '{} had {} acknowledged.': (w, client, write) =>
+      w.before(`${client} return ok`, new RegExp(`^put ${write} `)),
+    'Only then did {} begin to read {}.': (w, client, value) => [
       w.is(w.shown, `${client} return ok`, new RegExp(`^get x -> = ${value}$`)),
       w.last('return ok', new RegExp(`^put x = ${value} `)) < w.last('return ok', put),
       w.is(w.at, `${client} invoke`, get),
     ],
-    'Yes.': general,
-    'Two concurrent operations may take effect in either order.': general,
-    'But this write was acknowledged before the read began, so the read must see it, whichever member serves it.':
-      (w) => w.arg(w.shown, 'revision') < w.arg(w.last('return ok', put), 'revision'),
+    'Concurrent operations may take effect in either order.': general,
+    'But this read began after the acknowledgement.': (w) =>
+      w.arg(w.shown, 'revision') < w.arg(w.last('return ok', put), 'revision'),
   },
   {
-    'This is the same scenario without the bug.': (w) => isSameScenario(w, 'local-reads'),
-    '{} has received a read of x, and asks the leader which index it must apply before it responds.': (
-      w,
-      it,
-    ) => [w.is(w.at, `${it} send MsgReadIndex to=${w.leader()}`), w.before(`invoke via=${it}`, /^get x /)],
-    'The leader sends a round of heartbeats: if a majority still follows it, no other leader can have committed a newer entry.':
-      (w) => [
-        w.during('send MsgHeartbeat') === 2,
-        w.next('deliver MsgHeartbeatResp') < w.next('send MsgReadIndexResp'),
-      ],
-    'That takes {} and adds nothing to the log.': (w, time) => [w.time() === time, !w.during('append')],
-    'Then the member waits until it has applied that index, and responds.': (w) =>
+    'Without the bug, {} first asks the leader for its commit index.': (w, it) => [
+      ...isSameScenario(w, 'local-reads'),
+      w.is(w.at, `${it} send MsgReadIndex to=${w.leader()}`),
+      w.before(`invoke via=${it}`, /^get x /),
+    ],
+    'That is *ReadIndex*.': general,
+    'A round of heartbeats confirms that a majority still follows it.': (w) => [
+      w.during('send MsgHeartbeat') >= 2,
+      w.next('deliver MsgHeartbeatResp') < w.next('send MsgReadIndexResp'),
+    ],
+    'After {} the follower has the index.': (w, time) => [w.time() === time, !w.during('append')],
+    'It responds once it has applied that far.': (w) =>
       w.state(w.laneName(w.at), w.next(`${w.laneName(w.at)} responseSend`)).applied >=
       w.arg(w.next('send MsgReadIndexResp'), 'index'),
   },
   {
-    'The follower is partitioned as before, and a client reads x from it.': (w) => [
+    'A client reads x from the partitioned follower again.': (w) => [
       w.cutOff() === w.other(0, 'fault', partition).cutOff(),
       w.is(w.at, `invoke via=${w.cutOff()}`, /^get x /),
     ],
-    'The read times out after {}, because the follower can’t confirm that its state is current.': (
-      w,
-      time,
-    ) => [w.time() === time, w.is(w.shown, 'return', /no response/)],
-    'The client can retry on another member.': general,
-    'A member that can’t reach a majority gives up availability to stay consistent.': general,
-    'A client that accepts stale values can request a serializable read instead.': general,
+    'The read times out after {}.': (w, time) => [w.time() === time, w.is(w.shown, 'return', /no response/)],
+    'Without a majority, a member gives up availability to stay consistent.': general,
+    'A serializable read would succeed, but be stale.': general,
   },
   { 'In etcd, a linearizable read involves a quorum, not just one member.': general },
 ];
@@ -1029,46 +989,38 @@ function takesLock(w: RunQuery, invoke: number): Condition[] {
 
 const lease: StatementChecks[] = [
   {
-    'c1 is granted a lease of 2 s.': (w) => w.is(w.at, 'c1 return ok', /^grant a lease of 2 s/),
-    'It takes a lock with a transaction, which puts the key “lock” with that lease only if the key does not exist.':
-      (w) => takesLock(w, w.next('c1 invoke')),
-    'The key exists as long as the lease does.': general,
-    'It renews every 0.67 s, so if one renewal is lost, the next still arrives in time.': (w) =>
+    'c1 gets a lease of 2 s.': (w) => w.is(w.at, 'c1 return ok', /^grant a lease of 2 s/),
+    'It creates the key “lock”, which ends with that lease.': (w) => takesLock(w, w.next('c1 invoke')),
+    'It renews every 0.67 s, so one lost renewal does no harm.': (w) =>
       within(w.ms(w.next('return', renew), w.last('invoke', renew, w.shown)), 665, 675),
-    'An open connection does not keep a lease alive: only a renewal that reaches the leader does.': general,
   },
   {
-    'c1 is partitioned from every member.': (w) => w.cutOff() === 'c1',
-    'c2 watches the key and waits to acquire the lock.': (w) => [
-      w.before('c2 watched', /"key":"lock"/),
-      !w.before('c2 invoke'),
-    ],
-    'The leader tracks the expiry.': (w) => [
+    'c1 is partitioned.': (w) => w.cutOff() === 'c1',
+    'c2 watches the key.': (w) => [w.before('c2 watched', /"key":"lock"/), !w.before('c2 invoke')],
+    'The leader *revokes* the lease through the log.': (w) => [
       w.laneName(w.next('append')) === w.leader(),
       !w.during('send MsgProp'),
     ],
-    '{} after the last renewal, c2 is notified of the deletion: the revocation went through the log, so every member deleted the key at the same revision.':
-      (w, time) => [
-        w.time(w.last('c1 return ok', renew, w.end)) === time,
-        w.is(w.shown, 'c2 watched', /"delete","key":"lock"/),
-        w.after(`apply index=${w.top(w.leader(), w.shown).index} revision=${w.arg(w.shown, 'revision')}`) ===
-          3,
-      ],
-    'A new leader would have started the timer over, so a lease can outlast its TTL.': general,
+    '{} after the last renewal, c2 sees the deletion.': (w, time) => [
+      w.time(w.last('c1 return ok', renew, w.end)) === time,
+      w.is(w.shown, 'c2 watched', /"delete","key":"lock"/),
+      w.after(`apply index=${w.top(w.leader(), w.shown).index} revision=${w.arg(w.shown, 'revision')}`) === 3,
+    ],
+    'A new leader would restart the TTL.': general,
   },
   {
-    'c2 gets a lease of its own, and sends the same transaction: put the key with that lease, only if it does not exist.':
-      (w) => [w.before('c2 return ok', /^grant a lease/), w.laneName(w.at) === 'c2', ...takesLock(w, w.at)],
-    'A plain put would let two waiting clients both take the lock.': general,
-    'c1 is still running, but receives no responses.': (w) => [
+    'c2 creates the key, in a transaction that requires its absence.': (w) => [
+      w.before('c2 return ok', /^grant a lease/),
+      w.laneName(w.at) === 'c2',
+      ...takesLock(w, w.at),
+    ],
+    'c1 still runs.': (w) => [
       w.cutOff() === 'c1',
       !w.before('c1 crash'),
       w.last('c1 responseDeliver') < w.last('fault', partition),
     ],
-    'c1 must count the 2 s from when it sent its last acknowledged renewal, and then stop.': general,
-    'c2 now holds the lock, so any later work of c1 would overlap with it.': (w) =>
-      w.view(w.leader(), w.shown).data?.values['lock'] === 'c2',
-    'The revision that created the key serves as a fencing token: a store that checks it can reject late writes from c1.':
+    'c2 now holds the lock.': (w) => w.view(w.leader(), w.shown).data?.values['lock'] === 'c2',
+    'The key’s revision is a *fencing token*: it grows with each holder, so a store can reject late writes from c1.':
       (w) => w.arg(w.shown, 'revision') > w.arg(w.last('c1 return ok', /^txn/), 'revision'),
   },
   {
@@ -1082,38 +1034,35 @@ const keysPut = (w: RunQuery): number =>
 
 const quota: StatementChecks[] = [
   {
-    'A client writes 1,000 bytes at a time, to forty keys in turn.': (w) => [
+    'A client keeps overwriting forty keys, 40 KB in all.': (w) => [
       keysPut(w) === 40,
       w.during('invoke') ===
         w
           .all('invoke', undefined, w.at, w.shown)
           .filter((each) => /= x{1000}"|"x{1000}"/.test(w.run.trace.text(each, 3))).length,
+      keysPut(w) * 1000 === 40_000,
     ],
-    'One value for each key takes 40 KB in all.': (w) => keysPut(w) * 1000 === 40_000,
-    'Each member limits its database to 160 KB (etcd’s default is 2 GB).': (w) =>
-      settings(w)['quotaBytes'] === 160 * 1024,
+    'The database’s size limit, or *quota*, is 160 KB.': (w) => settings(w)['quotaBytes'] === 160 * 1024,
     'After {} writes, a put gets the error “database space exceeded”.': (w, writes) => [
       w.before('return ok', put) + w.during('return ok', put) === number(writes),
       w.is(w.shown, 'return', /^put .*database space exceeded$/),
     ],
-    'etcd keeps old revisions so that watches can resume and clients can read past states.': general,
-    'An operator or an auto-compaction policy must decide how many to keep.': general,
+    'Old revisions stay until a compaction.': general,
   },
   {
-    'One member’s rejection has raised an alarm through the log: every member now rejects writes that need space, so the replicas stay identical.':
-      (w) => {
-        const refusal = w.last('invoke', /space exceeded/);
-        return [
-          w.all('append', undefined, refusal, w.at).length === 3,
-          w.before(`apply index=${w.top(w.leader()).index}`) === 3,
-          w.all('return ok', put, refusal, w.next('return', /^alarm/)).length === 0,
-        ];
-      },
+    'The rejection has raised an *alarm* through the log.': (w) => {
+      const refusal = w.last('invoke', /space exceeded/);
+      return [
+        w.all('append', undefined, refusal, w.at).length === 3,
+        w.before(`apply index=${w.top(w.leader()).index}`) === 3,
+        w.all('return ok', put, refusal, w.next('return', /^alarm/)).length === 0,
+      ];
+    },
+    'Until an operator *disarms* it, every member rejects puts.': general,
     'Reads need no space, and deletes and compactions are needed to recover.': (w) => [
       w.is(w.shown, 'return ok', /^range/),
       w.next('return ok', /^compact/) < w.next('invoke', /^alarm/),
     ],
-    'The alarm blocks only puts, also within transactions, and new leases.': general,
   },
   {
     'An operator deletes the keys.': (w) => [
@@ -1122,14 +1071,13 @@ const quota: StatementChecks[] = [
     ],
     'A delete only adds a tombstone at a new revision.': (w) =>
       w.arg(w.next('return'), 'revision') === w.state(w.leader()).revision + 1,
-    'Compaction discards old revisions and leaves free pages in the file, and defragmentation then rewrites the file on each member in turn, blocking that member meanwhile.':
-      (w) => [
-        w.next('return ok', /^compact/) < w.next('invoke', /^defragment/),
-        w
-          .all('rename', undefined, w.at, w.shown)
-          .map((each) => w.laneName(each))
-          .join() === w.members.join(),
-      ],
+    'Compaction frees pages, and defragmentation then rewrites each member’s file.': (w) => [
+      w.next('return ok', /^compact/) < w.next('invoke', /^defragment/),
+      w
+        .all('rename', undefined, w.at, w.shown)
+        .map((each) => w.laneName(each))
+        .join() === w.members.join(),
+    ],
   },
   {
     'The databases are small now.': (w) =>
@@ -1141,7 +1089,7 @@ const quota: StatementChecks[] = [
           40_000,
         );
       }),
-    'The alarm is part of the replicated state, and stays until an operator disarms it.': general,
+    'The alarm is replicated state, and does not end by itself.': general,
     '{} later it has been disarmed, and the next put succeeds.': (w, time) => [
       w.time() === time,
       w.during('return ok', /^alarm/),
@@ -1174,71 +1122,58 @@ const watch: StatementChecks[] = [
       w.is(w.at, 'c2 watched'),
       !w.before('c2 invoke'),
     ],
-    'c2 has just received revision {}: every write increments the revision, identically on all members.': (
-      w,
-      revision,
-    ) => [
+    'c2 has received revision {}.': (w, revision) => [
       lastReceived(w) === number(revision),
       receivedCount(w, -1, w.at) === number(revision) - 1,
       kinds(w.all(`apply revision=${revision}`).map((each) => w.arg(each, 'index'))) === 1,
     ],
-    'A single number is enough.': general,
-    'It is now {}, so a watch that starts at {} has no duplicates and no gaps.': (w, now, next) => [
+    'Revisions are the same on all members.': general,
+    'It is at {} now, so resuming at {} leaves no gap.': (w, now, next) => [
       w.is(w.shown, `c2 watched revision=${now}`),
       number(next) === number(now) + 1,
     ],
   },
   {
-    'The watch stream of c2 is served by {}.': (w, it) => [
+    '{} serves the watch.': (w, it) => [
       w.laneName(w.at) === it,
       !w.before('c2 watched', resumed),
       w.during('c2 watched', resumed),
     ],
-    'Now the process of {} is killed.': (w, it) => w.is(w.at, `${it} crash`),
-    'Its machine keeps running.': (w) => w.is(w.last('fault'), 'fault', /"closes":true,.*"keep"/),
-    'The operating system closes the connections of a process that has exited.': general,
-    'Only {} after the crash, c2 has a new stream to another member, starting after its last revision.': (
-      w,
-      time,
-    ) => [
+    'Its process is killed, but its machine keeps running.': (w) =>
+      w.is(w.last('fault'), 'fault', /"closes":true,.*"keep"/),
+    'The operating system closes the connections.': general,
+    'Only {} after the crash, c2 has resumed on another member.': (w, time) => [
       w.time() === time,
       w.is(w.shown, `c2 watched revision=${lastReceived(w) + 1}`, resumed),
       w.role(w.laneName(w.at), w.next('c2 watched', events)) === 'down',
     ],
   },
   {
-    'Now c2 is connected to {}.': (w, it) => [
+    'Now c2 uses {}.': (w, it) => [
       w.laneName(w.at) === it,
       w.ms(w.last('c2 watched', events), w.at) < 200,
       w.during('c2 watched', resumed),
     ],
-    'That whole machine dies without closing its connections.': (w) =>
-      w.is(w.last('fault'), 'fault', /"crash".*"drop"\}/),
-    'The other two elect a new leader, and c1 keeps writing.': (w) => [
-      w.during('role leader') === 1,
-      w.leader(w.shown) !== w.laneName(w.at),
-      w.during('c1 return ok', put),
-    ],
-    'A dead machine is as silent as a key that does not change.': (w) => [
+    'That whole machine dies.': (w) => w.is(w.last('fault'), 'fault', /"crash".*"drop"\}/),
+    'A dead machine is as silent as an unchanged key.': (w) => [
       !w.during('c2 watched', events),
       w.role(w.laneName(w.at), w.next('c2 watched', events)) === 'down',
     ],
-    'c2 finds out by *keepalive*, a probe of the connection, and here has a new stream after 11 s.': (w) => [
+    'A *keepalive* probe finds out after 11 s.': (w) => [
       within(w.ms(), 10_950, 11_050),
       w.is(w.shown, 'c2 watched', resumed),
     ],
-    'etcd’s Go client sends such probes only if you set DialKeepAliveTime, and at most every 10 s.': general,
-    'Without that setting, its watch can stay silent for hours.': general,
+    'etcd’s Go client sends none unless you set DialKeepAliveTime.': general,
   },
   {
     'Meanwhile c1 has written more.': (w) => w.arg(w.last('c1 return ok', put), 'revision') > lastReceived(w),
-    'Members do not share the state of their watches.': general,
+    'Members do not share their watches.': general,
     'It gets {} changes in one batch, up to revision {}.': (w, count, revision) => [
       w.is(w.shown, `c2 watched count=${count} revision=${revision}`),
       lastReceived(w) + number(count) === number(revision),
     ],
-    'Every member keeps every revision until it is compacted, so any member can serve the watch.': general,
-    'If those revisions had been compacted, c2 would get an error instead of silently missing them.': general,
+    'Every member keeps that history.': general,
+    'After a compaction, c2 would get an error instead.': general,
   },
   {
     'A revision is a position in a history that all members share, so a watch does not depend on one connection.':
@@ -1252,29 +1187,26 @@ const [slowReceives, slowRequests] = [/^c6 v2-watch-event/, /^c6 v2-watch-reques
 
 const v2Watch: StatementChecks[] = [
   {
-    'c6 runs next to a member and watches the key /d/x through etcd’s v2 API, with one request for each change.':
-      (w) => [
-        w.is(w.last('note', slowRequests), 'note', /"key":"\/d\/x".*"stream":false/),
-        noted(w, w.last('note', slowRequests), 'waitIndex') ===
-          noted(w, w.last('note', slowReceives, w.at - 1), 'index') + 1,
-      ],
-    'It has just received change {}, and takes eleven seconds to process it.': (w, index) => [
+    'c6 watches /d/x through etcd’s old API, *v2*.': (w) => [
+      w.is(w.last('note', slowRequests), 'note', /"key":"\/d\/x".*"stream":false/),
+      noted(w, w.last('note', slowRequests), 'waitIndex') ===
+        noted(w, w.last('note', slowReceives, w.at - 1), 'index') + 1,
+    ],
+    'After change {}, it is busy for eleven seconds.': (w, index) => [
       w.is(w.at, 'note', slowReceives),
       noted(w, w.at, 'index') === number(index),
       w.ms(w.at, w.next('note', slowRequests)) === 11_000,
     ],
-    'The other clients keep writing.': (w) => w.during('commit'),
     'It keeps a ring buffer of 1,000 changes.': general,
-    '{} later c4, which watches continuously, receives change {}.': (w, time, index) => [
+    '{} later, change {} overwrites the one that c6 needs.': (w, time, index) => [
       w.time() === time,
       w.is(w.shown, 'note', /^c4 v2-watch-event/),
       noted(w, w.shown, 'index') === number(index),
-    ],
-    'That change has overwritten the one that c6 needs next, regardless of free disk space.': (w) =>
       noted(w, w.shown, 'index') === noted(w, w.next('note', slowRequests), 'waitIndex') + 1000,
+    ],
   },
   {
-    'c6 has finished its work and requests the change after the last one that it received.': (w) => [
+    'c6 requests its next change.': (w) => [
       w.is(w.shown, 'note', slowRequests),
       noted(w, w.shown, 'waitIndex') === noted(w, w.last('note', slowReceives), 'index') + 1,
     ],
@@ -1284,44 +1216,37 @@ const v2Watch: StatementChecks[] = [
       noted(w, w.shown, 'waitIndex') === number(requested),
       noted(w, w.shown, 'etcdIndex') === number(is),
     ],
-    'At least the loss is reported.': (w) => w.after('note', /^c6 v2-watch-cleared/),
   },
   {
-    'It follows etcd’s documentation: it reads the key’s current value, and watches again from the member’s current index.':
-      (w) => [
-        w.during('note', /^c6 .*"get"/i),
-        noted(w, w.shown, 'waitIndex') === noted(w, w.at, 'etcdIndex') + 1,
-      ],
-    'Its next watch begins at {}.': (w, index) =>
-      noted(w, w.next('note', slowRequests), 'waitIndex') === number(index),
-    'While it was busy, /d/x changed {} times, as observed by c4.': (w, times) =>
+    'c6 reads the key’s current value, and watches again from the current index.': (w) => [
+      w.during('note', /^c6 .*"get"/i),
+      noted(w, w.shown, 'waitIndex') === noted(w, w.at, 'etcdIndex') + 1,
+    ],
+    'It skips the changes that the table marks.': (w) =>
+      w
+        .all('note', slowReceives, w.at)
+        .every((each) => noted(w, each, 'index') > noted(w, w.at, 'etcdIndex')),
+    '{} of them were to /d/x.': (w, times) =>
       w
         .all('note', /^c4 v2-watch-event.*?"node":\{"key":"\/d\/x"/)
         .filter((each) =>
           within(noted(w, each, 'index'), noted(w, w.at, 'waitIndex'), noted(w, w.at, 'etcdIndex')),
         ).length === number(times),
-    'c6 will not receive any of those changes.': (w) =>
-      w
-        .all('note', slowReceives, w.at)
-        .every((each) => noted(w, each, 'index') > noted(w, w.at, 'etcdIndex')),
   },
   {
-    'This run uses the v3 API.': (w) => w.all('note', /v2-watch/).length === 0,
-    'c1 makes 1,200 changes, 20 in each revision, and c2 watches them but was partitioned early.': (w) => [
+    'This run uses the current API, *v3*.': (w) => w.all('note', /v2-watch/).length === 0,
+    'c2 was partitioned, and has missed more than 1,000 changes too.': (w) => [
       w.before('c1 return ok', /^txn/) * 20 === 1200,
       lastPartitioned(w) === 'c2',
       within(receivedCount(w, -1, w.at), 1, 199),
-    ],
-    'Now it can reach the members again, and has missed more than 1,000 changes, too.': (w) => [
       w.is(w.at, 'fault', heal),
       1200 - receivedCount(w, -1, w.at) > 1000,
     ],
-    'It gets {} events, starting after the last revision that it received.': (w, count) => [
+    'It gets {} events, without a gap.': (w, count) => [
       receivedCount(w, w.at, w.shown) === number(count),
       /"revision":(\d+)/.exec(w.text(w.shown))?.[1] === String(lastReceived(w) + 1),
     ],
-    'A v3 watch reads from the store’s history instead of a bounded queue, and v3 keeps every revision until it is compacted.':
-      general,
+    'A v3 watch reads the store’s history, which lasts until a compaction.': general,
   },
   {
     'A slow consumer loses events from a bounded buffer.': general,
@@ -1333,19 +1258,17 @@ const v2Watch: StatementChecks[] = [
 
 const redis: StatementChecks[] = [
   {
-    'The first cluster is etcd, and the second is Redis with Sentinel.': (w) => [
-      isEtcd(w),
-      w.other(1, 'boot').after('invoke', /sentinel/),
-    ],
-    'In both, the leader and the client c1 have just been partitioned from the other two machines.': (w) =>
+    'In both clusters, c1 and the leader are partitioned.': (w) =>
       [w, w.other(1, 'note', /^c1 writes/)].map((each) => each.cutOff() === `${each.leader()} c1`),
-    'Now c1 writes x.': (w) => w.during('c1 invoke', /^put x /),
-    'etcd acknowledges a write only when a majority has it on disk.': general,
-    'Neither this leader nor c1 can reach a majority, so the request from c1 times out.': (w) => [
+    'c1 writes x.': (w) => w.during('c1 invoke', /^put x /),
+    'Without a majority, the write times out.': (w) => [
       !w.during(`deliver from=${w.leader()}`),
       w.during('c1 return unknown', /no response/),
     ],
-    'A timeout does not tell c1 whether its write will take effect.': general,
+    '{} also steps down: that is etcd’s *CheckQuorum*, which the paper lacks.': (w, old) => [
+      w.leader() === old,
+      w.during(`${old} role follower term=${w.term(old)}`),
+    ],
   },
   {
     'Redis calls its leader the *primary*.': general,
@@ -1357,27 +1280,27 @@ const redis: StatementChecks[] = [
       w.during('c1 return ok', /"set", "x"/),
       w.time() === time,
     ],
-    'The primary responds first, and replicates asynchronously, so no other machine has x.': (w) =>
+    'The primary replicates asynchronously, so no other machine has x.': (w) =>
       !w.during(`deliver from=${w.leader()}`),
   },
   {
-    'Meanwhile the Sentinels on the other two machines have chosen a new primary.': (w) => [
+    'The other side has chosen a new primary.': (w) => [
       w.inRole('leader').length === 2,
       !lastPartitioned(w).includes(w.leader()),
     ],
-    'Now the partition heals, and a little later c2 reads x.': (w) => [
+    'The partition heals, and c2 reads x.': (w) => [
       w.is(w.at, 'fault', heal),
       w.during('c2 invoke', /"get", "x"/),
     ],
-    'The old primary becomes a replica and does a full resync from the new one.': (w) => [
+    'The old primary replaces its data with the new one’s.': (w) => [
       w.during(`${lastPartitioned(w).slice(0, 2)} role follower`),
       w.during(`${lastPartitioned(w).slice(0, 2)} log`, new RegExp(`full resync from ${w.leader()}`)),
     ],
-    'x is lost, although the write from c1 was acknowledged.': (w) => [
+    'The acknowledged x is lost.': (w) => [
       w.before('note', /^c1 stored \{"result":true/),
       w.is(w.shown, 'note', /^c2 found \{"result":false/),
     ],
-    'The setting min-replicas-to-write limits such losses, but does not prevent them.': general,
+    'The setting min-replicas-to-write only limits such losses.': general,
   },
   {
     'Neither system has x.': (w) =>
@@ -1397,38 +1320,37 @@ const isHeldUp = (w: RunQuery, server: string): boolean =>
 
 const zookeeper: StatementChecks[] = [
   {
-    'A majority has x, and c1 has its acknowledgement.': (w) => [
+    'c1 has written x.': (w) => [
       w.before('c1 return ok', /create.*\/x/),
       kinds(w.all('syncDone', undefined, w.last('c1 invoke'), w.at).map((each) => w.laneName(each))) === 2,
     ],
-    'But the leader’s messages to the server that c2 uses are delayed.': (w) =>
+    'c2 reads it from a server that lags behind.': (w) => [
       isHeldUp(w, w.via(w.next('c2 invoke'))),
-    'Now c2 reads x.': (w) => w.during('c2 invoke', /"get".*\/x/),
-    'A ZooKeeper server serves reads from its local state, without contacting the leader.': (w) =>
+      w.during('c2 invoke', /"get".*\/x/),
+    ],
+    'A ZooKeeper server reads its own copy.': (w) =>
       w.ms(w.next('requestDeliver from=c2'), w.next('responseSend to=c2')) === 0,
-    'That is allowed: each client sees changes in order, but not always the newest.': passed,
+    'Each client sees changes in order, but not always the newest.': passed,
   },
   {
-    'c2 tries again.': (w) => w.during('c2 invoke', /"get".*\/x/),
-    'This time it first asks its server to catch up with the leader: ZooKeeper calls that sync.': (w) =>
-      w.is(w.at, 'c2 invoke', /"sync"/),
-    'The response takes {}, until the leader’s messages arrive.': (w, time) => [
+    'c2 first asks its server to catch up with the leader.': (w) => w.is(w.at, 'c2 invoke', /"sync"/),
+    'ZooKeeper calls that sync.': general,
+    'It finds x after {}.': (w, time) => [
       w.time() === time,
       w.next(`${w.via(w.at)} deliver from=${w.leader()}`) < w.next('c2 return'),
       w.ms(w.next('fault', heal)) < 10,
+      w.is(w.shown, 'note', /^c2 found \{"result":true/),
     ],
-    'Then the read finds x.': (w) => w.is(w.shown, 'note', /^c2 found \{"result":true/),
-    'But a sync is no guarantee: a leader that has been replaced, and does not know it yet, can still answer it.':
-      general,
+    'But sync is no guarantee: a deposed leader can still answer it.': general,
   },
   {
-    'The second cluster is etcd.': isEtcd,
-    'Here too, the write of x by c1 is acknowledged, and the leader’s messages to the server that c2 uses are delayed.':
-      (w) => [w.before('c1 return ok', /^put x /), isHeldUp(w, w.via(w.at))],
+    'In etcd, the follower lags in the same way.': (w) => [
+      isEtcd(w),
+      w.before('c1 return ok', /^put x /),
+      isHeldUp(w, w.via(w.at)),
+    ],
     'c2 reads x with the default options.': (w) => w.is(w.at, 'c2 invoke', /^get x /),
-    'Before every read, the follower asks the leader which index it must apply first.': (w) =>
-      w.during(`${w.via(w.at)} send MsgReadIndex to=${w.leader()}`),
-    'So the response takes {}, about as long as ZooKeeper’s sync.': (w, time) => {
+    'ReadIndex takes {}, about as long as sync.': (w, time) => {
       const other = w.other(0, 'invoke', /"sync"/);
       return [w.time() === time, Math.abs(w.ms() - other.ms(other.at, other.next('c2 return'))) < 20];
     },
@@ -1452,40 +1374,35 @@ const statusOf = (w: RunQuery): RegExp =>
 
 const multiraft: StatementChecks[] = [
   {
-    'As in TiKV and CockroachDB, the keys here are divided into ranges, and each range is a Raft group.':
-      general,
-    'The first range has grown, so c1, which manages range placement, requests a split.': (w) => [
-      w.is(w.at, 'c1 invoke ok', /split/),
-      w.before('invoke', /split/) === 1,
-    ],
+    'As in TiKV, each *range* of keys is a *Raft group* with its own log.': general,
+    'c1 splits a range.': (w) => [w.is(w.at, 'c1 invoke ok', /split/), w.before('invoke', /split/) === 1],
     '{} has won the election.': (w, it) => [
       w.is(w.shown, `${it} log`, /^leads the ranges from .*"\w"/),
       w.during('log', /MsgVote of "\w"/),
     ],
-    'From now on the two halves have separate logs, and can move to different machines.': general,
-    'So adding machines can increase write throughput.': general,
+    'The halves can now move to different machines, which increases write throughput.': general,
   },
   {
-    'A transfer locks two accounts, and commits by writing a commit record at the first one.': general,
-    '{} has hit such a lock, and has checked ten times for the commit record.': (w, it) => [
+    'A transfer locks its accounts, and commits with one record.': general,
+    '{} finds a lock, but no such record.': (w, it) => [
       w.before(`${it} return`, /"lock"/),
       w.before(`${it} return ok`, statusOf(w)) === 10,
+      w.is(w.last(`${w.text(w.at).slice(0, 2)} return`), 'return ok', statusOf(w)),
     ],
-    'There is none.': (w) => w.is(w.last(`${w.text(w.at).slice(0, 2)} return`), 'return ok', statusOf(w)),
-    'Whichever record comes first in that range’s log wins, the commit or the rollback.': general,
-    'If the other client resumes and tries to commit, its commit is rejected.': general,
-    'TiKV waits until the lock’s TTL has expired before it rolls back.': general,
+    'It writes a *rollback* record, with the request “end”.': (w) =>
+      w.is(w.shown, 'return ok', /"end".*"ts": 0\b/),
+    'The first record in the log wins, so a late commit is rejected.': general,
   },
   {
-    'The second cluster is etcd, with one Raft group for all keys.': isEtcd,
-    'c1 has sent a transfer between two accounts, and is disconnected before it gets a response.': (w) => [
+    'etcd has one Raft group.': isEtcd,
+    'c1 sends a transfer, and is disconnected.': (w) => [
       w.before('c1 invoke unknown', /^txn put a .*put b /),
       w.cutOff() === 'c1',
     ],
-    'Soon c2 reads both accounts.': (w) => w.during('c2 invoke ok', /^txn range a, range b/),
+    'c2 reads both accounts.': (w) => w.during('c2 invoke ok', /^txn range a, range b/),
     'The whole transfer is a single log entry.': (w) =>
       w.top(w.leader(), w.shown).index === w.top(w.leader()).index + 1,
-    'The cluster commits it without its client, so there is no lock to leave behind.': (w) => [
+    'It commits without its client, and leaves no lock.': (w) => [
       w.during(`${w.leader()} commit`),
       !w.during('c1 responseDeliver'),
       w.is(w.shown, 'note', /\[90,110\]/),
@@ -1500,32 +1417,23 @@ const multiraft: StatementChecks[] = [
 
 const gossip: StatementChecks[] = [
   {
-    'Every second, each machine pings one other machine.': (w) =>
-      w.members.map((name) =>
-        within(
-          w.all(`${name} send ping`, undefined, -1, w.at).filter((each) => w.ms(each, w.at) < 5000).length,
-          5,
-          10,
-        ),
-      ),
-    '{} has just crashed, and will not respond to the next ping.': (w, it) => [
+    '{} has crashed, and will miss a ping.': (w, it) => [
       w.is(w.at, `${it} crash`),
       w.during(`send ping to=${it}`),
       !w.during(`${it} send`),
     ],
     'One lost ping proves little.': general,
-    'Only when other machines get no response either does {} suspect it, {} after the crash, and gossip that to the rest.':
-      (w, it, time) => [
-        w.is(w.shown, `${it} log`, /is suspect/),
-        w.time() === time,
-        kinds(
-          w.all(`send ping to=${w.laneName(w.at)}`, undefined, w.at, w.shown).map((each) => w.laneName(each)),
-        ) > 1,
-        w.after('log', new RegExp(`is suspect, according to ${it}`)) > 1,
-      ],
+    'When others fail too, {} gossips a suspicion, {} after the crash.': (w, it, time) => [
+      w.is(w.shown, `${it} log`, /is suspect/),
+      w.time() === time,
+      kinds(
+        w.all(`send ping to=${w.laneName(w.at)}`, undefined, w.at, w.shown).map((each) => w.laneName(each)),
+      ) > 1,
+      w.after('log', new RegExp(`is suspect, according to ${it}`)) > 1,
+    ],
   },
   {
-    'A machine that is only slow would receive the suspicion and refute it.': general,
+    'A slow machine would refute the suspicion.': general,
     'A crashed machine can’t.': (w) => [
       w.role(w.laneName(w.last('crash')), w.shown) === 'down',
       !w.during('log', /is alive/),
@@ -1534,17 +1442,11 @@ const gossip: StatementChecks[] = [
       w.is(w.shown, `${it} log`, new RegExp(`is dead, according to ${it}`)),
       w.time() === time,
     ],
-    'The other machines’ suspicions have shortened the wait.': (w) => {
-      const endsMs = (event: number): number =>
-        w.view(w.laneName(w.shown), event).suspicions?.[0]?.timer?.endMs ?? Number.NaN;
-      return endsMs(w.last(`${w.laneName(w.shown)} deliver`, undefined, w.shown)) < endsMs(w.at);
-    },
-    'There is no vote, so this works without a majority.': (w) => w.all('vote').length === 0,
-    'For the same reason, the two halves of a partitioned network each declare the other dead.': general,
+    'There is no vote, so both sides of a partition would declare each other dead.': (w) =>
+      w.all('vote').length === 0,
   },
   {
-    'The second cluster is etcd.': isEtcd,
-    'Its {} crashes at the same time.': (w, it) => {
+    'In etcd, {} crashes at the same time.': (w, it) => {
       const other = w.other(0, 'crash');
       return [w.is(w.at, `${it} crash`), other.run.trace.timesNs[other.at] === w.run.trace.timesNs[w.at]];
     },
@@ -1552,7 +1454,7 @@ const gossip: StatementChecks[] = [
       w.time() === time,
       w.is(w.shown, `${w.leader(w.shown)} send MsgHeartbeat to=${w.laneName(w.at)}`),
     ],
-    'It remains a member, and counts toward the quorum size, until an operator removes it.': (w) =>
+    'It counts toward the quorum until an operator removes it.': (w) =>
       !w.during('log', /switched to configuration/),
   },
   {
@@ -1584,6 +1486,8 @@ export const statementChecks: Readonly<Record<string, readonly StatementChecks[]
   lease,
   'v2-watch': v2Watch,
   quota,
+  'log-conflict': logConflict,
+  isolation,
   'figure-8': figure8,
   redis,
   zookeeper,
