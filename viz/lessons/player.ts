@@ -13,7 +13,7 @@ import { logLane } from '../model/logs.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { translatable, t, translated } from '../model/text.ts';
 import type { StageSetup, StageStep } from '../panels/stage.ts';
-import { lessons } from './all_lessons.ts';
+import { course } from './all_lessons.ts';
 import { type Experiment, initialSettings, type Settings } from './experiments/experiment.ts';
 import { ExperimentView } from './experiments/experiment_view.ts';
 import {
@@ -490,7 +490,7 @@ class LessonPanel {
   private head({ step, isInExperiment = false }: LessonPosition): HTMLElement {
     const { lesson, actions } = this;
     const answered = actions.answered();
-    const number = lessons.findIndex(({ id }) => id === lesson.id) + 1;
+    const number = course.indexOf(lesson) + 1;
     return h(
       'div',
       { class: 'lesson-head' },
@@ -498,7 +498,7 @@ class LessonPanel {
         'p',
         { class: 'lesson-where' },
         h('a', { href: '#lessons' }, t`Lessons`),
-        t` \u203a ${number} of ${lessons.length}`,
+        number === 0 ? ` \u203a ${t`More about etcd`}` : t` \u203a ${number} of ${course.length}`,
         answered.includes(true) && step < lesson.steps.length ? this.startOver() : null,
       ),
       button(t`Notes`, t`Speaker notes, in a separate window`, () => this.openNotes(), 'plain lesson-notes'),
@@ -661,7 +661,7 @@ class LessonPanel {
 
   private ending(): Child[] {
     const { lesson } = this;
-    const next = lessons[lessons.findIndex(({ id }) => id === lesson.id) + 1];
+    const next = course.includes(lesson) ? course[course.indexOf(lesson) + 1] : undefined;
     return [
       h('h3', {}, t`What to remember`),
       h('p', { class: 'lesson-home' }, ...withDefinitions(translated(lesson.end))),

@@ -1,6 +1,6 @@
 /** The list of lessons, followed by the features for teachers. */
 import { download, h } from '../drawing/dom.ts';
-import { lessons } from '../lessons/all_lessons.ts';
+import { course, extraLessons, lessons } from '../lessons/all_lessons.ts';
 import { type Lesson, modelNotice } from '../lessons/lesson.ts';
 import { clearProgress, hasProgress, lessonToContinue, progressOf } from '../lessons/progress.ts';
 import { simulatorId } from '../model/run_source.ts';
@@ -36,7 +36,13 @@ export function lessonsPage(): HTMLElement {
         t`Each lesson is a real run of the cluster, simulated in your browser. It pauses before something happens, asks what you expect, and then shows the outcome.`,
       ),
       hasProgress(lessons) ? courseProgress(clear) : null,
-      h('ol', { class: 'lesson-cards illustrated' }, ...lessons.map(card)),
+      h(
+        'ol',
+        { class: 'lesson-cards illustrated' },
+        ...course.map((lesson, at) => card(lesson, `${at + 1}. `)),
+      ),
+      h('h2', {}, t`More about etcd`),
+      h('ul', { class: 'lesson-cards illustrated' }, ...extraLessons.map((lesson) => card(lesson, ''))),
       forTeachers(),
     ),
   );
@@ -44,14 +50,14 @@ export function lessonsPage(): HTMLElement {
 }
 
 function courseProgress(clear: () => void): HTMLElement {
-  const next = lessonToContinue(lessons);
-  const finished = lessons.filter((lesson) => progressOf(lesson).isFinished).length;
+  const next = lessonToContinue(course);
+  const finished = course.filter((lesson) => progressOf(lesson).isFinished).length;
   return h(
     'div',
     { class: 'course-progress' },
     next &&
       h('a', { class: 'primary', href: progressOf(next).address }, t`Continue: ${translated(next.title)}`),
-    h('p', {}, t`You have finished ${finished} of ${lessons.length} lessons.`),
+    h('p', {}, t`You have finished ${finished} of ${course.length} lessons.`),
     h('button', { type: 'button', class: 'plain', onclick: clear }, t`Clear my answers`),
   );
 }
@@ -59,11 +65,11 @@ function courseProgress(clear: () => void): HTMLElement {
 /** Returns the URL fragment at which the learner continues the course, or null if they have not begun. */
 export function continueAddress(): string | null {
   if (!hasProgress(lessons)) return null;
-  const next = lessonToContinue(lessons);
+  const next = lessonToContinue(course);
   return next === undefined ? '#lessons' : progressOf(next).address;
 }
 
-function card(lesson: Lesson, at: number): HTMLElement {
+function card(lesson: Lesson, number: string): HTMLElement {
   const { id, title, summary, steps } = lesson;
   const { isFinished, answered, address } = progressOf(lesson);
   return h(
@@ -76,7 +82,7 @@ function card(lesson: Lesson, at: number): HTMLElement {
       h(
         'span',
         { class: 'lesson-card-text' },
-        h('strong', {}, `${at + 1}. ${translated(title)}`),
+        h('strong', {}, `${number}${translated(title)}`),
         h('span', {}, `${translated(summary)} ${modelNotice(lesson)}`),
         isFinished
           ? h('span', { class: 'lesson-progress is-finished' }, t`\u2713 finished`)
