@@ -25,16 +25,10 @@ const commonStrategies = ['outage', 'degrade', 'depose-after-response'];
 /** The attacks on the rules of each stage's guide. With all strategies, each would get too few turns. */
 const stageStrategies: Readonly<Record<StageName, readonly string[]>> = {
   elections: ['duplicate-votes'],
-  replication: ['hold-responses', 'deafen-leader'],
-  persistence: ['crash-voter', 'crash-replica', 'missing-sync', 'first-boot'],
+  replication: ['hold-responses', 'reverse-appends', 'deafen-leader'],
+  persistence: ['rare-moment', 'crash-replica', 'missing-sync', 'first-boot'],
   clients: ['late-request', 'late-response', 'confirm-deposed', 'pause-leader'],
-  snapshots: [
-    'delay-catch-up',
-    'promote-laggard',
-    'late-response',
-    'snapshot-over-match',
-    'snapshot-over-conflict',
-  ],
+  snapshots: ['delay-catch-up', 'late-response', 'snapshot-over-match', 'snapshot-over-conflict'],
 };
 
 /**

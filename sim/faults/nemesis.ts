@@ -47,6 +47,7 @@ import { withParameters, withParametersOf } from './parameters.ts';
 import { type FaultMethods, genericFaults, type ScheduledFault } from './schedule.ts';
 import { aCrashMode, canRestart, findUnknownProcess, graceMsMax } from './process.ts';
 import type { FaultRegistry } from './registry.ts';
+import type { BoundaryCounts } from './strategies/boundary_counts.ts';
 import type { StrategyScheduler } from './strategy.ts';
 
 /** A service's replicas, as the nemesis sees them. */
@@ -138,6 +139,8 @@ export interface NemesisHost extends Pick<
   readonly serviceBoundaryKinds: readonly string[];
   /** Whether a program of the user's keeps writing files in the baseline. */
   isStore(): boolean;
+  /** Returns the boundaries of the baseline, if the scenario has one. */
+  baselineCounts(): BoundaryCounts | undefined;
   /** Returns the machines of the ready-made servers, such as etcd and Postgres. */
   servers(): readonly number[];
   /** Returns the machines with this host name. */
@@ -480,6 +483,7 @@ export class Nemesis implements VerbHost {
     | 'tcp'
     | 'timeouts'
     | 'isStore'
+    | 'baselineCounts'
     | 'servers'
     | 'seedNumber'
     | 'strategies'

@@ -2,7 +2,7 @@
  * The table of a run's fault strategies, and the scheduler that plays them. A strategy is a named script that
  * injects faults and heals them. The default nemesis and the services add the rows, which are of two kinds:
  *
- *     turns         | outage | crash-voter | pause-leader | outage |------ long-outage ------|
+ *     turns         | outage | rare-moment | pause-leader | outage |------ long-outage ------|
  *     background    |--------------------------- preemption ---------------------------------|
  *                                     ^ etcd's crash after a vote
  *

@@ -1,7 +1,7 @@
 /**
  * The nemesis of a scenario that has no script. This module lists its faults, and fills the table of
- * strategies (strategy.ts) from disruptor.ts and role_faults.ts. seed_plan.ts decides which of them a seed
- * plays.
+ * strategies (strategy.ts) from disruptor.ts, rare_moments.ts and role_faults.ts. seed_plan.ts decides which
+ * of them a seed plays.
  *
  * It injects only faults that a correct system survives: no disk loses or corrupts what was synced.
  */
@@ -26,6 +26,7 @@ import { type DisruptionRules, Disruptor, isApplication, quietStartMs } from './
 import { type FaultFamily, faultFamilies } from '../families.ts';
 import { duringLongOutage, longOutage, LongOutages } from './long_outage.ts';
 import { type Nemesis, type RandomFault, usualDisk } from '../nemesis.ts';
+import { rareMoment, RareMoments } from './rare_moments.ts';
 import { requestStrategies } from './request_faults.ts';
 import { attackNames, roleStrategies } from './role_faults.ts';
 import { planOf, Turns } from './seed_plan.ts';
@@ -109,25 +110,32 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, isWho
   // In a user's script, it could outlive the call.
   const forgetsAtEnd = plan.forgetsAtEnd === true && isWholeRun;
   strategies.add([{ name: 'forget-at-end', isDrawn: forgetsAtEnd, run: () => disruptor.forgetAtEnd() }]);
+  const rareMoments = new RareMoments(nemesis, disruptor, generic, choosesStrategies(options));
   // Its other rows stay out of the run's table, because a script may call it again with other options.
   const rows = [
     ...strategies.table,
     ...disruptor.strategies((untilNs) => turns.play(untilNs)),
-    ...roleStrategies(nemesis, generic, plan.hasAttacks ?? choosesStrategies(options)),
+    ...roleStrategies(nemesis, generic, choosesStrategies(options) ? 'any group' : plan.attacks),
     cutAppendStrategy(nemesis, disruptor),
     ...requestStrategies(nemesis, generic),
+    rareMoments.row,
   ];
   checkStrategyNames(rows, options);
   checkStrategyFamilies(rows, options);
   if (options.faults?.length === 0) return;
   const outages = new LongOutages(nemesis, disruptor, mayDelayClients(options));
   const hasLongOutage = plan.hasLongOutage && strategies.isSelected(longOutage);
-  const deadlineNs = (): number => (hasLongOutage && outages.wouldMatter ? outages.dueNs : Infinity);
+  const mayEndAtRareMoment = plan.endsAtRareMoment === true && isWholeRun;
+  const deadlineNs = (): number => {
+    if (hasLongOutage && outages.wouldMatter) return outages.dueNs;
+    return mayEndAtRareMoment ? rareMoments.lastStepNs : Infinity;
+  };
   const turns: Turns = new Turns(nemesis, rows, plan, (ms) => disruptor.triggers.sleep(ms), deadlineNs);
   yield* withDeadline(disruptor.triggers.sleep(quietStartMs), () => deadlineNs() - nemesis.nowNs);
   yield* turns.awaitFirstChoice();
   for (;;) {
     yield* turns.play();
+    if (mayEndAtRareMoment) return yield* strategies.play(rareMoment, rareMoments.endPhase());
     yield* strategies.play(longOutage, outages.run());
   }
 }
@@ -483,6 +491,7 @@ const disruptions: readonly Disruption[] = [
     affinity: atAnything,
     weight: 4,
     needsTime: true,
+    silences: true,
     start(nemesis, victim) {
       const process = drawProcess(nemesis, victim);
       nemesis.pause(victim, process);
@@ -493,6 +502,7 @@ const disruptions: readonly Disruption[] = [
     family: 'partition',
     affinity: atMessagesOrBoot,
     needsTime: true,
+    silences: true,
     weight: 2,
     appliesTo: hasLinks,
     start: (nemesis, victim) => separate(nemesis, [victim]),

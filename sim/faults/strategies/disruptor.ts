@@ -40,6 +40,8 @@ export interface DisruptionRules {
   readonly isPermanent?: true;
   /** Set if it ends processes. */
   readonly endsProcess?: true;
+  /** Set if the victim keeps its state, but no other machine hears from it. */
+  readonly silences?: true;
   /** Set if it drops the victim's unsynced writes, and so can expose a missing fsync. */
   readonly losesUnsynced?: true;
   /** Set if it tests how a program uses its files. A store gets it more often. */
@@ -108,14 +110,70 @@ interface StormRules {
   /** The weight of its strategy, and the same if the programs keep their state in files. */
   readonly weight: number;
   readonly weightInStore: number;
-  /** Set if its faults harm only the file operations that they overlap. */
-  readonly isOnDisk?: true;
+  /** Each seed picks one of these. */
+  readonly styles: readonly StormStyle[];
 }
 
+/** The timing of a storm's faults, and what accompanies them. */
+interface StormStyle {
+  /** Whether a condition, or an operation of a service, may accompany it. */
+  readonly allows: (rules: DisruptionRules) => boolean | undefined;
+  /** The limits on the duration of its faults, one of which is picked. */
+  readonly downMs: readonly number[];
+  /** Returns the longest wait between two faults. */
+  readonly drawGapMs: (random: RandomStream) => number;
+  /** The longest wait for a message to interrupt (default: the gap). */
+  readonly messageWaitMs?: number;
+  /** How many of six faults follow the previous one without a gap. */
+  readonly followersOfSix: number;
+  /** The longest that a follower waits for a step of the recovery. With 0, it lands at once. */
+  readonly recoveryWaitMs: number;
+}
+
+const mixedStorm: StormStyle = {
+  allows: () => true,
+  downMs: [20, 300],
+  drawGapMs: (random) => random.pick([250, 250, 1000]),
+  followersOfSix: 4,
+  recoveryWaitMs: 1000,
+};
+
+/** Only interrupts requests, as many as it can, as a leak needs. */
+const plainStorm: StormStyle = {
+  ...mixedStorm,
+  allows: () => false,
+  drawGapMs: () => 250,
+  messageWaitMs: staleMs,
+  followersOfSix: 0,
+};
+
+/** A disk's fault must last until the next write. A follower meets the requests that have piled up. */
+const diskStorm: StormStyle = {
+  ...mixedStorm,
+  allows: (each) => each.testsFiles ?? each.family === 'service',
+  downMs: [300, 1000],
+  recoveryWaitMs: 0,
+};
+
 const storms: readonly StormRules[] = [
-  { selects: (each) => each.isInstant && !each.isPermanent, weight: 8, weightInStore: 4 },
-  { selects: (each) => each.endsProcess, weight: 3, weightInStore: 9 },
-  { selects: (each) => each.testsFiles && !each.endsProcess, weight: 1, weightInStore: 12, isOnDisk: true },
+  {
+    selects: (each) => each.isInstant && !each.isPermanent,
+    weight: 8,
+    weightInStore: 4,
+    styles: [plainStorm, mixedStorm],
+  },
+  {
+    selects: (each) => each.endsProcess,
+    weight: 3,
+    weightInStore: 9,
+    styles: [{ ...mixedStorm, followersOfSix: 3 }],
+  },
+  {
+    selects: (each) => each.testsFiles && !each.endsProcess,
+    weight: 1,
+    weightInStore: 12,
+    styles: [diskStorm],
+  },
 ];
 
 /** Whatever its style, a seed has some outages of any length. */
@@ -135,7 +193,7 @@ const recoveryMs = 2000;
 export const nameOf = ({ family, variant = family }: DisruptionRules): string => variant;
 
 /** Whether `nemesis.heal()` ends the fault, along with all others of this sort. */
-const blocksLinks = (rules: DisruptionRules): boolean =>
+export const blocksLinks = (rules: DisruptionRules): boolean =>
   ['partition', 'stall', 'hold'].includes(nameOf(rules));
 
 /** The arguments of `DisruptionRules.start`. */
@@ -156,8 +214,6 @@ export class Disruptor {
   private readonly style: Style;
   private readonly focus: Focus;
   private readonly sameVictimPercent: number;
-  /** Whether its storms on connections only interrupt requests, as many as they can, as a leak needs. */
-  private readonly hasPlainStorms: boolean;
   private lastVictim = 0;
 
   constructor(nemesis: Nemesis, faults: readonly DisruptionRules[]) {
@@ -169,7 +225,6 @@ export class Disruptor {
     this.style = this.random.pick(styles);
     this.focus = this.random.pick(['mixed', 'mixed', 'no restarts', 'one interruption']);
     this.sameVictimPercent = this.random.pick([0, 50, 95]);
-    this.hasPlainStorms = this.random.fork('storms').chance(1, 2);
   }
 
   /** Returns its rows of the table. `playTurns` gives turns to the other strategies. */
@@ -210,8 +265,9 @@ export class Disruptor {
     const faults = (): DisruptionRules[] =>
       this.possible().filter((each) => each.affinity && storm.selects(each));
     const weight = this.nemesis.internals.isStore() ? storm.weightInStore : storm.weight;
+    const style = this.random.fork('storms').pick(storm.styles);
     return {
-      ...this.row('storm', weight, faults, (first) => this.storm(storm, first, faults())),
+      ...this.row('storm', weight, faults, (first) => this.storm(style, first, faults())),
       needsRepetition: true,
     };
   }
@@ -236,21 +292,15 @@ export class Disruptor {
    * Hits one machine again and again, at its sites or at the steps of its recovery, often under a condition
    * and along with the services' own operations. Whatever an error path leaks or leaves behind adds up.
    */
-  private *storm(
-    { isOnDisk }: StormRules,
-    first: DisruptionRules,
-    faults: readonly DisruptionRules[],
-  ): Script {
+  private *storm(style: StormStyle, first: DisruptionRules, faults: readonly DisruptionRules[]): Script {
     const { nemesis, random, triggers } = this;
     const victim = this.drawVictim(first.targets());
-    const isPlain = first.isInstant === true && this.hasPlainStorms;
-    const others = isPlain ? [] : this.possible().filter(({ affinity }) => affinity === undefined);
-    const conditions = others.filter((each) => each.family !== 'service' && (each.testsFiles || !isOnDisk));
+    const others = this.possible().filter((each) => each.affinity === undefined && style.allows(each));
+    const conditions = others.filter(({ family }) => family !== 'service');
     const healCondition = this.startNear(random.chance(2, 3) ? this.pick(conditions) : undefined, victim);
     const operations = random.chance(2, 3) ? others.filter(({ family }) => family === 'service') : [];
-    // A disk's fault must last until the next write.
-    const downMs = random.pick(isOnDisk ? [300, 1000] : [20, 300]);
-    const gapMs = isPlain ? 250 : random.pick([250, 250, 1000]);
+    const downMs = random.pick(style.downMs);
+    const gapMs = style.drawGapMs(random);
     for (let left = random.between(5, 20), follows = false; left > 0; left--) {
       const rules = this.pick(faults.filter((each) => each.targets().includes(victim)));
       if (rules === undefined) break;
@@ -258,17 +308,17 @@ export class Disruptor {
       if (!follows) {
         yield* triggers.sleep(random.between(20, gapMs));
         boundary = yield* rules.isInstant
-          ? triggers.untilMessage(victim, random.below(10), isPlain ? staleMs : gapMs)
+          ? triggers.untilMessage(victim, random.below(10), style.messageWaitMs ?? gapMs)
           : triggers.untilSite(victim, [victim], rules.affinity as Affinity);
-      } else if (!isOnDisk) boundary = yield* triggers.untilRecovery([victim], recoveryMs / 2);
+      } else if (style.recoveryWaitMs > 0)
+        boundary = yield* triggers.untilRecovery([victim], style.recoveryWaitMs);
       const peer = boundary === null ? undefined : peerAt(nemesis, boundary);
       const heal = this.start(rules, { victim, targets: rules.targets(), peer });
       const healOperation = this.startNear(this.pick(operations), victim);
       yield* triggers.sleep(rules.isInstant ? 1 : random.between(1, downMs));
       heal();
       healOperation();
-      // The next fault then meets the recovery from this one, or the requests that have piled up on a disk.
-      follows = !isPlain && random.chance(isOnDisk || first.isInstant ? 4 : 3, 6);
+      follows = random.chance(style.followersOfSix, 6);
     }
     // Leave the last boundary, so that it does not become the trigger of the repair.
     yield* triggers.sleep(1);
@@ -288,18 +338,24 @@ export class Disruptor {
     return heal;
   }
 
+  /** Starts a fault on the machine that passes a boundary, if that is a target. Returns a function that heals it. */
+  startAt(rules: DisruptionRules, boundary: Boundary): () => unknown {
+    return this.startNear(rules, boundary.machine, peerAt(this.nemesis, boundary));
+  }
+
   /** Injects any fault that can be healed, if possible on `victim`. Returns a function that heals it. */
   startAny(victim: number): () => unknown {
     return this.startNear(this.pick(this.possible().filter(({ isPermanent }) => !isPermanent)), victim);
   }
 
   /** Starts a fault on `victim`, or on another machine if that is no target of it. */
-  private startNear(rules: DisruptionRules | undefined, victim: number): () => unknown {
+  private startNear(rules: DisruptionRules | undefined, victim: number, peer?: number): () => unknown {
     if (rules === undefined) return () => undefined;
     const targets = rules.targets();
     return this.start(rules, {
       victim: targets.includes(victim) ? victim : this.drawVictim(targets),
       targets,
+      peer,
     });
   }
 

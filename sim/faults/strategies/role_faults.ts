@@ -6,15 +6,15 @@
  *     n1  leads, isolated, takes writes . . . . . . . . . . . .  leads again, replicates its old entries
  *     n2                                  leads, isolated, takes a write . . . . . . . . . . . . .  leads
  *
- * Each attack here is a short script that waits for the boundaries `term`, `vote` and `lead`. It knows no
+ * Each attack here is a short script that waits for the boundaries `term` and `lead`. It knows no
  * message types and no timeouts. If a group publishes no roles, its traffic stands in for them (traffic.ts).
  */
 import type { Boundary } from '../../world/boundaries.ts';
 import type { RandomStream } from '../../world/random.ts';
 import type { Script } from '../../world/script.ts';
-import { isApplication } from './disruptor.ts';
-import { pauseLeader, powerLosses } from './member_faults.ts';
+import { pauseLeader } from './member_faults.ts';
 import { type Nemesis, usualDisk } from '../nemesis.ts';
+import type { SeedPlan } from './seed_plan.ts';
 import type { TurnStrategy } from '../strategy.ts';
 import { busiestSender, starDetector } from './traffic.ts';
 
@@ -29,8 +29,6 @@ class AttackSteps {
   /** Its `members` are the group's. */
   readonly nemesis: Nemesis;
   readonly random: RandomStream;
-  /** Whether an attack has led to an election. */
-  hasElected = false;
   /** Whether a member has published that it leads. */
   hasRoles = false;
   /** The links whose messages are held across the steps, or null. */
@@ -99,7 +97,6 @@ class AttackSteps {
       ? (yield* nemesis.untilBoundary({ kind: 'lead', machine: voters }, electionMsMax))?.machine
       : yield* busiestSender(nemesis, voters, this.random.pick([3, 4, 8, 16]), electionMsMax);
     if (!leader) throw new NoLeader();
-    this.hasElected = true;
     return leader;
   }
 
@@ -269,18 +266,6 @@ function* delayCatchUp(steps: AttackSteps, first: number): Script {
   yield* nemesis.sleep(delayMinMs + 100);
 }
 
-/** Elects a member that has just caught up, perhaps from a snapshot, so that clients see its state. */
-function* promoteLaggard(steps: AttackSteps, leader: number): Script {
-  const { nemesis } = steps;
-  const quorum = steps.quorum([leader]);
-  const laggards = nemesis.peers(...quorum);
-  steps.connectOnly(quorum);
-  yield* nemesis.sleepBetween(1000, 2500);
-  steps.connectOnly(steps.quorum([leader, ...laggards]));
-  yield* nemesis.sleepBetween(300, 1200);
-  yield* steps.elect(steps.quorum(laggards, leader));
-}
-
 /** Duplicates every datagram in an election that is one vote short. */
 function* duplicateVotes(steps: AttackSteps, leader: number): Script {
   const { nemesis } = steps;
@@ -292,27 +277,20 @@ function* duplicateVotes(steps: AttackSteps, leader: number): Script {
   nemesis.link(voters, voters, {});
 }
 
-/** Crashes a member just after its vote, in an election that needs every vote. */
-function* crashVoter(steps: AttackSteps, leader: number): Script {
-  const { nemesis } = steps;
-  const voters = steps.quorum([], leader);
-  steps.connectOnly(voters);
-  // Of a program that does not publish its votes, the second member to enter or save a term is the voter.
-  let candidate = 0;
-  const boundary = yield* nemesis.untilBoundary(
-    {
-      kind: steps.hasRoles ? ['vote', 'term'] : 'sync',
-      machine: voters,
-      where: ({ kind, machine }) => kind === 'vote' || machine !== (candidate ||= machine),
-    },
-    electionMsMax,
-  );
-  // A program without a disk never syncs, although it may well elect leaders.
-  if (boundary === null && !steps.hasRoles) return;
-  if (boundary === null) throw new NoLeader();
-  yield* steps.afterMessages(boundary.machine, 'send', steps.random.pick([0, 1, 1]), voters);
-  yield* nemesis.sleep(1);
-  yield* powerLosses(nemesis, boundary.machine);
+/** Delivers a leader's messages in reverse order to a follower without which it has no majority. */
+function* reverseAppends(steps: AttackSteps, leader: number): Script {
+  const { nemesis, random } = steps;
+  const quorum = steps.quorum([leader]);
+  const follower = quorum.slice(-1);
+  steps.connectOnly(quorum);
+  nemesis.hold([leader], follower);
+  for (let left = random.between(2, 8); left > 0; left--) {
+    yield* nemesis.sleepBetween(30, 130);
+    nemesis.letThrough([leader], follower, { how: 'reversed' });
+  }
+  yield* nemesis.sleep(10);
+  steps.heal();
+  yield* deposeLeader(steps, leader);
 }
 
 /** Crashes a member of a smallest majority as it writes, and has the others elect a leader with it. */
@@ -378,29 +356,6 @@ function* stallLeader(steps: AttackSteps, leader: number): Script {
   }
 }
 
-/**
- * Gives the leader a long tail of entries that no other member has, and deposes it. A partition cannot do
- * that to a leader with a lease, but followers with a stalled disk may still respond to heartbeats.
- */
-function* starveLeader(steps: AttackSteps): Script {
-  const { nemesis } = steps;
-  // The first tail should follow a common prefix, of which the members may have taken a snapshot.
-  if (!steps.hasElected) yield* nemesis.sleepBetween(1000, 3000);
-  const leader = yield* steps.findLeader();
-  if (leader === 0) return;
-  const followers = nemesis.peers(leader).filter((follower) => nemesis.isUp(follower));
-  for (const follower of followers) nemesis.stallDisk(follower);
-  yield* nemesis.sleepBetween(2000, 5000);
-  steps.connectOnly([]);
-  for (const follower of followers) {
-    nemesis.crash(follower, 'drop');
-    nemesis.releaseDisk(follower);
-  }
-  yield* nemesis.sleep(10);
-  for (const follower of followers) nemesis.restart(follower);
-  yield* steps.elect(followers);
-}
-
 interface Attack {
   readonly name: string;
   /** The fault families that it needs besides `partition`. */
@@ -414,7 +369,6 @@ interface Attack {
 
 const attacks: readonly Attack[] = [
   { name: 'depose-after-response', families: [], weight: 4, run: deposeAfterResponse },
-  { name: 'promote-laggard', families: [], weight: 2, run: promoteLaggard },
   { name: 'delay-catch-up', families: ['network'], weight: 3, run: delayCatchUp },
   { name: 'hold-responses', families: ['network'], weight: 4, run: holdResponses },
   {
@@ -433,7 +387,13 @@ const attacks: readonly Attack[] = [
     suits: ({ members, internals }) => members.some((member) => internals.machine(member).isPreemptible),
     run: stallLeader,
   },
-  { name: 'crash-voter', families: ['crash'], weight: 2, run: crashVoter },
+  {
+    name: 'reverse-appends',
+    families: ['network'],
+    weight: 2,
+    suits: (nemesis) => !nemesis.usesTcp,
+    run: reverseAppends,
+  },
   { name: 'crash-replica', families: ['crash', 'slowDisk'], weight: 3, run: crashReplica },
   {
     name: 'pause-leader',
@@ -443,25 +403,14 @@ const attacks: readonly Attack[] = [
   },
 ];
 
-/** Only for a group of ordinary programs under test. etcd has a row of its own for a long tail. */
-const programAttacks: readonly Attack[] = [
-  {
-    name: 'starve-leader',
-    families: ['crash', 'slowDisk'],
-    weight: 10,
-    suits: (nemesis) => nemesis.members.every((member) => nemesis.disk(member).hasOpenedFiles),
-    run: starveLeader,
-  },
-];
-
 /** The names of the attacks, whether or not a scenario has a group for them. */
-export const attackNames = [...attacks, ...programAttacks].map(({ name }) => name);
+export const attackNames = attacks.map(({ name }) => name);
 
 /** Returns a row for each attack on each group of three or more machines that are all `targets`. */
 export function roleStrategies(
   { internals }: Nemesis,
   targets: readonly number[],
-  isEnabled: boolean,
+  attacked: SeedPlan['attacks'],
 ): TurnStrategy[] {
   return [...internals.groups].flatMap(([group, { members }]) => {
     if (members.length < 3 || !members.every((member) => targets.includes(member))) return [];
@@ -470,8 +419,9 @@ export function roleStrategies(
     const isUnderTest = members.length === targets.length;
     const isStar = starDetector(steps.nemesis);
     const hasLeader = (): boolean => steps.nemesis.leader() !== 0 || (!steps.hasRoles && isStar());
-    const isProgram = isUnderTest && members.every((member) => isApplication(steps.nemesis, member));
-    return [...attacks, ...(isProgram ? programAttacks : [])].map((attack) => ({
+    const isServer = members.some((member) => internals.servers().includes(member));
+    const isEnabled = attacked === 'any group' || (attacked === 'programs' && isUnderTest && !isServer);
+    return attacks.map((attack) => ({
       name: attack.name,
       families: ['partition', ...attack.families],
       weight: isUnderTest ? 8 * attack.weight : 1,

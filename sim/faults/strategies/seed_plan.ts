@@ -19,18 +19,23 @@ export interface SeedPlan {
   readonly hasLongOutage?: true;
   /** Set if a NAT forgets a connection at the very end. */
   readonly forgetsAtEnd?: true;
-  /** Set if the leaders are attacked (role_faults.ts). That leaves few turns for the ordinary faults. */
-  readonly hasAttacks?: true;
+  /**
+   * The groups whose leaders are attacked (role_faults.ts), which leaves fewer turns for the ordinary faults.
+   * With `programs`, that is only a group of the user's programs that is the only target.
+   */
+  readonly attacks?: 'any group' | 'programs';
+  /** Set if its last fault may land at a rare moment (rare_moments.ts). */
+  readonly endsAtRareMoment?: true;
 }
 
 /** By the seed's number. */
 const plans: readonly SeedPlan[] = [
-  { strategyCounts: [1, 2], forgetsAtEnd: true },
-  { hasAttacks: true },
+  { strategyCounts: [1, 2], forgetsAtEnd: true, attacks: 'programs', endsAtRareMoment: true },
+  { attacks: 'any group', endsAtRareMoment: true },
   { strategyCounts: [2, 3, 4], hasLongOutage: true },
   { strategyCounts: [1, 2], prefersRepetition: true },
-  { strategyCounts: [1], prefersRepetition: true, hasAttacks: true },
-  { hasLongOutage: true, hasAttacks: true },
+  { strategyCounts: [1], prefersRepetition: true, attacks: 'any group', endsAtRareMoment: true },
+  { hasLongOutage: true, attacks: 'any group' },
 ];
 
 /** Returns the plan of the seed with this number. */

@@ -16,6 +16,7 @@ import { msg } from '../../base/message.ts';
 import { isRestartSeed, singleFaultOf } from '../../base/seed.ts';
 import type { PassedBoundary } from '../../world/boundaries.ts';
 import { type Script, untilBoundary } from '../../world/script.ts';
+import { BoundaryCounts } from './boundary_counts.ts';
 import { allowedFaults, type NemesisOptions } from './default_nemesis.ts';
 import { type DisruptionRules, nameOf, peerAt } from './disruptor.ts';
 import { type GracefulRestart, playRestart, RestartSurvey } from './graceful_restarts.ts';
@@ -74,6 +75,8 @@ function lengthMsOf({ isInstant, endsProcess, needsTime }: DisruptionRules): num
 /** The sites of a run without faults. */
 export class SiteSurvey {
   readonly restarts: RestartSurvey;
+  /** The boundaries that pass while the programs are at work. */
+  readonly counts = new BoundaryCounts();
   private readonly sites = new Map<string, Site>();
   private readonly passCounts = new Map<string, number>();
   /** Not the rules themselves, which would keep the whole run in memory. */
@@ -103,6 +106,7 @@ export class SiteSurvey {
       const { group = 'client', kind: laneKind } = nemesis.lane(machine);
       // The boundaries of etcd's members are not exact. Its own scenarios have failpoints instead.
       if (laneKind === 'member' && servers.includes(machine)) return;
+      if (stage === 'at work') this.counts.add(nemesis, boundary);
       const skip = this.passCounts.get(own) ?? 0;
       this.passCounts.set(own, skip + 1);
       const isEarly = stage === 'early';

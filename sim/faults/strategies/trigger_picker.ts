@@ -91,6 +91,8 @@ const recoveryKinds: ReadonlySet<string> = new Set(['boot', 'connect', 'accept']
 
 /** The statistics of one run's boundaries, and the waits that use them. */
 export class TriggerPicker {
+  /** Gets each boundary that passes during a wait, before the wait's condition does. */
+  onBoundary: ((boundary: PassedBoundary) => void) | undefined;
   private readonly nemesis: Nemesis;
   private readonly sites = new Map<string, Site>();
   /** The machines that have changed a file since their last input. */
@@ -134,6 +136,14 @@ export class TriggerPicker {
             random.chance(1, 8),
       staleMs,
     );
+  }
+
+  /** Waits for a boundary that `isWanted` accepts. Returns null on timeout. */
+  untilBoundary(
+    isWanted: (boundary: PassedBoundary) => boolean,
+    timeoutMs: number,
+  ): Script<PassedBoundary | null> {
+    return this.until((_, boundary) => isWanted(boundary), timeoutMs);
   }
 
   /** Waits until the machine sends or receives, after `skip` such boundaries. Returns null on timeout. */
@@ -199,10 +209,14 @@ export class TriggerPicker {
     );
   }
 
-  private until(isWanted: (site: Site) => boolean, timeoutMs: number): Script<PassedBoundary | null> {
+  private until(
+    isWanted: (site: Site, boundary: PassedBoundary) => boolean,
+    timeoutMs: number,
+  ): Script<PassedBoundary | null> {
     return untilBoundary((boundary) => {
       const site = this.count(boundary);
-      if (!isWanted(site)) return false;
+      this.onBoundary?.(boundary);
+      if (!isWanted(site, boundary)) return false;
       site.hits++;
       return true;
     }, timeoutMs);

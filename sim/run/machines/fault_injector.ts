@@ -129,6 +129,8 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   /** @internal */
   isStore = (): boolean => false;
   /** @internal */
+  baselineCounts: NemesisHost['baselineCounts'] = () => undefined;
+  /** @internal */
   servers = (): readonly number[] => [];
   private readonly world: World;
   private readonly services: RegisteredGroup[] = [];

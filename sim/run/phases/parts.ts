@@ -108,6 +108,7 @@ export class RunParts {
     );
     const injector = new FaultInjector(world, request.seed);
     injector.isStore = () => injectsFaults(scenario) && this.baseline?.sites.writesFiles === true;
+    injector.baselineCounts = () => (injectsFaults(scenario) ? this.baseline?.sites.counts : undefined);
     injector.servers = () => this.servers;
     injector.hasFailed = () => !this.verdictSoFar().passed;
     world.faultsEndNs = durationMs * nsPerMs;

@@ -31,8 +31,11 @@ function replica({ number, disk, after, send, log }: Machine): object {
 const scenario = withDefaults(
   {
     machines: { replica: callback(replica, { count: 2 }) },
-    // A storm lands at any step of a recovery.
-    nemesis: { faults: ['crash', 'kill', 'stop', 'pause', 'partition'], strategies: ['!storm'] },
+    // These two choose their boundaries in other ways.
+    nemesis: {
+      faults: ['crash', 'kill', 'stop', 'pause', 'partition'],
+      strategies: ['!storm', '!rare-moment'],
+    },
     durationMs: 10_000,
     recoveryMs: 0,
   },
