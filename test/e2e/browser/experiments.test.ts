@@ -111,7 +111,8 @@ describePage('the lesson player', (stage) => {
     const recordsOf = (grid: number) =>
       page.locator('.revision-grid').nth(grid).locator('.is-record').allTextContents();
     expect([(await recordsOf(0)).length, await recordsOf(1)]).toEqual([16, ['yak']]);
-    expect(await page.locator('.member-part').getAttribute('data-part')).toBe('db');
+    expect(await page.locator('.member-part:not(.is-aside)').getAttribute('data-part')).toBe('db');
+    expect(await page.locator('[data-part=wal]').count()).toBe(0);
     expect(await axeViolations(page)).toEqual([]);
     await page.close();
   });

@@ -31,13 +31,14 @@ function pictureProblems(page: Page): Promise<string[]> {
     const box = (element) => element.getBoundingClientRect();
     const within = (a, b) => a.left > b.left - 1 && a.right < b.right + 1 && a.top > b.top - 1 && a.bottom < b.bottom + 1;
     const overlap = (a, b) => Math.min(a.right, b.right) - Math.max(a.left, b.left) > 1 && Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top) > 1;
-    const labels = [...document.querySelectorAll('.tiers :is(.item, .part-name, .part-note)')];
+    const visible = (selector) => [...document.querySelectorAll(selector)].filter((each) => each.checkVisibility());
+    const labels = visible('.tiers :is(.item, .part-name, .part-note)');
     for (const [at, label] of labels.entries()) {
       if (!within(box(label), box(label.closest('.member-part')))) problems.push(label.textContent + ' leaves its part');
       for (const other of labels.slice(at + 1))
         if (overlap(box(label), box(other))) problems.push(label.textContent + ' overlaps ' + other.textContent);
     }
-    const active = [...document.querySelectorAll('.member-part.is-active')];
+    const active = visible('.member-part.is-active');
     if (active.length > 0 && !active.some((part) => within(box(part), box(document.querySelector('.tiers')))))
       problems.push('no active part is in view');
     return problems;
@@ -107,7 +108,7 @@ describePage('the view inside a member', (stage) => {
     await page.close();
   });
 
-  it.for(['wal', 'fsync', 'mvcc'])(
+  it.for(['wal', 'fsync', 'mvcc', 'isolation'])(
     'shows the subject of each step of the lesson %s, on a laptop and a phone',
     async (id) => {
       const { page, errors } = await stage.browser.open(`${stage.home}#lesson=${id}`, reduced);

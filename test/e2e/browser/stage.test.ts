@@ -295,10 +295,10 @@ describePage('the stage', (stage) => {
     await page.goto(`${stage.home}?next#lesson=election&step=2&shown`);
     await page.locator('.ring-labels text', { hasText: 'no-op' }).first().waitFor();
     const gaps = await page.evaluate<number[]>(`(() => {
-      const heads = [...document.querySelectorAll('.ring-messages path')].map((each) => each.getBBox());
+      const heads = [...document.querySelectorAll('.ring-messages path')].map((each) => each.getBoundingClientRect());
       const gap = (a, b) => Math.max(a.x - b.x - b.width, b.x - a.x - a.width, a.y - b.y - b.height, b.y - a.y - a.height);
       const labels = [...document.querySelectorAll('.ring-labels text')].filter((each) => each.textContent === 'no-op');
-      return labels.map((label) => Math.min(...heads.map((head) => gap(head, label.getBBox()))));
+      return labels.map((label) => Math.min(...heads.map((head) => gap(head, label.getBoundingClientRect()))));
     })()`);
     expect(Math.max(...gaps)).toBeLessThan(20);
     await page.close();
