@@ -94,7 +94,7 @@ export const logConflict: Lesson = {
         t`The new leader has crashed. ${firstLeader(run)} is back, and requests a vote with the longest log.`,
       question: {
         prompt: ({ run, at }) => t`Does ${laneNameAt(run, at)} grant it?`,
-        choices: ['Yes: that log is longer', 'Yes: it has not voted yet', 'No: that log ends older'],
+        choices: ['Yes: that log is longer', 'Yes: it has not voted yet', 'No: its last term is older'],
         right: 2,
       },
       reveal: sent('MsgVoteResp'),

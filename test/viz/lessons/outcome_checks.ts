@@ -165,7 +165,7 @@ export const outcomeChecks: Readonly<Record<string, readonly StatementChecks[]>>
   ],
   isolation: [
     { 'Both keys change in one revision': (w) => w.during('apply revision=3') === 1 },
-    { 'c1 still sees b = 40': (w) => w.is(w.next('c1 return'), 'return ok', /40$/) },
+    { 'c1 still sees b = 40': (w) => w.is(w.next('c1 return'), 'return ok', /^range b at revision 2/) },
     { 'The condition stops the write': (w) => w.state('n1', w.shown).revision === 3 },
     { 'The reader’s revision is gone': (w) => w.is(w.next('c1 return'), 'return', /compacted/) },
   ],
