@@ -174,11 +174,14 @@ export class Ring {
       .filter(() => subjects.includes('watches'))
       .toSorted((a, b) => Number(a.state === 'down') - Number(b.state === 'down'));
     const connections = new Map<number, number>();
+    const isPartitioned = networkAt(model, atNs).sides.length > 1;
     for (const { id } of machines.length > detailedMax ? [] : clients) {
       const server = servers.find(({ view }) =>
         view.watches?.some(({ client }) => model.clients[client - 1]?.id === id),
       );
-      const machine = server?.lane.id ?? machineOfClient(model, id, atNs);
+      // The subject of a lesson's step must stand on the side of the partition that served it.
+      const isExact = isPartitioned && this.view.highlight?.marked.includes(id) === true;
+      const machine = server?.lane.id ?? machineOfClient(model, id, atNs, isExact);
       if (machines.some(({ lane }) => lane.id === machine)) connections.set(id, machine as number);
     }
     return connections;
@@ -206,7 +209,9 @@ export class Ring {
     // A goal's chart is low, and needs the whole width for its time axis.
     const isWide = width > 1.72 * height && width > 540 && (goal === undefined || canvas.isSmall || hasLog);
     const gap = canvas.isSmall ? 4 : 12;
-    const tablesWidth = isWide ? 0.44 * width : Math.min(width - 2, 820);
+    // A log can do with fewer entries, so that a narrow ring keeps its room.
+    const share = hasLog && width <= 640 ? 0.3 : 0.44;
+    const tablesWidth = isWide ? share * width : Math.min(width - 2, 820);
     const tables: Table[] = goal === undefined ? [] : [goalTable(instant, goal)];
     let used = tables.reduce((sum, table) => sum + heightOf(canvas, table) + gap, 0);
     // The ring keeps enough room for its circles, but gives way to a table that a lesson's text refers to.

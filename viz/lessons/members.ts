@@ -180,7 +180,7 @@ export const membershipChange: Lesson = {
   title: 'A membership change',
   summary:
     'How a cluster adds and removes members, even its leader, without ever having two disjoint majorities.',
-  shows: { subjects: ['quorum', 'log'] },
+  shows: { subjects: ['quorum', 'log'], hidesClients: true },
   runs: [{ name: 'membership', scenario: 'lesson-membership', seed: '1' }],
   steps: [
     {

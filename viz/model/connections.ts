@@ -30,10 +30,16 @@ const switchesMax = 6;
 
 /**
  * Returns the machine that a client last sent a message to by `atNs`, or else the first one that it will.
- * Returns undefined if it sends nothing, or spreads its requests over the machines.
+ * Returns undefined if it sends nothing, or if it spreads its requests over the machines and not `isExact`.
  */
-export function machineOfClient(model: RunModel, client: number, atNs: number): number | undefined {
+export function machineOfClient(
+  model: RunModel,
+  client: number,
+  atNs: number,
+  isExact = false,
+): number | undefined {
   const { timesNs = [], machines = [] } = switchesOf(model).get(client) ?? {};
-  if (lowerBound(timesNs, atNs + 1e9) - lowerBound(timesNs, atNs - 1e9) > switchesMax) return undefined;
+  const switches = lowerBound(timesNs, atNs + 1e9) - lowerBound(timesNs, atNs - 1e9);
+  if (switches > switchesMax && !isExact) return undefined;
   return machines[Math.max(0, lowerBound(timesNs, atNs + 1) - 1)];
 }

@@ -177,10 +177,10 @@ export const docPictures: Readonly<Record<string, DocPicture>> = {
   'full-quota': experiment('full-quota', 'section > .plots'),
   'lost-quorum': experiment('lost-quorum', 'section > .plots'),
   'known-bugs': { source: { link: 'gallery' }, shows: [/random search/] },
-  'redis-failover': { source: { lesson: 'redis' }, shows: [/x = 1/, /primary/, /stale/, /no response/] },
+  'redis-failover': { source: { lesson: 'redis' }, shows: [/x = 1/, /primary/, /stale/, /waiting/] },
   'zookeeper-stale-read': {
     source: { lesson: 'zookeeper' },
-    shows: [/no \/x · stale/, /not found/, /waiting/],
+    shows: [/no \/x · stale/, /not found/],
   },
   'multiraft-ranges': { source: { lesson: 'multiraft' }, shows: [/ranges/, /locked keys/] },
   'gossip-suspicion': { source: { lesson: 'gossip' }, shows: [/n1 suspect/, /down/] },

@@ -37,6 +37,17 @@ function visibleTexts(
   })()`);
 }
 
+/** Makes the stage draw its labels in new elements, which are then in the order of drawing. */
+async function redraw(page: Page): Promise<void> {
+  await page.evaluate(`(async () => {
+    const { style } = document.querySelector('.ring-pictures');
+    style.display = 'none';
+    await new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)));
+    for (const labels of document.querySelectorAll('.ring-labels')) labels.replaceChildren();
+    style.display = '';
+  })()`);
+}
+
 /** Measures the view inside a member. inside.test.ts checks that its items do not overlap. */
 async function measureMember(page: Page): Promise<StageLabels> {
   const labels = await visibleTexts(page, '.tiers');
@@ -68,6 +79,7 @@ describePage('the picture of a lesson', (stage) => {
           // Full screen would keep the window from changing its size.
           await page.evaluate(`document.documentElement.classList.toggle('presenting', ${isPresented})`);
           await page.setViewportSize(size);
+          if (view === undefined && isAnswered) await redraw(page);
           const { problems, texts } = await (view === undefined ? measureLabels(page) : measureMember(page));
           const name = `${id}-${lang}-${size.width}-${step + 1}${isAnswered ? '' : '-question'}`;
           // A name such as "c3" has a label of its own. A value such as "c3.103" is part of one.
