@@ -121,7 +121,7 @@ export function editScheduling(edit: Edit): void {
       append(file, new RegExp(`^func ${start}\\w+\\(.*`, 'gm'), ` { ${atomicPoint}; ${body} }`);
   }
   edit('sync/atomic/asm.s', /^TEXT[^]*/m, () => '');
-  edit('runtime/atomic_pointer.go', /^\/\/go:linkname sync_atomic_\w+Pointer .*/gm, () => '//');
+  edit('runtime/atomic_pointer.go', /^\/\/go:linkname sync_atomic_.*/gm, () => '//');
   for (const file of [...atomicFiles, 'sync/map.go', 'time/time.go'])
     append(file, /^package \w+/m, '; import simsys "internal/runtime/sys"');
 }
