@@ -12,6 +12,13 @@ if (!isBuilt && existsSync(at('tools/build_targets.mjs'))) {
   // `npm ci` would delete the packages that are there.
   await buildTargets(['quick-program'], { installs: !existsSync(at('node_modules/.package-lock.json')) });
 }
+if (!existsSync(at('dist/program/main.js'))) {
+  process.stderr.write(
+    `detcd: the copy in ${fileURLToPath(at(''))} is not built. An install from git builds it in the \`prepare\` script.
+Install it again with scripts allowed (no --ignore-scripts), or install the tarball that \`npm pack\` writes in a clone.\n`,
+  );
+  process.exit(2);
+}
 // Node 22.1 and later can cache compiled code between starts. The cache is next to the program, not in a
 // shared temporary directory, where another user could replace it.
 /** @type {{ name: string, enableCompileCache?: (directory: string) => void }} */

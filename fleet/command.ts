@@ -151,6 +151,8 @@ async function runSession(run: Handler, args: readonly string[], flags: FleetFla
       address: addressOf(flags),
       name: setting(flags, 'fleet') ?? 'main',
       creates,
+      // A dashboard may start before the first worker, as a user that can only read.
+      waits: !creates && flags.listen !== undefined && addressOf(flags).includes('://'),
     }));
   const interruption = (): AbortSignal => {
     setMaxListeners(0, ending.signal);

@@ -48,6 +48,8 @@ export const tables = `
 /** A possibly transient database error. Workers retry after it. */
 export class DatabaseError extends UsageError {}
 
+class MissingFleetError extends UsageError {}
+
 type Query = (text: string, values: unknown[]) => Promise<{ readonly rows?: unknown[] }>;
 
 interface Driver {
@@ -153,6 +155,8 @@ export interface DatabaseOptions {
   readonly name: string;
   /** Whether to create the fleet if it does not exist. */
   readonly creates: boolean;
+  /** Whether to open a server that lacks the fleet, which another command may create. See `hasFleet`. */
+  readonly waits?: boolean;
   readonly connections?: number;
 }
 
@@ -160,6 +164,7 @@ export class Database {
   readonly name: string;
   readonly boss: PgBoss;
   private readonly driver: Driver;
+  private isPrepared = false;
 
   private constructor(driver: Driver, name: string, Boss: typeof PgBoss) {
     this.driver = driver;
@@ -173,7 +178,7 @@ export class Database {
   }
 
   /** Throws UsageError. */
-  static async open({ address, name, creates, connections = 4 }: DatabaseOptions): Promise<Database> {
+  static async open({ address, name, creates, waits = false, connections = 4 }: DatabaseOptions): Promise<Database> {
     if (!/^[a-z][a-z0-9]{0,29}$/.test(name))
       throw new UsageError('--fleet: expected lowercase letters and digits.');
     const { default: Boss } = await import('pg-boss');
@@ -182,12 +187,23 @@ export class Database {
       : await embeddedIn(address, creates);
     const db = new Database(driver, name, Boss);
     try {
-      await db.transaction((sql) => db.prepare(sql, creates ? Boss : null));
+      if (waits) await db.hasFleet();
+      else await db.transaction((sql) => db.prepare(sql, creates ? Boss : null));
       return db;
     } catch (error) {
       await db.close();
       throw error;
     }
+  }
+
+  /** Whether the fleet exists by now. It only reads. Throws UsageError if the fleet cannot be used. */
+  async hasFleet(): Promise<boolean> {
+    try {
+      if (!this.isPrepared) await this.transaction((sql) => this.prepare(sql, null));
+    } catch (error) {
+      if (!(error instanceof MissingFleetError)) throw error;
+    }
+    return this.isPrepared;
   }
 
   /**
@@ -216,7 +232,7 @@ export class Database {
     if (own === undefined) {
       const others = schemas.map((each) => each.name).join(', ') || 'none';
       if (Boss === null)
-        throw new UsageError(
+        throw new MissingFleetError(
           `${place} has no fleet "${name}" (it has: ${others}): \`detcd fleet submit\` creates one.`,
         );
       await sql(
@@ -229,6 +245,7 @@ export class Database {
     if (problem !== null) throw new UsageError(`${place}: --fleet ${name}: ${problem.message}.`);
     // An older fleet's rows are valid as they are. Only a submitted build adds results of today's version.
     if (Boss !== null) await sql('update fleet.format set format = $1', storedFormats.fleet.version);
+    this.isPrepared = true;
   }
 
   readonly sql: Sql = (text, ...values) => this.connected((sql) => sql(text, ...values));

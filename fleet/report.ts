@@ -88,6 +88,24 @@ async function pageData(db: Database, report: FleetReport): Promise<string> {
   return JSON.stringify({ ...report, subjects } satisfies FleetResults);
 }
 
+/** Returns the dashboard's data, which is empty until the fleet exists. */
+async function currentPageData(db: Database): Promise<string> {
+  if (await db.hasFleet()) return pageData(db, await reportOf(db));
+  return JSON.stringify({
+    kind: 'detcd fleet',
+    outcome: 'inconclusive',
+    name: db.name,
+    at: new Date().toISOString(),
+    jobs: { waiting: 0, running: 0 },
+    machines: [],
+    campaigns: [],
+    failures: [],
+    goals: {},
+    failpoints: {},
+    subjects: [],
+  } satisfies FleetResults);
+}
+
 export function reportOf(db: Database): Promise<FleetReport> {
   return db.transaction(async (sql) => {
     const totals = async (column: string) => {
@@ -217,11 +235,9 @@ export async function serveReport(
   let pendingReport: Promise<string> | null = null;
   const bodyOf = async (path: string): Promise<Uint8Array | string | null> => {
     if (path === '/fleet.json')
-      return (pendingReport ??= reportOf(db)
-        .then((report) => pageData(db, report))
-        .finally(() => (pendingReport = null)));
+      return (pendingReport ??= currentPageData(db).finally(() => (pendingReport = null)));
     const [, id] = /^\/failures\/(\d{1,9})\.detcd$/.exec(path) ?? [];
-    if (id !== undefined) return traceOf(db, Number(id));
+    if (id !== undefined) return (await db.hasFleet()) ? traceOf(db, Number(id)) : null;
     return readViewerFile(path);
   };
   const fix = 'To allow it, start the dashboard with --allow-host NAME or set DETCD_ALLOW_HOST.';

@@ -5,6 +5,10 @@ COPY . .
 RUN npm pack --workspaces --include-workspace-root
 
 FROM node:24-slim
+# For Go programs. Go needs the certificates to download modules, and a home for its caches.
+COPY --from=golang:1.26 /usr/local/go /usr/local/go
+COPY --from=golang:1.26 /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+ENV PATH=/usr/local/go/bin:$PATH HOME=/home/node
 WORKDIR /fleet
 COPY --from=build /source/detcd-*.tgz ./
 RUN npm install --ignore-scripts ./detcd-*.tgz
