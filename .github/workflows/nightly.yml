@@ -112,6 +112,8 @@ jobs:
           check-latest: true
       - run: npm test
       - run: npm run test:slow
+      # The oldest supported and the newest release of each test runner.
+      - run: npm run test:long -- test/sim/testing/runner_versions.long.test.ts
   soak:
     needs: prepare
     timeout-minutes: 120

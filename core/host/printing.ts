@@ -87,13 +87,40 @@ export function posixQuote(text: string): string {
   return /^[\w@%+=:,./][\w@%+=:,./-]*$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
+/** The viewer calls this in a browser, which has no `process`. */
+const isWindows = (): boolean => typeof process === 'object' && process.platform === 'win32';
+
+/** Returns the kind of shell from which detcd was started. On Windows, its variables show that. */
+function userShell(): 'posix' | 'powershell' | 'cmd' {
+  if (!isWindows()) return 'posix';
+  const { SHELL, MSYSTEM, PSModulePath = '' } = process.env;
+  if (SHELL || MSYSTEM) return 'posix';
+  // Windows sets it to two directories of the system. PowerShell adds the user's own.
+  return /\\(?:Users|Documents)\\[^;]*PowerShell\\Modules/i.test(PSModulePath) ? 'powershell' : 'cmd';
+}
+
 /**
- * Quotes `text` for commands that the user may copy. cmd.exe knows only double quotes, so Windows gets those,
- * unless it, PowerShell or Git Bash would expand something inside them.
+ * Quotes `text` for commands that the user may copy. Windows gets double quotes, which all of its shells
+ * know, unless one of them would expand something inside.
  */
 export function shellQuote(text: string): string {
   const quoted = posixQuote(text);
-  // The viewer calls this in a browser, which has no `process`.
-  const isWindows = typeof process === 'object' && process.platform === 'win32';
-  return !isWindows || quoted === text || /["$`%!]|\\(?:\\|$)/.test(text) ? quoted : `"${text}"`;
+  if (!isWindows() || quoted === text) return quoted;
+  if (!/["$`%!]|\\(?:\\|$)/.test(text)) return `"${text}"`;
+  const shell = userShell();
+  if (shell === 'posix') return quoted;
+  if (shell === 'powershell') return `'${text.replaceAll(/['\u2018-\u201b]/g, '$&$&')}'`;
+  // Backslashes escape a quote that follows them, and a caret escapes `%` only outside quotes.
+  const parts = text.split('%').map((part) => part.replaceAll(/\\+(?="|$)/g, '$&$&').replaceAll('"', '""'));
+  return parts.map((part) => (part === '' ? '' : `"${part}"`)).join('^%');
+}
+
+/** Returns the line with which the user's shell sets a variable for one command. `value` must need no quotes. */
+export function withVariable(name: string, value: string, command: string): string {
+  const shell = userShell();
+  if (shell === 'posix') return `${name}=${value} ${command}`;
+  // These shells would keep the variable for later commands.
+  return shell === 'powershell'
+    ? `$env:${name}='${value}'; ${command}; $env:${name}=$null`
+    : `set "${name}=${value}" & ${command} & set "${name}="`;
 }

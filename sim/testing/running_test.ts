@@ -10,7 +10,7 @@ import { singleFaultOf, singleFaultSeed } from '../base/seed.ts';
 import { defaultBudget } from '../search/budget.ts';
 import { countSingleFaults, singleFaultsDefault, suitsSingleFaults } from '../search/seed_run.ts';
 import { printable } from '../../core/base/bytes.ts';
-import { posixQuote, printOut } from '../../core/host/printing.ts';
+import { shellQuote, withVariable, printOut } from '../../core/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
 import type { SimTestOptions } from './options.ts';
 import { type FailedSeed, LocalRunner } from '../pool/local_runner.ts';
@@ -99,7 +99,7 @@ const goalSeedsMin = 10;
 const commandOf = {
   vitest: (path: string, pattern: string) => `npx vitest run ${path} -t ${pattern}`,
   jest: (path: string, pattern: string) =>
-    `NODE_OPTIONS=--experimental-vm-modules npx jest ${path} -t ${pattern}`,
+    `npx --node-options=--experimental-vm-modules jest ${path} -t ${pattern}`,
   node: (path: string, pattern: string) => `node --test --test-name-pattern ${pattern} ${path}`,
 };
 
@@ -356,8 +356,8 @@ class RunningTest {
 
   private commandFor(seed: string): string {
     // Test runners treat the name filter as a regular expression.
-    const pattern = posixQuote(this.name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
-    return `DETCD_SEED=${seed} ${commandOf[this.context.runner](posixQuote(this.relativePath), pattern)}`;
+    const pattern = shellQuote(this.name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
+    return withVariable('DETCD_SEED', seed, commandOf[this.context.runner](shellQuote(this.relativePath), pattern));
   }
 
   close(): void {

@@ -1,6 +1,8 @@
 /**
  * Runs scenarios as vitest, Jest or node:test tests: `simTest('nothing is lost', { seeds: 100 }, scenario)`.
  */
+import { resolve, sep } from 'node:path';
+import { framesOf } from '../run/world/location.ts';
 import { optionsSchema, optionsWithScenarioSchema, type SimTestOptions } from './options.ts';
 import { singleFaultsDefault } from '../search/seed_run.ts';
 import {
@@ -151,7 +153,7 @@ export function simTestOf(
         declared.afterTest();
       } catch (error) {
         record(outcomes.get(error as Error) ?? { status: 'failed', summary: messageOfError(error).message });
-        if (error instanceof SimTestError || error instanceof UsageError) setStack(error, frame, runner);
+        if (error instanceof SimTestError || error instanceof UsageError) setStack(error, { frame, file }, runner);
         throw error;
       }
     });
@@ -159,14 +161,14 @@ export function simTestOf(
 }
 
 /**
- * Makes the runner point at the user's line that failed, or else at the test, which is at `testFrame`. JSON
- * reports have only the stack, so it needs the whole message.
+ * Makes the runner point at the user's line that failed, or else at the test. JSON reports have only the
+ * stack, so it needs the whole message.
  */
-function setStack(error: Error, testFrame: string, runner: RunnerName): void {
+function setStack(error: Error, test: ReturnType<typeof callerOf>, runner: RunnerName): void {
   // vitest would take a simulated program's frames for the test's, and print them again. Jest would repeat a
   // message that the stack does not contain verbatim.
   const message = runner === 'vitest' ? error.message.replaceAll(/^( *)(?=at )/gm, '$1| ') : error.message;
-  error.stack = `${error.name}: ${message}\n${testFrame}`;
+  error.stack = `${error.name}: ${message}\n${test.frame}`;
   const location = failedLines.get(error);
   const file = location && pathOfProjectFile(location);
   if (location === undefined || file === undefined) return;
@@ -174,7 +176,12 @@ function setStack(error: Error, testFrame: string, runner: RunnerName): void {
   const column = 1 + Math.max(0, readProjectFile(location)?.split('\n')[line - 1]?.search(/\S/) ?? 0);
   error.stack = `${error.name}: ${message}\n    at ${file}:${line}:${column}`;
   // The line is already that of the source. vitest would apply its source map again, unless it gets frames.
-  if (runner === 'vitest') Object.assign(error, { stacks: [{ method: '', file, line, column }] });
+  if (runner !== 'vitest') return;
+  // Its GitHub reporter annotates the first frame in a file that Vite has loaded. A program's file is none.
+  const testLine = framesOf(test.frame)[0]?.source.line ?? 1;
+  const ofTest = { method: '', file: test.file.replaceAll(sep, '/'), line: testLine, column: 1 };
+  const stacks = [{ ...ofTest, file: file.replaceAll(sep, '/'), line, column }, ofTest];
+  Object.assign(error, { stacks: resolve(file) === resolve(test.file) ? stacks.slice(0, 1) : stacks });
 }
 
 function timeoutMsOf(

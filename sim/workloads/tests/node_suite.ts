@@ -1,5 +1,5 @@
 /** The test files of a Node project. Their processes start at sim/runtimes/node/test_runners/main.ts. */
-import { dirname, relative, sep } from 'node:path';
+import { dirname, join, relative, sep } from 'node:path';
 import { UsageError } from '../../base/input.ts';
 import { fullySimulated, noFailure } from '../../run/machines/process.ts';
 import type { TestRunner, TestSuite } from '../../run/workload/test_runner.ts';
@@ -7,7 +7,7 @@ import type { World } from '../../run/world/world.ts';
 import { hostFiles } from '../../host/inputs.ts';
 import type { HostPaths } from '../../host/host_paths.ts';
 import type { TestSettings } from '../../runtimes/node/launch/executable.ts';
-import { findInstalled } from '../../runtimes/node/launch/project.ts';
+import { findInstalled, readJson, stringsOf } from '../../runtimes/node/launch/project.ts';
 import type { NodeOptions } from '../../runtimes/node/node.ts';
 import { resolveNodeArgs, resolveReplacements } from '../../runtimes/node/option_paths.ts';
 import { ProgramStart } from '../../runtimes/node/program_start.ts';
@@ -41,6 +41,22 @@ const runnerVariables = {
   'node:test': {},
 };
 
+/** The major versions that the adapters fit. They use parts of a runner that any major release may move. */
+const supportedMajors = { jest: { oldest: 29, newest: 30 }, vitest: { oldest: 2, newest: 5 } };
+
+/** Throws UsageError, which starts with `subject`, unless a supported version is installed for the file. */
+function requireRunner(runner: keyof typeof supportedMajors, file: string, subject: string): void {
+  const folder = findInstalled(dirname(file), runner);
+  if (folder === undefined)
+    throw new UsageError(`${subject} needs ${runner}, which is not installed. Install it, or set \`runner\`.`);
+  const { version = 'of an unknown version' } = stringsOf(readJson(join(folder, 'package.json')));
+  const [major, { oldest, newest }] = [Number.parseInt(version, 10), supportedMajors[runner]];
+  if (major >= oldest && major <= newest) return;
+  throw new UsageError(
+    `${subject} uses ${runner} ${version}, but detcd supports ${runner} ${oldest} to ${newest}. Run \`npm install --save-dev ${runner}@${newest}\`.`,
+  );
+}
+
 const pathFrom = (folder: string, file: string): string => relative(folder, file).replaceAll(sep, '/');
 
 /** Selects the files. `call` names the call in errors. Throws UsageError if a pattern matches none. */
@@ -64,10 +80,7 @@ export function nodeSuite(
   const files = new Map<string, TestFile>();
   for (const file of found) {
     const [name, runner] = [pathFrom(root, file), options.runner ?? findRunner(file)];
-    if (runner !== 'node:test' && findInstalled(dirname(file), runner) === undefined)
-      throw new UsageError(
-        `${call}: ${name} needs ${runner}, which is not installed. Install it, or set \`runner\`.`,
-      );
+    if (runner !== 'node:test') requireRunner(runner, file, `${call}: ${name}`);
     const config = (givenConfig ?? findConfig(file, runner)) || undefined;
     files.set(name, { runner, config, start: new ProgramStart(call, file, startOptions) });
   }

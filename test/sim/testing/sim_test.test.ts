@@ -139,7 +139,7 @@ describe('simTest', () => {
     const message = await failureOf({ seeds: 10 });
     expect(started).toEqual(['1', '2', '3', '1', '3']);
     expect(message).toMatch(/^seed 3: there was a three \(scenario\/check/);
-    expect(message).toMatch(/reproduce +DETCD_SEED=3 npx vitest run .*store\.test\.ts -t 'all is well'/);
+    expect(message).toMatch(/reproduce .*DETCD_SEED='?3\b.* npx vitest run .*store\.test\.ts -t .all is well/);
     expect(message).not.toContain('npx detcd run');
     expect(failuresPathOf(testPath)).toBe(join(folder, 'testdata', 'store.seeds.json'));
     expect(storedSeeds()).toEqual({ 'all is well': ['3'] });
@@ -210,7 +210,7 @@ describe('simTest', () => {
   it.each(['testdata', 'runs'])('reports a failure although it cannot write to %s', async (name) => {
     writeFileSync(join(folder, name), '');
     expect(await failureOf({ seeds: 3 })).toMatch(
-      /^seed 3: there was a three[^]*can't\s+write\s+there[^]*reproduce +DETCD_SEED=3 /,
+      /^seed 3: there was a three[^]*can't\s+write\s+there[^]*reproduce .*DETCD_SEED='?3\b/,
     );
   });
 

@@ -1,6 +1,6 @@
 /**
- * The adapter of vitest 2 to 4. `@vitest/runner` runs the file, and the tests import the real `vitest`. This
- * stands in for the worker, whose state those packages read from a global variable.
+ * The adapter of vitest 2 to 5. Its `startTests` runs the file, and the tests import the real `vitest`. This
+ * stands in for the worker, whose state vitest reads from a global variable.
  */
 import { posix } from 'node:path';
 import { type Callback, replace } from '../process.ts';
@@ -19,6 +19,7 @@ interface Task {
   };
 }
 
+type Manifest = { readonly version: string };
 type RunnerClass = new (config: object) => object;
 
 interface Vitest extends Readonly<Record<string, unknown>> {
@@ -29,7 +30,7 @@ interface Vitest extends Readonly<Record<string, unknown>> {
 
 const globalNames = [
   ['suite', 'describe', 'test', 'it', 'expect', 'assert', 'chai', 'expectTypeOf', 'vi', 'vitest'],
-  ['beforeAll', 'afterAll', 'beforeEach', 'afterEach', 'onTestFailed', 'onTestFinished'],
+  ['beforeAll', 'afterAll', 'beforeEach', 'afterEach', 'aroundAll', 'aroundEach', 'onTestFailed', 'onTestFinished'],
 ].flat();
 const fakedByDefault = ['Timeout', 'Interval', 'Immediate'].flatMap((each) => [`set${each}`, `clear${each}`]);
 
@@ -40,7 +41,9 @@ export async function runVitestFile(test: TestProcess): Promise<void> {
   if ((given.environment ?? 'node') !== 'node') test.refuse(`environment: '${given.environment}'`);
   test.catchUncaught();
   loader.hasLooseExports = true;
-  const config = completeConfig(test, given);
+  const manifest = loader.resolver.resolve('vitest/package.json', loader.main, 'import', []) as string;
+  const major = Number.parseInt((JSON.parse(loader.resolver.read(manifest)) as Manifest).version, 10);
+  const config = completeConfig(test, given, major);
   const providedContext = {};
   const teardowns = await runGlobalSetup(test, given, providedContext);
   loader.forgetOwnModules();
@@ -58,15 +61,16 @@ export async function runVitestFile(test: TestProcess): Promise<void> {
   });
   const vitest = await importVitest(test);
   const runner = await createRunner(test, vitest, config);
-  const entry = loader.resolver.resolve('vitest', loader.main, 'import', []) as string;
-  const { startTests } = await test.import<{ startTests: Callback }>('@vitest/runner', entry);
+  // vitest 5 has absorbed `@vitest/runner`, and exports this function only for its browser mode.
+  const home = major >= 5 ? 'vitest/internal/browser' : '@vitest/runner';
+  const { startTests } = await test.import<{ startTests: Callback }>(home, manifest);
   const [file] = (await startTests([loader.main], runner)) as Task[];
   // A file that could not be imported has had no `onAfterRunSuite`.
   reportSuite(test, file as Task);
   for (const teardown of teardowns) if (typeof teardown === 'function') await (teardown as Callback)();
 }
 
-function completeConfig(test: TestProcess, given: VitestConfig): object {
+function completeConfig(test: TestProcess, given: VitestConfig, major: number): object {
   const { resolver } = test.loader;
   const snapshotEnvironment = {
     getVersion: () => '1',
@@ -82,6 +86,8 @@ function completeConfig(test: TestProcess, given: VitestConfig): object {
     allowOnly: true,
     expect: {},
     tags: [],
+    clearMocks: major >= 5,
+    taskTitleValueFormatTruncate: 40,
     ...given,
     // A retry would hide a flaky test.
     retry: 0,
@@ -140,6 +146,7 @@ async function createRunner(test: TestProcess, vitest: Vitest, config: object): 
   const runner = Object.assign(new Runner(config), {
     importFile: (path: string) => (path === loader.main ? loader.importFile(path) : test.import(path)),
     getImportDurations: () => ({}),
+    getModuleFetchDuration: () => 0,
     trace: undefined,
   });
   const before = (hook: string, observe: (task: Task) => unknown): void =>

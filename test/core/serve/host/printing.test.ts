@@ -5,6 +5,7 @@ import {
   posixQuote,
   printBytes,
   shellQuote,
+  withVariable,
   escapeForTerminal,
 } from '../../../../core/host/printing.ts';
 
@@ -33,11 +34,26 @@ describe('terminal output', () => {
     expect(written).toEqual([Uint8Array.of(0x1b, 0x5b, 0x41, 0xff), '\\u001b[A\ufffd', 'é']);
   });
 
-  it('quotes file names for the shells of Windows', () => {
+  const systemModules = 'C:\\Program Files\\WindowsPowerShell\\Modules';
+  it.for([
+    ['Git Bash', { MSYSTEM: 'MINGW64' }, [`'$a'\\''s'`, `'5% "b"\\'`], 'A=1 go'],
+    [
+      'PowerShell',
+      { PSModulePath: `C:\\Users\\a\\Documents\\PowerShell\\Modules;${systemModules}` },
+      [`'$a''s'`, `'5% "b"\\'`],
+      `$env:A='1'; go; $env:A=$null`,
+    ],
+    ['cmd.exe', {}, [`"$a's"`, `"5"^%" ""b""\\\\"`], 'set "A=1" & go & set "A="'],
+  ] as const)('writes commands for %s on Windows', ([, variables, special, line]) => {
     const platform = vi.spyOn(process, 'platform', 'get').mockReturnValue('win32');
-    const quoted = ['a/b.db', 'runs\\a b', "it's", '$a'].map(shellQuote);
+    const env = { SHELL: '', MSYSTEM: '', PSModulePath: systemModules, ...variables };
+    for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
+    const quoted = ['a/b.db', 'runs\\a b', "it's", "$a's", '5% "b"\\'].map(shellQuote);
+    const command = withVariable('A', '1', 'go');
     platform.mockRestore();
-    expect(quoted).toEqual(['a/b.db', '"runs\\a b"', `"it's"`, "'$a'"]);
+    vi.unstubAllEnvs();
+    expect(quoted).toEqual(['a/b.db', '"runs\\a b"', `"it's"`, ...special]);
+    expect(command).toBe(line);
   });
 
   it('quotes file names for a POSIX shell', () => {

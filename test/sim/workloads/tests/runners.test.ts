@@ -201,6 +201,21 @@ describe('the runners of tests()', { tags: 'slow' }, () => {
     expect(info.summary.operations.ok).toBe(4);
   });
 
+  it.each([
+    ['vitest', '1.6.1'],
+    ['vitest', '6.0.0-beta.1'],
+    ['jest', '28.1.3'],
+    ['jest', '31.0.0'],
+  ] as const)('rejects %s %s as a usage error', (runner, version) => {
+    const folder = project({
+      [`app/node_modules/${runner}/package.json`]: JSON.stringify({ version }),
+      'app/a.test.mjs': '',
+    });
+    expect(() => tests(join(folder, 'app'), { runner })).toThrow(
+      expect.objectContaining({ name: 'UsageError', message: expect.stringContaining(`${runner} ${version}`) }),
+    );
+  });
+
   it('finds the files and their configuration', () => {
     const folder = project({
       'package.json': '{ "jest": {} }',
