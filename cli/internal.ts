@@ -49,3 +49,4 @@ export type {
 } from '../sim/trace/summary/fleet_report.ts';
 export { findVersionProblem, storedFormats } from '../sim/base/stored_formats.ts';
 export { migrateResult } from '../sim/search/migrate_results.ts';
+export { decodeText } from '../sim/host/text_file.ts';

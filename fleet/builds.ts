@@ -16,6 +16,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { extract } from 'tar';
 import {
+  decodeText,
   catalogue,
   failureReason,
   type KnownFailuresFile,
@@ -47,7 +48,7 @@ interface Manifest {
 }
 
 const manifestIn = async (folder: string): Promise<Manifest> =>
-  JSON.parse(await readFile(join(folder, 'package.json'), 'utf8'));
+  JSON.parse(decodeText(await readFile(join(folder, 'package.json')), 'package.json'));
 
 /** An installed detcd is complete, and lacks the build script that its `prepack` runs in a clone. */
 async function isInstalledDetcd(folder: string): Promise<boolean> {

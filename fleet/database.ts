@@ -178,7 +178,13 @@ export class Database {
   }
 
   /** Throws UsageError. */
-  static async open({ address, name, creates, waits = false, connections = 4 }: DatabaseOptions): Promise<Database> {
+  static async open({
+    address,
+    name,
+    creates,
+    waits = false,
+    connections = 4,
+  }: DatabaseOptions): Promise<Database> {
     if (!/^[a-z][a-z0-9]{0,29}$/.test(name))
       throw new UsageError('--fleet: expected lowercase letters and digits.');
     const { default: Boss } = await import('pg-boss');

@@ -343,12 +343,12 @@ const programThread = (mode) => ({
 });
 
 /**
- * fast-check and yaml get a CommonJS bundle, which sim/workloads/http/libraries.ts loads
- * synchronously and only on demand.
+ * Large libraries that few runs need get CommonJS bundles, which sim/workloads/http/libraries.ts and
+ * sim/host/parsers.ts load synchronously and only on demand.
  * @type {Plugin}
  */
-const openApiLibraries = {
-  name: 'openapi-libraries',
+const librariesOnDemand = {
+  name: 'libraries-on-demand',
   async closeBundle() {
     await build({
       root,
@@ -358,14 +358,23 @@ const openApiLibraries = {
       plugins: [licenseTexts, recordPackages('program')],
       ssr: { noExternal: true },
       build: {
-        ssr: at('sim/workloads/http/libraries_main.ts'),
-        outDir: at('dist/program/openapi'),
+        ssr: true,
+        outDir: at('dist/program/libraries'),
         minify: true,
         target: 'node20',
         license: { fileName: 'LICENSES.md' },
         rolldownOptions: {
+          input: {
+            openapi: at('sim/workloads/http/libraries_main.ts'),
+            parsers: at('sim/host/parsers_main.ts'),
+          },
           checks: { pluginTimings: false },
-          output: { format: 'cjs', entryFileNames: 'index.cjs', comments: { legal: true, jsdoc: false } },
+          output: {
+            format: 'cjs',
+            entryFileNames: '[name].cjs',
+            chunkFileNames: '[name].cjs',
+            comments: { legal: true, jsdoc: false },
+          },
         },
       },
     });
@@ -385,7 +394,7 @@ export default defineConfig(({ mode }) =>
           copiedAssets,
           mainChunks,
           programThread(mode),
-          openApiLibraries,
+          librariesOnDemand,
           mode !== 'quick' && listedScenarios,
         ],
         mode,

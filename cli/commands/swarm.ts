@@ -534,7 +534,7 @@ function earlierResults({ file, resume, scenarios }: SwarmOptions, session: Sess
   }
   const fingerprints = fingerprintsIn([found]);
   for (const [name, { scenario }] of scenarios) {
-    if (!found.sessions.some((each) => each.scenarios?.includes(name) ?? true)) continue;
+    if (!found.sessions.some((each) => each.scenarios.includes(name))) continue;
     const changed = scenario.origin.code.changesSince(fingerprints.get(name)?.fingerprint ?? {});
     if (changed.length > 0)
       throw new UsageError(

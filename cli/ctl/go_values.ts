@@ -1,5 +1,7 @@
 /** Parses integers, booleans and durations with Go's syntax and error messages. */
-import { booleanLiterals, unitMs } from '../../core/server/flag_values.ts';
+import { parseGoDuration } from '../../core/base/duration.ts';
+import { nsPerMs } from '../../core/limits.ts';
+import { booleanLiterals } from '../../core/server/flag_values.ts';
 
 /** A parse error, with Go's message. */
 export class ValueError extends Error {
@@ -47,20 +49,7 @@ export function parseBool(text: string): boolean {
 
 /** Parses a duration such as `1m30s` or `250ms` into milliseconds. Throws ValueError. */
 export function parseDuration(text: string): number {
-  const sign = text.startsWith('-') ? -1 : 1;
-  const body = text.replace(/^[+-]/, '');
-  if (body === '0') return 0;
-  const parts = [...body.matchAll(/(\d+\.?\d*|\.\d+)([a-zµμ]+)/g)];
-  if (parts.length === 0 || parts.map(([part]) => part).join('') !== body) {
-    if (/^[\d.]+$/.test(body)) throw new ValueError(`time: missing unit in duration ${quoted(text)}`);
-    throw new ValueError(`time: invalid duration ${quoted(text)}`);
-  }
-  let ms = 0;
-  for (const [, number = '', unit = ''] of parts) {
-    const factor = unitMs[unit];
-    if (factor === undefined)
-      throw new ValueError(`time: unknown unit ${quoted(unit)} in duration ${quoted(text)}`);
-    ms += Number(number) * factor;
-  }
-  return sign * ms;
+  const { ns, problem } = parseGoDuration(text);
+  if (problem !== undefined) throw new ValueError(`time: ${problem} ${quoted(text)}`);
+  return ns / nsPerMs;
 }

@@ -4,7 +4,8 @@ import { expectedSeed, seedPattern, singleFaultOf } from '../../sim/base/seed.ts
 import { basename, dirname, join, resolve } from 'node:path';
 import { Option } from 'commander';
 import { type BugId, bugIds, isBugId } from '../../core/bugs.ts';
-import { clientsMax, durationMsMax, membersMax, nsPerMs, nsPerSecond } from '../../core/limits.ts';
+import { parseGoDuration } from '../../core/base/duration.ts';
+import { clientsMax, durationMsMax, membersMax, nsPerMs } from '../../core/limits.ts';
 import { recordPass } from '../../sim/files/passed_runs.ts';
 import { verdictNameOf } from '../../sim/trace/run_info.ts';
 import {
@@ -45,34 +46,18 @@ export function repeated(text: string, previous: readonly string[] = []): readon
   return [...previous, text];
 }
 
-const unitNs: Readonly<Record<string, number>> = {
-  ns: 1,
-  us: 1000,
-  ms: nsPerMs,
-  s: nsPerSecond,
-  m: 60 * nsPerSecond,
-  h: 3600 * nsPerSecond,
-};
-
-/** Parses `1500ms`, `30s`, `10m` or `1h`. */
+/** Parses `1500ms`, `30s`, `1.5m` or `1h30m`. */
 export function parseDurationMs(text: string): number {
-  const [, count, unit = ''] = /^(\d+)(ms|s|m|h)$/.exec(text) ?? [];
-  const ms = (Number(count) * (unitNs[unit] ?? NaN)) / nsPerMs;
-  if (ms >= durationMsMin && ms <= durationMsMax) return ms;
+  const ms = (parseGoDuration(text).ns ?? NaN) / nsPerMs;
+  if (Number.isInteger(ms) && ms >= durationMsMin && ms <= durationMsMax) return ms;
   throw new UsageError(`expected a time from 1s to 24h such as 1500ms, 30s or 10m, got "${text}".`);
 }
 
 /** Parses a virtual time: `12.5s`, `800ms`, `1500000000ns` or `end`. */
 export function parseTimeNs(given: string): number | 'end' {
   if (given === 'end') return given;
-  const match = /^(\d+)(?:\.(\d+))?(ns|us|ms|s|m|h)$/.exec(given);
-  if (match !== null) {
-    const [, whole = '', fraction = '', unit = ''] = match;
-    // Integer arithmetic on the digits, so that 0.1 s is exactly 100,000,000 ns.
-    const scale = BigInt(unitNs[unit] as number);
-    const ns = (BigInt(whole + fraction) * scale) / 10n ** BigInt(fraction.length);
-    if (ns <= BigInt(Number.MAX_SAFE_INTEGER)) return Number(ns);
-  }
+  const { ns = -1 } = parseGoDuration(given);
+  if (ns >= 0 && Number.isSafeInteger(ns)) return ns;
   throw new UsageError(`expected a virtual time such as 12.5s or 800ms, or end, got "${given}".`);
 }
 

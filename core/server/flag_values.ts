@@ -1,5 +1,6 @@
 /** The syntax and the values of etcd's flags, for `detcd etcd serve` and for the simulator's `etcd()`. */
-import type { AutoCompaction } from '../limits.ts';
+import { parseGoDuration } from '../base/duration.ts';
+import { type AutoCompaction, nsPerMs } from '../limits.ts';
 
 /**
  * A usage error in flags, environment variables or files. The CLI prints the message without a stack trace.
@@ -64,27 +65,10 @@ export function checkValue(kind: FlagKind, value: string, place: string): void {
   throw new ConfigError(`invalid value "${value}" for ${place}: expected ${expectations[kind]}`);
 }
 
-/** The units of a Go duration. Go accepts both the micro sign and the Greek mu. */
-export const unitMs: Readonly<Record<string, number>> = {
-  ns: 1e-6,
-  us: 1e-3,
-  µs: 1e-3,
-  μs: 1e-3,
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-};
-
-/** Parses a Go duration such as 1h30m into milliseconds. Returns null if `text` is not a valid duration. */
+/** Parses a flag's duration, such as 1h30m, into milliseconds. Returns null if it is invalid or negative. */
 export function parseDuration(text: string): number | null {
-  if (text === '0') return 0;
-  if (!/^(?:\d+(?:\.\d+)?(?:ns|us|µs|ms|s|m|h))+$/.test(text)) return null;
-  let ms = 0;
-  for (const [, count, unit] of text.matchAll(/(\d+(?:\.\d+)?)(ns|us|µs|ms|s|m|h)/g)) {
-    ms += Number(count) * (unitMs[unit as string] as number);
-  }
-  return Number.isSafeInteger(Math.round(ms)) ? ms : null;
+  const { ns = -1 } = parseGoDuration(text);
+  return ns < 0 ? null : ns / nsPerMs;
 }
 
 const electionMsMax = 50_000;

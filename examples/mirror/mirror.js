@@ -50,7 +50,7 @@ export async function* mirror(hosts, prefix) {
 /** Converts `a/b = 1` to `{ a: { b: '1' } }`. If a key is also a folder, the folder wins. */
 export function treeOf(copy) {
   const root = Object.create(null);
-  for (const key of [...copy.keys()].sort()) {
+  for (const key of [...copy.keys()].sort((a, b) => (a < b ? -1 : 1))) {
     const names = key.split('/').filter(Boolean);
     const last = names.pop();
     let folder = root;

@@ -6,7 +6,7 @@ import { describe } from 'vitest';
 const configuration = (name: string, names: readonly string[], syncInterval: string) => `
   server_name: ${name}
   jetstream { store_dir: /data, max_mem: 64MB, max_file: 1GB, sync_interval: "${syncInterval}" }
-  cluster { name: example, port: 6222, routes: [${names.map((each) => `"nats://${each}:6222"`)}] }`;
+  cluster { name: example, port: 6222, routes: [${names.map((each) => `"nats://${each}:6222"`).join()}] }`;
 
 const powerFailure = (syncInterval: string) =>
   scenario({

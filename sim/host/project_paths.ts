@@ -6,6 +6,7 @@ import { setSourceFiles } from '../run/world/location.ts';
 import type { SourceFile } from '../trace/violation.ts';
 import { packageOf } from './mounts.ts';
 import { recordIn } from './inputs.ts';
+import { decodeText } from './text_file.ts';
 
 const named = new Map<string, SourceFile>();
 
@@ -54,7 +55,8 @@ function nameFile(path: string): SourceFile {
 
 function packageName(folder: string): string | undefined {
   try {
-    const { name } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { name?: unknown };
+    const path = join(folder, 'package.json');
+    const { name } = JSON.parse(decodeText(readFileSync(path), path)) as { name?: unknown };
     return typeof name === 'string' && name !== '' ? name : undefined;
   } catch {
     // A missing or malformed manifest must not hide the failure that is being reported.

@@ -1,12 +1,12 @@
 /** Turns `EtcdOptions.configFile` into flags, because the etcd service itself reads no files. */
 import { isUsageError, UsageError } from '../base/usage_error.ts';
 import { findProgram } from '../host/host_paths.ts';
+import { parsers } from '../host/parsers.ts';
 import { readText } from '../host/text_file.ts';
 import type { EtcdOptions } from '../services/etcd/service.ts';
 import { flagRules, plainName } from '../services/etcd/state/flag_table.ts';
 import { argumentsOf } from '../services/etcd/state/flags.ts';
 import { fieldsOf, listOf } from '../workloads/http/document.ts';
-import { libraries } from '../workloads/http/libraries.ts';
 
 /** Returns the options with the file's settings before the `flags`. `stack` locates the calling file. */
 export function withConfigFile(options: EtcdOptions, stack: string | undefined): EtcdOptions {
@@ -28,8 +28,8 @@ export function withConfigFile(options: EtcdOptions, stack: string | undefined):
 }
 
 function argumentsIn(text: string): string[] {
-  if (/^(export )?ETCD_\w+=/m.test(text)) return argumentsOf(text);
-  const fields = fieldsOf(libraries().parseYaml(text));
+  if (/^[ \t]*(export +)?ETCD_\w+=/m.test(text)) return argumentsOf(text);
+  const fields = fieldsOf(parsers().parseYaml(text));
   return fields['kind'] === 'Pod' ? commandOf(fields['spec']) : Object.entries(fields).flatMap(flagOf);
 }
 

@@ -85,7 +85,7 @@ export function collect(
     for (const session of sessions) {
       Object.assign(defaults, session.defaults);
       if (checkGoals) goalRuns = Math.max(goalRuns, session.goalRuns);
-      for (const name of session.scenarios ?? Object.keys(session.sources)) {
+      for (const name of session.scenarios) {
         const [source, known] = [session.sources[name], sources[name]];
         if (seen.has(name) && (known === undefined) !== (source === undefined))
           throw new UsageError(
@@ -164,7 +164,7 @@ function allowingControls(runs: readonly SwarmResult[]): readonly SwarmResult[] 
 
 function conflictsIn(files: readonly ResultsFile[]): Omit<Reason, 'outcome'>[] {
   const builds = files.flatMap(({ sessions }) =>
-    sessions.map(({ build, fingerprints = {} }) => Object.values(fingerprints)[0]?.[ownBuildName] ?? build),
+    sessions.map(({ build, fingerprints }) => Object.values(fingerprints)[0]?.[ownBuildName] ?? build),
   );
   if (new Set(builds).size > 1) return [differentCode([ownBuildName])];
   return [...fingerprintsIn(files)].flatMap(([scenario, { conflicts }]) =>

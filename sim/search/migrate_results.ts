@@ -42,6 +42,19 @@ export function migrateResult(value: unknown): unknown {
   };
 }
 
+/** Completes the early sessions of a file, which named neither their scenarios nor the code of those. */
+export function migrateSessions<Session extends { readonly sources: object }>(
+  sessions: readonly Session[],
+  results: readonly { readonly scenario: string; readonly canary: boolean }[],
+): Session[] {
+  const ran = new Set(results.filter(({ canary }) => !canary).map(({ scenario }) => scenario));
+  return sessions.map((session) => ({
+    fingerprints: {},
+    scenarios: [...new Set([...Object.keys(session.sources), ...ran])],
+    ...session,
+  }));
+}
+
 /**
  * The outage's start and its faults were not stored. No summary of results shows the start, which is set to
  * 0.

@@ -17,7 +17,7 @@ import {
   healthShape,
   messageSchema,
 } from '../trace/run_info_schema.ts';
-import { migrateResult } from './migrate_results.ts';
+import { migrateResult, migrateSessions } from './migrate_results.ts';
 import type { Shard, SwarmResult } from './swarm.ts';
 import {
   failurePatternSchema,
@@ -38,8 +38,8 @@ export interface SessionLine {
   readonly build: string;
   /** Identifies the directory in which it was written, which a copy does not share (see `stampOf`). */
   readonly stamp?: string;
-  /** By scenario name: the fingerprint that is known before any run. Absent in files from older builds. */
-  readonly fingerprints?: Readonly<Record<string, Fingerprint>>;
+  /** By scenario name: the fingerprint that is known before any run. */
+  readonly fingerprints: Readonly<Record<string, Fingerprint>>;
   /** By scenario name: its own sizes, which a reproduce command omits. */
   readonly defaults?: Readonly<Record<string, ScenarioSizes>>;
   /** Overrides of the scenarios' sizes. */
@@ -57,8 +57,7 @@ export interface SessionLine {
   /** The number of runs that a scenario needs before its goals are checked. 0 disables the check. */
   readonly goalRuns: number;
   readonly shard: Shard;
-  /** Absent in files from older builds. */
-  readonly scenarios?: readonly string[];
+  readonly scenarios: readonly string[];
   /** The number of runs in the file once this shard is complete. Absent for a time-limited swarm. */
   readonly runs?: number;
   /** Set if the session is limited by time or by work. It is then complete only with an `end` line. */
@@ -191,7 +190,7 @@ export function fingerprintsIn(
     unions.get(name)?.add(added);
   };
   for (const { sessions, results } of files) {
-    for (const { fingerprints = {} } of sessions)
+    for (const { fingerprints } of sessions)
       for (const [name, each] of Object.entries(fingerprints)) add(name, each);
     for (const result of results) if (!result.canary) add(result.scenario, result.fingerprint);
   }
@@ -213,7 +212,7 @@ export function withVariantLabel(file: ResultsFile): ResultsFile {
       fingerprints: renamed(session.fingerprints),
       defaults: renamed(session.defaults),
       // A built-in scenario has no source, and commands take its name.
-      sources: { [label]: Object.values(session.sources)[0] ?? { path: session.scenarios?.[0] ?? label } },
+      sources: { [label]: Object.values(session.sources)[0] ?? { path: session.scenarios[0] ?? label } },
     })),
   };
 }
@@ -253,7 +252,8 @@ export function parseResults(path: string, text: string): ResultsFile {
     throw new ResultsError(
       msg('results/empty', '{path}: expected the results of `detcd swarm`, found none', { path }),
     );
-  return { path, sessions, results, elapsedMs: earlierSessionsMs + sessionMs, isCutShort, wholeBytes };
+  const elapsedMs = earlierSessionsMs + sessionMs;
+  return { path, sessions: migrateSessions(sessions, results), results, elapsedMs, isCutShort, wholeBytes };
 }
 
 /** Parses and validates the line with this number. The first must start a session. Throws ResultsError. */

@@ -357,7 +357,11 @@ class RunningTest {
   private commandFor(seed: string): string {
     // Test runners treat the name filter as a regular expression.
     const pattern = shellQuote(this.name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
-    return withVariable('DETCD_SEED', seed, commandOf[this.context.runner](shellQuote(this.relativePath), pattern));
+    return withVariable(
+      'DETCD_SEED',
+      seed,
+      commandOf[this.context.runner](shellQuote(this.relativePath), pattern),
+    );
   }
 
   close(): void {

@@ -153,7 +153,8 @@ export function simTestOf(
         declared.afterTest();
       } catch (error) {
         record(outcomes.get(error as Error) ?? { status: 'failed', summary: messageOfError(error).message });
-        if (error instanceof SimTestError || error instanceof UsageError) setStack(error, { frame, file }, runner);
+        if (error instanceof SimTestError || error instanceof UsageError)
+          setStack(error, { frame, file }, runner);
         throw error;
       }
     });

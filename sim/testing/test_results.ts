@@ -106,6 +106,7 @@ export class TestResults {
     const session = {
       ...given,
       scenarios: [name],
+      fingerprints: {},
       defaults: { [name]: this.options.defaults },
       sources: { [name]: { path: this.options.path } },
     };
@@ -132,7 +133,7 @@ export class TestResults {
     const { scenario, code, onChanged } = this.options;
     const earlier = ignoringErrors(() => readResults(path));
     if (earlier === undefined) return undefined;
-    const { fingerprint = {} } = fingerprintsIn([earlier]).get(session.scenarios?.[0] ?? '') ?? {};
+    const { fingerprint = {} } = fingerprintsIn([earlier]).get(session.scenarios[0] ?? '') ?? {};
     const changed = code.changesSince(fingerprint, own);
     if (changed.length > 0) {
       onChanged(changed);

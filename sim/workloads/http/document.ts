@@ -3,7 +3,7 @@ import { dirname, relative, resolve } from 'node:path';
 import { UsageError } from '../../base/input.ts';
 import { parseJson } from '../../base/parse_json.ts';
 import { hostFiles } from '../../host/inputs.ts';
-import { libraries } from './libraries.ts';
+import { parsers } from '../../host/parsers.ts';
 import { decodeText, readText } from '../../host/text_file.ts';
 
 /** An object of the document. Real documents often break the specification, so no field has a type. */
@@ -103,7 +103,7 @@ export class OpenApiDocument {
         ? JSON.parse(text)
         : (parseJson(text) ??
           embeddedDocument(text) ??
-          libraries().parseYaml(text, {
+          parsers().parseYaml(text, {
             merge: true,
             uniqueKeys: false,
             maxAliasCount: -1,

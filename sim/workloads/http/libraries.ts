@@ -1,5 +1,5 @@
 /**
- * The build's copies of fast-check and yaml. Only a workload with an OpenAPI document loads them. The user's
+ * The build's copy of fast-check. Only a workload with an OpenAPI document loads it. The user's
  * own fast-check is not used, because its version would change the requests of every seed.
  */
 import { createRequire } from 'node:module';
@@ -9,9 +9,9 @@ import type * as Libraries from './libraries_main.ts';
 
 let loaded: typeof Libraries | undefined;
 
-/** Loads the libraries synchronously, at the first call. */
+/** Loads the bundle synchronously, at the first call. */
 export function libraries(): typeof Libraries {
   return (loaded ??= createRequire(import.meta.url)(
-    fileURLToPath(new URL('dist/program/openapi/index.cjs', packageRoot)),
+    fileURLToPath(new URL('dist/program/libraries/openapi.cjs', packageRoot)),
   ) as typeof Libraries);
 }

@@ -1,7 +1,8 @@
 /** Finds a Node project's test files on the host, with the runner and the configuration of each. */
 import { readdirSync, realpathSync } from 'node:fs';
-import { basename, dirname, join, relative, resolve } from 'node:path';
+import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import { hostFiles, isDirectory, isFile } from '../../host/inputs.ts';
+import { parsers } from '../../host/parsers.ts';
 import type { TestSettings } from '../../runtimes/node/launch/executable.ts';
 import { findInstalled, readJson, stringsOf } from '../../runtimes/node/launch/project.ts';
 
@@ -23,30 +24,21 @@ const commonWords = ['jest', 'vite', 'vitest', 'config', 'package'];
 export function findTestFiles(pattern: string): string[] {
   if (isFile(pattern)) return [realpathSync(pattern)];
   const glob = isDirectory(pattern) ? join(pattern, '**', '*{.,-,_}{test,spec,e2e}.*') : pattern;
-  return (
-    expand(glob)
-      .filter((path) => /(?<!\.d)\.[cm]?[jt]sx?$/.test(path) && isFile(path))
-      // A pattern often matches the simulation test itself.
-      .filter((path) => !/['"]detcd(?:\/vitest)?['"]/.test(hostFiles.text(path)))
-      .map((path) => realpathSync(path))
-      .sort()
-  );
+  const modules = expand(glob)
+    .filter((path) => /(?<!\.d)\.[cm]?[jt]sx?$/.test(path) && isFile(path))
+    // A pattern often matches the simulation test itself.
+    .filter((path) => !/['"]detcd(?:\/vitest)?['"]/.test(hostFiles.text(path)));
+  return [...new Set(modules.map((path) => realpathSync(path)))].sort();
 }
 
-/** Expands `{a,b}`, `**`, `*` and `?`. Wildcards skip node_modules and hidden names. */
+/** Expands an absolute glob. Wildcards skip node_modules and hidden names. */
 function expand(pattern: string): string[] {
-  const [braces, choices = ''] = /\{([^{}]*)\}/.exec(pattern) ?? [];
-  if (braces !== undefined)
-    return choices.split(',').flatMap((each) => expand(pattern.replace(braces, each)));
-  if (!/[*?]/.test(pattern)) return [pattern];
-  const [folders, name] = [expand(dirname(pattern)), basename(pattern)];
-  if (name === '**') return folders.flatMap(treeOf);
-  const escaped = name.replaceAll(/[.+^$()|[\]\\]/g, '\\$&');
-  const matcher = new RegExp(`^${escaped.replaceAll('?', '.').replaceAll('*', '.*')}$`);
-  return folders.flatMap(childrenOf).filter((path) => matcher.test(basename(path)));
+  // The directories that exist are no part of the glob, because their names may have brackets.
+  let cwd = dirname(pattern);
+  while (!isDirectory(cwd) && cwd !== dirname(cwd)) cwd = dirname(cwd);
+  const options = { cwd, absolute: true, expandDirectories: false, ignore: '**/node_modules/**' };
+  return parsers().globSync(relative(cwd, pattern).replaceAll(sep, '/'), options);
 }
-
-const treeOf = (path: string): string[] => [path, ...childrenOf(path).flatMap(treeOf)];
 
 /** The listing is no input of a run, because a run's own reports would change it. */
 function childrenOf(folder: string): string[] {

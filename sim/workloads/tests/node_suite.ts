@@ -48,7 +48,9 @@ const supportedMajors = { jest: { oldest: 29, newest: 30 }, vitest: { oldest: 2,
 function requireRunner(runner: keyof typeof supportedMajors, file: string, subject: string): void {
   const folder = findInstalled(dirname(file), runner);
   if (folder === undefined)
-    throw new UsageError(`${subject} needs ${runner}, which is not installed. Install it, or set \`runner\`.`);
+    throw new UsageError(
+      `${subject} needs ${runner}, which is not installed. Install it, or set \`runner\`.`,
+    );
   const { version = 'of an unknown version' } = stringsOf(readJson(join(folder, 'package.json')));
   const [major, { oldest, newest }] = [Number.parseInt(version, 10), supportedMajors[runner]];
   if (major >= oldest && major <= newest) return;

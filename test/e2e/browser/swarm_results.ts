@@ -8,6 +8,8 @@ const session: SessionLine = {
   build: 'test',
   bugs: [],
   sources: {},
+  scenarios: [],
+  fingerprints: {},
   goalRuns: 2,
   shard: { number: 1, count: 1 },
 };

@@ -26,7 +26,7 @@ describe('installed alone', () => {
       bomFormat: 'CycloneDX',
       metadata: { component: { name: 'detcd', version } },
     });
-    const licences = ['program/', 'program/openapi/', 'viz/', 'viz/assets/docs-']
+    const licences = ['program/', 'program/libraries/', 'viz/', 'viz/assets/docs-']
       .map((prefix) => installed(`dist/${prefix}LICENSES.md`))
       .concat(installed('dist/viz/standalone.html'))
       .join('\n');

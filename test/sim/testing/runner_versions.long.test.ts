@@ -7,11 +7,24 @@ import { sh, write } from '../../e2e/package/installed.ts';
 import { root } from '../../tidy/sources.ts';
 
 const runners = {
-  vitest: { from: 'detcd/vitest', api: 'vitest', mocks: 'vi', command: 'npx vitest run --reporter=default --reporter=github-actions' },
-  jest: { from: 'detcd', api: '@jest/globals', mocks: 'jest', command: 'npx --node-options=--experimental-vm-modules jest' },
+  vitest: {
+    from: 'detcd/vitest',
+    api: 'vitest',
+    mocks: 'vi',
+    command: 'npx vitest run --reporter=default --reporter=github-actions',
+  },
+  jest: {
+    from: 'detcd',
+    api: '@jest/globals',
+    mocks: 'jest',
+    command: 'npx --node-options=--experimental-vm-modules jest',
+  },
 };
 
-const ownTests = (api: string, mocks: string): string => `import { describe, expect, it, ${mocks} } from '${api}';
+const ownTests = (
+  api: string,
+  mocks: string,
+): string => `import { describe, expect, it, ${mocks} } from '${api}';
   describe.each([1])('suite %i', () => {
     it('responds', async () => expect((await fetch('http://localhost:3000/')).status).toBe(200));
     it.skip('is skipped', () => {});
@@ -60,7 +73,9 @@ it.for([
   });
   const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const packages = Object.entries({ ...dependencies, [name]: version }).map((pair) => `"${pair.join('@')}"`);
-  expect(await sh(`npm install --no-audit --ignore-scripts ${packages.join(' ')}`, folder)).toMatchObject({ code: 0 });
+  expect(await sh(`npm install --no-audit --ignore-scripts ${packages.join(' ')}`, folder)).toMatchObject({
+    code: 0,
+  });
   // A runner would transform a detcd that is only linked.
   for (const path of ['package.json', 'dist/program', 'dist/viz/standalone.html', 'core/serve/proto'])
     cpSync(join(root, path), join(folder, 'node_modules/detcd', path), { recursive: true });
@@ -72,7 +87,10 @@ it.for([
   const { output } = await sh(command, folder);
   expect(output).toMatch(/Tests:? +2 failed\W+1 passed/);
   if (name === 'vitest')
-    expect([...output.matchAll(/^::error file=.*?sim\.test\.mjs,.*?,line=(\d+)/gm)].map(([, line]) => line), output).toEqual(['6', '7']);
+    expect(
+      [...output.matchAll(/^::error file=.*?sim\.test\.mjs,.*?,line=(\d+)/gm)].map(([, line]) => line),
+      output,
+    ).toEqual(['6', '7']);
   const reproduce = /reproduce +(.*)/.exec(output)?.[1] ?? '';
   expect((await sh(reproduce, folder)).output).toMatch(/Tests:? +1 failed\W+2 skipped/);
 });

@@ -139,7 +139,9 @@ describe('simTest', () => {
     const message = await failureOf({ seeds: 10 });
     expect(started).toEqual(['1', '2', '3', '1', '3']);
     expect(message).toMatch(/^seed 3: there was a three \(scenario\/check/);
-    expect(message).toMatch(/reproduce .*DETCD_SEED='?3\b.* npx vitest run .*store\.test\.ts -t .all is well/);
+    expect(message).toMatch(
+      /reproduce .*DETCD_SEED='?3\b.* npx vitest run .*store\.test\.ts -t .all is well/,
+    );
     expect(message).not.toContain('npx detcd run');
     expect(failuresPathOf(testPath)).toBe(join(folder, 'testdata', 'store.seeds.json'));
     expect(storedSeeds()).toEqual({ 'all is well': ['3'] });

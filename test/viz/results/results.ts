@@ -8,6 +8,8 @@ export const session: SessionLine = {
   build: '0.1.0',
   bugs: [],
   sources: {},
+  scenarios: [],
+  fingerprints: {},
   goalRuns: 2,
   shard: { number: 1, count: 1 },
 };

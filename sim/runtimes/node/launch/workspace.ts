@@ -7,7 +7,10 @@
  */
 import { dirname, join, posix, relative, sep } from 'node:path';
 import { BoundedMap } from '../../../base/bounded_map.ts';
-import { cacheEntriesMax, hostFiles, recordIn } from '../../../host/inputs.ts';
+import { cacheEntriesMax, isFile, recordIn } from '../../../host/inputs.ts';
+import { parsers } from '../../../host/parsers.ts';
+import { readText } from '../../../host/text_file.ts';
+import { readJson } from './project.ts';
 
 /** The place of one package. */
 export interface PackagePlace {
@@ -30,45 +33,31 @@ export function placeOfPackage(folder: string): PackagePlace {
 function findPlace(folder: string): PackagePlace {
   for (let root = dirname(folder); root !== dirname(root); root = dirname(root)) {
     const path = relative(root, folder).replaceAll(sep, '/');
-    const last = memberPatternsOf(root).findLast((pattern) => matchesGlob(pattern.replace(/^!/, ''), path));
+    const last = memberPatternsOf(root).findLast((pattern) => namesMember(pattern, path));
     if (last?.startsWith('!') === false) return { root, home: posix.join('/app', path) };
   }
   return { root: folder, home: '/app' };
 }
 
+/** The field `workspaces` in Yarn's long form, or pnpm's file. */
+type Members = { readonly packages?: unknown } | null | undefined;
+
 function memberPatternsOf(root: string): string[] {
-  const textOf = (name: string): string =>
-    hostFiles.entry(join(root, name))?.isDirectory === false ? hostFiles.text(join(root, name)) : '';
+  const pnpmFile = join(root, 'pnpm-workspace.yaml');
   try {
-    // The list ends at the next key. Its items are in block or in flow style.
-    const [, list] = /^packages:([^]*?)(?=^\w|(?![^]))/m.exec(textOf('pnpm-workspace.yaml')) ?? [];
-    if (list !== undefined) return list.replaceAll(/#.*/g, '').match(/(?:\{[^}]*\}|[^\s'",[\]{}])+/g) ?? [];
-    const { workspaces } = JSON.parse(textOf('package.json') || '{}') as {
-      workspaces?: { packages?: unknown };
-    };
-    return [workspaces?.packages ?? workspaces].flat().filter((each) => typeof each === 'string');
+    const pnpm = isFile(pnpmFile)
+      ? (parsers().parseYaml(readText(pnpmFile), { logLevel: 'error' }) as Members)
+      : null;
+    const members = pnpm?.packages ?? readJson(join(root, 'package.json'))?.['workspaces'];
+    return [(members as Members)?.packages ?? members].flat().filter((each) => typeof each === 'string');
   } catch {
     // A manifest that cannot be read may belong to an unrelated project.
     return [];
   }
 }
 
-function matchesGlob(pattern: string, path: string): boolean {
-  const sources: Record<string, string> = {
-    '**/': '(?:.*/)?',
-    '**': '.*',
-    '*': '[^/]*',
-    '{': '(?:',
-    ',': '|',
-    '}': ')',
-  };
-  const source = pattern
-    .replaceAll(/^\.\/|\/$/g, '')
-    .replaceAll(/\*\*\/?|[^\w/]/g, (token) => sources[token] ?? `\\${token}`);
-  try {
-    return new RegExp(`^(?:${source})$`).test(path);
-  } catch {
-    // An unbalanced brace, in a manifest that may belong to an unrelated project.
-    return false;
-  }
+/** Whether a pattern names the directory, to include it or to exclude it. */
+function namesMember(pattern: string, path: string): boolean {
+  const glob = posix.normalize(pattern.replace(/^!/, '').replaceAll('\\', '/')).replaceAll(/^\/|\/$/g, '');
+  return glob !== '' && parsers().matchesGlob(path, glob);
 }

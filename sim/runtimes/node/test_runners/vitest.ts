@@ -30,7 +30,16 @@ interface Vitest extends Readonly<Record<string, unknown>> {
 
 const globalNames = [
   ['suite', 'describe', 'test', 'it', 'expect', 'assert', 'chai', 'expectTypeOf', 'vi', 'vitest'],
-  ['beforeAll', 'afterAll', 'beforeEach', 'afterEach', 'aroundAll', 'aroundEach', 'onTestFailed', 'onTestFinished'],
+  [
+    'beforeAll',
+    'afterAll',
+    'beforeEach',
+    'afterEach',
+    'aroundAll',
+    'aroundEach',
+    'onTestFailed',
+    'onTestFinished',
+  ],
 ].flat();
 const fakedByDefault = ['Timeout', 'Interval', 'Immediate'].flatMap((each) => [`set${each}`, `clear${each}`]);
 

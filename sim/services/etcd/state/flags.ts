@@ -12,6 +12,7 @@ import {
 } from '../../../../core/server/flag_values.ts';
 import { msg } from '../../../base/message.ts';
 import { hintFor, nearName } from '../../../base/near_name.ts';
+import { splitWords } from '../../../base/split_words.ts';
 import { UsageError } from '../../../base/usage_error.ts';
 import type { World } from '../../../run/world/world.ts';
 import type { MemberSettings } from '../workload/scenario.ts';
@@ -66,9 +67,7 @@ export function argumentsOf(flags: string | readonly string[]): string[] {
 }
 
 function wordsOf(text: string): string[] {
-  const withoutComments = text.replaceAll(/(^|\s)#.*/g, '');
-  const words = withoutComments.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? [];
-  return words
+  return splitWords(text.replaceAll(/(^|\s)#.*/g, ''))
     .filter((word) => !['\\', '-', 'export'].includes(word))
     .map((word) => word.replaceAll(/["']/g, ''));
 }

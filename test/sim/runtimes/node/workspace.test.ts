@@ -23,6 +23,9 @@ it.each([
   [{ 'package.json': '{ "workspaces": { "packages": ["./packages/api/"] } }' }, 'main.js'],
   [{ 'pnpm-workspace.yaml': "packages:\n  # apps\n  - 'packages/**'\ncatalog:\n  a: '!packages/*'\n" }, '.'],
   [{ 'package.json': '{ "workspaces": ["packages/**/*"] }' }, '.'],
+  [{ 'package.json': '\uFEFF{ "workspaces": ["packages/[a-z]*"] }\r\n' }, '.'],
+  [{ 'package.json': JSON.stringify({ workspaces: ['', 'packages\\+(api|web)'] }) }, '.'],
+  [{ 'pnpm-workspace.yaml': '\uFEFF---\r\n\r\n"packages":\r\n- \'packages/[a-z]*\' # café\r\n' }, '.'],
   [{ 'pnpm-workspace.yaml': 'packages: [docs, "{apps,packages}/*"]' }, 'main.js'],
 ])('sees all of the workspace %j, when started as %s', (files, program) => {
   expect(outputIn(files, program)).toEqual(['/app/packages/api /app/packages/api true given']);

@@ -21,6 +21,8 @@ const session: SessionLine = {
   build: '0.1.0',
   bugs: [],
   sources: {},
+  scenarios: [],
+  fingerprints: {},
   goalRuns: 2,
   shard: { number: 1, count: 1 },
 };
@@ -174,7 +176,11 @@ describe('the text and HTML reports', () => {
   ];
 
   const linesOf = (name: string, runs: typeof results, verbose = false): string[] => {
-    const path = written(`${name}.jsonl`, runs, { ...session, sources: source });
+    const path = written(`${name}.jsonl`, runs, {
+      ...session,
+      sources: source,
+      scenarios: Object.keys(source),
+    });
     return formatSwarmReport(collect([readResults(path)]), (plain) => plain, verbose).split('\n');
   };
 
@@ -237,7 +243,11 @@ describe('the text and HTML reports', () => {
   });
 
   it('produce a self-contained page that escapes its contents', () => {
-    const path = written('page.jsonl', results, { ...session, sources: source });
+    const path = written('page.jsonl', results, {
+      ...session,
+      sources: source,
+      scenarios: Object.keys(source),
+    });
     const page = writeResultsPage(collect([readResults(path)])) ?? '';
     expect(JSON.stringify(resultsIn(page))).toContain('get(<key1>)');
     expect(readFileSync(path, 'utf8').split('\n')).toHaveLength(6);

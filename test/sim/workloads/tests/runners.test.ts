@@ -1,3 +1,4 @@
+import { realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { findConfig, findTestFiles } from '../../../../sim/workloads/tests/node_files.ts';
@@ -212,8 +213,34 @@ describe('the runners of tests()', { tags: 'slow' }, () => {
       'app/a.test.mjs': '',
     });
     expect(() => tests(join(folder, 'app'), { runner })).toThrow(
-      expect.objectContaining({ name: 'UsageError', message: expect.stringContaining(`${runner} ${version}`) }),
+      expect.objectContaining({
+        name: 'UsageError',
+        message: expect.stringContaining(`${runner} ${version}`),
+      }),
     );
+  });
+
+  it.each([
+    ['t/*.test.m[jt]s', ['t/a.test.mjs', 't/b.test.mts']],
+    ['**/*.{test,spec}.?(c|m)[jt]s?(x)', ['t/[id]/é.spec.tsx', 't/a.test.mjs', 't/b.test.mts']],
+    ['t/[id]/*', ['t/[id]/é.spec.tsx']],
+    ['t/!(a).test.*', ['t/b.test.mts']],
+    ['{t/a,missing/b}.test.mjs', ['t/a.test.mjs']],
+    ['missing/*.js', []],
+  ])('expands the glob %s', (glob, expected) => {
+    const names = [
+      't/a.test.mjs',
+      't/b.test.mts',
+      't/[id]/é.spec.tsx',
+      '.cache/c.test.js',
+      't/node_modules/d.test.js',
+    ];
+    const base = 'my (old) app [2]';
+    const folder = join(
+      realpathSync(project(Object.fromEntries(names.map((name) => [`${base}/${name}`, ''])))),
+      base,
+    );
+    expect(findTestFiles(join(folder, glob))).toEqual(expected.map((name) => join(folder, name)));
   });
 
   it('finds the files and their configuration', () => {
