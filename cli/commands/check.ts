@@ -6,8 +6,6 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
-import { gzipSync } from 'node:zlib';
 import { packageRoot } from '../../core/host/package_root.ts';
 import { printError } from '../../core/host/printing.ts';
 import { HistoryFormatError } from '../../sim/checkers/history/file_reading.ts';
@@ -57,6 +55,9 @@ import { HistoryDecoder } from '../../sim/files/history_text.ts';
 import { StepProgress } from '../shared/step_progress.ts';
 import { execute } from './run.ts';
 import { reportPage } from '../../sim/files/run_files.ts';
+import { findMemoryShortage, mebibyte } from '../../sim/world/host_memory.ts';
+import { ranOutOfMemory } from '../../sim/trace/run_info.ts';
+import { compress } from '../../sim/files/compress.ts';
 
 interface CheckFlags extends RunFlags {
   readonly model?: string;
@@ -239,7 +240,7 @@ function checkFile(path: string, flags: CheckFlags): CheckedHistory | InvalidFil
   const requested = { ...(model === undefined ? {} : { model }), ...(keys === undefined ? {} : { keys }) };
   const progress = new StepProgress('check');
   const onLine = (line: number): void => {
-    requireHeapSpace(line);
+    requireMemory(line);
     progress.show(`${path}: reading line ${grouped(line)}`);
   };
   const showChecking = (): void =>
@@ -263,26 +264,16 @@ function checkFile(path: string, flags: CheckFlags): CheckedHistory | InvalidFil
   }
 }
 
-/** An upper bound on V8's young generation. Node reports only the limit of the whole heap. */
-const youngBytesMax = (Number.parseInt(process.versions.node, 10) >= 23 ? 192 : 48) * 2 ** 20;
-
-/**
- * Throws HistoryFormatError before the heap fills up, because Node would abort without a useful message.
- * Checking needs about 1.5 times the memory of the parsed history.
- */
-function requireHeapSpace(line: number): void {
-  const { heap_size_limit: allBytes } = getHeapStatistics();
-  const limitBytes = Math.max(allBytes - youngBytesMax, allBytes / 4);
-  const usedBytes = getHeapSpaceStatistics()
-    .filter(({ space_name }) => !space_name.startsWith('new_'))
-    .reduce((sum, { space_used_size }) => sum + space_used_size, 0);
-  if (usedBytes < limitBytes * 0.6) return;
-  const expected = `a history that fits into a heap of ${Math.round(limitBytes / 2 ** 20)} MiB`;
-  throw new HistoryFormatError(
-    line,
-    expected,
-    'a larger one: raise the limit with NODE_OPTIONS=--max-old-space-size=MIB',
-  );
+/** Throws HistoryFormatError before the memory is full, because Node would abort without a useful message. */
+function requireMemory(line: number): void {
+  const shortage = findMemoryShortage();
+  if (shortage === undefined) return;
+  const size = `${Math.round(shortage.limitBytes / mebibyte)} MiB`;
+  const [space, fix] =
+    shortage.kind === 'heap'
+      ? [`a heap of ${size}`, 'raise the limit with NODE_OPTIONS=--max-old-space-size=MIB']
+      : [`this computer's ${size}`, 'check it where there is more memory'];
+  throw new HistoryFormatError(line, `a history that fits into ${space}`, `a larger one: ${fix}`);
 }
 
 function isFolder(path: string): boolean {
@@ -343,7 +334,7 @@ function writeTimeline(
   { file, recorded, result }: CheckedHistory,
 ): string | null {
   const run = historyTimeline(basename(file), recorded, result);
-  const html = run === null ? null : reportPage(gzipSync(encodeRunFile(run)));
+  const html = run === null ? null : reportPage(compress(encodeRunFile(run)));
   if (html === null) return null;
   const path = page.replace(/(?:\.html)?$/, `.${number}.html`);
   writeOutput('--html', path, html);
@@ -401,8 +392,20 @@ function checkDeterminism([name = '', ...more]: readonly string[], flags: CheckF
   const { scenario } = request;
   const json = flags.json === true;
   const one = execute(request, !json).file;
-  const two = execute(request, !json).file;
+  const two = ranOutOfMemory(one.info) ? one : execute(request, !json).file;
   const [first, second] = [one.info, two.info];
+  if (ranOutOfMemory(second)) {
+    if (json) printJson({ scenario: scenario.name, seed: request.seed, verdict: second.verdict });
+    else
+      print(
+        formatVerdict(
+          'inconclusive',
+          'a run stopped for lack of memory: try a shorter --duration',
+          styleFor(process.stdout),
+        ),
+      );
+    return exitCodes.inconclusive;
+  }
   const third = digestInNewProcess([name, ...runArguments(flags)]);
   const digests = { first: first.digest, second: second.digest, newProcess: third };
   const same = first.digest === second.digest && first.digest === third;

@@ -1,7 +1,6 @@
 /** `detcd export`: writes a run as a test (cli/export_test), or converts its trace to another format. */
 import { closeSync, mkdirSync, openSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, extname } from 'node:path';
-import { gzipSync } from 'node:zlib';
 import { Option } from 'commander';
 import { chromeTrace } from '../../sim/trace/chrome_trace.ts';
 import { encodeRunFile, type RunFile } from '../../sim/trace/codec.ts';
@@ -18,6 +17,7 @@ import { runOptions, sharedOption, traceOptions } from '../shared/flags.ts';
 import { readRun, runHelp } from '../shared/saved_run.ts';
 import { scenarioExtensions } from '../../sim/load/scenario_file.ts';
 import { exportTest, type ExportTestFlags } from '../export_test/write_test.ts';
+import { compress } from '../../sim/files/compress.ts';
 
 interface Format {
   /** The value of `--format`. */
@@ -34,7 +34,7 @@ const formats: readonly Format[] = [
     name: 'trace',
     extension: '.detcd',
     description: 'a trace',
-    chunks: (file) => [gzipSync(encodeRunFile(file), { level: 6 })],
+    chunks: (file) => [compress(encodeRunFile(file))],
   },
   { name: 'jsonl.gz', extension: '.jsonl.gz', description: 'JSON lines, gzipped', chunks: gzippedLines },
   { name: 'jsonl', extension: '.jsonl', description: 'JSON lines', chunks: jsonLines },
@@ -152,5 +152,5 @@ function writeChunks(path: string, chunks: Iterable<string | Uint8Array>): void 
  */
 function gzippedLines(file: RunFile): Uint8Array[] {
   const chunks = Array.from(jsonLines(file), (chunk) => Buffer.from(chunk));
-  return [gzipSync(Buffer.concat(chunks), { level: 6 })];
+  return [compress(Buffer.concat(chunks))];
 }

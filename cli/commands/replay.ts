@@ -38,6 +38,7 @@ import type { RunMoment } from '../../sim/trace/queries/listings.ts';
 import { summaryOf } from '../../sim/trace/summary/summary.ts';
 import { matchReplay } from '../../sim/trace/replay_match.ts';
 import { recordedFailure, selectFailure } from '../../sim/trace/failure.ts';
+import { ranOutOfMemory } from '../../sim/trace/run_info.ts';
 
 interface ReplayFlags extends ForkFlags, DiffFlags {
   readonly at?: RunMoment | 'end';
@@ -114,7 +115,7 @@ function replay(saved: SavedRun, flags: ReplayFlags): number {
   const file = same
     ? { ...replayed, info: redactedInfo(request.scenario, replayed) }
     : redacted(request, replayed);
-  const match = matchReplay(recorded, file);
+  const match = !same && [info, file.info].some(ranOutOfMemory) ? 'cutShort' : matchReplay(recorded, file);
   const changed = changesBetween(info, file.info);
   const { digest: found, verdict } = file.info;
   // An edited check can give the same events another verdict.
@@ -124,7 +125,13 @@ function replay(saved: SavedRun, flags: ReplayFlags): number {
   const comparison = { ...summaryOf(shown.info), same, changed, expected: info.digest, found, verdict };
   if (match === 'otherLogs') reportOtherLogs(saved, selected, replayed, comparison, flags);
   else if (flags.json === true) printJson(comparison);
-  else printComparison(path, recorded, shown, changed, flags);
+  else if (match === 'cutShort') {
+    const footer = wrappedRow(
+      'replay',
+      `not compared with ${path}, because a run has stopped for lack of memory`,
+    );
+    print(formatRunReport(shown, { verbose: flags.verbose, footer }, styleFor(process.stdout)));
+  } else printComparison(path, recorded, shown, changed, flags);
   return match === 'diverged' ? exitCodes.failed : runExitCode(verdict);
 }
 

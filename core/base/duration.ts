@@ -11,7 +11,7 @@ const unitsNs = new Map([
   ['m', 60_000_000_000n],
   ['h', 3_600_000_000_000n],
 ]);
-const int64Max = 2n ** 63n - 1n;
+const int64Max = (1n << 63n) - 1n;
 
 /** A duration, or the start of Go's message for an invalid one, such as `missing unit in duration`. */
 export type ParsedDuration =
@@ -32,7 +32,7 @@ export function parseGoDuration(text: string): ParsedDuration {
     const unitNs = unitsNs.get(unit);
     if (unitNs === undefined) return { problem: `unknown unit ${JSON.stringify(unit)} in duration` };
     // Integer arithmetic on the digits, so that 0.1 s is exactly 100,000,000 ns.
-    ns += (BigInt(whole + fraction) * unitNs) / 10n ** BigInt(fraction.length);
+    ns += (BigInt(whole + fraction) * unitNs) / BigInt(`1${'0'.repeat(fraction.length)}`);
   }
   return ns > int64Max ? invalid : { ns: Number(text.startsWith('-') ? -ns : ns) };
 }

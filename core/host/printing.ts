@@ -115,7 +115,7 @@ export function shellQuote(text: string): string {
   return parts.map((part) => (part === '' ? '' : `"${part}"`)).join('^%');
 }
 
-/** Returns the line with which the user's shell sets a variable for one command. `value` must need no quotes. */
+/** Returns the line that sets a variable for one command in the user's shell. `value` needs no quotes. */
 export function withVariable(name: string, value: string, command: string): string {
   const shell = userShell();
   if (shell === 'posix') return `${name}=${value} ${command}`;

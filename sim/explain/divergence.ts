@@ -8,6 +8,7 @@ import type { RunFile } from '../trace/codec.ts';
 import { differentCode } from '../trace/fingerprint.ts';
 import { firstDifferentEvent } from '../trace/first_different_event.ts';
 import { hintDetail } from '../trace/violation.ts';
+import { ranOutOfMemory } from '../trace/run_info.ts';
 
 /** Says how a replay differs from its run. `edited` names the code that has changed between the two. */
 export function describeDivergence(
@@ -20,7 +21,9 @@ export function describeDivergence(
   });
 }
 
-function describeReplay(run: RunFile, { file, error }: Replay): StructuredMessage {
+function describeReplay(run: RunFile, { file, error, isOutOfMemory }: Replay): StructuredMessage {
+  if (isOutOfMemory === true || ranOutOfMemory(run.info))
+    return msg('explain/replay-lacks-memory', 'a replay does not fit into the memory.');
   if (error instanceof Error)
     return msg('explain/replay-threw', 'its replay ended with an error: {error}', { error: error.message });
   const { trace } = run;

@@ -24,7 +24,7 @@ import { type Outcome, Replays } from '../search/replays.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { CapturedDetail, EventDetail } from '../trace/detail.ts';
 import type { ExplainedFault, Explanation, PassingRun, SourceExcerpt, Step } from '../trace/explanation.ts';
-import type { RunInfo } from '../trace/run_info.ts';
+import { ranOutOfMemory, type RunInfo } from '../trace/run_info.ts';
 import { type SourceFile, type SourceLine, type Violation, violationKey } from '../trace/violation.ts';
 import {
   type Action,
@@ -119,7 +119,7 @@ export function divergenceOf(info: RunInfo): StructuredMessage | undefined {
 }
 
 /**
- * Returns a run that needs no explanation with its `detail`, unless it has millions of events. It replays the
+ * Returns a run that needs no explanation with its `detail`, unless it is very large. It replays the
  * run, unless `recorded` is what a recorder has captured of it.
  */
 export function withDetail(
@@ -128,7 +128,7 @@ export function withDetail(
   readSource: ExplainOptions['readSource'],
   recorded?: Capture,
 ): RunFile {
-  if (eventsOf(file.info) > explainedEventsMax) return file;
+  if (eventsOf(file.info) > explainedEventsMax || ranOutOfMemory(file.info)) return file;
   const recording =
     recorded === undefined
       ? new ReplayBudget(new Replays(request, file), file, {}).recordFailing()

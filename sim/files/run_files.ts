@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writ
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { threadId } from 'node:worker_threads';
-import { gzipSync } from 'node:zlib';
+import { compress } from './compress.ts';
 import { buildIfMissing } from './build_on_demand.ts';
 import { packageRoot } from '../../core/host/package_root.ts';
 import { decodeRunFile, encodeRunFile, looksLikeLines, type RunFile } from '../trace/codec.ts';
@@ -54,7 +54,7 @@ export function textWithoutCredentials(text: string): string {
 
 /** Writes a run's gzipped trace and HTML report into `directory`, creating it if needed. */
 export function writeRunFiles(directory: string, file: RunFile): WrittenFiles {
-  const bytes = compress(file);
+  const bytes = traceBytesOf(file);
   const trace = replaceTrace(directory, bytes);
   const page = writingIn(directory, () => reportPage(bytes));
   return { trace, report: page === null ? null : replaceFile(directory, reportFileName, page) };
@@ -62,11 +62,11 @@ export function writeRunFiles(directory: string, file: RunFile): WrittenFiles {
 
 /** Like `writeRunFiles`, but without the report, which may need a build first. Returns the path. */
 export function writeTrace(directory: string, file: RunFile): string {
-  return replaceTrace(directory, compress(file));
+  return replaceTrace(directory, traceBytesOf(file));
 }
 
-function compress(file: RunFile): Uint8Array {
-  return gzipSync(encodeRunFile(withoutCredentials(file)), { level: 6 });
+function traceBytesOf(file: RunFile): Uint8Array {
+  return compress(encodeRunFile(withoutCredentials(file)));
 }
 
 function replaceTrace(directory: string, bytes: Uint8Array): string {
@@ -157,7 +157,7 @@ const tracePlaceholder = '__DETCD_TRACE__';
 
 /** Returns a run's HTML report. Throws UsageError if the viewer has not been built. */
 export function runPage(file: RunFile): string {
-  const page = reportPage(compress(file));
+  const page = reportPage(traceBytesOf(file));
   if (page === null) throw new UsageError('the viewer has not been built: run `npm run build` first.');
   return page;
 }

@@ -15,6 +15,7 @@ import type { RunFile } from '../trace/codec.ts';
 import { differentCode, FingerprintUnion } from '../trace/fingerprint.ts';
 import { hintDetail, createViolation, type Violation, violationKey } from '../trace/violation.ts';
 import { redactedDifference } from '../report/redaction.ts';
+import { ranOutOfMemory } from '../trace/run_info.ts';
 
 /** The violation that replaces the verdict of a seed whose runs differ. */
 export function notReproducible(seed: string): Violation {
@@ -39,9 +40,12 @@ export function notReproducible(seed: string): Violation {
  * `replays`, the same repetition also records the run for its explanation.
  */
 export function findDivergence(request: RunRequest, file: RunFile, replays?: Replays): string[] | null {
+  if (ranOutOfMemory(file.info)) return null;
   // Node programs share a worker thread, so a failure is repeated in a new one.
   if (!file.info.verdict.passed) retireWorker();
   const second = replays?.repeatOriginal() ?? runScenario(request);
+  // The first run's trace takes some of the second's memory.
+  if (ranOutOfMemory(second.info)) return null;
   const isSameTrace = second.info.digest === file.info.digest;
   if (isSameTrace && outcomeOf(second) === outcomeOf(file)) return null;
   // Only a plain run can show that the scenario is to blame, and not the recorder.

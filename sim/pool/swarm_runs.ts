@@ -34,6 +34,7 @@ import {
 import { runSeed } from '../search/seed_run.ts';
 import { withLeakWarnings } from '../search/leaks.ts';
 import { printError } from '../../core/host/printing.ts';
+import { fitsMemory } from '../trace/run_info.ts';
 
 /** Called with a failure that has recurred, unless its run threw. */
 type OnConfirmed = (result: SwarmResult, file: RunFile) => void;
@@ -58,7 +59,8 @@ export class ConfirmingRunner implements Runner {
     const { run } = job;
     const first = await this.thread.run(job, limitMs);
     if (first.kind === 'result' && first.output !== undefined) printError(first.output);
-    if (first.kind === 'lost' || first.result.passed || run.canary) return first;
+    if (first.kind === 'lost' || first.result.passed || run.canary || lackedMemory(first.result))
+      return first;
     const key = failureKey(first.result);
     if (this.confirmed.has(key)) return first;
     // Keep the first thread, because a new one needs many runs to become as fast.
@@ -69,6 +71,7 @@ export class ConfirmingRunner implements Runner {
     );
     await fresh.stop();
     if (second.kind === 'lost' || second.result.outcome === 'internal') return second;
+    if (lackedMemory(second.result)) return first;
     if (second.result.digest === first.result.digest && failureKey(second.result) === key) {
       this.confirmed.add(key);
       if (second.bytes !== undefined)
@@ -89,6 +92,8 @@ export class ConfirmingRunner implements Runner {
     return this.thread.stop();
   }
 }
+
+const lackedMemory = ({ checked }: SwarmResult): boolean => checked?.includes(fitsMemory.id) === true;
 
 /** Equal for failures of the same kind. */
 export function failureKey({ scenario, failures }: SwarmResult): string {

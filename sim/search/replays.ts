@@ -102,7 +102,7 @@ export interface Outcome {
   readonly firstFaultNs?: number | undefined;
   /** See `workOf`. */
   readonly work: number;
-  /** Set if it was abandoned because it had too many events. */
+  /** Set if it was abandoned because it had too many events, or took too much memory. */
   readonly isTooLong?: true;
 }
 
@@ -111,6 +111,8 @@ export interface Replay {
   readonly outcome: Outcome;
   /** The run, if it reached its end. */
   readonly file?: RunFile & Pick<Run, 'services' | 'world'>;
+  /** Set if it was abandoned for lack of memory. */
+  readonly isOutOfMemory?: true;
   /** The error that the run threw, if any. */
   readonly error?: unknown;
 }
@@ -256,12 +258,17 @@ export function simulate(
         world.stop();
       });
     run.finish();
+    const isOutOfMemory = world.memory.reached !== undefined;
     // A failure that then uses up the run's own budget is a result that any other replay would repeat.
-    const isAbandoned = world.isOverBudget && (!hasOwnBudget || run.infoSoFar().verdict.passed);
+    const isAbandoned =
+      isOutOfMemory || (world.isOverBudget && (!hasOwnBudget || run.infoSoFar().verdict.passed));
     if (earlyOutcome !== undefined || isAbandoned) {
       const work = workOf({ info: run.infoSoFar(), trace: run.trace });
       run.dispose();
-      return { outcome: earlyOutcome ?? { verdict: null, faultSchedule: [], work, isTooLong: true } };
+      return {
+        outcome: earlyOutcome ?? { verdict: null, faultSchedule: [], work, isTooLong: true },
+        ...(isOutOfMemory && { isOutOfMemory }),
+      };
     }
     const file = run.close();
     return { outcome: outcomeOf(file), file: { ...file, services, world } };

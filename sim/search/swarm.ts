@@ -9,7 +9,7 @@ import { type Activity, isSuiteRun } from '../trace/activity.ts';
 import { headlineOf } from '../trace/summary/headline.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { Fingerprint } from '../trace/fingerprint.ts';
-import type { RunInfo, RunOptions } from '../trace/run_info.ts';
+import { ranOutOfMemory, type RunInfo, type RunOptions } from '../trace/run_info.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import { createViolation, failureSignature, type Violation } from '../trace/violation.ts';
 import type { FailurePattern, SuggestedEntry } from '../trace/known_failure.ts';
@@ -199,7 +199,7 @@ export function resultOf(file: RunFile, timing: Timing): SwarmResult {
     ...settingsOf(options),
     ...runResultOf(info),
     canary: false,
-    digest: info.digest,
+    digest: ranOutOfMemory(info) ? null : info.digest,
     virtualNs: summary.virtualNs,
     traceEvents: summary.traceEvents,
     operations: ok + fail + unknown,

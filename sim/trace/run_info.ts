@@ -11,7 +11,7 @@ import type { Activity } from './activity.ts';
 import type { CapturedDetail } from './detail.ts';
 import type { Explanation } from './explanation.ts';
 import type { Fingerprint } from './fingerprint.ts';
-import type { CheckResult, SourceLine, Violation } from './violation.ts';
+import type { Property, CheckResult, SourceLine, Violation } from './violation.ts';
 import { MessageError, type StructuredMessage } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
 import type { Obstacle } from './obstacle.ts';
@@ -282,6 +282,18 @@ export type VerdictName = 'passed' | 'failed' | 'inconclusive';
 export function verdictNameOf({ passed, violations }: Verdict): VerdictName {
   if (passed) return 'passed';
   return violations.length > 0 ? 'failed' : 'inconclusive';
+}
+
+/** Undecided in a run that has used up its memory, and absent from all others. */
+export const fitsMemory: Property = {
+  id: 'scenario/fits-memory',
+  scope: 'scenario',
+  guarantee: 'The run fits into its budget of memory.',
+};
+
+/** Whether a run has stopped for lack of memory. Its repetition may stop at another event. */
+export function ranOutOfMemory({ verdict }: RunInfo): boolean {
+  return verdict.checks.some(({ id }) => id === fitsMemory.id);
 }
 
 export interface DiskDamage {

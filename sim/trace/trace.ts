@@ -36,6 +36,8 @@ export class Trace {
   argumentsFlat = new Float64Array(initialArguments);
   argumentsLength = 0;
   readonly strings: string[] = [];
+  /** The total length of `strings`. */
+  textLength = 0;
 
   /** The virtual time that is recorded for the events added next. The scheduler sets it. */
   nowNs = 0;
@@ -88,6 +90,7 @@ export class Trace {
     if (loneSurrogate.test(text)) return this.string(toText(fromText(text)));
     const id = this.strings.length;
     this.strings.push(text);
+    this.textLength += text.length;
     this.stringIds.set(text, id);
     this.texts.foldText(text);
     return id;
@@ -104,7 +107,7 @@ export class Trace {
     const kept = this.strings.splice(0).slice(0, textCount);
     this.stringIds.clear();
     [this.rows, this.texts] = [new Digest(), new Digest()];
-    this.rowStates.length = this.foldedLength = 0;
+    this.rowStates.length = this.foldedLength = this.textLength = 0;
     for (const text of kept) this.string(text);
   }
 

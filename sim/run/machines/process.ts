@@ -531,6 +531,8 @@ export class ProcessHost {
     text: string,
     { level = 'info', fields }: { readonly level?: LogLevel; readonly fields?: string | undefined } = {},
   ): void {
+    // One turn can log enough to fill the heap.
+    if (this.world.isOutOfMemory()) return;
     const { trace, logs } = this.world;
     const { number, cause } = this.machine;
     const event = trace.add(Kind.log, number, cause, logLevelNames.indexOf(level), trace.string(text));

@@ -121,6 +121,8 @@ function report(world: World, spin: Spin): void {
       `${describePlace(spin)} was ended inside this loop, which catches the error that ends a simulated process, and tries again. Catch only the errors that you expect.`,
     );
   removeEvents(world, spin.firstEvent);
+  // A loop that logs may have used up the memory, with the lines that are now gone.
+  world.memory.reached = undefined;
   const { cause } = host.machine;
   world.report(
     noSpin,

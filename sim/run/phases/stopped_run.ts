@@ -1,11 +1,12 @@
 /** The verdict of a run that has not reached its final checks. */
 import { msg } from '../../base/message.ts';
-import type { RunInfo } from '../../trace/run_info.ts';
+import { fitsMemory, type RunInfo } from '../../trace/run_info.ts';
 import type { CheckResult, Property } from '../../trace/violation.ts';
 import { noSpin } from '../machines/spin.ts';
 import { rootCauseFirst } from '../verdict/root_cause.ts';
 import { activityOf } from './activity.ts';
 import { describeSoFar } from './description.ts';
+import { describeMemoryUse } from './memory_use.ts';
 import type { RunParts } from './parts.ts';
 
 const reachesChecks: Property = {
@@ -35,9 +36,14 @@ export function describeStoppedRun(run: RunParts): RunInfo {
         )
       : msg('scenario/stopped', 'the run stopped at a violation'),
   };
+  const limit = world.memory.reached;
+  const undecided: CheckResult =
+    limit === undefined
+      ? completes
+      : { ...fitsMemory, status: 'unknown', detail: describeMemoryUse(run, soFar.summary, limit) };
   return {
     ...soFar,
-    verdict: { ...soFar.verdict, passed: false, violations, checks: [...violated, completes] },
+    verdict: { ...soFar.verdict, passed: false, violations, checks: [...violated, undecided] },
   };
 }
 

@@ -47,6 +47,7 @@ import type { Recorder } from './recorder.ts';
 import { toExactJson } from '../../trace/literals.ts';
 import type { ViolationMessage } from '../../trace/subject.ts';
 import type { ResourceGauge } from './resources.ts';
+import { MemoryBudget } from './memory_budget.ts';
 
 const eventsPerProgressCall = 64;
 
@@ -172,6 +173,8 @@ export class World implements Topology {
   readonly routes: Endpoint[] = [];
   /** @internal */
   readonly logs = new Logs();
+  /** @internal */
+  readonly memory = new MemoryBudget(this.trace);
   /** @internal */
   readonly openItems = new OpenItems();
   /**
@@ -407,6 +410,14 @@ export class World implements Topology {
   }
 
   /**
+   * Counts an event or a logged line, and returns whether the run must stop after the current event.
+   * @internal
+   */
+  isOutOfMemory(): boolean {
+    return !this.isOver && this.memory.isUsedUp();
+  }
+
+  /**
    * Makes `run` throw RunStopped after the current event. A run that has reached its checks is completed.
    * @internal
    */
@@ -441,6 +452,8 @@ export class World implements Topology {
         target,
       );
     this.boundaries.endTurn();
+    // The turn may have lost log lines, so no observer may check it.
+    if (this.isOutOfMemory()) return this.stop();
     for (let i = 0; i < observers.length; i++) (observers[i] as () => void)();
     if (!isNemesis && this.isOverBudget) this.stop();
     if (scheduler.processed % eventsPerProgressCall === 0) callProgressHook();

@@ -1,0 +1,120 @@
+/**
+ * Measures the host's memory, so that work can stop before V8 aborts or the system kills the process. No
+ * result may influence a run except by stopping it. A browser has no such figures, so it finds no shortage.
+ */
+import { withoutGuard } from './guard.ts';
+
+/** The parts of Node's modules that are used. This layer has no types of Node. */
+interface HostModules {
+  readonly 'node:os': { totalmem(): number };
+  readonly 'node:vm': { runInNewContext(code: string): unknown };
+  readonly 'node:v8': {
+    getHeapStatistics(): Record<'heap_size_limit' | 'used_heap_size' | 'external_memory', number>;
+    getHeapSpaceStatistics(): { readonly space_name: string; readonly space_used_size: number }[];
+    setFlagsFromString(flags: string): void;
+  };
+}
+
+interface HostProcess {
+  readonly versions: { readonly node: string };
+  readonly memoryUsage: { rss(): number };
+  constrainedMemory(): number | undefined;
+  getBuiltinModule<Name extends keyof HostModules>(name: Name): HostModules[Name];
+}
+
+/** A limit that is nearly reached: this thread's heap, or the memory of the computer or container. */
+export interface MemoryShortage {
+  readonly kind: 'heap' | 'host';
+  readonly limitBytes: number;
+}
+
+export const mebibyte = 2 ** 20;
+/** The rest of the heap is for the checks and the report, which need about half as much again. */
+const heapShareMax = 0.6;
+const hostShareMax = 0.8;
+/** The growth between two measurements, as a share of the limit. Each may take a full GC. */
+const stepShare = 0.05;
+
+class MemoryGauge {
+  private readonly host: HostProcess;
+  private readonly v8: HostModules['node:v8'];
+  private readonly heapLimitBytes: number;
+  private readonly hostLimitBytes: number;
+  /** The size of the old generation, with its garbage, at which the live data is measured next. */
+  private nextHeapBytes = 0;
+  /** The least memory that this thread has had since the size of the process was read. */
+  private leastBytes = 0;
+  private collectGarbage: (() => void) | undefined;
+
+  constructor(host: HostProcess) {
+    this.host = host;
+    this.v8 = host.getBuiltinModule('node:v8');
+    // Node reports only the limit of the whole heap. This is an upper bound on its young generation.
+    const youngBytes = (Number.parseInt(host.versions.node, 10) >= 23 ? 192 : 48) * mebibyte;
+    const { heap_size_limit: allBytes } = this.v8.getHeapStatistics();
+    this.heapLimitBytes = Math.max(allBytes - youngBytes, allBytes / 4);
+    this.hostLimitBytes = Math.min(
+      host.constrainedMemory() || Infinity,
+      host.getBuiltinModule('node:os').totalmem(),
+    );
+  }
+
+  findShortage(): MemoryShortage | undefined {
+    const { used_heap_size: heapBytes, external_memory: externalBytes } = this.v8.getHeapStatistics();
+    if (this.isHeapFull(heapBytes)) return { kind: 'heap', limitBytes: this.heapLimitBytes };
+    return this.isHostFull(heapBytes + externalBytes)
+      ? { kind: 'host', limitBytes: this.hostLimitBytes }
+      : undefined;
+  }
+
+  private isHeapFull(usedBytes: number): boolean {
+    const budgetBytes = heapShareMax * this.heapLimitBytes;
+    const nextBytes = Math.max(budgetBytes, this.nextHeapBytes);
+    if (usedBytes < nextBytes || this.oldBytes() < nextBytes) return false;
+    // Much of it may be the garbage of earlier runs.
+    this.collect();
+    const liveBytes = this.v8.getHeapStatistics().used_heap_size;
+    if (liveBytes >= budgetBytes) return true;
+    this.nextHeapBytes = liveBytes + stepShare * this.heapLimitBytes;
+    return false;
+  }
+
+  /** Disks, WebAssembly and other threads are outside the heap, so this goes by the size of the process. */
+  private isHostFull(ownBytes: number): boolean {
+    this.leastBytes = Math.min(this.leastBytes, ownBytes);
+    if (ownBytes - this.leastBytes < Math.min(64 * mebibyte, stepShare * this.hostLimitBytes)) return false;
+    this.leastBytes = ownBytes;
+    const isFull = (): boolean => this.host.memoryUsage.rss() >= hostShareMax * this.hostLimitBytes;
+    if (!isFull()) return false;
+    // V8 frees the buffers that one GC has found in the background, and the next GC waits for that.
+    this.collect();
+    this.collect();
+    return isFull();
+  }
+
+  private oldBytes(): number {
+    const spaces = this.v8
+      .getHeapSpaceStatistics()
+      .filter(({ space_name: name }) => !name.startsWith('new_'));
+    return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
+  }
+
+  private collect(): void {
+    if (this.collectGarbage === undefined) {
+      // V8 offers its GC only to the contexts that are created while this flag is set.
+      this.v8.setFlagsFromString('--expose-gc');
+      this.collectGarbage = this.host.getBuiltinModule('node:vm').runInNewContext('gc') as () => void;
+      this.v8.setFlagsFromString('--no-expose-gc');
+    }
+    this.collectGarbage();
+  }
+}
+
+const { process: hostProcess } = globalThis as { readonly process?: Partial<HostProcess> };
+let gauge: MemoryGauge | undefined;
+
+/** Returns the limit that this thread has nearly reached, if any. It is cheap until then. */
+export function findMemoryShortage(): MemoryShortage | undefined {
+  if (hostProcess?.getBuiltinModule === undefined) return undefined;
+  return withoutGuard(() => (gauge ??= new MemoryGauge(hostProcess as HostProcess)).findShortage());
+}
