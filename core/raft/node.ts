@@ -129,6 +129,14 @@ export class RawNode {
     tick(this.raft);
   }
 
+  /** Makes the election timeout elapse now. It has no effect on a leader. */
+  timeOut(): void {
+    const { raft } = this;
+    if (raft.role.kind === 'leader') return;
+    raft.electionElapsed = raft.randomizedElectionTimeout;
+    tick(raft);
+  }
+
   /** Starts a campaign without waiting for the election timeout. */
   campaign(): void {
     step(this.raft, makePlain(MessageType.hup, noNode, noNode, 0));

@@ -333,6 +333,14 @@ export class Member implements PortHandler<EtcdTraffic> {
     running.tick(nowNs);
   }
 
+  /** Makes the election timeout elapse now, as if the leader had been silent. */
+  timeOut(): void {
+    const running = this.accepting;
+    if (running === null) return;
+    running.node.timeOut();
+    this.advance(running);
+  }
+
   onMessage(message: Message): void {
     const running = this.accepting;
     if (running === null || !running.acceptMessage(message)) return;

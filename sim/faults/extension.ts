@@ -7,7 +7,7 @@
  *     fault phase  [---------- durationMs ----------] . . . . . . . . . . . . . ] recovery
  *
  * It is an entry of the fault schedule, so that a replay has the same length. So is its opposite,
- * `shortenFaults`.
+ * `shortenFaults`, and so is `continueFaults`, which keeps a violation from ending the phase.
  */
 import * as z from 'zod';
 import { durationMsMax, nsPerMs } from '../../core/limits.ts';
@@ -81,6 +81,21 @@ export const shortenFaults = fault('shortenFaults', { forNs: wholeNumber(restMsM
       this.inject({ kind: 'shortenFaults', forNs: Math.round(forMs * nsPerMs) });
     },
   },
+});
+
+const goesOn = msg('fault/continue', 'go on after a violation');
+
+export const continueFaults = fault(
+  'continueFaults',
+  {},
+)({
+  does: 'makes the fault phase last to its planned end, although an invariant has been or will be violated. Otherwise it ends 3 s after that',
+  family: null,
+  whyNotDrawn: breaksNothing,
+  hasEffect: (world) => world.endsAtViolation,
+  apply: (world) => world.continueFaults(),
+  describe: () => goesOn,
+  flag: () => faultLabel(goesOn, msg('fault/extend-short', 'longer run')),
 });
 
 /** The nemesis methods of the faults that set the fault phase's length. */

@@ -318,6 +318,9 @@ export interface FaultWorld {
   extendFaults(forNs: number, isSlow: boolean): void;
   /** Makes the fault phase last for at most `forNs` more. */
   shortenFaults(forNs: number): void;
+  /** Whether a violated invariant ends the fault phase early. It does until `continueFaults` is called. */
+  readonly endsAtViolation: boolean;
+  continueFaults(): void;
   annotate(kind: 'note', text: string): void;
   reached(goal: string): void;
 }

@@ -86,6 +86,7 @@ function referenceList(target: ReferenceTarget): MachineField<readonly number[],
 
 export const aMachine = oneReference('machine');
 export const aMember = oneReference('member');
+export const anEndpoint = oneReference('endpoint');
 export const aClient = oneReference('client');
 export const memberList = referenceList('member');
 export const endpointList = referenceList('endpoint');

@@ -15,7 +15,13 @@ import { preempt, type PreemptionMethods } from './preemption.ts';
 import { endFaults, lifeFaults, type ProcessFaultMethods } from './process.ts';
 import type { FaultTrigger } from './trigger.ts';
 import { tcpFaults, type TcpFaultMethods } from './tcp.ts';
-import { endAfterExtension, extendFaults, shortenFaults, type ExtensionMethods } from './extension.ts';
+import {
+  continueFaults,
+  endAfterExtension,
+  extendFaults,
+  shortenFaults,
+  type ExtensionMethods,
+} from './extension.ts';
 
 // A script's notes and goals are part of the fault schedule, so that a replay reproduces them too.
 const note = fault('note', { text: z.string() })({
@@ -52,6 +58,7 @@ export const genericFaults = [
   extendFaults,
   shortenFaults,
   checkMajority,
+  continueFaults,
   note,
   goal,
 ] as const;
@@ -124,7 +131,7 @@ export function isAnnotation({ kind }: AnyAction): boolean {
 
 /** Whether a fault schedule entry only shapes the phases of the run, and breaks nothing itself. */
 export function isSetting({ kind }: AnyAction): boolean {
-  return kind === 'extendFaults' || kind === 'shortenFaults' || kind === 'checkMajority';
+  return ['extendFaults', 'shortenFaults', 'checkMajority', 'continueFaults'].includes(kind);
 }
 
 /** Returns when the fault phase of a run ends, unless a violation ends it early. */

@@ -123,6 +123,8 @@ export class VirtualNetwork {
   private readonly zoneDelaysNs: readonly (readonly number[])[];
   /** Whether any link has ever had a bandwidth limit. While false, senders can skip the lookup. */
   private everBandwidthLimited = false;
+  /** The arrival of the last message that a fault has delayed singly. */
+  private lateUntilNs = 0;
   // All calls of `send` return this one object, to avoid allocation. The caller must read it before the next
   // send.
   private readonly passage: SendOutcome = {
@@ -296,9 +298,16 @@ export class VirtualNetwork {
     return this.links.some((link) => link !== undefined && link.own !== null);
   }
 
-  /** Whether a message is due after `atNs`, and holds up those behind it, as after a link was slow. */
+  /** Records that a fault has delayed one message until `atNs`. Later messages overtake it. */
+  addLateMessage(atNs: number): void {
+    this.lateUntilNs = Math.max(this.lateUntilNs, atNs);
+  }
+
+  /** Whether a fault has left a message that is due after `atNs`, as after a link was slow. */
   hasBacklog(atNs: number): boolean {
-    return this.links.some((link) => link !== undefined && link.lastDeliverNs > atNs);
+    return (
+      this.lateUntilNs > atNs || this.links.some((link) => link !== undefined && link.lastDeliverNs > atNs)
+    );
   }
 
   isClogged(nowNs: number): boolean {

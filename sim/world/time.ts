@@ -220,6 +220,16 @@ export class Scheduler {
     return true;
   }
 
+  /** Whether a matching event is pending. It scans the whole queue, so use it rarely. */
+  has(matches: (kind: number, target: number, a: number, b: number) => boolean): boolean {
+    const { kinds, targets, as, bs } = this;
+    return this.heap
+      .subarray(0, this.size)
+      .some((slot) =>
+        matches(kinds[slot] as number, targets[slot] as number, as[slot] as number, bs[slot] as number),
+      );
+  }
+
   /**
    * Removes the matching events from the queue and returns them in order. It scans the whole queue, so use it
    * rarely.

@@ -12,7 +12,7 @@ import {
   scoreOf,
 } from '../../viz/challenges/challenges.ts';
 import { attemptSpec, solutionAddress } from '../../viz/page/challenge_pages.ts';
-import { actsOn, basicGroup, shapeOf, type Target } from '../../viz/live/acts.ts';
+import { actsOn, commonGroup, shapeOf, type Target } from '../../viz/live/acts.ts';
 import { liveStart } from '../../viz/live/live_start.ts';
 import { specOfLink } from '../../viz/model/run_link.ts';
 import type { RunModel } from '../../viz/model/run_model.ts';
@@ -208,10 +208,12 @@ describe('the challenge', () => {
   });
 });
 
-it("a client's short menu cuts it off and heals it", () => {
+it("a client's short menu sends requests, cuts it off and heals it", () => {
   const { lanes } = finished({ scenario: 'challenge-two-holders', seed: '1', options: { durationMs: 100 } });
   const acts = actsOn({ kind: 'client', endpoint: 4 }, shapeOf(lanes));
-  expect(acts.filter(({ group }) => group === basicGroup).map(({ id }) => id)).toEqual([
+  expect(acts.filter(({ group }) => group === commonGroup).map(({ id }) => id)).toEqual([
+    'call-put',
+    'call-get',
     'cut-off',
     'heal-links',
   ]);

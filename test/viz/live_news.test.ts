@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Session } from '../../viz/drawing/session.ts';
-import { liveNews } from '../../viz/live/run_controls.ts';
+import { liveNews } from '../../viz/live/live_bar.ts';
 import { GrowingTrace } from '../../viz/live/live_run.ts';
 import { nextNs, pauseAfter } from '../../viz/live/live_run.ts';
 import type { LiveState } from '../../viz/model/worker_protocol.ts';

@@ -209,6 +209,9 @@ function isFree({ isFsyncOff = false }: Challenge, fault: ScheduledFault): boole
     // These two kinds set latencies, so they are repairs only if they set ordinary ones.
     case 'links':
       return menuEntryOf(fault) === 'usual';
+    // A live run adds it by itself.
+    case 'continueFaults':
+      return true;
     case 'disk':
       return (isFsyncOff || !fault.lyingSync) && fault.syncMinNs + fault.syncMeanNs <= ordinarySyncNs;
     default:

@@ -328,6 +328,7 @@ function drawMessage(frame: RingFrame, row: number, hasLabel: boolean, isCalm: b
       ? { d: crossAt(centre, 0.4 * size), stroke: palette.faultText, 'stroke-width': size / 6 }
       : {
           d: route.head(share, size),
+          'data-message': row,
           fill: response ? palette.background : color,
           stroke: color,
           'stroke-width': size > 16 ? 2.5 : 1.8,

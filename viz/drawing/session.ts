@@ -130,6 +130,19 @@ export class Session {
     this.show({ startNs: Math.max(0, end - (startNs === 0 ? liveWindowNs : lengthNs)), endNs: end });
   }
 
+  /** Replaces the model after a live run has gone back in time, and forgets the events that it has lost. */
+  rewind(model: RunModel): void {
+    this.select(-1);
+    [this.hoveredOperation, this.knownPath] = [-1, null];
+    const hits = this.hits.subarray(0, lowerBound(this.hits, model.trace.length));
+    if (hits.length < this.hits.length) this.setSearchResults(hits, this.query);
+    const { startNs, endNs } = this.window;
+    this.model = model;
+    this.emit('model');
+    this.show({ startNs: Math.max(0, model.durationNs - (endNs - startNs)), endNs: model.durationNs });
+    this.emit('rest');
+  }
+
   select(event: number): void {
     if (event === this.selected) return;
     this.selected = event;

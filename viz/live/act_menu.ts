@@ -21,8 +21,10 @@ const besidePx = 16;
 export interface MenuRequest {
   /** The target's name, such as "n2" or "n1 → n3". */
   readonly name: string;
-  /** When the action takes effect, such as "now, at 3.214 s". */
+  /** When the action takes effect, such as "at 3.214 s". */
   readonly when: string;
+  /** A description of the target, shown above the entries. */
+  readonly contents?: HTMLElement;
   readonly acts: readonly MenuAction[];
   /** Entries that open another menu. */
   readonly more: readonly { readonly label: string; readonly open: () => void }[];
@@ -34,7 +36,7 @@ export interface MenuRequest {
  * The viewer's context menu. Arrow keys and first letters move the focus, Enter chooses and Escape closes.
  */
 export class ActMenu {
-  readonly element = h('div', { class: 'act-menu', role: 'menu', hidden: true });
+  readonly element = h('div', { class: 'act-menu', role: 'menu', tabindex: -1, hidden: true });
   private items: HTMLElement[] = [];
   private before: Element | null = null;
   private readonly outside = (event: Event): void => {
@@ -51,10 +53,10 @@ export class ActMenu {
     element.setAttribute('aria-label', t`Actions for ${request.name}, ${request.when}`);
     this.items = [];
     const head = h('div', { class: 'act-head' }, h('strong', {}, request.name), h('span', {}, request.when));
-    replaceChildren(element, head, ...this.groups(request));
+    replaceChildren(element, head, request.contents, ...this.groups(request));
     element.hidden = false;
     this.place(request.at);
-    this.items[0]?.focus();
+    (this.items[0] ?? element).focus();
     addEventListener('pointerdown', this.outside, true);
   }
 

@@ -3,7 +3,10 @@
  * own menu entries (sim/faults). This module adds client requests and compound actions, such as partitions.
  */
 import type { ClientCall } from '../../sim/services/etcd/faults/client.ts';
-import { type FaultAction } from '../../sim/faults/schedule.ts';
+import type { MessageChoice } from '../../sim/services/etcd/faults/context.ts';
+import type { FaultAction, ScheduledFault } from '../../sim/faults/schedule.ts';
+import { isRepair } from '../../sim/faults/classify.ts';
+import { eachLink } from '../../sim/faults/network.ts';
 import type { MessageTypeName } from '../../core/raft/message_names.ts';
 import { isMachine, type Lane } from '../../sim/base/lane.ts';
 import { translatable, t, translated, translatedMessage } from '../model/text.ts';
@@ -61,6 +64,17 @@ export interface ClusterShape {
   readonly names: ReadonlyMap<number, string>;
 }
 
+/** The state of the run at the moment of a menu. */
+export interface MomentFacts {
+  readonly leaders: readonly number[];
+  /** The messages in flight that a fault can name. */
+  readonly inFlight: readonly MessageChoice[];
+  /** The faults so far. */
+  readonly faults: readonly ScheduledFault[];
+}
+
+const atStart: MomentFacts = { leaders: [], inFlight: [], faults: [] };
+
 export function shapeOf(lanes: readonly Lane[]): ClusterShape {
   const of = (matches: (lane: Lane) => boolean): number[] => lanes.filter(matches).map((lane) => lane.id);
   return {
@@ -89,11 +103,41 @@ function actsWith(target: FaultTarget): MenuAction[] {
 }
 
 /** Returns the actions available for a target, in menu order. */
-export function actsOn(target: Target, shape: ClusterShape): readonly MenuAction[] {
-  const acts = allActsOn(target, shape);
-  return isEtcdTarget(target, shape)
-    ? acts
-    : acts.filter(({ actions }) => actions.every((action) => builtInFaults.isGeneric(action)));
+export function actsOn(target: Target, shape: ClusterShape, facts = atStart): readonly MenuAction[] {
+  const isEtcd = isEtcdTarget(target, shape);
+  const acts = allActsOn(target, shape, facts)
+    .filter(({ actions }) => isEtcd || actions.every((action) => builtInFaults.isGeneric(action)))
+    .map((act) => ({ ...act, actions: [...act.actions, ...linkResets(act, facts)] }));
+  if (target.kind === 'member') return commonFirst(acts, commonIds[target.life]);
+  return target.kind === 'client' ? commonFirst(acts, commonIds.client) : acts;
+}
+
+/**
+ * Returns the repairs that an entry needs, besides its own, to leave its links as fast and reliable as at the
+ * start. The faults `heal` and `release` end only partitions and holds, and `links` keeps a link's overrides.
+ */
+function linkResets({ id, actions }: MenuAction, { faults }: MomentFacts): FaultAction[] {
+  if (!['heal', 'heal-links', 'usual'].includes(id)) return [];
+  const isCovered = (from: number, to: number): boolean =>
+    actions.some((each) => each.kind !== 'release' || (each.from.includes(from) && each.to.includes(to)));
+  /** The last override of each link, and its last clog. */
+  const resets = new Map<string, FaultAction | null>();
+  for (const fault of faults) {
+    if (fault.kind !== 'link' && fault.kind !== 'clog') continue;
+    eachLink(fault, (from, to) => {
+      const ends = { from: [from], to: [to] };
+      const reset: FaultAction =
+        fault.kind === 'link' ? { kind: 'link', ...ends, settings: {} } : { kind: 'clog', ...ends, forNs: 0 };
+      if (isCovered(from, to))
+        resets.set(`${fault.kind} ${from} ${to}`, builtInFaults.isRepair(fault) ? null : reset);
+    });
+  }
+  const last = faults.findLast(({ kind }) => kind === 'links');
+  const usual = id === 'heal' && last !== undefined && !isRepair(last, builtInFaults, {});
+  return [
+    ...[...resets.values()].filter((reset) => reset !== null),
+    ...actsWith({ kind: 'cluster' }).flatMap((act) => (usual && act.id === 'usual' ? act.actions : [])),
+  ];
 }
 
 /**
@@ -108,44 +152,67 @@ function isEtcdTarget(target: Target, shape: ClusterShape): boolean {
   return isEtcd(target.kind === 'member' ? target.member : target.endpoint);
 }
 
-function allActsOn(target: Target, shape: ClusterShape): readonly MenuAction[] {
+function allActsOn(target: Target, shape: ClusterShape, facts: MomentFacts): readonly MenuAction[] {
   if (target.kind === 'cluster')
     return [...inOrder([...actsWith(target), ...splitActs(shape)]), ...wholeActs(shape)];
-  if (target.kind === 'client') return basicFirst(clientActs(target.endpoint, shape), basicIds.client);
+  if (target.kind === 'client') return clientActs(target.endpoint, shape);
   if (target.kind === 'link') return linkActs(target, shape);
   const { member } = target;
-  const own = inOrder(actsWith(target));
+  const isLeader = facts.leaders.includes(member);
+  const own = inOrder([
+    ...actsWith(target).filter(({ id }) => id !== 'time-out' || !isLeader),
+    ...(isLeader ? crashBeforeSends(member, facts) : []),
+  ]);
   const isProcess = ({ group }: MenuAction): boolean => group === 'Process';
-  const all = [
+  return [
     ...own.filter(isProcess),
     ...(!shape.hasEtcdClients ? [] : callActs(t`Send it a request`, 1, member, ['put', 'get'])),
     ...partitionActs(member, shape),
     ...own.filter((act) => !isProcess(act)),
   ];
-  return basicFirst(all, basicIds[target.life]);
 }
 
-function basicFirst(all: readonly MenuAction[], ids: readonly string[]): MenuAction[] {
-  const basic = ids.flatMap((id) => all.filter((act) => act.id === id));
+/**
+ * A leader writes an entry and sends it in one step, so no moment lies between the two. A power loss can
+ * still come after the write and before the packets have left the machine, which this entry stands for.
+ */
+function crashBeforeSends(member: number, { inFlight }: MomentFacts): MenuAction[] {
+  const drops = inFlight.filter(({ from }) => from === member).map(dropOf);
+  if (drops.length === 0) return [];
+  const label = t`power loss after its write, before its messages leave`;
   return [
-    ...basic.map((act) => ({ ...act, group: basicGroup })),
-    ...all.filter((act) => !basic.includes(act)),
+    { id: 'unsent', label, group: 'Process', actions: [...drops, { kind: 'crash', member, mode: 'keep' }] },
   ];
 }
 
-/** The group with which a machine's or client's menu starts: crash, partition and pause, or their repairs. */
-export const basicGroup = translatable('Basic faults');
+/** Returns the fault that drops a message. */
+export const dropOf = (choice: MessageChoice): FaultAction =>
+  ({ kind: 'dropMessage', ...choice }) as FaultAction;
 
-const basicIds: Readonly<Record<LifeState | 'client', readonly string[]>> = {
-  client: ['cut-off', 'heal-links'],
-  up: ['power', 'isolate', 'pause', 'heal-links'],
-  paused: ['resume', 'power', 'isolate', 'heal-links'],
+/** The group with which a machine's or client's menu starts. The stage's short menu has only this one. */
+export const commonGroup = translatable('Common actions');
+
+const commonMax = 6;
+
+/** The candidates for that group, commonest first. */
+const commonIds: Readonly<Record<LifeState | 'client', readonly string[]>> = {
+  client: ['call-put', 'call-get', 'cut-off', 'heal-links'],
+  up: ['power', 'unsent', 'isolate', 'pause', 'time-out', 'heal-links', 'call-put', 'call-get'],
+  paused: ['resume', 'power', 'isolate', 'heal-links', 'call-put', 'call-get'],
   down: ['restart', 'isolate', 'heal-links'],
 };
 
+function commonFirst(all: readonly MenuAction[], ids: readonly string[]): MenuAction[] {
+  const common = ids.flatMap((id) => all.filter((act) => act.id === id)).slice(0, commonMax);
+  return [
+    ...common.map((act) => ({ ...act, group: commonGroup })),
+    ...all.filter((act) => !common.includes(act)),
+  ];
+}
+
 /** The menu order, by action id. Unlisted actions come last. */
 const places = (
-  'kill power tear stop resume pause lead heal ' +
+  'kill power unsent tear stop resume pause time-out lead heal ' +
   'split lossy slow usual slow-20 slow-200 disk-usual stall ' +
   'release lying fast slow-clock right forward back freeze ' +
   'thaw drop drop-type hold-type drop-both hold let-through reverse ' +
@@ -272,10 +339,7 @@ function linkActs(link: Extract<Target, { kind: 'link' }>, { names, machines }: 
       id: 'heal-links',
       label: t`heal and reset this link`,
       group,
-      actions: [
-        { kind: 'release', from, to },
-        { kind: 'link', from, to, settings: {} },
-      ],
+      actions: [{ kind: 'release', from, to }],
     },
   ]);
 }

@@ -18,8 +18,8 @@ export class CallDialog {
   private waitsForResponse = true;
 
   /**
-   * Opens the dialog. `when` is a label such as "Now, at 3.2 s". `isPaused` means that the request goes to a
-   * paused live run (one that is simulated in the browser). The dialog then also offers to advance that run
+   * Opens the dialog. `when` is a label such as "At 3.2 s". `isPaused` means that the request goes to a
+   * live run that is paused on its timeline. The dialog then also offers to advance that run
    * until the response arrives.
    */
   open(
@@ -111,10 +111,19 @@ const callKinds: readonly (readonly [CallKind, string])[] = [
 ];
 
 type FieldName =
-  'key' | 'value' | 'lease' | 'ttlSeconds' | 'keep' | 'prefix' | 'serializable' | 'revision' | 'via';
+  | 'key'
+  | 'value'
+  | 'putLease'
+  | 'lease'
+  | 'ttlSeconds'
+  | 'keep'
+  | 'prefix'
+  | 'serializable'
+  | 'revision'
+  | 'via';
 
 const fieldsOf: Readonly<Record<CallKind, readonly FieldName[]>> = {
-  put: ['key', 'value', 'lease', 'via'],
+  put: ['key', 'value', 'putLease', 'via'],
   get: ['key', 'via', 'serializable'],
   range: ['key', 'via', 'serializable'],
   delete: ['key', 'via'],
@@ -129,6 +138,8 @@ const fieldsOf: Readonly<Record<CallKind, readonly FieldName[]>> = {
 interface Inputs {
   readonly key: HTMLInputElement;
   readonly value: HTMLInputElement;
+  /** A put has a field of its own, so that it does not inherit the lease of the request before it. */
+  readonly putLease: HTMLInputElement;
   readonly lease: HTMLInputElement;
   readonly ttlSeconds: HTMLInputElement;
   readonly keep: HTMLInputElement;
@@ -140,7 +151,7 @@ interface Inputs {
 
 /**
  * The input fields of the request form. Only the fields that the chosen kind of request needs are shown.
- * Values persist between requests.
+ * Values persist between requests, except for the lease of a put.
  */
 class CallForm {
   readonly element = h('div', { class: 'call-fields' });
@@ -165,7 +176,8 @@ class CallForm {
     this.inputs = {
       key: text('call-key', 'a'),
       value: text('call-value', '1'),
-      lease: number('call-lease', '', Number.MAX_SAFE_INTEGER),
+      putLease: number('call-put-lease', '', Number.MAX_SAFE_INTEGER),
+      lease: number('call-lease', '1', Number.MAX_SAFE_INTEGER),
       ttlSeconds: number('call-ttl', '5', 86_400),
       keep: check('call-keep', true),
       prefix: check('call-prefix', false),
@@ -178,6 +190,7 @@ class CallForm {
     const captions: Readonly<Record<FieldName, string>> = {
       key: t`Key`,
       value: t`Value`,
+      putLease: t`Lease (a number)`,
       lease: t`Lease (a number)`,
       ttlSeconds: t`Seconds to live`,
       keep: t`keep alive: the client renews it in the background`,
@@ -204,7 +217,7 @@ class CallForm {
    */
   show(kind: CallKind, members: ReadonlyMap<number, string>, via: number): void {
     this.kind = kind;
-    const { key, lease, revision, via: member } = this.inputs;
+    const { key, putLease, lease, revision, via: member } = this.inputs;
     const had = member.value;
     member.replaceChildren(
       h('option', { value: '' }, t`whichever the client talks to`),
@@ -215,9 +228,8 @@ class CallForm {
     key.required = kind !== 'range';
     revision.required = kind === 'compact';
     key.placeholder = kind === 'range' ? t`nothing: every key` : '';
-    lease.required = kind !== 'put' && fieldsOf[kind].includes('lease');
-    lease.placeholder = kind === 'put' ? t`none` : '';
-    if (lease.required && lease.value === '') lease.value = '1';
+    lease.required = fieldsOf[kind].includes('lease');
+    [putLease.placeholder, putLease.value] = [t`none`, ''];
   }
 
   focus(): void {
@@ -240,7 +252,7 @@ class CallForm {
           kind,
           key,
           value: inputs.value.value,
-          ...(inputs.lease.value === '' ? {} : { lease }),
+          ...(inputs.putLease.value === '' ? {} : { lease: Number(inputs.putLease.value) }),
           ...via,
         };
       case 'get':

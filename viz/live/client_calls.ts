@@ -8,10 +8,12 @@ import { argument, Kind, type WatchedChange } from '../../sim/trace/kinds.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { RunModel } from '../model/run_model.ts';
+import { lowerBound } from '../model/trace.ts';
 import { translatable, t, translated, translatedMessage } from '../model/text.ts';
 import type { CallStart, ClusterShape } from './acts.ts';
 import type { CallDialog, CallRequest } from './call_dialog.ts';
 import type { LiveRun } from './live_run.ts';
+import type { StagePosition } from '../drawing/stage_position.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 
 /**
@@ -21,13 +23,11 @@ import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 const responseNsMax = 3_000_000_000;
 
 interface ClientCallsHost {
-  /**
-   * Injects the faults or requests into the live run at its current time. Resolves to true if at least one of
-   * them was applicable.
-   */
-  readonly actNow: (actions: readonly FaultAction[]) => Promise<boolean>;
-  /** Opens the dialog for forking the run at `atNs` and injecting these faults or requests into the fork. */
-  readonly promptFork: (actions: readonly FaultAction[], target: string, atNs: number) => void;
+  /** The run, if it is live. */
+  readonly live: LiveRun | undefined;
+  readonly position: StagePosition;
+  /** Injects a request at `atNs`. Resolves to true if it has gone into a live run. */
+  readonly act: (actions: readonly FaultAction[], target: string, atNs: number) => Promise<boolean>;
   readonly showError: (description: string) => void;
 }
 
@@ -42,20 +42,14 @@ export class ClientCalls {
     this.host = host;
   }
 
-  /**
-   * Opens the request form. If `live` is given, the request is sent in that live run at its current time.
-   * Otherwise it is sent in a fork of the displayed run at `atNs`.
-   */
-  open(start: CallStart, shape: ClusterShape, live: LiveRun | undefined, atNs: number): void {
-    const moment = formatVirtualTime(Math.round(live?.nowNs ?? atNs));
-    const when = live === undefined ? t`From ${moment} on, as a fork` : t`Now, at ${moment}`;
-    const choose = (request: CallRequest): void => {
-      const { action } = request;
-      if (live === undefined) this.host.promptFork([action], `c${action.client}`, atNs);
-      else void this.callNow(live, request);
-    };
+  /** Opens the form for a request that is sent at `atNs`. */
+  open(start: CallStart, shape: ClusterShape, atNs: number): void {
+    const { live, position } = this.host;
+    const when = t`At ${formatVirtualTime(atNs)}`;
+    // The stage stays where it is, so that the user can follow the request.
+    const canWait = live?.running === false && position.atNs === null;
     this.form()
-      .then((form) => form.open(start, shape, when, live?.running === false, choose))
+      .then((form) => form.open(start, shape, when, canWait, (request) => void this.call(request, atNs)))
       .catch((error: unknown) => this.host.showError(t`Could not load the request form: ${String(error)}`));
   }
 
@@ -75,12 +69,13 @@ export class ClientCalls {
     return this.dialog;
   }
 
-  private async callNow(live: LiveRun, { action, waitForResponse: goOn }: CallRequest): Promise<void> {
-    const done = await this.host.actNow([action]);
-    const event = lastManualCall(live.model);
+  private async call({ action, waitForResponse }: CallRequest, atNs: number): Promise<void> {
+    const { live, act } = this.host;
+    const isSent = await act([action], `c${action.client}`, atNs);
     // A watch has no final response to wait for.
-    if (!done || !goOn || event < 0 || action.request.kind === 'watch') return;
-    await live.until((model) => resultOf(model, event, action).state !== 'open', responseNsMax);
+    if (live === undefined || !isSent || !waitForResponse || action.request.kind === 'watch') return;
+    const event = lastManualCall(live.model);
+    await live.until((model) => resultOf(model, event, action, Infinity).state !== 'open', responseNsMax);
   }
 }
 
@@ -109,8 +104,8 @@ class CallResults {
   private readonly calls: { readonly event: number; readonly action: CallAction }[] = [];
   private seen = 0;
 
-  /** Returns the `last` most recent results, newest first. */
-  of(model: RunModel, last: number): readonly CallResult[] {
+  /** Returns the `last` most recent results as the first `events` events show them, newest first. */
+  of(model: RunModel, last: number, events: number): readonly CallResult[] {
     const { trace } = model;
     for (; this.seen < trace.length; this.seen++) {
       if (trace.kinds[this.seen] !== Kind.fault) continue;
@@ -118,22 +113,27 @@ class CallResults {
       if (action.kind === 'call') this.calls.push({ event: this.seen, action });
     }
     return this.calls
+      .filter(({ event }) => event < events)
       .slice(-last)
       .toReversed()
-      .map(({ event, action }) => resultOf(model, event, action));
+      .map(({ event, action }) => resultOf(model, event, action, events));
   }
 }
 
-/** Returns the result of the request injected at `event`. Its state is `open` until the response arrives. */
-function resultOf(model: RunModel, event: number, action: CallAction): CallResult {
+/**
+ * Returns the result of the request injected at `event`, as the first `events` events show it. Its state is
+ * `open` until the response arrives.
+ */
+function resultOf(model: RunModel, event: number, action: CallAction, events: number): CallResult {
   const description = translatedMessage(builtInFaults.flag([action], model.info).long);
   const [effect] = model.effects.of(event);
-  if (action.request.kind === 'watch') return { description, ...watchResult(model, event, effect) };
+  if (action.request.kind === 'watch') return { description, ...watchResult(model, event, effect, events) };
   if (action.request.kind === 'stopKeeping') return { event, description, result: t`done`, state: 'ok' };
   const operation = effect === undefined ? undefined : model.operations.byId(model.trace.arg(effect, 0));
   if (operation === undefined) return { event, description, result: t`requested`, state: 'open' };
   const { returnEvent, invokeEvent, startNs, endNs, status } = operation;
-  if (returnEvent < 0) return { event: invokeEvent, description, result: t`no response yet`, state: 'open' };
+  if (returnEvent < 0 || returnEvent >= events)
+    return { event: invokeEvent, description, result: t`no response yet`, state: 'open' };
   const took = formatShortDuration(endNs - startNs);
   const result = t`${translated(operation.result)}, after ${took}`;
   return { event: returnEvent, description, result, state: status === 0 ? 'ok' : 'failed' };
@@ -143,13 +143,14 @@ function watchResult(
   model: RunModel,
   event: number,
   opened: number | undefined,
+  end: number,
 ): Omit<CallResult, 'description'> {
   const { trace } = model;
   if (opened === undefined) return { event, result: t`requested`, state: 'open' };
   const watch = trace.arg(opened, watchNumber);
   let count = 0;
   let last = opened;
-  for (let row = opened; row < trace.length; row++) {
+  for (let row = opened; row < Math.min(end, trace.length); row++) {
     if (trace.kinds[row] !== Kind.watched || trace.arg(row, watchNumber) !== watch) continue;
     const events = trace.arg(row, watchCount);
     count += events;
@@ -189,15 +190,24 @@ const shownMax = 6;
 
 const hint = translatable('Send your own request with \u201cPut, get \u2026\u201d (P).');
 
-/** Renders the list of manual requests and their results. Clicking one selects its event. */
-export function callResultList(live: LiveRun, go: (event: number) => void): HTMLElement {
-  const results = new CallResults();
+/** Renders the manual requests and their results at the moment shown. Clicking one selects its event. */
+export function callResultList(
+  live: LiveRun,
+  position: StagePosition,
+  go: (event: number) => void,
+  closed: AbortSignal,
+): HTMLElement {
+  let results = new CallResults();
+  let shownEvents = -1;
   const list = h('ol');
   const place = { class: 'call-results', role: 'log', 'aria-label': t`Manual client requests`, tabindex: 0 };
   const nothing = h('li', { class: 'quiet' }, translated(hint));
   const shown = new Map<string, HTMLElement>();
   const render = (): void => {
-    const rows = results.of(live.model, shownMax).map((callResult) => {
+    const events = lowerBound(live.model.trace.timesNs, Math.floor(position.atNs ?? live.nowNs) + 1);
+    if (events === shownEvents) return;
+    shownEvents = events;
+    const rows = results.of(live.model, shownMax, events).map((callResult) => {
       const key = `${callResult.event} ${callResult.description} ${callResult.result}`;
       const row = shown.get(key) ?? resultRow(callResult, go);
       shown.set(key, row);
@@ -210,8 +220,10 @@ export function callResultList(live: LiveRun, go: (event: number) => void): HTML
     if (!same) replaceChildren(list, ...wanted);
   };
   live.onChange((change) => {
-    if (change === 'model') render();
-  });
+    if (change === 'rewind') [results, shownEvents] = [new CallResults(), -1];
+    if (change !== 'state') render();
+  }, closed);
+  position.onMove(render);
   render();
   return h('div', place, list);
 }

@@ -2,7 +2,11 @@
  * A live run: a run that is simulated in a web worker while the user watches. Each worker response carries
  * the new events. The viewer's model is rebuilt from the whole trace each time, so longer runs are redrawn
  * less often. This module is loaded on first use.
+ *
+ * A simulation cannot run backwards. To act at an earlier time, the worker starts the run again, and repeats
+ * the user's actions up to that time.
  */
+import { verbatim } from '../../sim/base/message.ts';
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import type { TraceColumns } from '../../sim/trace/codec.ts';
 import { arityOfKind } from '../../sim/trace/kinds.ts';
@@ -11,8 +15,9 @@ import { modelOfColumns, type RunModel } from '../model/run_model.ts';
 import { startWorker } from '../model/run_source.ts';
 import { reasonOf, t } from '../model/text.ts';
 import { ViewHistory } from '../model/view_history.ts';
-import type { ForkPoint, LiveState, RunSpec, TraceSlice, WorkerRequest } from '../model/worker_protocol.ts';
+import type { LiveRequest, LiveState, RunSpec, TraceSlice, WorkerRequest } from '../model/worker_protocol.ts';
 import { WorkerClient } from '../model/worker_client.ts';
+import { isUserChoosing } from '../drawing/stage_position.ts';
 
 // --- Converting wall-clock time to virtual time
 
@@ -47,10 +52,11 @@ export function speedText(speed: number): string {
 // --- Controlling a live run
 
 /**
- * The kind of change in a live run. `model` means that new events arrived. `state` means that the run
+ * The kind of change in a live run. `model` means that new events arrived, and `rewind` that the run has
+ * gone back in time. `state` means that the run
  * resumed, paused, ended, failed or changed speed, or that a step or an injection finished.
  */
-type LiveChange = 'model' | 'state';
+type LiveChange = 'model' | 'rewind' | 'state';
 
 /** The virtual time by which `LiveRun.until` advances between checks of its condition. */
 const waitStepNs = 10_000_000;
@@ -61,32 +67,50 @@ export interface Injection {
   readonly actions: readonly FaultAction[];
 }
 
+/** The result of `LiveRun.act`. */
+export interface ActResult extends Pick<LiveState, 'done' | 'refusal'> {
+  /** The time at which the actions were due. */
+  readonly atNs: number;
+  /** The number of later injections that the run no longer has. */
+  readonly leftOut: number;
+}
+
+/** Returns the inputs of a live run without its fork point, which the fault schedule can express. */
+function specWithoutFork({ spec, fork }: Pick<LiveRequest, 'spec' | 'fork'>): RunSpec {
+  if (fork === undefined || fork.rest === 'nemesis') return spec;
+  const { recorded, rest, atNs } = fork;
+  return { ...spec, faultSchedule: recorded.filter((each) => rest === 'recorded' || each.atNs < atNs) };
+}
+
 export class LiveRun {
+  /** The inputs that determine the run, together with `injections`. */
+  readonly spec: RunSpec;
   model: RunModel;
   nowNs: number;
   /** Whether the workload has ended. */
   over: boolean;
   running = false;
-  /** Whether the user has tried to inject a fault or a client request. */
-  isChanged = false;
   /** The user's injections, in time order. */
   injections: readonly Injection[] = [];
   speed = usualSpeed;
   /** The error message if the last request to the worker failed, otherwise ''. */
   errorMessage = '';
   private readonly simulator: WorkerClient;
-  private readonly trace = new GrowingTrace();
-  private readonly views = new ViewHistory();
+  private trace = new GrowingTrace();
+  private views = new ViewHistory();
   private last: LiveState;
   private lastTurnMs = 0;
   private redrawnMs = 0;
   private pauseMs = 0;
   private stale = false;
-  private requests = 0;
-  private readonly listeners: ((change: LiveChange) => void)[] = [];
+  /** The end of the last task, and the number of tasks that have not ended. See `inTurn`. */
+  private queue: Promise<unknown> = Promise.resolve();
+  private tasks = 0;
+  private readonly listeners = new Set<(change: LiveChange) => void>();
 
-  private constructor(simulator: WorkerClient, first: LiveState) {
+  private constructor(simulator: WorkerClient, spec: RunSpec, first: LiveState) {
     this.simulator = simulator;
+    this.spec = spec;
     this.last = first;
     this.nowNs = first.nowNs;
     this.over = first.over;
@@ -99,20 +123,18 @@ export class LiveRun {
    * Starts a live run and advances it to `toNs`. Aborting `stop` closes it, even in an endless loop. Throws
    * an Error with a user-facing message.
    */
-  static async open(
-    spec: RunSpec,
-    fork: ForkPoint | null,
-    toNs: number,
-    stop?: AbortSignal,
-  ): Promise<LiveRun> {
+  static async open(request: Omit<LiveRequest, 'type'>, stop?: AbortSignal): Promise<LiveRun> {
     stop?.throwIfAborted();
     // The run's state is in this worker, so no other can replace it.
     const worker = startWorker();
     const simulator = new WorkerClient(() => worker);
     stop?.addEventListener('abort', () => simulator.close(new Error(t`the live run was closed`)));
     try {
-      const request = { type: 'live', spec, toNs, ...(fork === null ? {} : { fork }) } as const;
-      return new LiveRun(simulator, await simulator.send(request));
+      return new LiveRun(
+        simulator,
+        specWithoutFork(request),
+        await simulator.send({ type: 'live', ...request }),
+      );
     } catch (error) {
       simulator.close();
       throw error;
@@ -121,11 +143,18 @@ export class LiveRun {
 
   /** Whether the worker is advancing the run. */
   get isSimulating(): boolean {
-    return this.requests > 0;
+    return this.tasks > 0;
   }
 
-  onChange(listener: (change: LiveChange) => void): void {
-    this.listeners.push(listener);
+  /** Whether the run can go on: it has neither ended nor failed. */
+  get canAdvance(): boolean {
+    return !this.over && this.errorMessage === '';
+  }
+
+  /** Calls `listener` for every change until `closed` aborts. */
+  onChange(listener: (change: LiveChange) => void, closed: AbortSignal): void {
+    this.listeners.add(listener);
+    closed.addEventListener('abort', () => this.listeners.delete(listener));
   }
 
   private emit(change: LiveChange): void {
@@ -143,7 +172,8 @@ export class LiveRun {
   pause(): void {
     if (!this.running) return;
     this.running = false;
-    this.redraw();
+    // A task may be halfway through a restart. It redraws when it ends.
+    if (!this.isSimulating) this.redraw();
     this.emit('state');
   }
 
@@ -159,76 +189,128 @@ export class LiveRun {
   private turn(): void {
     if (!this.running) return;
     requestAnimationFrame(() => this.turn());
-    if (this.simulator.isBusy) return;
+    if (this.isSimulating) return;
     const nowMs = performance.now();
     const toNs = nextNs(this.nowNs, nowMs - this.lastTurnMs, this.speed);
     this.lastTurnMs = nowMs;
-    void this.send({ type: 'advance', toNs });
+    if (isUserChoosing()) return;
+    void this.inTurn(async () => {
+      await this.send({ type: 'advance', toNs });
+      if (!this.running || performance.now() >= this.redrawnMs + this.pauseMs) this.redraw();
+      if (!this.running) this.emit('state');
+    });
+  }
+
+  /** Runs a task once the earlier ones have ended, so that none sees the run go back in time. */
+  private inTurn<Result>(task: () => Promise<Result>): Promise<Result> {
+    this.tasks++;
+    const result = this.queue.then(task).finally(() => this.tasks--);
+    this.queue = result.catch(() => undefined);
+    return result;
+  }
+
+  /** Like `inTurn`, and then shows the new state. */
+  private change<Result>(task: () => Promise<Result>): Promise<Result> {
+    return this.inTurn(async () => {
+      const result = await task();
+      this.redraw();
+      this.emit('state');
+      return result;
+    });
   }
 
   /** Advances to the next trace event. */
   async step(): Promise<void> {
-    await this.send({ type: 'step' });
-    this.redraw();
-    this.emit('state');
+    await this.change(() => this.send({ type: 'step' }));
+  }
+
+  /** Advances by `forNs` of virtual time. */
+  async advance(forNs: number): Promise<void> {
+    await this.change(() => this.send({ type: 'advance', toNs: this.nowNs + forNs }));
   }
 
   /**
    * Advances at full speed until `holds` returns true, for at most `forNs` of virtual time. It also stops if
    * the workload ends or the worker fails.
    */
-  async until(holds: (model: RunModel) => boolean, forNs: number): Promise<void> {
-    const endNs = this.nowNs + forNs;
-    while (this.nowNs < endNs && !this.over && this.errorMessage === '' && !holds(this.model)) {
-      // oxlint-disable-next-line no-await-in-loop -- each step determines whether another is needed
-      await this.send({ type: 'advance', toNs: Math.min(endNs, this.nowNs + waitStepNs) });
-      this.redraw();
-    }
-    this.emit('state');
+  until(holds: (model: RunModel) => boolean, forNs: number): Promise<void> {
+    return this.change(async () => {
+      const endNs = this.nowNs + forNs;
+      while (this.nowNs < endNs && this.canAdvance && !holds(this.model)) {
+        // oxlint-disable-next-line no-await-in-loop -- each step determines whether another is needed
+        await this.send({ type: 'advance', toNs: Math.min(endNs, this.nowNs + waitStepNs) });
+        this.redraw();
+      }
+    });
   }
 
   /**
-   * Injects the faults or requests at the run's current time, and returns how many of them were applicable.
+   * Injects the faults or requests right after the events of `afterNs`. If that is in the past, the run forks
+   * there, and loses its later injections. If none of the actions applies, the run stays as it was.
    */
-  async act(actions: readonly FaultAction[]): Promise<Pick<LiveState, 'done' | 'refusal'>> {
-    this.isChanged = true;
-    const state = await this.send({ type: 'act', actions });
-    if (state !== null && state.done > 0)
-      this.injections = [...this.injections, { atNs: state.nowNs, actions }];
-    this.redraw();
-    this.emit('state');
-    return state ?? { done: 0 };
+  act(actions: readonly FaultAction[], afterNs: number): Promise<ActResult> {
+    return this.change(async () => {
+      const { injections, nowNs } = this;
+      const kept = injections.filter(({ atNs }) => atNs <= afterNs);
+      const isPast = afterNs < nowNs;
+      if (isPast) {
+        await this.restart(kept, afterNs);
+        this.redraw('rewind');
+      }
+      const { done, refusal } = (await this.send({ type: 'act', actions, afterNs })) ?? {
+        done: 0,
+        refusal: verbatim(this.errorMessage),
+      };
+      const atNs = afterNs + 1;
+      const result = { done, atNs, leftOut: 0, ...(refusal && { refusal }) };
+      if (done > 0) {
+        this.injections = [...kept, { atNs, actions }];
+        return { ...result, leftOut: injections.length - kept.length };
+      }
+      if (isPast || this.errorMessage !== '') await this.restart(injections, nowNs);
+      return result;
+    });
+  }
+
+  private async restart(injections: readonly Injection[], toNs: number): Promise<void> {
+    if ((await this.send({ type: 'live', spec: this.spec, toNs: 0 })) !== null)
+      await this.inject(injections, toNs);
   }
 
   /**
    * Makes an earlier run's injections at their times, and then advances to at least `toNs`. Returns how many
    * of them applied. The others stay in `injections`, because a later version of the code may get that far.
    */
-  async repeat(injections: readonly Injection[], toNs: number): Promise<number> {
-    [this.injections, this.isChanged] = [injections, true];
+  repeat(injections: readonly Injection[], toNs: number): Promise<number> {
+    this.injections = injections;
+    return this.change(() => this.inject(injections, toNs));
+  }
+
+  private async inject(injections: readonly Injection[], toNs: number): Promise<number> {
     let applied = 0;
-    /* oxlint-disable no-await-in-loop -- a failure ends the replay */
     for (const { atNs, actions } of injections) {
-      if ((await this.send({ type: 'advance', toNs: atNs - 1 })) === null) break;
-      const state = await this.send({ type: 'act', actions });
-      if (state === null) break;
+      // oxlint-disable-next-line no-await-in-loop -- a failure ends the replay
+      const state = await this.send({ type: 'act', actions, afterNs: atNs - 1 });
+      if (state === null) return applied;
       if (state.done > 0) applied++;
     }
-    /* oxlint-enable no-await-in-loop */
-    if (this.errorMessage === '') await this.send({ type: 'advance', toNs });
-    this.redraw();
+    await this.send({ type: 'advance', toNs });
     return applied;
   }
 
   /** Advances to the end of the workload. */
   async toEnd(): Promise<void> {
-    await this.send({ type: 'advance', toNs: Number.MAX_SAFE_INTEGER });
+    await this.inTurn(() => this.send({ type: 'advance', toNs: Number.MAX_SAFE_INTEGER }));
     if (this.errorMessage !== '') throw new Error(this.errorMessage);
   }
 
   /** Returns the trace file of the run so far, including the recovery phase and the verdict. */
-  async finish(): Promise<Uint8Array> {
-    return (await this.simulator.send({ type: 'finish' })).bytes;
+  finish(): Promise<Uint8Array> {
+    return this.change(async () => {
+      // The worker ends the run at a whole millisecond. `nowNs` has to know that it went there.
+      await this.send({ type: 'advance', toNs: Math.max(1, Math.ceil(this.nowNs / 1e6)) * 1e6 });
+      return (await this.simulator.send({ type: 'finish' })).bytes;
+    });
   }
 
   close(): void {
@@ -237,11 +319,11 @@ export class LiveRun {
   }
 
   private async send(
-    request: Extract<WorkerRequest, { type: 'advance' | 'step' | 'act' }>,
+    request: Extract<WorkerRequest, { type: 'live' | 'advance' | 'step' | 'act' }>,
   ): Promise<LiveState | null> {
-    this.requests++;
     try {
       const state = await this.simulator.send(request);
+      if (request.type === 'live') [this.trace, this.views] = [new GrowingTrace(), new ViewHistory()];
       this.take(state);
       return state;
     } catch (error) {
@@ -249,8 +331,6 @@ export class LiveRun {
       this.running = false;
       this.emit('state');
       return null;
-    } finally {
-      this.requests--;
     }
   }
 
@@ -262,17 +342,16 @@ export class LiveRun {
     this.trace.append(state.slice);
     this.views.append(state.views);
     this.stale = true;
-    if (performance.now() >= this.redrawnMs + this.pauseMs) this.redraw();
-    if (state.over && this.running) this.pause();
+    if (state.over) this.running = false;
   }
 
-  private redraw(): void {
+  private redraw(change: LiveChange = 'model'): void {
     if (!this.stale) return;
     const startMs = performance.now();
     this.model = this.derive();
     this.redrawnMs = performance.now();
     this.pauseMs = pauseAfter(this.redrawnMs - startMs);
-    this.emit('model');
+    this.emit(change);
   }
 
   private derive(): RunModel {

@@ -2,33 +2,35 @@
  * Handles every user action that changes the displayed run, whether it comes from the context menu, the
  * keyboard, the control bar or the list of forks.
  *
- * In a live run (one that is still being simulated in the browser), an action takes effect immediately. In a
- * recorded run, it creates a fork. page/run_page.ts loads this module lazily.
+ * Every action lands at the moment shown. In a live run (one that is still being simulated in the browser),
+ * the run goes on from there. In a recorded run, the action creates a fork. page/run_page.ts loads this
+ * module lazily.
  */
-import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { download, h } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';
-import { isEtcdMember } from '../model/lanes.ts';
-import { leaderOf } from '../model/members.ts';
-import type { RunModel } from '../model/run_model.ts';
-import { reasonOf, t, translatedMessage } from '../model/text.ts';
+import { t, translatedMessage } from '../model/text.ts';
 import type { CompareControl } from '../panels/compare.ts';
-import type { StageTarget } from '../panels/stage.ts';
+import type { StageTarget } from '../panels/stage_pointer.ts';
 import { ActMenu, type MenuPlace, type MenuRequest, laneTarget, placeAt, placeOfEvent } from './act_menu.ts';
 import {
   type MenuAction,
   actsOn,
-  basicGroup,
   type CallStart,
+  commonGroup,
   shapeOf,
   type Target,
   targetName,
 } from './acts.ts';
 import { callResultList, ClientCalls } from './client_calls.ts';
 import type { ForkDialog, ForksDialog, SavedForm } from './fork_dialogs.ts';
-import { type LiveRun, speeds, speedText } from './live_run.ts';
+import { LiveAddress } from './live_address.ts';
+import { describeEnd, liveBar, liveNews, toggle } from './live_bar.ts';
+import type { LiveRun } from './live_run.ts';
+import { factsAt, messageActs, openMessage, rowsInFlight } from './moment.ts';
+import type { StagePosition } from '../drawing/stage_position.ts';
+import { WorkStatus } from './work_status.ts';
 import { hasNearest, type Workspace } from './workspace.ts';
 import '../style/live.css';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
@@ -37,6 +39,7 @@ import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 export interface ControlledRun {
   readonly session: Session;
   readonly timeline: Timeline;
+  readonly position: StagePosition;
   readonly announce: (message: string) => void;
   readonly go: (event: number) => void;
   readonly copyLink: () => void;
@@ -44,6 +47,12 @@ export interface ControlledRun {
 }
 
 const moment = (atNs: number): string => formatVirtualTime(Math.round(atNs));
+
+/** Returns the machine or client that a target is, or 0. */
+const endpointOf = (target: Target): number =>
+  target.kind === 'member' ? target.member : target.kind === 'client' ? target.endpoint : 0;
+
+type MenuEntries = Omit<MenuRequest, 'when' | 'choose'>;
 
 export class RunControls {
   /**
@@ -63,11 +72,11 @@ export class RunControls {
   private readonly dialogs = h('div', {});
   private dialog: ForkDialog | null = null;
   private forks: ForksDialog | null = null;
-  private readonly calls = new ClientCalls({
-    actNow: (actions) => this.actNow(actions),
-    promptFork: (actions, target, atNs) => this.promptFork(actions, target, atNs),
-    showError: (message) => this.status.showError(message),
-  });
+  private readonly calls: ClientCalls;
+  /** The displayed run, if it is live, and its place in the address. */
+  private readonly live: LiveRun | undefined;
+  private address: LiveAddress | null = null;
+  private readonly closing = new AbortController();
   /** Cancels the last fork that `detcd view` was asked to run. */
   private forking = new AbortController();
   private readonly status = new WorkStatus(() => this.forks);
@@ -75,64 +84,57 @@ export class RunControls {
   constructor(workspace: Workspace, view: ControlledRun) {
     this.workspace = workspace;
     this.view = view;
+    this.live = workspace.underway?.live;
+    this.calls = new ClientCalls({
+      live: this.live,
+      position: view.position,
+      act: (actions, target, atNs) => this.act(actions, target, atNs),
+      showError: (message) => this.status.showError(message),
+    });
     this.layers = [this.menu.element, this.calls.element, this.dialogs];
     this.top = [...this.status.elements, ...this.mismatch(), ...this.bar()];
   }
 
   /** Pauses or resumes a live run. Returns false if the run is not live. */
   toggleLive(): boolean {
-    const live = this.workspace.underway?.live;
-    if (live !== undefined) toggle(live);
-    return live !== undefined;
+    if (this.live !== undefined) toggle(this.live);
+    return this.live !== undefined;
   }
 
   step(): void {
-    void this.workspace.underway?.live.step();
+    void this.live?.step();
   }
 
   /**
    * Opens the context menu for the selected event's lane or link, or for the cluster if nothing is selected.
    */
   actHere(): void {
-    const { session } = this.view;
-    const place = placeOfEvent(session.model, session.selected);
-    this.openMenu(place?.target ?? { kind: 'cluster' }, place?.atNs ?? this.shownNs(), null);
+    this.openMenu(this.selectedTarget() ?? { kind: 'cluster' }, this.shownNs(), null);
   }
 
-  /**
-   * Opens the context menu for a machine, client or link on the stage. If `delayMs` is nonzero, it opens no
-   * menu and instead delays that link in both directions.
-   */
-  actOn({ lane, to = 0, delayMs = 0, box }: StageTarget, atNs: number): void {
-    const { model } = this.view.session;
-    const target: Target = to === 0 ? laneTarget(model, lane, atNs) : { kind: 'link', from: lane, to };
-    if (delayMs === 0)
-      return target.kind === 'link'
-        ? this.openMenu(target, atNs, box)
-        : this.openBasicMenu(target, atNs, box);
+  /** Opens the menu of a target on the stage. A link that the user has dragged is delayed both ways. */
+  actOn(pointed: StageTarget): void {
+    const [{ model }, atNs, { box }] = [this.view.session, this.shownNs(), pointed];
+    if (pointed.kind === 'message') return this.openMessageMenu(pointed.row, atNs, box);
+    if (pointed.kind === 'lane') return this.openShortMenu(laneTarget(model, pointed.lane, atNs), atNs, box);
+    const { from, to, delayMs } = pointed;
+    const link: Target = { kind: 'link', from, to };
+    if (delayMs === 0) return this.openMenu(link, atNs, box);
     const settings = { delayMinNs: delayMs * 1e6 };
     const actions: MenuAction['actions'] = [
-      { kind: 'link', from: [lane], to: [to], settings },
-      { kind: 'link', from: [to], to: [lane], settings },
+      { kind: 'link', from: [from], to: [to], settings },
+      { kind: 'link', from: [to], to: [from], settings },
     ];
-    if (this.workspace.underway === null)
-      this.promptFork(actions, targetName(target, shapeOf(model.info.lanes)), atNs);
-    else void this.actNow(actions);
+    void this.act(actions, targetName(link, shapeOf(model.info.lanes)), atNs);
   }
 
   /** Opens the request form. The selected event's client is preselected, or else the first client. */
   openCallForm(): void {
-    const { session } = this.view;
-    const place = placeOfEvent(session.model, session.selected);
-    const { machines, hasEtcdClients } = shapeOf(session.model.info.lanes);
+    const { machines, hasEtcdClients } = shapeOf(this.view.session.model.info.lanes);
     if (!hasEtcdClients) return this.status.showError(t`This run has no etcd clients.`);
-    const target = place?.target;
+    const target = this.selectedTarget();
     const client = target?.kind === 'client' ? target.endpoint - machines.length : 1;
-    this.openCall(
-      { kind: 'put', client, via: 0 },
-      place?.atNs ?? this.shownNs(),
-      this.workspace.underway === null,
-    );
+    this.openCall({ kind: 'put', client, via: 0 }, this.shownNs());
   }
 
   async openForks(): Promise<void> {
@@ -151,7 +153,7 @@ export class RunControls {
     const { workspace, view, status } = this;
     const away = (): void => this.forks?.element.close();
     return new Made(workspace, {
-      show: (branch) => status.attempt(t`opening`, () => workspace.show(branch)),
+      show: (branch) => status.attempt(t`opening`, () => this.leaveLive(() => workspace.show(branch))),
       compare: (branch) => {
         away();
         view.compare.with(branch.run.model, branch.name);
@@ -192,6 +194,7 @@ export class RunControls {
   close(): void {
     this.menu.close(false);
     this.forking.abort();
+    this.closing.abort();
   }
 
   private async whyNotForkable(): Promise<string | null> {
@@ -227,28 +230,60 @@ export class RunControls {
   }
 
   private bar(): HTMLElement[] {
-    const { session } = this.view;
-    const live = this.workspace.underway?.live;
+    const { live, view, workspace } = this;
+    const { session, position } = view;
+    const closed = this.closing.signal;
     if (live === undefined) return [];
     live.onChange((change) => {
-      if (change === 'model') {
+      if (change === 'rewind') session.rewind(live.model);
+      else if (change === 'model') {
         const news = liveNews(session.model, live.model);
         session.grow(live.model);
-        if (news !== '') this.view.announce(news);
+        if (news !== '') view.announce(news);
       } else if (!live.running) session.emit('rest');
-    });
+    }, closed);
+    this.address = new LiveAddress(
+      { live, session, position, reopen: () => workspace.host.reopen() },
+      closed,
+    );
     this.calls.prepare();
-    const finish = (): void => this.status.attempt(t`checking`, () => this.workspace.finish());
-    const actions = { act: () => this.actHere(), request: () => this.openCallForm(), finish };
-    const inside = (): void => {
-      live.pause();
-      this.status.attempt(t`opening`, async () => {
-        const { openMemberDialog } = await import('../inside/member_dialog.ts');
-        await openMemberDialog(live.model, 0, live.nowNs);
-      });
+    const actions = {
+      act: () => this.actHere(),
+      request: () => this.openCallForm(),
+      inside: () => this.openInside(0, this.shownNs()),
+      finish: () => this.status.attempt(t`checking`, () => this.leaveLive(() => workspace.finish())),
     };
-    const bar = liveBar(live, { ...actions, inside });
-    return shapeOf(live.model.info.lanes).hasEtcdClients ? [bar, callResultList(live, this.view.go)] : [bar];
+    const bar = liveBar(live, actions, closed);
+    if (!shapeOf(live.model.info.lanes).hasEtcdClients) return [bar];
+    return [bar, callResultList(live, position, view.go, closed)];
+  }
+
+  /** Runs a task that replaces the displayed run. If that is live, Back returns to it. */
+  private leaveLive(task: () => Promise<void>): Promise<void> {
+    this.live?.pause();
+    this.address?.pushEntry();
+    return this.whileHeld(task);
+  }
+
+  /** Keeps the stage where it is during a task. */
+  private async whileHeld<Result>(task: () => Promise<Result>): Promise<Result> {
+    const { position } = this.view;
+    position.isHeld = true;
+    try {
+      return await task();
+    } finally {
+      position.isHeld = false;
+    }
+  }
+
+  /** Opens the view inside a member at `atNs`. Member 0 stands for the leader. */
+  private openInside(member: number, atNs: number): void {
+    this.status.attempt(t`opening`, () =>
+      this.whileHeld(async () => {
+        const { openMemberDialog } = await import('../inside/member_dialog.ts');
+        void openMemberDialog(this.view.session.model, member, atNs);
+      }),
+    );
   }
 
   /** Opens the menu for whatever is under the pointer. */
@@ -268,79 +303,105 @@ export class RunControls {
     }
     const box = overlay.getBoundingClientRect();
     const place = placeAt(frame, event.clientX - box.left, event.clientY - box.top);
-    this.openMenu(place.target, place.atNs, at);
+    this.openMenu(place.target, Math.min(place.atNs, this.live?.nowNs ?? Infinity), at);
   }
 
   /**
-   * Returns the default time at which to inject a fault. That is the selected event's time. With no
-   * selection, it is the end of the time window in a live run, and the middle of the window in a recorded
-   * run.
+   * The selected event, if it is the moment shown, or else -1. It is not while a live run moves on, nor once
+   * the stage has left it.
    */
-  private shownNs(): number {
-    const { selected, model, window } = this.view.session;
-    if (selected >= 0) return model.trace.timesNs[selected] as number;
-    // A recorded run cannot be forked at its end, so use the middle of the window.
-    const live = this.workspace.underway !== null;
-    return live ? window.endNs : Math.round((window.startNs + window.endNs) / 2e6) * 1e6;
+  private get shownEvent(): number {
+    const { session, position } = this.view;
+    const atNs = session.model.trace.timesNs[session.selected];
+    return this.live?.running !== true && (position.atNs ?? atNs) === atNs ? session.selected : -1;
   }
 
-  private openMenu(
-    target: Target,
-    atNs: number,
-    at: MenuPlace,
-    past = this.workspace.underway === null,
-  ): void {
+  private selectedTarget(): Target | undefined {
+    return placeOfEvent(this.view.session.model, this.shownEvent)?.target;
+  }
+
+  /**
+   * Returns the moment shown: the stage's, or else the selected event's. On a timeline without a selection,
+   * it is the end of the time window in a live run, and the middle of the window in a recorded run.
+   */
+  private shownNs(): number {
+    const { live, view, shownEvent } = this;
+    const { model, window } = view.session;
+    if (view.position.atNs !== null) return Math.floor(view.position.atNs);
+    if (shownEvent >= 0) return model.trace.timesNs[shownEvent] as number;
+    // A recorded run cannot be forked at its end, so use the middle of the window.
+    if (live === undefined) return Math.round((window.startNs + window.endNs) / 2e6) * 1e6;
+    return window.endNs >= model.durationNs ? live.nowNs : Math.floor(window.endNs);
+  }
+
+  private actsAt(target: Target, atNs: number): readonly MenuAction[] {
     const { model } = this.view.session;
+    const acts = actsOn(target, shapeOf(model.info.lanes), factsAt(model, atNs));
+    // A challenge does not allow requests by hand.
+    return this.menu.element.closest('.in-challenge') === null
+      ? acts
+      : acts.filter(({ form }) => form === undefined);
+  }
+
+  private openMenu(target: Target, atNs: number, at: MenuPlace): void {
+    const { session, position } = this.view;
+    const { model } = session;
     const shape = shapeOf(model.info.lanes);
-    const live = this.workspace.underway?.live;
-    // A member's menu depends on whether it is up, down or paused. Use its state at the time when the action
-    // will take effect, which in a live run is now rather than the clicked time.
-    const meant =
-      target.kind === 'member'
-        ? laneTarget(model, target.member, past || live === undefined ? atNs : live.nowNs)
-        : target;
-    const open = (next: Target): void => this.openMenu(next, atNs, at, past);
-    const more = this.otherTargets(meant, shape).map((next) => ({
+    const others = this.otherTargets(target, shape, atNs).map((next) => ({
       label: targetName(next, shape),
-      open: () => open(next),
+      open: () => this.openMenu(next, atNs, at),
     }));
-    if (live !== undefined && !past)
-      more.unshift({
-        label: t`at ${moment(atNs)}, as a fork`,
-        open: () => this.openMenu(meant, atNs, at, true),
-      });
-    this.showMenu(meant, atNs, past, { acts: actsOn(meant, shape), more, at });
+    // These entries reach the stage's messages without a pointer.
+    const isSent = (row: number): boolean => model.messages.from[row] === endpointOf(target);
+    const messages = (position.atNs === null ? [] : rowsInFlight(model, atNs).filter(isSent)).map((row) => ({
+      label: openMessage(model, row).name,
+      open: () => this.openMessageMenu(row, atNs, at),
+    }));
+    const name = targetName(target, shape);
+    this.showMenu(atNs, { name, acts: this.actsAt(target, atNs), more: [...messages, ...others], at });
   }
 
   /** Opens a short menu, which leaves the animation visible. Its last entry opens the whole one. */
-  private openBasicMenu(target: Target, atNs: number, at: MenuPlace): void {
-    const all = actsOn(target, shapeOf(this.view.session.model.info.lanes));
-    this.showMenu(target, atNs, this.workspace.underway === null, {
-      acts: all.filter(({ group }) => group === basicGroup),
-      more: [{ label: t`more faults and requests`, open: () => this.openMenu(target, atNs, at) }],
+  private openShortMenu(target: Target, atNs: number, at: MenuPlace): void {
+    const shape = shapeOf(this.view.session.model.info.lanes);
+    const member = endpointOf(target);
+    const inside = { label: t`look inside`, open: () => this.openInside(member, atNs) };
+    this.showMenu(atNs, {
+      name: targetName(target, shape),
+      acts: this.actsAt(target, atNs).filter(({ group }) => group === commonGroup),
+      more: [
+        ...(this.live !== undefined && shape.etcdMembers.includes(member) ? [inside] : []),
+        { label: t`more faults and requests`, open: () => this.openMenu(target, atNs, at) },
+      ],
       at,
     });
   }
 
-  private showMenu(
-    target: Target,
-    atNs: number,
-    past: boolean,
-    entries: Pick<MenuRequest, 'acts' | 'more' | 'at'>,
-  ): void {
-    if (this.refusesChanges()) return;
-    const name = targetName(target, shapeOf(this.view.session.model.info.lanes));
-    const live = past ? undefined : this.workspace.underway?.live;
-    this.menu.open({
+  /** Shows a message's fields. If the run can be changed, the menu can drop or delay the message. */
+  private openMessageMenu(row: number, atNs: number, at: MenuPlace): void {
+    const { model } = this.view.session;
+    const { branches, hostReplays } = this.workspace;
+    const { target = { kind: 'cluster' } } =
+      placeOfEvent(model, model.messages.sendEvents[row] as number) ?? {};
+    const isFixed = (this.live === undefined && branches === null) || hostReplays?.canReplay === false;
+    const link = { label: t`all messages of this link`, open: () => this.openMenu(target, atNs, at) };
+    const entries = isFixed ? { acts: [], more: [] } : { acts: messageActs(model, row, atNs), more: [link] };
+    this.menu.open(this.menuRequest(atNs, { ...openMessage(model, row), ...entries, at }));
+  }
+
+  private showMenu(atNs: number, entries: MenuEntries): void {
+    if (!this.refusesChanges()) this.menu.open(this.menuRequest(atNs, entries));
+  }
+
+  private menuRequest(atNs: number, entries: MenuEntries): MenuRequest {
+    return {
       ...entries,
-      name,
-      when: live === undefined ? t`from ${moment(atNs)} on, as a fork` : t`now, at ${moment(live.nowNs)}`,
-      choose: (act) => {
-        if (act.form !== undefined) this.openCall(act.form, atNs, past);
-        else if (live === undefined) this.promptFork(act.actions, name, atNs);
-        else void this.actNow(act.actions);
+      when: t`at ${moment(atNs)}`,
+      choose: ({ form, actions }) => {
+        if (form === undefined) void this.act(actions, entries.name, atNs);
+        else this.openCall(form, atNs);
       },
-    });
+    };
   }
 
   /**
@@ -348,12 +409,12 @@ export class RunControls {
    * machines and clients. For a machine or client, they are its links and the cluster. For a link, there is
    * only the cluster.
    */
-  private otherTargets(target: Target, shape: ReturnType<typeof shapeOf>): Target[] {
+  private otherTargets(target: Target, shape: ReturnType<typeof shapeOf>, atNs: number): Target[] {
     const { model } = this.view.session;
     const { machines, clients } = shape;
     if (target.kind === 'cluster')
-      return [...machines, ...clients].map((lane) => laneTarget(model, lane, this.shownNs()));
-    const self = target.kind === 'member' ? target.member : target.kind === 'client' ? target.endpoint : 0;
+      return [...machines, ...clients].map((lane) => laneTarget(model, lane, atNs));
+    const self = endpointOf(target);
     const links = machines
       .filter((other) => self !== 0 && other !== self)
       .flatMap((other): Target[] => [
@@ -363,21 +424,37 @@ export class RunControls {
     return [...links, { kind: 'cluster' }];
   }
 
-  private openCall(start: CallStart, atNs: number, past: boolean): void {
-    if (this.refusesChanges()) return;
-    const shape = shapeOf(this.view.session.model.info.lanes);
-    this.calls.open(start, shape, past ? undefined : this.workspace.underway?.live, atNs);
+  private openCall(start: CallStart, atNs: number): void {
+    if (!this.refusesChanges()) this.calls.open(start, shapeOf(this.view.session.model.info.lanes), atNs);
   }
 
-  private async actNow(actions: MenuAction['actions']): Promise<boolean> {
-    const live = this.workspace.underway?.live;
-    if (live === undefined) return false;
-    const { done, refusal } = await live.act(actions);
-    const message = translatedMessage(builtInFaults.flag(actions, this.view.session.model.info).long);
-    if (refusal !== undefined) this.view.announce(translatedMessage(refusal));
-    else if (done > 0) this.view.announce(t`${message}, at ${moment(live.nowNs)}`);
-    else this.view.announce(t`Nothing happened: ${message} does not apply now`);
-    return done > 0;
+  /** Injects faults or requests at `atNs`. Resolves to true if they have gone into a live run. */
+  private async act(actions: MenuAction['actions'], target: string, atNs: number): Promise<boolean> {
+    const { live, status } = this;
+    const { session, position, announce } = this.view;
+    const isOnStage = position.atNs !== null;
+    if (live === undefined) {
+      // The stage shows the state after the events of its time, and a fork starts before those of its own.
+      this.promptFork(actions, target, atNs + Number(isOnStage));
+      return false;
+    }
+    const message = translatedMessage(builtInFaults.flag(actions, session.model.info).long);
+    const result = await this.whileHeld(() => live.act(actions, Math.min(atNs, live.nowNs)));
+    const { done, refusal, leftOut } = result;
+    if (refusal !== undefined) status.showError(translatedMessage(refusal));
+    else if (done === 0 && live.over && atNs >= live.nowNs) status.showError(describeEnd(live));
+    else if (done === 0) status.showError(t`Nothing happened: ${message} does not apply now`);
+    else if (leftOut === 0) status.showError('');
+    else
+      status.showNote(
+        t`The run has forked at ${moment(atNs)}, without your later actions. The browser\u2019s Back button returns to them.`,
+      );
+    if (done === 0) return false;
+    // Otherwise the next action would land at the selected event again, and undo this one.
+    session.select(-1);
+    if (position.atNs !== null) position.moveTo(result.atNs);
+    announce(t`${message}, at ${moment(atNs)}`);
+    return true;
   }
 
   private promptFork(actions: MenuAction['actions'], target: string, atNs: number): void {
@@ -435,184 +512,4 @@ export class RunControls {
     const saved = await this.workspace.export(info, what);
     download(saved.name, new Blob([saved.text], { type: 'text/typescript' }));
   }
-}
-
-/** A dialog that shows status messages while it is open. */
-interface StatusDialog {
-  readonly element: HTMLDialogElement;
-  showStatus(message: string): void;
-}
-
-/**
- * Shows the progress and errors of slow tasks: in the forks dialog if it is open, otherwise above the
- * timeline.
- */
-class WorkStatus {
-  private readonly errorElement = h('p', { class: 'work-error', role: 'alert', hidden: true });
-  private readonly progressElement = h('p', { role: 'status' });
-  private readonly stopper = h('button', { type: 'button', class: 'plain' }, t`Stop`);
-  private readonly doing = h(
-    'div',
-    { class: 'work-doing', hidden: true },
-    this.progressElement,
-    this.stopper,
-  );
-  readonly elements = [this.errorElement, this.doing];
-  private readonly otherPlace: () => StatusDialog | null;
-  private busy = false;
-
-  /**
-   * `otherPlace` returns a dialog, or null if it has not been created yet. While that dialog is open,
-   * messages appear there instead of above the timeline.
-   */
-  constructor(otherPlace: () => StatusDialog | null) {
-    this.otherPlace = otherPlace;
-  }
-
-  private get other(): StatusDialog | null {
-    const other = this.otherPlace();
-    return other?.element.open === true ? other : null;
-  }
-
-  /**
-   * Runs `work` and shows its progress. If a task is already running, asks the user to wait instead. If
-   * `stop` is given, the user gets a Stop button, which cancels the task without an error message.
-   */
-  attempt(doing: string, work: () => Promise<void>, stop?: AbortController): void {
-    if (this.busy) {
-      this.showProgress(t`Wait: the previous action is still running.`);
-      return;
-    }
-    this.busy = true;
-    this.showError('');
-    this.stopper.hidden = stop === undefined;
-    this.stopper.onclick = () => stop?.abort(new Error(''));
-    this.showProgress(`${doing} \u2026`);
-    work()
-      .then(() => '')
-      .catch(reasonOf)
-      .then((reason) => {
-        this.busy = false;
-        const { other } = this;
-        this.showProgress(other === null ? '' : reason);
-        if (other === null) this.showError(reason);
-      })
-      .catch(() => undefined);
-  }
-
-  showProgress(message: string): void {
-    const { other, progressElement, doing } = this;
-    other?.showStatus(message);
-    progressElement.textContent = other === null ? message : '';
-    doing.hidden = progressElement.textContent === '';
-  }
-
-  showError(message: string): void {
-    this.errorElement.textContent = message;
-    this.errorElement.hidden = message === '';
-  }
-}
-
-// --- The control bar of a live run
-
-interface LiveBarActions {
-  /** Opens the action menu. */
-  readonly act: () => void;
-  /** Opens the request form. */
-  readonly request: () => void;
-  /** Opens the view inside a member. */
-  readonly inside: () => void;
-  /** Ends the live run, checks it and shows it as a recorded run. */
-  readonly finish: () => void;
-}
-
-/** Renders a live run's controls, its current time and its first violation. */
-function liveBar(live: LiveRun, actions: LiveBarActions): HTMLElement {
-  const go = h('button', { type: 'button', class: 'live-go' });
-  const now = h('b', { class: 'live-now' });
-  const message = h('span', { class: 'live-status', role: 'status' });
-  const select = h(
-    'select',
-    { 'aria-label': t`Speed` },
-    ...speeds.map((speed) => h('option', { value: speed }, speedText(speed))),
-  );
-  select.value = String(live.speed);
-  select.addEventListener('change', () => live.setSpeed(Number(select.value)));
-  go.addEventListener('click', () => toggle(live));
-  const step = button(t`Step`, t`Advance to the next event (Y)`, () => void live.step());
-  const act = button(t`Inject fault \u2026`, t`Crash, partition, slow down \u2026 (A)`, actions.act);
-  const request = button(
-    t`Put, get \u2026`,
-    t`Send a client request: put, get, watch, lease (P)`,
-    actions.request,
-  );
-  const finish = button(t`Finish and check`, t`End the run here and check every property`, actions.finish);
-  const inside = button(
-    t`Inside \u2026`,
-    t`Look inside a member: its log, its store and its disk`,
-    actions.inside,
-  );
-  inside.hidden = !live.model.info.lanes.some(isEtcdMember);
-  request.hidden = !shapeOf(live.model.info.lanes).hasEtcdClients;
-  request.classList.add('live-request');
-  finish.classList.add('live-finish');
-  const render = (): void => {
-    go.textContent = live.running ? t`Pause` : t`Resume`;
-    go.disabled = live.over;
-    step.disabled = live.running || live.over;
-    act.disabled = live.over;
-    request.disabled = live.over;
-    now.textContent = formatShortDuration(live.nowNs);
-    message.textContent = describeLiveState(live);
-    message.classList.toggle('is-violation', live.errorMessage === '' && !live.over);
-  };
-  live.onChange(render);
-  render();
-  return h(
-    'section',
-    { class: 'live-bar', 'aria-label': t`Live run` },
-    h('span', { class: 'live-mark' }, t`live`),
-    go,
-    step,
-    select,
-    now,
-    message,
-    request,
-    act,
-    inside,
-    finish,
-  );
-}
-
-function toggle(live: LiveRun): void {
-  if (live.running) live.pause();
-  else live.go();
-}
-
-function describeLiveState({ errorMessage, over, model }: LiveRun): string {
-  if (errorMessage !== '') return errorMessage;
-  const [broken] = model.info.verdict.violations;
-  if (broken !== undefined) {
-    const { id, location, details } = broken;
-    const place = location === undefined ? '' : ` (${location.file}:${location.line})`;
-    const rules = details.filter(({ role }) => role === 'rule');
-    return [t`${id} violated: ${translatedMessage(broken)}` + place, ...rules.map(translatedMessage)].join(
-      '\n',
-    );
-  }
-  return over ? t`time is up: finish the run to check it` : '';
-}
-
-function button(text: string, label: string, act: () => void): HTMLButtonElement {
-  return h('button', { type: 'button', class: 'plain', title: label, onclick: act }, text);
-}
-
-/** Returns a screen reader announcement for a new violation or a leader change, or ''. */
-export function liveNews(before: RunModel, after: RunModel): string {
-  const [broken] = after.info.verdict.violations.slice(before.info.verdict.violations.length);
-  if (broken !== undefined) return t`${broken.id} violated: ${translatedMessage(broken)}`;
-  const [old, now] = [leaderOf(before), leaderOf(after)];
-  if (now === null) return old === null ? '' : t`There is no leader`;
-  if (now.member === old?.member && now.term === old.term) return '';
-  return t`${after.info.lanes[now.member]?.name} leads in term ${now.term}`;
 }

@@ -19,7 +19,15 @@ import { readRunFile } from '../model/read_run_file.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { explainRerun, ReplayClient } from '../model/replay_client.ts';
 import type { RerunRequest } from '../../sim/trace/queries/replay_requests.ts';
-import { callWorker, fetchTrace, liveScenarios, runLive, specOf, workerClass } from '../model/run_source.ts';
+import {
+  callWorker,
+  fetchTrace,
+  linkParams,
+  liveScenarios,
+  runLive,
+  specOf,
+  workerClass,
+} from '../model/run_source.ts';
 import { t, translatedMessage } from '../model/text.ts';
 import type {
   CatalogueEntry,
@@ -29,8 +37,9 @@ import type {
   RunProgress,
 } from '../model/worker_protocol.ts';
 import type { LiveRun } from './live_run.ts';
+import { linkedInjections, linkedNowNs, packInjections } from './live_address.ts';
 import { liveDurationMs, type LiveStart } from './live_start.ts';
-import { linkMismatch, needsHost, runParams, whyNotRunnable } from '../model/run_link.ts';
+import { linkMismatch, needsHost, runParams, specOfLink, whyNotRunnable } from '../model/run_link.ts';
 import type { ForkContinuation } from '../../sim/trace/fork.ts';
 
 /** A finished run and the bytes of its trace file. */
@@ -47,6 +56,8 @@ interface WorkspaceHost {
   display(model: RunModel): void;
   /** Replaces the browser's URL with these parameters. */
   moveTo(params: URLSearchParams): void;
+  /** Opens the run that the URL names. */
+  reopen(): void;
 }
 
 export interface ForkChoice {
@@ -86,14 +97,13 @@ export class Workspace {
   mismatch: string | null = null;
   /** Whether the run came from a local file, so that the URL does not identify it. */
   isDropped = false;
-  /** The URL parameters of the live run from which the displayed run descends, or null. */
+  /** The URL parameters of the finished live run from which the displayed run descends, or null. */
   liveParams: URLSearchParams | null = null;
   /** The number of injections that the last `start` took over, and how many of them applied. */
   repeated = { count: 0, applied: 0 };
-  private readonly host: WorkspaceHost;
+  readonly host: WorkspaceHost;
   /** Cancels the `start` that is in progress, if any. */
   private starting: AbortController | null = null;
-  private lastLive: Pick<LiveRun, 'injections'> | null = null;
   private entries: readonly CatalogueEntry[] | null = null;
 
   constructor(host: WorkspaceHost) {
@@ -112,7 +122,7 @@ export class Workspace {
   /** Starts over with a newly loaded run, discarding earlier forks. */
   adopt(run: LoadedRun, address: URL): void {
     this.leave();
-    [this.lastLive, this.liveParams] = [null, null];
+    this.liveParams = null;
     this.branches = new Branches(t`the run`, run);
     this.mismatch = linkMismatch(address, run.model.info);
   }
@@ -129,29 +139,30 @@ export class Workspace {
   }
 
   /**
-   * Starts the live run that `params` request. With `isReload`, it repeats the user's injections into the
-   * previous one. Throws an Error with a user-facing message.
+   * Starts the live run that `params` request, and repeats the actions that they hold. Throws an Error with a
+   * user-facing message.
    */
-  async start(
-    { spec, toNs, toLeader }: LiveStart,
-    params: URLSearchParams,
-    isReload: boolean,
-  ): Promise<RunModel> {
-    const injections = isReload ? (this.lastLive?.injections ?? []) : [];
+  async start(start: LiveStart, params: URLSearchParams): Promise<RunModel> {
     this.leave();
     const stop = (this.starting = new AbortController());
-    // The injections must outlast a version of the code that fails to start.
-    [this.lastLive, this.liveParams] = [{ injections }, params];
-    this.repeated = { count: injections.length, applied: 0 };
+    this.repeated = { count: 0, applied: 0 };
     try {
-      const live = await openLive(spec, null, injections.length > 0 ? 0 : toNs, stop.signal);
-      const applied = injections.length > 0 ? await live.repeat(injections, toNs) : 0;
+      const [injections, nowNs] = [await linkedInjections(params), linkedNowNs(params)];
+      // A fork that continues live has the fault schedule of its parent.
+      const linked = params.has('iv')
+        ? await specOfLink(new URL(`#${params.toString()}`, location.href))
+        : null;
+      const spec =
+        linked === null ? start.spec : { ...linked, options: { ...start.spec.options, ...linked.options } };
+      const [toNs, hasActed] = [nowNs ?? start.toNs, injections.length > 0];
+      const live = await openLive({ spec, toNs: hasActed ? 0 : toNs }, stop.signal);
+      const applied = hasActed ? await live.repeat(injections, toNs) : 0;
       // Wait for a leader only if the run has etcd members. Other systems may never have one.
-      if (toLeader && injections.length === 0 && live.model.members.length > 0)
+      if (start.toLeader && !hasActed && nowNs === null && live.model.members.length > 0)
         await live.until((model) => leaderOf(model) !== null, electionNsMax);
       // The user may have navigated away in the meantime.
       stop.signal.throwIfAborted();
-      [this.lastLive, this.repeated] = [live, { count: injections.length, applied }];
+      this.repeated = { count: injections.length, applied };
       this.underway = { live, name: t`the live run`, atNs: 0, parent: -1 };
       return live.model;
     } finally {
@@ -162,11 +173,6 @@ export class Workspace {
   /** Whether `start` is waiting for the worker. */
   get isStarting(): boolean {
     return this.starting !== null;
-  }
-
-  /** Makes the next reload start without the user's injections. */
-  forgetInjections(): void {
-    this.lastLive = null;
   }
 
   /** Call it when the user's scenario has changed. */
@@ -241,8 +247,13 @@ export class Workspace {
     const durationMs = how === 'live' ? liveDurationMs : Math.ceil(endNs / 1e6) - bootMs;
     const point: ForkPoint = { atNs: forkNs, rest, recorded: faultSchedule };
     const options = { ...spec.options, durationMs };
-    const live = await openLive({ ...spec, options }, point, 0);
-    const refusal = actions.length > 0 ? (await live.act(actions)).refusal : undefined;
+    const live = await openLive({
+      spec: { ...spec, options },
+      fork: point,
+      toNs: 0,
+      endsAtViolation: how === 'end',
+    });
+    const refusal = actions.length > 0 ? (await live.act(actions, forkNs - 1)).refusal : undefined;
     if (refusal !== undefined) {
       live.close();
       throw new Error(translatedMessage(refusal));
@@ -250,6 +261,7 @@ export class Workspace {
     this.underway = { live, name, atNs: point.atNs, parent: this.branches?.shown.id ?? -1 };
     if (how === 'live') {
       this.mismatch = null;
+      this.host.moveTo(await paramsOfFork(live));
       this.host.display(live.model);
     } else {
       await live.toEnd();
@@ -262,6 +274,7 @@ export class Workspace {
     const { underway } = this;
     if (underway === null) return;
     underway.live.pause();
+    if (this.branches === null) this.liveParams = linkParams(new URL(location.href));
     const run = await loaded(await underway.live.finish());
     underway.live.close();
     this.underway = null;
@@ -356,6 +369,16 @@ export class Workspace {
     if (why !== null) throw new Error(why);
     return callWorker({ type: 'export', spec: specOf(info), form });
   }
+}
+
+/** Returns the address of a fork that continues live. It stays on the stage or on the lanes. */
+async function paramsOfFork({ spec, injections, nowNs }: LiveRun): Promise<URLSearchParams> {
+  const [params, acts] = await Promise.all([runParams(spec), packInjections(injections)]);
+  params.set('live', 'on');
+  if (acts !== null) params.set('acts', acts);
+  params.set('now', String(nowNs));
+  if (document.querySelector('.on-stage') === null) params.set('lanes', 'clients');
+  return params;
 }
 
 async function loaded(bytes: Uint8Array): Promise<LoadedRun> {

@@ -6,6 +6,7 @@
  */
 import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
+import type { LeasesInspection, WatchesInspection } from './member_inspection.ts';
 
 /** Response to a `RecordRequest`. */
 export interface MemberRecording {
@@ -33,6 +34,9 @@ export interface MemberStep {
   /** The length of the trace at this step. */
   readonly events: number;
   readonly state: MemberInternals;
+  /** The watchers and the leases. Both are null while the process is down or recovering. */
+  readonly watches: WatchesInspection | null;
+  readonly leases: LeasesInspection | null;
   readonly crashPoint: CrashPoint;
 }
 

@@ -146,24 +146,24 @@ export async function pack({ faultSchedule, load, failure }: PackedList): Promis
   return base64url(new Uint8Array(await new Response(stream).arrayBuffer()));
 }
 
-/** Decodes the `iv` parameter. Throws PackedListError. The simulator validates the faults themselves. */
-export async function unpack(packed: string): Promise<PackedList> {
+/** Decodes the parameter `name`. Throws PackedListError. The simulator validates the faults themselves. */
+export async function unpack(packed: string, name = 'iv'): Promise<PackedList> {
   let value: unknown;
   try {
     value = parseUntrustedJson(new TextDecoder().decode(await inflated(bytesOf(packed), 'deflate')));
   } catch {
-    throw new PackedListError(t`iv: expected a fault schedule, found truncated or corrupt data`);
+    throw new PackedListError(t`${name}: expected a fault schedule, found truncated or corrupt data`);
   }
   if (!packedSchema.safeParse(value).success)
-    throw new PackedListError(t`iv: expected a fault schedule, found something else`);
+    throw new PackedListError(t`${name}: expected a fault schedule, found something else`);
   const [forms, rows, load, failure] = value as Packed;
   let atNs = 0;
   const faultSchedule = rows.map(([place, sinceNs, ...values]) => {
     const [kind, ...names] = forms[place] ?? [];
     if (kind === undefined || names.length !== values.length)
-      throw new PackedListError(t`iv: expected every fault to match one of the listed forms`);
+      throw new PackedListError(t`${name}: expected every fault to match one of the listed forms`);
     atNs += sinceNs;
-    return { atNs, kind, ...Object.fromEntries(names.map((name, at) => [name, values[at]])) };
+    return { atNs, kind, ...Object.fromEntries(names.map((field, at) => [field, values[at]])) };
   }) as unknown as readonly ScheduledFault[];
   return { faultSchedule, ...(load && { load }), ...(failure && { failure }) };
 }

@@ -86,6 +86,7 @@ class App {
   });
   private readonly workspace = new Workspace({
     display: (model) => void this.displayTimeline(model),
+    reopen: () => this.fromAddress(),
     moveTo: (params) => {
       const link = new URL(location.href);
       // A fork of an attempt at a challenge is another attempt.
@@ -139,11 +140,6 @@ class App {
       this.picker.value = '';
     });
     this.acceptDrops();
-    // Faults that the user injected into a live run are not stored in the URL, so have the browser ask for
-    // confirmation before leaving.
-    addEventListener('beforeunload', (event) => {
-      if (this.workspace.underway?.live.isChanged === true) event.preventDefault();
-    });
   }
 
   /**
@@ -190,20 +186,20 @@ class App {
   /** Reloads the run whenever the user's scenario file is saved. */
   async followFile(status: string): Promise<void> {
     const { Reloader } = await import('./reloader.ts');
-    await new Reloader(status, this.workspace, () => this.fromAddress(true)).poll();
+    await new Reloader(status, this.workspace, () => this.fromAddress()).poll();
   }
 
   /** Opens the page that the address names, or the start page with the reason why it cannot. */
-  fromAddress(isReload = false): void {
+  fromAddress(): void {
     for (const name of switchNames) pageAddress.values.isOn(name);
     try {
-      this.openAddress(isReload);
+      this.openAddress();
     } catch (error) {
       void this.showStart({ name: t`The address`, reason: reasonOf(error) });
     }
   }
 
-  private openAddress(isReload: boolean): void {
+  private openAddress(): void {
     const address = new URL(location.href);
     const file = linkParams(address).get('file');
     if (file !== null)
@@ -218,7 +214,7 @@ class App {
     const live = liveStart(address);
     if (live !== null) {
       this.whileLoading(live.spec.scenario, async () => {
-        const started = this.workspace.start(live, linkParams(address), isReload);
+        const started = this.workspace.start(live, linkParams(address));
         const [model] = await Promise.all([started, fetchControls()]);
         return model;
       });

@@ -156,17 +156,11 @@ export const commands: readonly Command[] = [
     session.showLanes(nextLanes(session));
   }),
   command('t T', 'T', translatable('light or dark'), (context) => context.toggleTheme()),
-  command(
-    'a A',
-    'A',
-    translatable('inject a fault: now if the run is live, else as a fork'),
-    ({ controls }) => controls.actHere(),
+  command('a A', 'A', translatable('inject a fault at the moment shown'), ({ controls }) =>
+    controls.actHere(),
   ),
-  command(
-    'p P',
-    'P',
-    translatable('send a put, get or watch: now if the run is live, else as a fork'),
-    ({ controls }) => controls.openCallForm(),
+  command('p P', 'P', translatable('send a put, get or watch at the moment shown'), ({ controls }) =>
+    controls.openCallForm(),
   ),
   command('r R', 'R', translatable('runs and forks: show, compare, leave out, save'), ({ controls }) =>
     controls.openForks(),

@@ -2,8 +2,10 @@
 import { type VerdictName, verdictNameOf } from '../../sim/trace/run_info.ts';
 import { button, h, svg } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
+import { sourceOf } from '../model/run_source.ts';
 import { t, translated } from '../model/text.ts';
 import { hasOnlyKnownFailures } from '../../sim/trace/known_failure.ts';
+import { seedControl } from './seed_control.ts';
 
 interface HeaderActions {
   readonly toggleTheme: () => void;
@@ -29,7 +31,7 @@ export function header(session: Session, actions: HeaderActions, search: HTMLEle
       h('h1', {}, info.explanation?.test ?? info.scenario),
       h('p', {}, translated(info.description)),
     ),
-    h('span', { class: 'run-seed' }, t`seed ${info.seed}`),
+    seedControl(info.seed, session.live || sourceOf(new URL(location.href), document).kind === 'live'),
     verdict(session),
     search,
     h(
@@ -91,7 +93,7 @@ function toolMenu(actions: HeaderActions): HTMLElement[] {
 }
 
 function verdict(session: Session): HTMLElement {
-  if (session.live) return verdictPill('pending', '\u25cf', t`live: not checked yet`);
+  if (session.live) return liveVerdict(session);
   const { verdict: found } = session.model.info;
   const name = verdictNameOf(found);
   if (name === 'failed') {
@@ -104,6 +106,23 @@ function verdict(session: Session): HTMLElement {
   const notGuaranteed = found.checks.filter((check) => check.status === 'not guaranteed').length;
   const label = notGuaranteed > 0 ? t`passed; ${notGuaranteed} not guaranteed` : t`passed`;
   return verdictPill('passed', '\u2713', label);
+}
+
+/** Shows the first violation of a live run as soon as it has one. */
+function liveVerdict(session: Session): HTMLElement {
+  const firstId = (): string | undefined => session.model.info.verdict.violations[0]?.id;
+  const pillOf = (id: string | undefined): HTMLElement =>
+    id === undefined
+      ? verdictPill('pending', '\u25cf', t`live: not checked yet`)
+      : verdictPill('failed', '\u2717', t`failed: ${id}`);
+  let [shownId, pill] = [firstId(), pillOf(firstId())];
+  session.onChange((change) => {
+    if (change !== 'model' || firstId() === shownId) return;
+    const before = pill;
+    [shownId, pill] = [firstId(), pillOf(firstId())];
+    before.replaceWith(pill);
+  });
+  return pill;
 }
 
 function verdictPill(kind: VerdictName | 'pending', mark: string, label: string): HTMLElement {

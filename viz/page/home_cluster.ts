@@ -57,7 +57,7 @@ export async function runHomeCluster(
   theme: Theme,
   stop: AbortSignal,
 ): Promise<void> {
-  const openRun = (): Promise<LiveRun> => LiveRun.open(spec, null, startNs + aheadNs, stop);
+  const openRun = (): Promise<LiveRun> => LiveRun.open({ spec, toNs: startNs + aheadNs }, stop);
   const cluster = new HomeCluster(place, theme, await openRun(), openRun);
   lanes.append(new Timeline(cluster.session, theme).element);
   cluster.start();
@@ -201,7 +201,7 @@ class HomeCluster {
       const peers = [...live.model.machines, ...live.model.clients]
         .map(({ id }) => id)
         .filter((id) => id !== member && broken.get(id) !== 'partition');
-      await live.act(faultsOf(present ?? tool, member, peers, present !== undefined));
+      await live.act(faultsOf(present ?? tool, member, peers, present !== undefined), live.nowNs);
       if (present === undefined) broken.set(member, tool);
       else broken.delete(member);
       // The fault lands where the simulation is, so playback skips its lead.

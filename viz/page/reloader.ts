@@ -91,6 +91,7 @@ export class Reloader {
   /** Opens the run with these parameters again, on the stage if that is shown now. */
   private restart(params: URLSearchParams): void {
     params.set('scenario', this.status.scenario);
+    params.delete('now');
     const run = document.querySelector('.run');
     if (run?.classList.contains('on-stage') === true) params.set('stage', '');
     else if (run !== null) {
@@ -151,8 +152,9 @@ export class Reloader {
     const text = t`Reloaded ${this.status.file} at ${time}.`;
     if (repeated.count === 0 || isStarting) return { text };
     const run = (): void => {
-      workspace.forgetInjections();
-      this.restart(linkParams(new URL(location.href)));
+      const params = linkParams(new URL(location.href));
+      params.delete('acts');
+      this.restart(params);
     };
     return {
       text: `${text} ${t`Your faults, injected again at the same times: ${repeated.applied} of ${repeated.count}.`}`,

@@ -10,7 +10,9 @@ import { Session } from '../drawing/session.ts';
 import type { Theme } from '../drawing/theme.ts';
 import { Timeline } from '../drawing/timeline.ts';
 import type { RunParts } from '../lessons/player.ts';
+import { opensOnStage } from '../live/live_address.ts';
 import type { ControlledRun, RunControls } from '../live/run_controls.ts';
+import { StagePosition } from '../drawing/stage_position.ts';
 import type { Workspace } from '../live/workspace.ts';
 import type { AddressedView } from '../model/address.ts';
 import { describeTraceEvent } from '../model/describe_event.ts';
@@ -66,11 +68,12 @@ export function openRun(
   const side = h('div', { class: 'side' }, inspector.element);
   const top = h('div', { class: 'compare-top' });
   const compare = new CompareControl(session, theme, tooltip, { top, lanes: pair, side });
-  const view = { session, timeline, announce, go, compare };
+  const position = new StagePosition();
+  const view = { session, timeline, position, announce, go, compare };
   const copy = (): void => void copyLink(session, workspace, theme, announce);
   const controls = new LazyControls(workspace, { ...view, copyLink: copy });
   const transport = transportOf(session, go, announce);
-  const stage = lazyStage(session, theme, controls, workspace, pair);
+  const stage = lazyStage(session, theme, controls, workspace, { lanes: pair, position });
   const actions = {
     compare: () => (compare.comparing ? compare.toggle() : controls.compareOr(() => compare.toggle())),
     copyLink: copy,
@@ -172,12 +175,12 @@ function lazyStage(
   theme: Theme,
   controls: LazyControls,
   workspace: Workspace,
-  lanes: HTMLElement,
+  place: { readonly lanes: HTMLElement; readonly position: StagePosition },
 ): (use: (stage: Stage) => void) => void {
   let stage: Promise<Stage> | null = null;
   const requested = linkParams(new URL(location.href));
   const host = {
-    lanes,
+    ...place,
     live: workspace.underway?.live ?? null,
     actOn: controls.actOn.bind(controls),
     address: () => runAddress(workspace),
@@ -186,8 +189,7 @@ function lazyStage(
     stage ??= import('../panels/stage.ts').then((module) => new module.Stage(session, theme, host));
     stage.then(use, () => (stage = null));
   };
-  // A link to a live run opens on the stage, unless it is about the lanes.
-  const prefersStage = session.live && requested.has('live') && !requested.has('lanes');
+  const prefersStage = session.live && opensOnStage(requested);
   if (prefersStage || requested.has('stage') || requested.has('embed')) withStage((made) => made.toggle());
   return withStage;
 }

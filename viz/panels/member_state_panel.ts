@@ -1,22 +1,19 @@
 /** Fetches a member's internal state from the worker, which replays the run, and renders it. */
-import { formatShortDuration } from '../../sim/faults/fault.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
+import { leasesBody, table, watchesBody } from '../inside/member_tables.ts';
 import { specOf, startWorker } from '../model/run_source.ts';
 import { plainName, reasonOf, t, translated } from '../model/text.ts';
 import { prefixHash } from '../model/trace.ts';
 import type {
   GenerationInspection,
   KeyInspection,
-  LeasesInspection,
   MemberInspection,
   RaftInspection,
   StoreInspection,
-  WatcherInspection,
-  WatchesInspection,
-} from '../model/worker_protocol.ts';
+} from '../model/member_inspection.ts';
 import { facts } from '../drawing/parts.ts';
 import { WorkerClient } from '../model/worker_client.ts';
 
@@ -187,21 +184,6 @@ function stateSections(state: MemberInspection, info: RunInfo): readonly StateSe
 
 const count = (value: number): string => value.toLocaleString('en-US');
 const memberName = (member: number): string => (member === 0 ? t`none` : `n${member}`);
-const quiet = (text: string): HTMLElement => h('p', { class: 'quiet' }, text);
-
-/** Renders a table that scrolls horizontally if it is too wide. */
-function table(headings: readonly string[], rows: readonly (readonly Child[])[]): HTMLElement {
-  return h(
-    'div',
-    { class: 'look-table', tabindex: 0, role: 'group', 'aria-label': headings.join(', ') },
-    h(
-      'table',
-      {},
-      h('thead', {}, h('tr', {}, ...headings.map((heading) => h('th', { scope: 'col' }, heading)))),
-      h('tbody', {}, ...rows.map((cells) => h('tr', {}, ...cells.map((cell) => h('td', {}, cell))))),
-    ),
-  );
-}
 
 function raftBody(raft: RaftInspection, { options }: RunInfo): Child[] {
   const names = (members: readonly number[]): string => members.map(memberName).join(' ');
@@ -234,56 +216,6 @@ function raftBody(raft: RaftInspection, { options }: RunInfo): Child[] {
     table([t`member`, t`state`, t`match`, t`next`, t`in flight`, t`active`], rows),
   );
   return body;
-}
-
-function watchesBody({ synced, unsynced, victims, streams }: WatchesInspection): Child[] {
-  if (synced.length + unsynced.length + victims.length === 0) return [quiet(t`no watchers here`)];
-  const group = (title: string, meaning: string, watchers: readonly WatcherInspection[]): Child[] => [
-    h('h4', {}, `${title} (${watchers.length}): ${meaning}`),
-    watchers.length === 0 ? null : watcherTable(watchers, streams),
-  ];
-  return [
-    ...group(t`synced`, t`get each change as it happens`, synced),
-    ...group(t`unsynced`, t`catching up on old revisions`, unsynced),
-    ...group(t`victims`, t`blocked on a full stream; their events wait`, victims),
-  ];
-}
-
-function watcherTable(
-  watchers: readonly WatcherInspection[],
-  streams: WatchesInspection['streams'],
-): HTMLElement {
-  return table(
-    [t`stream`, t`id`, t`range`, t`from`, t`next`, t`waiting`],
-    watchers.map(({ stream, id, range, start, next }) => [
-      String(stream),
-      String(id),
-      range,
-      start === 0 ? t`now` : String(start),
-      String(next),
-      String(streams[stream - 1]?.responses ?? 0),
-    ]),
-  );
-}
-
-function leasesBody({ primary, list }: LeasesInspection): Child[] {
-  if (list.length === 0) return [quiet(t`no leases`)];
-  return [
-    quiet(
-      primary
-        ? t`This member is the leader, so it tracks lease expiry.`
-        : t`Only the leader tracks lease expiry, so the time left is unknown here.`,
-    ),
-    table(
-      [t`lease`, t`granted`, t`left`, t`keys`],
-      list.map(({ id, grantedSeconds, leftMs, keys }) => [
-        id,
-        `${grantedSeconds} s`,
-        leftMs === null ? '\u2013' : leftMs <= 0 ? t`expired` : formatShortDuration(leftMs * 1e6),
-        keys.join(', '),
-      ]),
-    ),
-  ];
 }
 
 const revisionsMax = 12;

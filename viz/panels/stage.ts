@@ -19,6 +19,7 @@ import type { BeginnerLevel, Highlight, StageFocus } from '../drawing/ring_frame
 import { isShown } from '../drawing/ring_network.ts';
 import type { Session } from '../drawing/session.ts';
 import { palettes, type Theme } from '../drawing/theme.ts';
+import { isUserChoosing, type StagePosition } from '../drawing/stage_position.ts';
 import { Role } from '../model/members.ts';
 import { Group, messagesTouching, visibleEndNs } from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
@@ -28,6 +29,8 @@ import { reasonOf, t } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import type { ViewHistory } from '../model/view_history.ts';
 import { newsAt, type StepNews } from './stage_news.ts';
+import { attachStagePointer, laneTargetOf, type StageTarget } from './stage_pointer.ts';
+import { nextEventNs, nextMessageNs } from './stage_steps.ts';
 import '../style/lesson.css';
 
 /** The normal playback rate, in virtual ns per wall-clock ms. */
@@ -45,6 +48,8 @@ const messageMs = 350;
 const calmOperationsMax = 6;
 /** How far a live run is simulated ahead of playback, so that message arrival times are known. */
 const leadNs = 30_000_000;
+/** How far a step looks ahead in a live run in which nothing happens. */
+const stepNsMax = 5_000_000_000;
 /** A live run that is no longer than this has only had its head start (live/live_start.ts). */
 const beginningNs = 2_000_000_000;
 
@@ -78,7 +83,7 @@ export function advancePlayback(
     if (isVote || (isCalm && group !== Group.heartbeat && messages.ownTypes?.length === 0))
       slowFor(sentNs, visibleEndNs(messages, row) - sentNs, isVote ? voteMs : messageMs);
   }
-  for (const flag of flags) slowFor(flag.atNs, messages.typicalFlightNs, voteMs);
+  for (const flag of flags) slowFor(flag.occurredNs ?? flag.atNs, messages.typicalFlightNs, voteMs);
   return targetNs;
 }
 
@@ -154,33 +159,18 @@ function playbackMs(model: RunModel, fromNs: number, toNs: number): number {
   return ms;
 }
 
-/**
- * Dragging the line between two machines delays their network link by `pulledMs` per pixel dragged. The
- * distance is rounded down to a multiple of `pullMin` pixels.
- */
-const [pulledMs, pullMin] = [2, 10];
-
-/**
- * The target that the user clicked on the stage: the machine or client `lane`, or its network link to the
- * machine `to`. If the user dragged the link, `delayMs` is the delay to inject.
- */
-export interface StageTarget {
-  readonly lane: LaneId;
-  readonly to?: number;
-  readonly delayMs?: number;
-  /** The position in the viewport. */
-  readonly box: DOMRect;
-}
-
 interface StageHost {
   /** The timeline's element, which the animation replaces while it is shown. */
   readonly lanes: HTMLElement;
+  /** The moment shown. The stage opens paused there if it is set, and follows when the controls move it. */
+  readonly position: StagePosition;
   readonly live: {
-    readonly over: boolean;
+    readonly canAdvance: boolean;
     pause(): void;
+    advance(forNs: number): Promise<void>;
     until(holds: () => boolean, forNs: number): Promise<void>;
   } | null;
-  readonly actOn: (pointed: StageTarget, atNs: number) => void;
+  readonly actOn: (pointed: StageTarget) => void;
   /** Returns a URL that reproduces this run, or null. */
   readonly address: () => Promise<URL | null>;
 }
@@ -195,8 +185,7 @@ export function present(): void {
     if (document.fullscreenElement !== null) void document.exitFullscreen();
   };
   const onKey = (event: KeyboardEvent): void => {
-    if (event.key !== 'Escape' || document.querySelector('dialog[open], .act-menu:not([hidden])') !== null)
-      return;
+    if (event.key !== 'Escape' || isUserChoosing()) return;
     event.stopPropagation();
     leave();
   };
@@ -258,6 +247,8 @@ export class Stage {
   private atNs = 0;
   private isPlaying = false;
   private isFetching = false;
+  /** Whether the pointer is down on a link or a message, so that playback must wait. */
+  private isPressed = false;
   private frame = 0;
 
   constructor(session: Session, theme: Theme, host: StageHost) {
@@ -265,8 +256,8 @@ export class Stage {
     this.theme = theme;
     this.host = host;
     const [back, forth] = [
-      button('\u2039', t`Previous event`, () => this.step(-1)),
-      button('\u203a', t`Next event`, () => this.step(1)),
+      button('\u2039', t`Previous event`, () => this.stepBack()),
+      button('\u203a', t`Next event`, () => void this.stepTo(nextEventNs)),
     ];
     const bar = h(
       'div',
@@ -274,6 +265,12 @@ export class Stage {
       back,
       this.go,
       forth,
+      button(
+        '\u00bb',
+        t`Next message (Shift \u2192)`,
+        () => void this.stepTo(nextMessageNs),
+        'plain ring-message',
+      ),
       this.slider,
       this.clock,
       this.speed,
@@ -289,18 +286,21 @@ export class Stage {
       bar,
     );
     this.slider.addEventListener('input', () => this.restAt(this.slider.valueAsNumber * 1e6));
-    this.picture.addEventListener('click', ({ target }) => this.actOn(target));
-    this.picture.addEventListener('pointerdown', (event) => this.pull(event));
+    attachStagePointer(this.picture, {
+      hold: (isPressed) => (this.isPressed = isPressed),
+      pick: (target) => this.actOn(target),
+    });
+    host.position.onMove(() => {
+      const { atNs } = host.position;
+      if (atNs === null || atNs === this.atNs) return;
+      this.atNs = atNs;
+      this.draw();
+    });
     this.element.addEventListener('keydown', (event) => this.onKey(event));
-    let faults = session.model.info.faultSchedule.length;
     session.onChange((change) => {
-      const hasNewFault = session.model.info.faultSchedule.length > faults;
-      faults = session.model.info.faultSchedule.length;
       if (!this.element.isConnected) return;
-      // A fault lands at the end of a live run. Show its effect even if playback is paused, or far behind.
-      if (hasNewFault && !this.isPlaying) this.restAt(this.endNs);
-      else if (hasNewFault) this.atNs = Math.max(this.atNs, this.endNs - 3 * leadNs);
-      if (change === 'selection') this.follow();
+      if (change === 'selection' && (session.selected >= 0 || this.isInLesson)) this.follow();
+      if (change === 'model' && !this.isPlaying) this.draw();
       if (change === 'table' && !this.isInLesson && !this.params.has('embed')) this.leaveForTable();
     });
     theme.onChange(() => this.draw());
@@ -344,12 +344,14 @@ export class Stage {
     host.lanes.closest('.run')?.classList.toggle('on-stage', !element.isConnected);
     if (element.isConnected) {
       element.remove();
+      host.position.moveTo(null);
       this.arrive();
       if (document.activeElement === document.body) host.lanes.querySelector<HTMLElement>('.stage')?.focus();
       if (!this.isInLesson)
         session.reveal(Math.max(0, lowerBound(session.model.trace.timesNs, this.atNs) - 1));
       return;
     }
+    const linkedNs = host.position.atNs ?? Number(this.params.get('t') ?? Number.NaN);
     host.lanes.after(element);
     host.live?.pause();
     this.replay();
@@ -358,7 +360,6 @@ export class Stage {
     // An embedded viewer must not steal the focus from its host page.
     if (this.params.has('embed')) element.closest('.run')?.classList.add('embedded');
     else if (host.lanes.closest('.in-lesson') === null) element.focus();
-    const linkedNs = Number(this.params.get('t') ?? Number.NaN);
     this.params.delete('t');
     if (linkedNs >= 0) this.restAt(linkedNs);
     else this.follow();
@@ -485,12 +486,23 @@ export class Stage {
     this.play(false);
   }
 
-  private step(direction: 1 | -1): void {
+  private stepBack(): void {
     const { timesNs } = this.looking.model.trace;
-    this.restAt(
-      timesNs[direction > 0 ? lowerBound(timesNs, this.atNs + 1) : lowerBound(timesNs, this.atNs) - 1] ??
-        this.atNs,
-    );
+    this.restAt(timesNs[lowerBound(timesNs, this.atNs) - 1] ?? this.atNs);
+  }
+
+  /** Rests at the next moment that `next` finds. A live run is simulated as far as that needs. */
+  private async stepTo(next: (model: RunModel, atNs: number) => number | undefined): Promise<void> {
+    const { live } = this.host;
+    const step = (): boolean => {
+      const toNs = next(this.looking.model, this.atNs);
+      if (toNs !== undefined) this.restAt(toNs);
+      return toNs !== undefined;
+    };
+    this.play(false);
+    // The live run takes its tasks in turn, so that quick clicks make one step each.
+    if (live?.canAdvance === true) await live.until(step, stepNsMax);
+    else step();
   }
 
   private play(isPlaying: boolean): void {
@@ -506,13 +518,15 @@ export class Stage {
     this.draw();
     if (!this.isPlaying || !this.element.isConnected) return;
     this.frame = requestAnimationFrame((nowMs) => {
-      const { live } = this.host;
+      const { live, position } = this.host;
+      if (this.isPressed || position.isHeld || isUserChoosing()) return this.turn(nowMs);
       const elapsedMs = Math.max(0, Math.min(100, nowMs - lastMs)) * Number(this.speed.value) * this.hurry;
       this.atNs = Math.min(this.endNs, advancePlayback(this.looking.model, this.atNs, elapsedMs, this.plain));
-      if (live?.over !== false && this.atNs >= this.endNs) return this.play(false);
-      if (live !== null && !this.isFetching && this.endNs - this.atNs < leadNs) {
+      if (live?.canAdvance !== true && this.atNs >= this.endNs) return this.play(false);
+      const aheadNs = leadNs * Math.max(1, Number(this.speed.value));
+      if (live?.canAdvance === true && !this.isFetching && this.endNs - this.atNs < aheadNs) {
         this.isFetching = true;
-        void live.until(() => false, leadNs).finally(() => (this.isFetching = false));
+        void live.advance(aheadNs).finally(() => (this.isFetching = false));
       }
       this.turn(nowMs);
     });
@@ -561,6 +575,7 @@ export class Stage {
   private draw(): void {
     const { picture, atNs, pair, looking, pictures } = this;
     if (!picture.isConnected) return;
+    this.host.position.moveTo(atNs);
     const side = looking === this.session ? 'first' : 'second';
     if (pair !== null && pictures.dataset['looking'] !== side) pictures.dataset['looking'] = side;
     const timeOf = (session: Session): number =>
@@ -579,55 +594,21 @@ export class Stage {
     Object.assign(this.slider, { max: Math.ceil(this.endNs / 1e6), value: Math.round(atNs / 1e6) });
   }
 
-  /** Opens the action menu for a machine or client. Returns false if `target` is neither. */
-  private actOn(target: EventTarget | null): boolean {
-    const lane = target instanceof SVGElement ? target.dataset['lane'] : undefined;
-    if (lane === undefined) return false;
-    this.host.actOn({ lane: Number(lane), box: (target as Element).getBoundingClientRect() }, this.actsAtNs);
-    return true;
-  }
-
-  private get actsAtNs(): number {
-    return this.host.live === null ? Math.round(this.atNs) : this.endNs;
-  }
-
-  /**
-   * Handles a pointer press on the line between two machines. Dragging delays that network link in proportion
-   * to the distance, and clicking opens the link's menu.
-   */
-  private pull({ target, clientX, clientY, button: pressed }: PointerEvent): void {
-    const [from, to] = (target instanceof SVGElement ? target.dataset['link'] : undefined)?.split(' ') ?? [];
-    if (to === undefined || pressed !== 0) return;
-    const pulling = new AbortController();
-    const delayMs = (now: PointerEvent): number =>
-      Math.floor(Math.hypot(now.clientX - clientX, now.clientY - clientY) / pullMin) * pullMin * pulledMs;
-    const note = h('p', { class: 'ring-pull', 'aria-hidden': 'true' });
-    const on = (
-      name: 'pointermove' | 'pointerup' | 'pointercancel',
-      then: (now: PointerEvent) => void,
-    ): void => addEventListener(name, then, { signal: pulling.signal });
-    pulling.signal.addEventListener('abort', () => note.remove());
-    on('pointermove', (now) => {
-      note.textContent = t`delay: ${delayMs(now)} ms`;
-      // Shift the label left in proportion to the pointer's x, to keep it inside the window.
-      const translate = `${(-100 * now.clientX) / innerWidth}%`;
-      Object.assign(note.style, { left: `${now.clientX}px`, top: `${now.clientY}px`, translate });
-      document.body.append(note);
-    });
-    on('pointercancel', () => pulling.abort());
-    on('pointerup', (now) => {
-      pulling.abort();
-      const box = new DOMRect(now.clientX, now.clientY);
-      this.host.actOn({ lane: Number(from), to: Number(to), delayMs: delayMs(now), box }, this.actsAtNs);
-    });
+  /** Opens the menu of a target, or delays the link that the user has dragged. */
+  private actOn(target: StageTarget): void {
+    // Beginners' lessons have not introduced the messages' names and fields.
+    if (target.kind !== 'message' || this.plain === null) this.host.actOn(target);
   }
 
   private onKey(event: KeyboardEvent): void {
     const { key, target } = event;
     if (target !== this.element && !(target instanceof SVGElement)) return;
-    if (key === 'ArrowLeft' || key === 'ArrowRight') this.step(key === 'ArrowLeft' ? -1 : 1);
+    const lane = laneTargetOf(target);
+    if (key === 'ArrowLeft') this.stepBack();
+    else if (key === 'ArrowRight') void this.stepTo(event.shiftKey ? nextMessageNs : nextEventNs);
     else if (key !== ' ' && key !== 'Enter') return;
-    else if (!this.actOn(target)) this.play(!this.isPlaying);
+    else if (lane === null) this.play(!this.isPlaying);
+    else this.actOn(lane);
     event.preventDefault();
     event.stopPropagation();
   }

@@ -65,13 +65,18 @@ export function newsAt(
   return latestNews(model, sinceNs, atNs, step) ?? step.title;
 }
 
+/** Returns when a flag's subject happened. A checker may find a violation only at the run's end. */
+const timeOf = ({ occurredNs, atNs }: Flag): number => occurredNs ?? atNs;
+
 /** The loss of a committed entry stays the headline for this long, over the restarts and the election. */
 const lossNewsNs = 5e9;
 
 /** Describes a recent loss of committed entries that were synced, unless a violation has followed. */
 function lossNews(model: RunModel, atNs: number): string | undefined {
-  const violationNs =
-    model.flags.findLast((flag) => flag.kind === 'violation' && flag.atNs <= atNs)?.atNs ?? -1;
+  const violationNs = Math.max(
+    -1,
+    ...model.flags.flatMap((flag) => (flag.kind === 'violation' && timeOf(flag) <= atNs ? timeOf(flag) : [])),
+  );
   const recent = (model.losses ?? []).filter(
     (loss) =>
       loss.atNs <= atNs &&
@@ -112,11 +117,14 @@ function latestNews(
   const newsOf = (flag: Flag): string =>
     faultNews(model, flag, lesson === 'over' ? undefined : lesson?.clients) ||
     (lesson === undefined ? flagNews(model, flag) : '');
-  const flag = model.flags.findLast(
-    (each) => each.event > election && each.atNs >= sinceNs && each.atNs <= atNs && newsOf(each) !== '',
-  );
+  const electionNs = model.trace.timesNs[election] ?? -1;
+  const followsElection = (each: Flag): boolean => (timeOf(each) - electionNs || each.event - election) > 0;
+  const flag = model.flags
+    .filter((each) => followsElection(each) && timeOf(each) >= sinceNs && timeOf(each) <= atNs)
+    .sort((a, b) => timeOf(a) - timeOf(b) || Number(a.isFailure === true) - Number(b.isFailure === true))
+    .findLast((each) => newsOf(each) !== '');
   if (flag !== undefined) return newsOf(flag);
-  return (model.trace.timesNs[election] ?? -1) >= sinceNs ? electionNews(model, election) : undefined;
+  return electionNs >= sinceNs ? electionNews(model, election) : undefined;
 }
 
 function electionNews(model: RunModel, event: number): string {

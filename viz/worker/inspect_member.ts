@@ -15,13 +15,13 @@ import { prefixHash } from '../model/trace.ts';
 import type {
   KeyInspection,
   LeasesInspection,
-  InspectRequest,
   MemberInspection,
   RaftInspection,
   StoreInspection,
   WatcherInspection,
   WatchesInspection,
-} from '../model/worker_protocol.ts';
+} from '../model/member_inspection.ts';
+import type { InspectRequest } from '../model/worker_protocol.ts';
 import { requestOf } from './requests.ts';
 import { msg, MessageError } from '../../sim/base/message.ts';
 
@@ -165,7 +165,7 @@ function shortText(text: string): string {
   return text.length <= valueMax ? text : `${text.slice(0, valueMax)}\u2026`;
 }
 
-function watchesOf(watches: WatchableStore): WatchesInspection {
+export function watchesOf(watches: WatchableStore): WatchesInspection {
   const streams: WatchStream[] = [...watches.openStreams];
   const groups = {
     synced: [] as WatcherInspection[],
@@ -203,7 +203,7 @@ function rangeText(range: KeyRange): string {
   return `${toText(range.low)} to ${range.high === null ? 'the end' : toText(range.high)}`;
 }
 
-function leasesOf(lessor: Lessor, nowNs: number): LeasesInspection {
+export function leasesOf(lessor: Lessor, nowNs: number): LeasesInspection {
   const list = lessor.list().slice(0, leasesMax);
   return {
     primary: lessor.isPrimary,

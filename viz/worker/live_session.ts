@@ -6,6 +6,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { openRun, type Run, type RunRequest, runScenario } from '../../sim/run/run.ts';
 import { ViewRecorder } from '../../sim/run/machines/view_recorder.ts';
+import { sliceNs } from '../../sim/run/phases/faults.ts';
 import { requestBeforeFork, checkSameBeginning } from '../../sim/search/fork.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
@@ -30,12 +31,13 @@ export class LiveSession {
   private readonly cutter: SliceCutter;
   private nowNs = 0;
   private over = false;
+  private endsAtViolation = true;
 
   /**
-   * Starts the run. With `fork`, first replays the parent run up to the fork point. Throws SpecError,
-   * UsageError or ForkError.
+   * Starts the run. With `fork`, first replays the parent run up to the fork point. The run goes on
+   * after a violation, unless `endsAtViolation` is set. Throws SpecError, UsageError or ForkError.
    */
-  constructor(spec: RunSpec, fork: ForkPoint | null) {
+  constructor(spec: RunSpec, fork: ForkPoint | null, endsAtViolation = false) {
     const given = requestOf(spec);
     const request = fork === null ? given : requestBeforeFork(given, fork.recorded, fork.rest);
     this.request = request;
@@ -43,6 +45,7 @@ export class LiveSession {
     this.views = new ViewRecorder(this.run.world);
     this.cutter = new SliceCutter(this.run.trace);
     if (fork !== null) this.leave(fork);
+    this.endsAtViolation = endsAtViolation;
   }
 
   /** The planned end of the workload. During the boot, only an upper limit is known. */
@@ -78,10 +81,25 @@ export class LiveSession {
   private goTo(toNs: number): void {
     const goalNs = Math.min(this.endNs, Math.floor(toNs));
     if (goalNs <= this.nowNs) return;
-    this.nowNs = this.run.runUntil(goalNs);
-    // The run is also over if it stopped short of `goalNs`, which happens when a violation ends the workload
-    // early.
+    let stepNs = this.nowNs;
+    while (this.nowNs === stepNs && stepNs < goalNs) {
+      stepNs = Math.min(goalNs, stepNs + sliceNs);
+      this.outlastViolation(stepNs);
+      this.nowNs = this.run.runUntil(stepNs);
+    }
+    // The run is also over if it stopped short of `goalNs`, for example because its nemesis has shortened it.
     this.over = this.nowNs < goalNs || this.nowNs >= this.endNs;
+  }
+
+  /**
+   * Keeps a violation from ending the run by `untilNs`. That takes an entry in the fault schedule, so that a
+   * link or an export goes on too. The entry comes at the last moment, which does not depend on the steps
+   * in which the viewer advances the run.
+   */
+  private outlastViolation(untilNs: number): void {
+    const { isEndingEarly, faultsEndNs: atNs } = this.run.world;
+    if (!this.endsAtViolation && isEndingEarly && atNs > this.nowNs && atNs <= untilNs)
+      this.run.scheduleFaults([{ kind: 'continueFaults', atNs }]);
   }
 
   advance(toNs: number): LiveState {
@@ -99,10 +117,11 @@ export class LiveSession {
   }
 
   /**
-   * Injects the faults 1 ns after the current time, so that they cannot change events that the viewer has
-   * already received. They take effect before any other event at that nanosecond.
+   * Advances to `afterNs`, and injects the faults 1 ns later, so that they cannot change events that the
+   * viewer has already received. They take effect before any other event at that nanosecond.
    */
-  act(actions: readonly FaultAction[]): LiveState {
+  act(actions: readonly FaultAction[], afterNs = this.nowNs): LiveState {
+    this.goTo(afterNs);
     if (this.over) return this.state(0);
     const atNs = this.nowNs + 1;
     const list = actions.map((action) => ({ ...action, atNs }));

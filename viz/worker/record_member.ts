@@ -38,6 +38,7 @@ import type {
 import { prefixHash } from '../model/trace.ts';
 import type { RecordRequest } from '../model/worker_protocol.ts';
 import { CrashLosses } from './crash_losses.ts';
+import { leasesOf, watchesOf } from './inspect_member.ts';
 import { changesBetween } from './member_changes.ts';
 import {
   clipped,
@@ -214,9 +215,16 @@ export class MemberRecorder implements MemberProbe {
   }
 
   private add(changes: readonly MemberChange[], crashPoint: CrashPoint): void {
+    if (changes.length === 0) return;
     const { nowNs: atNs, trace } = this.run;
+    const { member, clock } = this.process;
+    const state = member?.state ?? null;
+    const [watches, leases] = [
+      state && watchesOf(state.watches),
+      state && leasesOf(state.lessor, clock.nowNs()),
+    ];
     for (const change of changes.map((each) => this.losses.annotate(each, this.last.memory)))
-      this.steps.push({ change, atNs, events: trace.length, state: this.last, crashPoint });
+      this.steps.push({ change, atNs, events: trace.length, state: this.last, watches, leases, crashPoint });
   }
 
   /** Returns the new trace events on the member's lane, and keeps track of its writes and syncs. */

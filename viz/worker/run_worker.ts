@@ -81,7 +81,7 @@ function handle(request: WorkerRequest): void {
       return;
     }
     case 'live':
-      live = new LiveSession(request.spec, request.fork ?? null);
+      live = new LiveSession(request.spec, request.fork ?? null, request.endsAtViolation);
       postState(live.advance(request.toNs));
       return;
     case 'advance':
@@ -91,7 +91,7 @@ function handle(request: WorkerRequest): void {
       postState(opened().step());
       return;
     case 'act':
-      postState(opened().act(request.actions));
+      postState(opened().act(request.actions, request.afterNs));
       return;
     case 'look':
       post(inspector.inspect(request));

@@ -539,6 +539,14 @@ export class FaultInjector implements FaultWorld, NemesisHost {
     this.world.faultsEndNs = Math.min(this.world.faultsEndNs, this.nowNs + forNs);
   }
 
+  get endsAtViolation(): boolean {
+    return this.world.endsAtViolation;
+  }
+
+  continueFaults(): void {
+    this.world.continueFaults();
+  }
+
   annotate(kind: 'note', text: string): void {
     this.world.addEvent(kind, text);
   }

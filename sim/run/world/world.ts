@@ -287,6 +287,11 @@ export class World implements Topology {
   /** When the fault phase ends. */
   faultsEndNs = Infinity;
   /**
+   * Whether `endFaultsEarly` has an effect.
+   * @internal
+   */
+  endsAtViolation = true;
+  /**
    * The time in which `extendFaults` slows the workload down, or null.
    * @internal
    */
@@ -349,6 +354,8 @@ export class World implements Topology {
   private isNemesisStopped = false;
   /** The end of the fault phase before its first extension, or -1 once a violation has set the end. */
   private plannedEndNs = Infinity;
+  /** The two ends as they were before a violation set them, or null. */
+  private withoutViolation: readonly [faultsEndNs: number, plannedEndNs: number] | null = null;
   /** The functions that cancel the pending calls of `scheduleFaultAtBoundary`. */
   private readonly boundaryWaits = new Set<() => void>();
   private operationCount = 0;
@@ -589,8 +596,27 @@ export class World implements Topology {
    * @internal
    */
   endFaultsEarly(): void {
+    if (!this.endsAtViolation) return;
+    this.withoutViolation ??= [this.faultsEndNs, this.plannedEndNs];
     this.faultsEndNs = Math.min(this.faultsEndNs, this.scheduler.nowNs + violationGraceNs);
     this.plannedEndNs = -1;
+  }
+
+  /**
+   * Whether a violation has moved the end of the fault phase forward.
+   * @internal
+   */
+  get isEndingEarly(): boolean {
+    return this.withoutViolation !== null && this.faultsEndNs < this.withoutViolation[0];
+  }
+
+  /**
+   * Undoes `endFaultsEarly`, and ignores its later calls.
+   * @internal
+   */
+  continueFaults(): void {
+    if (this.withoutViolation !== null) [this.faultsEndNs, this.plannedEndNs] = this.withoutViolation;
+    [this.endsAtViolation, this.withoutViolation] = [false, null];
   }
 
   /**
@@ -599,6 +625,7 @@ export class World implements Topology {
    */
   planFaultsEnd(endNs: number): void {
     if (this.plannedEndNs >= 0) [this.faultsEndNs, this.plannedEndNs] = [endNs, Infinity];
+    else this.withoutViolation = [endNs, Infinity];
   }
 
   /**

@@ -82,7 +82,18 @@ function describeGroup(first: Incident, all: readonly Incident[], info: RunInfo)
 }
 
 /** The kinds of fault that etcd adds, and whose names do not explain themselves. */
-type EtcdKind = 'admin' | 'flood' | 'forge' | 'hostile' | 'repeat' | 'slowClient' | 'deafClient' | 'vanish';
+type EtcdKind =
+  | 'admin'
+  | 'flood'
+  | 'forge'
+  | 'hostile'
+  | 'repeat'
+  | 'slowClient'
+  | 'deafClient'
+  | 'vanish'
+  | 'dropMessage'
+  | 'delayMessage'
+  | 'electionTimeout';
 
 const familyNames: Readonly<Record<Exclude<Family, 'service'> | EtcdKind, StructuredMessage>> = {
   crash: msg('family/crash', 'crash'),
@@ -109,6 +120,9 @@ const familyNames: Readonly<Record<Exclude<Family, 'service'> | EtcdKind, Struct
   repeat: msg('family/repeat', 'duplicated messages'),
   slowClient: msg('family/slow-client', 'slow client'),
   deafClient: msg('family/deaf-client', 'client that stops reading'),
+  dropMessage: msg('family/drop-message', 'dropped message'),
+  delayMessage: msg('family/delay-message', 'delayed message'),
+  electionTimeout: msg('family/election-timeout', 'forced timeout'),
   vanish: msg('family/vanish', 'lost client'),
 };
 

@@ -93,19 +93,21 @@ describePage('an empty cluster', (stage) => {
     await waitForResult(page, /^c1: grant lease 7 of 2 s and keep it alive *done, after/);
     await send('watch', { key: 'a' });
     await waitForResult(page, /^c1: watch a *no events received yet$/);
-    await send('put', { lease: '7' });
+    await send('put');
+    await waitForResult(page, /^c1: put a = 1 *done, after/);
+    await send('put', { 'put-lease': '7' });
     await waitForResult(page, /^c1: put a = 1 with lease 7 *done, after/);
     await page
-      .locator('.call-result', { hasText: /watch a *1 event, the last: put a = 1 at revision 2/ })
+      .locator('.call-result', { hasText: /watch a *2 events, the last: put a = 1 at revision 3/ })
       .waitFor();
     await send('stopKeeping');
     await waitForResult(page, /^c1: stop renewing lease 7 *done$/);
     await page.selectOption('.live-bar select', '10');
     await page.getByRole('button', { name: 'Resume' }).click();
-    await page.locator('.call-result', { hasText: /2 events, the last: delete a at revision 3/ }).waitFor();
+    await page.locator('.call-result', { hasText: /3 events, the last: delete a at revision 4/ }).waitFor();
     await page.getByRole('button', { name: 'Pause' }).click();
     await send('stopKeeping');
-    await page.locator('.live', { hasText: 'does not apply now' }).waitFor({ state: 'attached' });
+    await page.locator('.work-error', { hasText: 'does not apply now' }).waitFor();
     await page.locator('.lane-label', { hasText: 'n1' }).click({ button: 'right' });
     await page.getByRole('menuitem', { name: 'get a key \u2026' }).click();
     expect(await page.locator('#call-via').inputValue()).toBe('1');
@@ -132,7 +134,7 @@ describePage('an empty cluster', (stage) => {
     if (lanes === null) throw new Error('no lanes');
     await page.mouse.click(lanes.x + lanes.width * 0.4, lanes.y + 40, { button: 'right' });
     await page.getByRole('menuitem', { name: 'put a key \u2026' }).click();
-    expect(await page.locator('.call-dialog').textContent()).toMatch(/From [\d.]+ s on, as a fork/);
+    expect(await page.locator('.call-dialog').textContent()).toMatch(/At [\d.]+ s\./);
     await page.keyboard.press('Enter');
     await page.waitForSelector('.fork-dialog[open]');
     await page.getByRole('button', { name: 'Run to the end' }).click();

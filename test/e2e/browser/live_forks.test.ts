@@ -33,7 +33,7 @@ describePage('live runs and forks', (stage) => {
     // With reduced motion, the stage does not advance the run.
     const { page, errors } = await stage.browser.open(`${stage.home}#scenarios`, { reducedMotion: 'reduce' });
     await page.waitForSelector('.live-form');
-    await page.getByLabel('Seed').fill('3');
+    await page.locator('#live-seed').fill('3');
     await page.getByRole('button', { name: 'Start it' }).click();
     await page.waitForSelector('.on-stage');
     await page.keyboard.press('s');
@@ -42,7 +42,7 @@ describePage('live runs and forks', (stage) => {
     const first = (await leaderLabel(page).locator('.lane-name').textContent()) ?? '';
     await leaderLabel(page).click({ button: 'right' });
     expect(await page.getByRole('menu').getAttribute('aria-label')).toMatch(
-      new RegExp(`^Actions for ${first}, now, at 1\\.5 s`),
+      new RegExp(`^Actions for ${first}, at 1\\.5 s`),
     );
     await page.getByRole('menuitem', { name: 'crash: power loss' }).click();
     await page.waitForFunction(`document.querySelector('.live')?.textContent.startsWith('crash ${first}')`);
@@ -68,7 +68,7 @@ describePage('live runs and forks', (stage) => {
     const faults = await page.locator('.lane-label[data-lane="0"]').boundingBox();
     if (lanes === null || faults === null) throw new Error('no lanes');
     await page.mouse.click(lanes.x + lanes.width * 0.12, faults.y + 20, { button: 'right' });
-    expect(await page.getByRole('menu').getAttribute('aria-label')).toMatch(/from [\d.]+ s on, as a fork/);
+    expect(await page.getByRole('menu').getAttribute('aria-label')).toMatch(/, at [\d.]+ s$/);
     await page.getByRole('menuitem', { name: 'partition into two halves' }).click();
     await page.getByLabel('Name of the fork').fill('split instead');
     await page.getByText('only my own faults').click();
@@ -169,7 +169,7 @@ describePage('live runs and forks', (stage) => {
     );
     await page.waitForSelector('.facts');
     await page.locator('.lane-label', { hasText: 'n3' }).click({ button: 'right' });
-    expect(await page.locator('.act-head').textContent()).toMatch(/^n3from 3\.5\d* s on, as a fork$/);
+    expect(await page.locator('.act-head').textContent()).toMatch(/^n3at 3\.5\d* s$/);
     await page.keyboard.press('Enter');
     const whole = await shownDigest(page);
     await page.getByRole('button', { name: 'Run to the end' }).click();

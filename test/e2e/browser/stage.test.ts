@@ -77,13 +77,10 @@ describePage('the stage', (stage) => {
       .first()
       .waitFor()
       .then(() => page.getByRole('menuitem').allInnerTexts());
-    expect(entries.map((label) => /^\w+/.exec(label)?.[0])).toEqual([
-      'crash',
-      'partition',
-      'pause',
-      'heal',
-      'more',
-    ]);
+    expect(entries).toHaveLength(8);
+    expect(entries.map((label) => /^\w+/.exec(label)?.[0])).toEqual(
+      expect.arrayContaining(['crash', 'partition', 'pause', 'heal', 'put', 'look', 'more']),
+    );
     await page.getByRole('menuitem', { name: /^more/ }).click();
     await page.getByRole('menuitem', { name: /^kill/ }).click();
     await page.waitForSelector('.ring-machines [aria-label*="down"]');

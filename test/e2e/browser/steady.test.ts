@@ -2,12 +2,9 @@ import { expect, it } from 'vitest';
 import { describePage } from './viewer_fixture.ts';
 
 describePage('layout stability', (stage) => {
-  it('a live run wraps long values, and confirms a reload after a change', async () => {
+  it('a live run wraps long values', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#live=on&lanes=clients`);
-    const confirmsUnload = (): Promise<boolean> =>
-      page.evaluate(`!dispatchEvent(new Event('beforeunload', { cancelable: true }))`);
     await page.waitForSelector('.live-bar');
-    expect(await confirmsUnload()).toBe(false);
     await page.keyboard.press('p');
     await page.fill('#call-key', 'k'.repeat(120));
     await page.fill('#call-value', 'v'.repeat(400));
@@ -18,7 +15,6 @@ describePage('layout stability', (stage) => {
       .filter((each) => each.scrollWidth > each.clientWidth + 1 && each.clientWidth > 1 && getComputedStyle(each).textOverflow !== 'ellipsis')
       .map((each) => each.tagName + '.' + each.className)`);
     expect.soft(tooWide).toEqual([]);
-    expect.soft(await confirmsUnload()).toBe(true);
     expect(errors).toEqual([]);
     await page.close();
   });

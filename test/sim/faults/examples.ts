@@ -27,6 +27,9 @@ export interface Example {
 const crash: Step = (n) => n.crash(2);
 const restart: Step = (n) => n.restart(2);
 const hold: Step = (n) => n.hold([1], [2]);
+/** Puts an append on its way from n1 to n2, for a second. */
+const slowAppends: Step = (n) => [n.link([1], [2], { delayMinMs: 1000 }), n.flood(1, 1)];
+const lastAppend = { from: 1, to: 2, type: 'MsgApp', skip: 0 } as const;
 
 /** The time to wait after a fault, so that messages and syncs that were already in flight can finish. */
 const drainMs = 30;
@@ -342,6 +345,18 @@ export const examples: Record<FaultAction['kind'], Example> & Record<RuntimeKind
       expect(run.faultSchedule.at(-1)).toMatchObject({ kind: 'checkMajority', group, minority: 'down' });
     },
   },
+  continueFaults: {
+    inject: (n) => n.inject({ kind: 'continueFaults' }),
+    onEtcd: 'recorded',
+    onRuntimes({ run: { world } }, nemesis) {
+      const { faultsEndNs } = world;
+      world.endFaultsEarly();
+      expect(world.faultsEndNs).toBeLessThan(faultsEndNs);
+      nemesis.inject({ kind: 'continueFaults' });
+      world.endFaultsEarly();
+      expect(world.faultsEndNs).toBe(faultsEndNs);
+    },
+  },
   note: {
     inject: (n) => n.note('now'),
     onRuntimes(probe, nemesis) {
@@ -368,6 +383,15 @@ export const examples: Record<FaultAction['kind'], Example> & Record<RuntimeKind
   switchBug: { before: crash, inject: (n) => n.version(2, ['respond-before-fsync']), after: restart },
   repeat: { inject: (n) => n.repeat([1], [2], 'MsgApp') },
   forge: { inject: (n) => n.forge(1, 2, 'MsgApp', { reaches: 3 }) },
+  dropMessage: {
+    before: slowAppends,
+    inject: (n) => n.inject({ kind: 'dropMessage', ...lastAppend }),
+  },
+  delayMessage: {
+    before: slowAppends,
+    inject: (n) => n.inject({ kind: 'delayMessage', ...lastAppend, byNs: 300e6 }),
+  },
+  electionTimeout: { inject: (n) => n.inject({ kind: 'electionTimeout', member: 2 }) },
   slowClient: {
     before: (n) => n.call(1, { kind: 'watch', key: 'key0' }),
     inject: (n) => n.slowClient(1, true),

@@ -9,12 +9,14 @@ import { failpointSites } from '../../../../core/server/config.ts';
 import type { ClientActor } from '../clients/client_actor.ts';
 import { adminRequest, machineAt } from '../state/machine.ts';
 import type { MemberProcess } from './member/process.ts';
+import { MessagesInFlight } from './member/single_messages.ts';
 import { simulatorToken, type Transport } from './member/transport.ts';
 import { adminEndpoint, type ClusterState } from '../state/cluster_state.ts';
 import type { ClusterRequest, EtcdFaultContext, FailpointEffect, Forgery } from '../faults/context.ts';
 
 export class ClusterFaultContext implements EtcdFaultContext {
   readonly clients: readonly ClientActor[];
+  readonly messages: MessagesInFlight;
   private readonly clusterState: ClusterState;
   private readonly transport: Transport;
   private readonly processes: readonly MemberProcess[];
@@ -29,6 +31,7 @@ export class ClusterFaultContext implements EtcdFaultContext {
     this.transport = transport;
     this.processes = processes;
     this.clients = clients;
+    this.messages = new MessagesInFlight(clusterState, transport);
   }
 
   machine(member: number): MemberProcess {
@@ -45,6 +48,14 @@ export class ClusterFaultContext implements EtcdFaultContext {
 
   forge(from: number, to: number, type: number, how: Forgery): void {
     this.transport.forge(from, to, type, how);
+  }
+
+  hasElectionTimer(member: number): boolean {
+    return this.machine(member).hasElectionTimer;
+  }
+
+  timeOut(member: number, cause: number): void {
+    this.machine(member).timeOut(cause);
   }
 
   /** A member is synchronous, so it cannot sleep. Its errors come from the disk. */

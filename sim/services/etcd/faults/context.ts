@@ -2,6 +2,7 @@
  * The members and clients that etcd's faults act on. They are declared as interfaces so that the viewer can
  * load the fault definitions without loading the etcd server.
  */
+import type { MessageTypeName } from '../../../../core/raft/message_names.ts';
 import type { CrashMode } from '../../../world/disk/faults.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { faultFor } from '../../../faults/fault.ts';
@@ -14,12 +15,34 @@ export interface EtcdFaultContext {
   repeat(from: number, to: number, type: number, last: number): void;
   /** Like `repeat`, but can redirect the messages to another member or truncate them. */
   forge(from: number, to: number, type: number, how: Forgery): void;
+  readonly messages: SingleMessages;
+  /** Whether a member is a running voter that does not lead, so that its election timer counts down. */
+  hasElectionTimer(member: number): boolean;
+  /** Makes that timer expire now. */
+  timeOut(member: number, cause: number): void;
   /** Returns the failpoints of the members that can have this effect. */
   failpointSites(effect: FailpointEffect): readonly string[];
   /** Sends the member `via` a request to add, remove or promote `member`, or to make it the leader. */
   changeCluster(via: number, request: ClusterRequest, member: number, cause: number): void;
   /** Sends a member `count` no-op requests, each of which adds an entry to the Raft log. */
   flood(member: number, count: number, cause: number): void;
+}
+
+/** One message of a directed link: the last one of its type, after skipping `skip` newer ones. */
+export interface MessageChoice {
+  readonly from: number;
+  readonly to: number;
+  /** The type of a Raft message. A client's request or response has none. */
+  readonly type?: MessageTypeName | undefined;
+  readonly skip: number;
+}
+
+/** The operations on one message in flight. */
+export interface SingleMessages {
+  /** Whether the message is on its way. One that a link holds, or that waits at a paused member, is not. */
+  isInFlight(choice: MessageChoice): boolean;
+  drop(choice: MessageChoice): void;
+  delay(choice: MessageChoice, byNs: number): void;
 }
 
 /** The fields that the record of each of etcd's faults has besides its rules. Its family is `service`. */

@@ -1,4 +1,4 @@
-/** The faults that etcd adds to the generic ones. */
+/** The faults that etcd adds to the generic ones: of messages, members, clients and operators. */
 import { FaultRegistry } from '../../../faults/registry.ts';
 import { type ClientFaultMethods, clientFaults } from './client.ts';
 import { type MemberFaultMethods, memberFaults } from './member.ts';

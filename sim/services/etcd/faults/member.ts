@@ -1,4 +1,7 @@
-/** Faults of etcd's members: failpoints, administrative requests, floods of proposals and mixed versions. */
+/**
+ * Faults of etcd's members: failpoints, administrative requests, forced timeouts, floods of proposals and
+ * mixed versions.
+ */
 import * as z from 'zod';
 import { isBugId } from '../../../../core/bugs.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
@@ -208,6 +211,37 @@ const admin = etcdFault('admin', {
   },
 });
 
+const describeTimeout = (machine: string): StructuredMessage =>
+  msg('fault/election-timeout', 'force the election timeout of {machine}', { machine });
+
+const electionTimeout = etcdFault('electionTimeout', { member: aMember })({
+  does: "makes a member's election timer expire now, so that it campaigns. Members that hear from their leader ignore it",
+  disturbs: 'cluster',
+  whyNotDrawn: testsEtcdItself,
+  whyImpossible: (world, { member }) =>
+    world.hasElectionTimer(member)
+      ? undefined
+      : msg('fault/no-election-timer', 'only a running voter that is not the leader has an election timer'),
+  apply: (world, { member }, cause) => world.timeOut(member, cause),
+  describe: ({ member }, nameOf) => describeTimeout(nameOf(member)),
+  flag: (actions, nameOf) =>
+    faultLabel(
+      describeTimeout(namesIn(actions, nameOf)),
+      msg('fault/election-timeout-short', 'timeout {machines}', { machines: namesIn(actions, nameOf) }),
+    ),
+  menu(target) {
+    const member = runningOf(target);
+    if (member === 0) return [];
+    return [
+      [
+        'time-out',
+        msg('fault/menu-time-out', 'time out: start an election'),
+        { kind: 'electionTimeout', member },
+      ],
+    ];
+  },
+});
+
 const floodMax = 1000;
 
 const flood = etcdFault('flood', { member: aMember, count: wholeNumber(1, floodMax) })({
@@ -290,4 +324,4 @@ export interface MemberFaultMethods {
   flood(member: MachineRef, count: number): boolean;
 }
 
-export const memberFaults = [failpoint, disarm, admin, flood, switchBug] as const;
+export const memberFaults = [failpoint, disarm, admin, electionTimeout, flood, switchBug] as const;

@@ -1,13 +1,20 @@
-/** Faults that deliver recently sent Raft messages a second time. */
+/** Faults of single messages: they drop or delay one in flight, or deliver recent ones a second time. */
 import * as z from 'zod';
+import { nsPerSecond } from '../../../../core/limits.ts';
 import { type MessageTypeName, messageTypeNames } from '../../../../core/raft/message_names.ts';
 import { checkInput, wholeNumber } from '../../../base/input.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { rememberedMessages } from '../../../world/network.ts';
-import { faultLabel, type VerbHost } from '../../../faults/fault.ts';
-import { aMember, type MachineList, type MachineRef, memberList } from '../../../faults/fields.ts';
+import { faultLabel, formatShortDuration, type NameOf, type VerbHost } from '../../../faults/fault.ts';
+import {
+  aMember,
+  anEndpoint,
+  type MachineList,
+  type MachineRef,
+  memberList,
+} from '../../../faults/fields.ts';
 import { arrow, describeLinks, eachLink, fewerEnds } from '../../../faults/network.ts';
-import { etcdFault, testsEtcdItself } from './context.ts';
+import { etcdFault, type EtcdFaultContext, type MessageChoice, testsEtcdItself } from './context.ts';
 
 /**
  * The Raft message types that may be delivered twice. Proposals and snapshots are excluded, because TCP
@@ -145,6 +152,64 @@ const forge = etcdFault('forge', {
   },
 });
 
+const choiceFields = {
+  from: anEndpoint,
+  to: anEndpoint,
+  type: z.enum(messageTypeNames).optional(),
+  skip: wholeNumber(0),
+};
+
+/** Describes a message: `one MsgVote from n1 to n2`. */
+function describeChoice({ from, to, type }: MessageChoice, nameOf: NameOf): StructuredMessage {
+  const links = describeLinks({ from: [from], to: [to] }, nameOf);
+  return type === undefined
+    ? msg('fault/one-message', 'one message {links}', { links })
+    : msg('fault/one-of-type', 'one {type} {links}', { type, links });
+}
+
+function whyNotInFlight(world: EtcdFaultContext, choice: MessageChoice): StructuredMessage | undefined {
+  if (world.messages.isInFlight(choice)) return undefined;
+  return msg('fault/not-in-flight', 'it has reached its machine, or is lost or held, or was never sent');
+}
+
+const dropMessage = etcdFault(
+  'dropMessage',
+  choiceFields,
+)({
+  does: "drops one message in flight: the last one of this Raft `type` that `from` has sent to `to`, after skipping `skip` newer ones. Without `type`, it is a client's request or response",
+  disturbs: 'cluster',
+  whyNotDrawn: testsEtcdItself,
+  whyImpossible: whyNotInFlight,
+  apply: (world, action) => world.messages.drop(action),
+  describe: (action, nameOf) =>
+    msg('fault/drop-message', 'drop {message}', { message: describeChoice(action, nameOf) }),
+  flag: (actions, nameOf) =>
+    faultLabel(
+      msg('fault/drop-message', 'drop {message}', {
+        message: actions.map((action) => describeChoice(action, nameOf)),
+      }),
+      msg('fault/drop-message-short', 'drop'),
+    ),
+});
+
+const delayMessage = etcdFault('delayMessage', { ...choiceFields, byNs: wholeNumber(1, 60 * nsPerSecond) })({
+  does: 'makes one message in flight arrive `byNs` later, so that others overtake it. It is chosen as for `dropMessage`',
+  disturbs: 'cluster',
+  whyNotDrawn: testsEtcdItself,
+  whyImpossible: whyNotInFlight,
+  apply: (world, action) => world.messages.delay(action, action.byNs),
+  describe: describeDelay,
+  flag: ([action], nameOf) =>
+    faultLabel(describeDelay(action, nameOf), msg('fault/delay-message-short', 'delay')),
+});
+
+function describeDelay(action: MessageChoice & { readonly byNs: number }, nameOf: NameOf): StructuredMessage {
+  return msg('fault/delay-message', 'delay {message} by {time}', {
+    message: describeChoice(action, nameOf),
+    time: formatShortDuration(action.byNs),
+  });
+}
+
 /** The nemesis methods of the faults of messages. */
 export interface MessageFaultMethods {
   /**
@@ -163,4 +228,4 @@ export interface MessageFaultMethods {
   ): void;
 }
 
-export const messageFaults = [repeat, forge] as const;
+export const messageFaults = [repeat, forge, dropMessage, delayMessage] as const;

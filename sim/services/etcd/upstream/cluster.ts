@@ -307,13 +307,16 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
   private createFaultContext(): EtcdFaultContext {
     const { admin, world } = this.clusterState;
     // The service declares these faults impossible, so they are never applied.
-    const [repeat, forge] = [(): void => undefined, (): void => undefined];
+    const never = (): void => undefined;
     return {
       clients: this.clients,
       machine: (member) => machineAt(this.clusterState, this.processes, member),
       client: (client) => this.clients[client - 1] as ClientActor,
-      repeat,
-      forge,
+      repeat: never,
+      forge: never,
+      messages: { isInFlight: () => false, drop: never, delay: never },
+      hasElectionTimer: () => false,
+      timeOut: never,
       failpointSites: (effect) => sitesOf(this.hooks, effect),
       changeCluster: (via, request, member, cause) => {
         const call = admin.allocate();

@@ -343,11 +343,13 @@ function whyNotApplicable(
   action: AnyAction,
 ): StructuredMessage | undefined {
   const { kind, only } = action as AnyAction & { readonly only?: unknown };
-  if (only !== undefined || kind === 'repeat' || kind === 'forge')
+  if (only !== undefined || ['repeat', 'forge', 'dropMessage', 'delayMessage'].includes(kind))
     return msg(
       'upstream/no-message-faults',
       'faults on single Raft messages are not applicable: upstream etcd sends them within TCP streams',
     );
+  if (kind === 'electionTimeout')
+    return msg('upstream/no-timeout', 'the election timer of upstream etcd cannot be made to expire');
   if (kind === 'switchBug')
     return msg('upstream/no-bugs', 'injected bugs are not applicable to upstream etcd');
   return kind === 'failpoint'

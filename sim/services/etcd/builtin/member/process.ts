@@ -451,6 +451,17 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.handle(Input.timer, -1, token, null);
   }
 
+  get hasElectionTimer(): boolean {
+    const { role, configuration } = this.member ?? {};
+    return this.serves && role !== 'leader' && configuration?.voters.includes(this.config.id) === true;
+  }
+
+  timeOut(cause: number): void {
+    // The invariants must take the leader for silent, as the member does.
+    this.leaderContactNs = -Infinity;
+    this.handle(Input.timeOut, cause, 0, null);
+  }
+
   message(message: Message, cause: number): void {
     if (!this.passInput('receive', message.from, messageTypeName(message.type))) return;
     this.observeMessage(message);
@@ -1038,6 +1049,7 @@ const Input = {
   stream: 9,
   terminate: 10,
   v2Request: 11,
+  timeOut: 12,
 } as const;
 
 interface ArrivedCall {
@@ -1081,6 +1093,7 @@ function giveRare(member: Member, input: number, token: number, payload: unknown
     member.onPeerCall(requestId(token), from, call);
   } else if (input === Input.peerResponse) member.onPeerResponse(token, payload as PeerResponse | null);
   else if (input === Input.terminate) member.stop(payload as StopOptions | undefined);
+  else if (input === Input.timeOut) member.timeOut();
   else if (input === Input.v2Request) member.onV2Request(requestId(token), payload as V2Request);
   else giveFrame(member, token, payload as StreamFrame);
 }
