@@ -31,10 +31,12 @@ function decode(bytes: Buffer, at: number): [value: number, end: number] {
 }
 
 /** Go resumes a function by calling it again, with a first argument that is not 0. That is no new call. */
-const increment = Buffer.from([
-  ...[Op.const, 0, Op.const, 0, Op.load, 2, ...encode(callCounterAt)],
-  ...[Op.localGet, 0, Op.isZero, Op.add, Op.store, 2, ...encode(callCounterAt)],
-]);
+const increment = Buffer.from(
+  [
+    [Op.const, 0, Op.const, 0, Op.load, 2, ...encode(callCounterAt)],
+    [Op.localGet, 0, Op.isZero, Op.add, Op.store, 2, ...encode(callCounterAt)],
+  ].flat(),
+);
 
 /** Returns the items of a vector, each of which has `skipped` integers, then its size, and then its bytes. */
 function itemsOf(vector: Buffer, skipped = 0): Buffer[] {

@@ -61,7 +61,7 @@ function shorten(search: Search, isSelected: (stall: Stall) => boolean): void {
 function attemptStalls(search: Search, stalls: readonly Stall[]): boolean {
   return attemptList(
     search,
-    stalls.map(({ point: _, ...stall }) => stall),
+    stalls.map(({ test, line, visit, stallNs }) => ({ test, line, visit, stallNs })),
   );
 }
 
