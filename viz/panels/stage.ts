@@ -304,7 +304,9 @@ export class Stage {
       if (change === 'table' && !this.isInLesson && !this.params.has('embed')) this.leaveForTable();
     });
     theme.onChange(() => this.draw());
-    new ResizeObserver(() => this.draw()).observe(this.picture);
+    // A phone shows only one picture of a pair, which may be the second.
+    const resizes = new ResizeObserver(() => this.draw());
+    for (const picture of [this.picture, this.otherPicture]) resizes.observe(picture);
   }
 
   set({ plain, pair, step, challenge }: StageSetup, isWanted: boolean): void {
