@@ -21,6 +21,7 @@ import {
   lookAgain,
   recordIn,
 } from '../host/inputs.ts';
+import { computedImportsIn } from '../runtimes/node/computed_imports.ts';
 import { findTsconfig } from '../runtimes/node/tsconfig.ts';
 import { isOwnFile } from './user_code.ts';
 
@@ -60,7 +61,9 @@ export function fromSameSources<Result>(sources: readonly HostInput[], build: ()
 function importsOf(path: string): string[] {
   const text = ignoringErrors(() => hostFiles.text(path)) ?? '';
   if (/[\\/]node_modules[\\/]/.test(path) || !/\.[cm]?[jt]sx?$/.test(path)) return [];
-  return [...text.replaceAll(typeImport, '').matchAll(importPattern)].flatMap(([, , request = '']) => {
+  const named = [...text.replaceAll(typeImport, '').matchAll(importPattern)].map(([, , name = '']) => name);
+  const computed = computedImportsIn(path, text).flatMap(({ specifiers }) => specifiers);
+  return [...named, ...computed].flatMap((request) => {
     if (isBuiltin(request) || /^detcd(?:\/|$)/.test(request)) return [];
     if (request.startsWith('.') || isAbsolute(request)) return findFile(resolve(path, '..', request)) ?? [];
     return ignoringErrors(() => findPackage(request, path)) ?? [];

@@ -1,4 +1,4 @@
-/** A test whose file has a top-level await can be run, replayed and questioned. */
+/** A test whose file has a top-level await and a computed import can be run, replayed and questioned. */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,8 +18,7 @@ const files = {
   'app.test.mjs': `import { setTimeout as sleep } from 'node:timers/promises';
     import { simTest } from 'detcd';
     await sleep(10);
-    const { default: scenario } = await import('./scenario.mjs');
-    simTest('counts', { seeds: 1 }, scenario);`,
+    for (const name of ['scenario']) simTest('counts', { seeds: 1 }, (await import(\`./\${name}.mjs\`)).default);`,
 };
 
 it('serves every command', async () => {

@@ -6,7 +6,7 @@ import { json } from 'node:stream/consumers';
 import type * as Esbuild from 'esbuild-wasm';
 import type { BundleRequest, BundleResult } from './bundler.ts';
 import { confinedNamespace, confinedOptions } from './bundler_confined.ts';
-import { hoistImports, runnerNamespace, scenarioOptions } from './bundler_scenario.ts';
+import { type BundleAttempt, hoistImports, runnerNamespace, scenarioOptions } from './bundler_scenario.ts';
 
 declare const WebAssembly: { readonly Module: new (bytes: Uint8Array) => object };
 
@@ -44,11 +44,11 @@ async function startEsbuild(): Promise<typeof Esbuild> {
   return esbuild;
 }
 
-function targetOptions({ file, target }: BundleRequest, isAsync: boolean): Esbuild.BuildOptions {
+function targetOptions({ file, target }: BundleRequest, attempt: BundleAttempt): Esbuild.BuildOptions {
   if (target === 'confined') return confinedOptions(file);
   if (target === 'browser')
     return { entryPoints: [file], platform: 'browser', format: 'cjs', external: ['detcd'] };
-  return scenarioOptions(file, target === 'test', isAsync);
+  return scenarioOptions(file, target === 'test', attempt);
 }
 
 /** esbuild names files relative to `folder`, but the user reads them in the working directory. */
@@ -67,7 +67,7 @@ function describeError({ text, location }: Esbuild.Message, folder: string): Bun
   return { error: `${file}:${line}:${column + 1}: ${text}\n${lineText.slice(0, 200)}` };
 }
 
-async function build(request: BundleRequest, isAsync = false): Promise<BundleResult> {
+async function build(request: BundleRequest, attempt: BundleAttempt): Promise<BundleResult> {
   const startMs = Date.now();
   const folder = path.dirname(fs.realpathSync(request.file));
   try {
@@ -79,7 +79,7 @@ async function build(request: BundleRequest, isAsync = false): Promise<BundleRes
       jsx: 'automatic',
       sourcemap: 'inline',
       logLevel: 'silent',
-      ...targetOptions(request, isAsync),
+      ...targetOptions(request, attempt),
       metafile: true,
       write: false,
     });
@@ -97,14 +97,16 @@ async function build(request: BundleRequest, isAsync = false): Promise<BundleRes
     const first = (error as Partial<Esbuild.BuildFailure>).errors?.[0];
     if (first === undefined) throw error;
     // esbuild's error is its only report of a top-level await.
-    if (request.target === 'test' && !isAsync && first.text.startsWith('Top-level await'))
-      return build(request, true);
+    if (request.target === 'test' && !attempt.isAsync && first.text.startsWith('Top-level await'))
+      return build(request, { ...attempt, isAsync: true });
+    // A file that a computed `import()` matches may be one that the test never loads.
+    if (attempt.hasMatches) return build(request, { ...attempt, hasMatches: false });
     return describeError(first, folder);
   }
 }
 
 const request = (await json(process.stdin)) as BundleRequest;
 const esbuild = await startEsbuild();
-const result = await build(request);
+const result = await build(request, { isAsync: false, hasMatches: request.target === 'test' });
 // Exit explicitly, because the timers of esbuild's Go runtime would keep the process alive.
 process.stdout.end(JSON.stringify(result), () => process.exit());

@@ -7,6 +7,7 @@ import { isBuiltin } from 'node:module';
 import { dirname } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { BuildOptions, Loader, PluginBuild } from 'esbuild-wasm';
+import { resolveComputedImports } from './computed_imports.ts';
 
 const quoted = JSON.stringify;
 
@@ -23,11 +24,20 @@ export const hooksAndMocks: readonly string[] = [
   'mock',
 ];
 
-/**
- * Returns esbuild's options for a scenario's or a test's `file`. Pass the output to `hoistImports`. If
- * `isAsync`, the modules may have a top-level await, and the bundle's function returns a promise.
- */
-export function scenarioOptions(file: string, isTest: boolean, isAsync = false): BuildOptions {
+/** The settings that depend on how an earlier attempt to bundle the file has failed. */
+export interface BundleAttempt {
+  /** Whether the modules may have a top-level await. The bundle's function then returns a promise. */
+  readonly isAsync: boolean;
+  /** Whether the files that a computed `import()` may load are bundled too. */
+  readonly hasMatches: boolean;
+}
+
+/** Returns esbuild's options for a scenario's or a test's `file`. Pass the output to `hoistImports`. */
+export function scenarioOptions(
+  file: string,
+  isTest: boolean,
+  { isAsync, hasMatches }: BundleAttempt,
+): BuildOptions {
   const path = realpathSync(file);
   const url = pathToFileURL(path);
   return {
@@ -51,7 +61,7 @@ export function scenarioOptions(file: string, isTest: boolean, isAsync = false):
     footer: { js: 'return __detcdExports; }' },
     plugins: [
       ...(isTest ? [{ name: runnerNamespace, setup: substituteRunners }] : []),
-      { name: 'detcd', setup: addHooks },
+      { name: 'detcd', setup: (build: PluginBuild) => addHooks(build, hasMatches) },
     ],
   };
 }
@@ -84,7 +94,7 @@ function substituteRunners(build: PluginBuild): void {
   });
 }
 
-function addHooks(build: PluginBuild): void {
+function addHooks(build: PluginBuild, hasMatches: boolean): void {
   build.onResolve({ filter: /^[\w@]/ }, async ({ path: name, kind, resolveDir, pluginData }) => {
     if (pluginData === 'nested' || isBuiltin(name) || /^detcd(?:\/|$)/.test(name)) return null;
     const { path } = await build.resolve(name, { kind, resolveDir, pluginData: 'nested' });
@@ -94,7 +104,7 @@ function addHooks(build: PluginBuild): void {
   build.onLoad({ filter: /\.[cm]?[jt]sx?$/, namespace: 'file' }, ({ path }) => {
     const text = readFileSync(path, 'utf8').replace(/^#!/, '//');
     const loader = (/\.[cm]?(tsx?|jsx)$/.exec(path)?.[1] ?? 'js') as Loader;
-    return { contents: placeOf(path, text) + text, loader };
+    return { contents: placeOf(path, text) + resolveComputedImports(path, text, hasMatches), loader };
   });
 }
 
