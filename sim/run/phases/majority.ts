@@ -44,6 +44,19 @@ export function planMajorityCheck(run: RunParts): MajorityCheck | undefined {
   if (entry === undefined || group === undefined) return undefined;
   if (run.awaited !== null || run.hasBootFailed || world.violations.length > 0) return undefined;
   const { name, members, machines } = group;
+  // A group may need all its members to form for the first time.
+  const hasSucceeded = run.clients.ended?.some((each) => rankOf(each) === Rank.succeeded) === true;
+  if (!hasSucceeded && world.counts.elections === 0) {
+    world.warn(
+      msg(
+        'majority/never-served',
+        'The failover of `{group}` was not checked, because no operation had succeeded and no member had published that it leads.',
+        { group: name },
+      ),
+      { kind: 'unchecked' },
+    );
+    return undefined;
+  }
   const minority = drawMinority(run, group);
   const hasLostMember = members.some((each) => injector.machine(each).isFinished && !minority.includes(each));
   const hasFixedVoters =
@@ -85,6 +98,8 @@ interface Demand {
 const outcomeCharsMax = 160;
 /** Service counts only after this time, because a leader may go on for a moment without a quorum. */
 const leaseNs = 2 * nsPerSecond;
+/** A deadline can be ten minutes, which is too costly to wait for if the clients show nothing. */
+const untriedNsMax = 30 * nsPerSecond;
 
 /** The step for one group of programs. */
 export class MajorityCheck {
@@ -136,11 +151,15 @@ export class MajorityCheck {
     // The default can grow meanwhile.
     const deadlineMs = (): number => recovery.deadlineMs + (recovery.hasUserLimit ? 0 : bootMs);
     const dueNs = (): number => fromNs + deadlineMs() * nsPerMs;
+    const missesLeader = (): boolean =>
+      this.majority.some((member) => isUnreached(member) && (!this.hasElections || this.leads(member)));
     const isDecided = (): boolean => {
       this.observe();
       if (world.violations.length > 0) return true;
-      if (this.hasWorkload) return this.countedOperations >= streakMax && this.unmet.length === 0;
-      return this.hasLed || !this.hasElections;
+      if (!this.hasWorkload) return this.hasLed || !this.hasElections;
+      const isLate = scheduler.nowNs >= fromNs + untriedNsMax;
+      if (this.unmet.length > 0) return isLate && missesLeader();
+      return isLate || this.countedOperations >= streakMax;
     };
     while (!isDecided() && scheduler.nowNs < dueNs())
       yield waitAtMost((dueNs() - scheduler.nowNs) / nsPerMs, isDecided);
@@ -156,10 +175,8 @@ export class MajorityCheck {
         () => isDecided() || this.unmet.length === 0 || findMissed() !== undefined,
       );
     if (world.violations.length > 0) return;
-    const mayLead = (member: number): boolean => !this.hasElections || this.leads(member);
     const failure = findMissed()?.failures.at(-1);
-    if (failure !== undefined && !this.majority.some((member) => isUnreached(member) && mayLead(member)))
-      this.reportFailure(failure.kind, failure.attempt);
+    if (failure !== undefined && !missesLeader()) this.reportFailure(failure.kind, failure.attempt);
     else if (this.countedOperations > 0 && this.unmet.length === 0) world.declare(majorityServes);
     else if (this.hasWorkload || !this.hasElections) this.noteUntried();
     else if (this.hasLed) world.declare(majorityServes);
@@ -170,9 +187,7 @@ export class MajorityCheck {
   private get hasWorkload(): boolean {
     const { clients, baseline } = this.run;
     if (!(clients instanceof ScriptClients) || baseline === undefined) return false;
-    return (
-      baseline.outcomes.size > Number(baseline.outcomes.has(null as never)) && clients.running.length > 0
-    );
+    return [...baseline.outcomes.values()].some(Boolean) && clients.running.length > 0;
   }
 
   /** The demands that operations have failed, and none has met. */

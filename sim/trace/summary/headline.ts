@@ -50,7 +50,15 @@ function ofOperation({ id, fields: { kind } }: HeadlineSource): StructuredMessag
 }
 
 /** Names the members that were left out, and their states. */
-function ofMajority({ id, fields: { group, minority } }: HeadlineSource): StructuredMessage | undefined {
+function ofMajority({
+  id,
+  fields: { group, minority, when },
+}: HeadlineSource): StructuredMessage | undefined {
+  const leftOut = id === 'etcd/progress' && (when as StructuredMessage | undefined)?.fields?.['minority'];
+  if (leftOut)
+    return msg('headline/quorum', 'A healthy quorum did not serve with {minority} partitioned away.', {
+      minority: leftOut,
+    });
   if (id !== 'failover/majority-serves' || group === undefined || minority === undefined) return undefined;
   return msg('headline/majority', 'A majority of {group} did not serve with {minority}.', {
     group,

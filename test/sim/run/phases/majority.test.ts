@@ -135,6 +135,11 @@ describe('the goal', () => {
     },
   );
 
+  it('is unchecked if the group has never served', () => {
+    const infos = checkedWith('down', { quorum: 3 }, { durationMs: 2 });
+    expect([idsOf(infos), notesOf(infos)]).toEqual([[], ['majority/never-served']]);
+  });
+
   it('is a leader if there is no workload', () => {
     const idle = { workload: undefined, clients: 0 } as never;
     expect(checkedWith('down', { publishes: 'epoch' }, idle).map(statusOf)).toEqual(
@@ -179,6 +184,16 @@ describe('the default nemesis', () => {
     for (const other of seeds.slice(0, 3))
       expect(idsOf([runScenario({ scenario, seed: other, faultSchedule: alone }).info])).toEqual([id]);
   });
+});
+
+it("names the minority in the headline of etcd's step", () => {
+  const when = {
+    messageId: 'progress/quorum-only',
+    message: '',
+    fields: { quorum: ['n1', 'n2'], minority: ['n3'] },
+  };
+  expect(headlineOf({ id: 'etcd/progress', fields: { when } })?.fields).toEqual({ minority: ['n3'] });
+  expect(headlineOf({ id: 'etcd/progress', fields: {} })?.messageId).toBe('headline/progress');
 });
 
 it('tells a script to check a declared group', () => {
