@@ -215,7 +215,8 @@ export class MajorityCheck {
     const { clients, baseline, request } = this.run;
     this.hasLed ||= this.hasElections && this.majority.some((member) => this.leads(member));
     const { ended = [] } = clients;
-    for (; baseline !== undefined && this.readCount < ended.length; this.readCount++) {
+    if (baseline === undefined) return;
+    for (; this.readCount < ended.length; this.readCount++) {
       const attempt = ended[this.readCount] as Attempt;
       if (attempt.startNs < this.startNs + leaseNs || this.minority.includes(attempt.server)) continue;
       const kind = kindOf(attempt, baseline.classify, request.scenario.operationKind);

@@ -104,7 +104,7 @@ describe.each(['down', 'paused', 'partitioned', 'mute', 'deaf'] as const)('with 
       },
     ]);
     expect(faultSchedule.some(({ inRecovery }) => inRecovery)).toBe(true);
-    expect(headlineOf(verdict.violations[0]!)?.message).toMatch(
+    expect(verdict.violations.map((each) => headlineOf(each)?.message).join()).toMatch(
       /^A majority of store did not serve with store-\d /,
     );
   });
@@ -177,7 +177,7 @@ describe('the default nemesis', () => {
     const scenario = scenarioOf({ quorum: 3 }, { nemesis, failover: { store: true } });
     const failed = seeds
       .map((seed) => runScenario({ scenario, seed }).info)
-      .find(({ verdict }) => !verdict.passed)!;
+      .find(({ verdict }) => !verdict.passed) as RunInfo;
     const { seed, faultSchedule, digest } = failed;
     expect(runScenario({ scenario, seed, faultSchedule }).info.digest).toBe(digest);
     const alone = faultSchedule.filter(({ kind }) => kind === 'checkMajority');
