@@ -41,7 +41,18 @@ export function planMajorityCheck(run: RunParts): MajorityCheck | undefined {
   const { world, injector } = run;
   const entry = injector.record.findLast((each) => each.kind === 'checkMajority');
   const group = candidateGroups(run).find(({ name }) => name === entry?.group);
-  if (entry === undefined || group === undefined) return undefined;
+  if (entry === undefined) return undefined;
+  if (group === undefined) {
+    world.warn(
+      msg(
+        'majority/no-candidate',
+        'the majority check of `{group}`, which needs a group of at least three programs that `failover` does not set to `false`',
+        { group: entry.group },
+      ),
+      { kind: 'leftOut' },
+    );
+    return undefined;
+  }
   if (run.awaited !== null || run.hasBootFailed || world.violations.length > 0) return undefined;
   const { name, members, machines } = group;
   // A group may need all its members to form for the first time.

@@ -338,6 +338,7 @@ export const examples: Record<FaultAction['kind'], Example> & Record<RuntimeKind
   checkMajority: {
     inject: (n) => n.checkMajority([...n.internals.groups.keys()][0] as string, 'paused'),
     onProgram: (n) => n.checkMajority([...n.internals.groups.keys()][0] as string, 'paused'),
+    onEtcd: 'recorded',
     // It acts only in the recovery phase, which test/sim/run/phases/majority.test.ts covers.
     onRuntimes({ run }, nemesis) {
       const group = run.services[0]?.name as string;

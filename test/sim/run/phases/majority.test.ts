@@ -196,6 +196,11 @@ it("names the minority in the headline of etcd's step", () => {
   expect(headlineOf({ id: 'etcd/progress', fields: {} })?.messageId).toBe('headline/progress');
 });
 
+it('reports a scripted check that it leaves out', () => {
+  const infos = checkedWith('down', { quorum: 3 }, { failover: { store: false } });
+  expect([idsOf(infos), notesOf(infos)]).toEqual([[], ['majority/no-candidate']]);
+});
+
 it('tells a script to check a declared group', () => {
   const nemesis: Scenario['nemesis'] = function* (own) {
     yield* own.bounce(1, 100);
