@@ -6,7 +6,7 @@ import type * as Babel from '@babel/parser';
 import { literal } from '../../sim/base/literal.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { ownFileHint } from '../../sim/load/test_file.ts';
-import { babelParser } from '../../sim/runtimes/node/loader/babel_parser.ts';
+import { babelParser } from '../../sim/runtimes/node/babel_parser.ts';
 import { nemesisMethod } from '../../sim/search/stored/nemesis_script.ts';
 
 /** The parts of an exported test that do not come from its scenario. */

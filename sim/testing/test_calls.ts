@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { ignoringErrors } from '../files/leftovers.ts';
-import { babelParser } from '../runtimes/node/loader/babel_parser.ts';
+import { babelParser } from '../runtimes/node/babel_parser.ts';
 
 /** A call that may declare a test. */
 export interface TestCall {

@@ -9,7 +9,7 @@
 import { readdirSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { babelParser } from './loader/babel_parser.ts';
+import { babelParser } from './babel_parser.ts';
 
 /** One such call. */
 export interface ComputedImport {

@@ -16,7 +16,7 @@ import { cacheEntriesMax, HostCache } from '../../../host/inputs.ts';
 import { findTsconfig } from '../tsconfig.ts';
 import { globalsMentionedIn, outsideProcesses } from '../isolation.ts';
 import { type Callback, sendHeartbeat } from '../process.ts';
-import { babelParser, parserDirectory } from './babel_parser.ts';
+import { babelParser, parserDirectory } from '../babel_parser.ts';
 import { EsmTransform, type ModuleRecord } from './esm_transform.ts';
 
 /** A module's text and what determines its meaning. */

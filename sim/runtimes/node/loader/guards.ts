@@ -11,7 +11,7 @@ import type { Node } from '@babel/types';
 import { cachedOnDisk, ownCodeHash } from '../../../host/disk_cache.ts';
 import { outsideProcesses } from '../isolation.ts';
 import { sendHeartbeat } from '../process.ts';
-import { babelParser } from './babel_parser.ts';
+import { babelParser } from '../babel_parser.ts';
 
 /** The guarded places of one module. It is plain JSON. */
 export interface Guards {

@@ -16,7 +16,7 @@ import {
   stackPosition,
 } from '../process.ts';
 import type { TurnClocks } from '../protocol.ts';
-import { babelParser } from './babel_parser.ts';
+import { babelParser } from '../babel_parser.ts';
 import { type CompiledModule, scriptNameOf, type Source } from './compile.ts';
 
 let breakpoint: Breakpoint | undefined;

@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import type * as Babel from '@babel/parser';
-import { packageRoot } from '../../../../core/host/package_root.ts';
+import { packageRoot } from '../../../core/host/package_root.ts';
 
 export const parserDirectory = fileURLToPath(new URL('dist/program/babel_parser', packageRoot));
 
