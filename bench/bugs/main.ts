@@ -14,6 +14,7 @@ import { type BugCase, type BugSet, type CaseSelection, type Inspection, Missing
 import {
   formatCase,
   formatHeading,
+  formatRates,
   formatStrategies,
   formatTimes,
   formatTotals,
@@ -24,7 +25,7 @@ import { emptyResult, search, type SearchOptions } from './search.ts';
 import { known, upstream } from './sets/etcd.ts';
 import { lab } from './sets/lab.ts';
 import { mutants, randomMutants } from './sets/mutants.ts';
-import { deep, hard, programs, scripted } from './sets/programs.ts';
+import { deep, hard, programs, replicated, scripted } from './sets/programs.ts';
 import { stored } from './sets/stored.ts';
 import { SimulatorProcess } from './simulator_process.ts';
 
@@ -33,6 +34,7 @@ const sets = new Map(
     programs,
     deep,
     hard,
+    replicated,
     scripted,
     stored,
     known,
@@ -80,9 +82,11 @@ const command = new CliCommand('npm run bench -- bugs')
     integer(0, 1e6),
     1,
   )
-  .option('--rate', 'continue after the first failure, and count the runs that show the bug')
-  .option('--without <NAME,...>', 'leave these strategies out (programs, deep, hard and lab)', (text) =>
-    text.split(','),
+  .option('--rate', 'continue after the first failure, and count the hits per CPU minute')
+  .option(
+    '--without <NAME,...>',
+    'leave these strategies out (programs, deep, hard, replicated and lab)',
+    (text) => text.split(','),
   )
   .option('--strategies', 'list for each strategy the bugs whose first failing run used it')
   .option(
@@ -120,8 +124,10 @@ async function select(argument: string, flags: Flags): Promise<SelectedSet> {
     throw new UsageError(`"${source}" is not a regular expression.`);
   }
   const set = sets.get(name) as BugSet;
-  if (flags.without !== undefined && ![programs, deep, hard, lab].includes(set))
-    throw new UsageError(`--without does not apply to the set ${name}: choose programs, deep, hard or lab.`);
+  if (flags.without !== undefined && ![programs, deep, hard, replicated, lab].includes(set))
+    throw new UsageError(
+      `--without does not apply to the set ${name}: choose programs, deep, hard, replicated or lab.`,
+    );
   const matching = (await set.cases({ ...flags, pattern })).filter((each) => pattern.test(each.name));
   if (matching.length === 0)
     throw new UsageError(
@@ -195,7 +201,8 @@ async function measureSet(
       { name, ...budget },
       results.map((sides) => sides[side] as CaseResult),
     );
-    if (firstSeeds.length > 1) log(labelled(formatTimes(summary), side));
+    if (flags.rate) log(labelled(formatRates(summary), side));
+    else if (firstSeeds.length > 1) log(labelled(formatTimes(summary), side));
     log(labelled(formatTotals(summary), side));
     if (flags.strategies) log(labelled(formatStrategies(summary), side));
     return summary;

@@ -1,6 +1,7 @@
 /** Summarizes and formats the results of searches. */
 import {
   type CaseResult,
+  ratesOf,
   type RunId,
   type SetResult,
   type ShrunkFailure,
@@ -68,6 +69,14 @@ export function formatTimes({ cases }: SetResult): string {
     formatRow(name, `${found} of ${searches}`, '', '', cpuSeconds?.toFixed(1) ?? 'missed', ''),
   );
   return ['CPU seconds of all searches, divided by their finds:', ...rows].join('\n');
+}
+
+/** Lists the hits per CPU minute of each bug and of the whole set, over all first seeds. */
+export function formatRates({ cases }: SetResult): string {
+  const rows = ratesOf(cases).map(({ name, hits, runs, perMinute }) =>
+    formatRow(name, `${hits} of ${runs}`, '', '', perMinute.toFixed(1), ''),
+  );
+  return ['runs that showed the bug, and their number per CPU minute:', ...rows].join('\n');
 }
 
 export function formatCase(label: string, result: CaseResult): string {

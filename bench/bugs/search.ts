@@ -68,7 +68,7 @@ export async function search(bug: Bug, options: SearchOptions): Promise<SearchRe
     if (!rate) break;
   }
   result.outcome = result.failure === null ? (bug.explainMiss?.() ?? 'missed') : 'found';
-  if (rate) result.rate = { runs, failingRuns };
+  if (rate) result.rate = { runs, failingRuns, cpuSeconds: Number(cpuSeconds.toFixed(2)) };
 
   // The failing run comes first: if the twin fails in it too, the failure was not due to the bug.
   const firstSeeds = Array.from({ length: twins }, (_, at) => singleFaults + at);

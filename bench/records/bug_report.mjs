@@ -30,7 +30,8 @@ import { rows } from '../bugs/scoreboard/rows.mjs';
  * @property {number} twinRuns
  * @property {(FailedRun & { isSymptom?: true })[]} falsePositives The twin's runs that did not pass, with its own
  *   faults or a failure's. `isSymptom` marks a run with its own faults that failed as the bug does.
- * @property {{ runs: number, failingRuns: number }} [rate] With `--rate`: all runs, and those that showed the bug.
+ * @property {{ runs: number, failingRuns: number, cpuSeconds: number }} [rate] With `--rate`: all runs, those
+ *   that showed the bug, and the CPU time of all.
  * @property {ShrunkFailure} [shrunk] With `--shrink`.
  *
  * @typedef {object} ShrunkFailure
@@ -84,6 +85,36 @@ export const timesByCase = ({ sets }) =>
       `${found} of ${searches}`,
       cpuSeconds?.toFixed(0) ?? 'MISSED',
     ]),
+  ]);
+
+/**
+ * Returns the hits per CPU minute of each bug over all first seeds, and then of `all` bugs. A hit is a run that
+ * showed the bug.
+ * @param {readonly CaseResult[]} cases
+ */
+export function ratesOf(cases) {
+  const measured = cases.flatMap(({ name, rate }) => (rate === undefined ? [] : { name, ...rate }));
+  /** @type {(name: string, own: typeof measured) => { name: string, hits: number, runs: number, perMinute: number }} */
+  const sum = (name, own) => {
+    const total = (/** @type {'runs' | 'failingRuns' | 'cpuSeconds'} */ field) =>
+      own.reduce((sofar, each) => sofar + each[field], 0);
+    const hits = total('failingRuns');
+    return { name, hits, runs: total('runs'), perMinute: hits === 0 ? 0 : (60 * hits) / total('cpuSeconds') };
+  };
+  const byName = [...new Set(measured.map(({ name }) => name))].map((name) =>
+    sum(
+      name,
+      measured.filter((each) => each.name === name),
+    ),
+  );
+  return [...byName, sum('all', measured)];
+}
+
+/** @type {ReportView} */
+export const ratesByCase = ({ sets }) =>
+  sets.map(({ cases }) => [
+    ['Case', 'Hits', 'Runs', 'Hits per CPU minute'],
+    ...ratesOf(cases).map(({ name, hits, runs, perMinute }) => [name, hits, runs, perMinute.toFixed(0)]),
   ]);
 
 /** @type {ReportView} */

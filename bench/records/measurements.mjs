@@ -1,6 +1,13 @@
 // The measurements that the docs publish. A page shows one between the lines `<!-- record: NAME -->` and
 // `<!-- end of record -->`. `npm run record -- NAME` measures it again.
-import { firstFailures, mutantScores, scoreboard, seedsByCase, timesByCase } from './bug_report.mjs';
+import {
+  firstFailures,
+  mutantScores,
+  ratesByCase,
+  scoreboard,
+  seedsByCase,
+  timesByCase,
+} from './bug_report.mjs';
 import { huntedPath, huntedSource } from './hunted.mjs';
 
 /**
@@ -146,6 +153,10 @@ export const measurements = {
     // A twin of a replicated system has other bugs.
     showsFailures: true,
     usesGo: true,
+  },
+  replicated: {
+    command: 'npm run bench -- bugs replicated --cpu 3 --rate --warm --json',
+    view: ratesByCase,
   },
   'known-bugs': {
     command: 'npm run bench -- bugs known --warm --jobs 2 --json',

@@ -16,3 +16,6 @@ export const caseNames = sets.filter((set) => existsSync(join(import.meta.dirnam
 
 /** The cases in `deep`. They are not among `caseNames`, because a search for one can take minutes. */
 export const deepCaseNames = casesIn('deep');
+
+/** The cases in `replicated`. They need no dependencies. */
+export const replicatedCaseNames = casesIn('replicated');

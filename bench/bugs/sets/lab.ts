@@ -1,17 +1,15 @@
-import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { transformSync } from 'rolldown/utils';
 import { membersOfSeed } from '../../../scenarios/lab/stages.ts';
-import { newPath } from '../../speed/verdict/measure.mjs';
+import { projectOf } from '../../speed/verdict/checkouts.mjs';
 import { mutants } from '../../../test/scenarios/lab/mutants.ts';
 import { edited, referenceSource } from '../../../test/scenarios/lab/reference.ts';
 import { type BugSet, isViolation } from '../case.ts';
 
 /** Writes the scenario that tests a solution in one stage, and returns its path. */
 function writeStage(checkout: string, stage: string, solution: string): string {
-  const folder = newPath();
-  mkdirSync(join(folder, 'node_modules'), { recursive: true });
-  symlinkSync(checkout, join(folder, 'node_modules/detcd'), 'junction');
+  const folder = projectOf(checkout);
   const source = `import { labStage } from 'detcd/lab';\n${solution}\nexport default labStage('${stage}', raft);`;
   writeFileSync(join(folder, 'stage.mjs'), transformSync('stage.ts', source).code);
   return join(folder, 'stage.mjs');

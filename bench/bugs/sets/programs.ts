@@ -1,16 +1,23 @@
 /** The buggy programs in bench/bugs/programs. shared.mjs there describes their files. */
-import { existsSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { singleFaultsDefault, suitsSingleFaults } from '../../../sim/search/seed_run.ts';
 import type { Service } from '../../../sim/run/scenario/service.ts';
 import { hasGo } from '../../../sim/runtimes/go/toolchain.ts';
 import { hasEngine } from '../../../sim/runtimes/posix/engine.ts';
-import { caseNames, deepCaseNames } from '../programs/cases.mjs';
-import { directoryIn } from '../../speed/verdict/checkouts.mjs';
-import { install } from '../../../tools/setup.mjs';
+import { caseNames, deepCaseNames, replicatedCaseNames } from '../programs/cases.mjs';
+import { directoryIn, projectOf } from '../../speed/verdict/checkouts.mjs';
+import { install, root } from '../../../tools/setup.mjs';
 import { newPath } from '../../speed/verdict/measure.mjs';
-import { type BugCase, type BugSet, isViolation, MissingToolError } from '../case.ts';
+import {
+  type BugCase,
+  type BugSet,
+  type CaseContext,
+  isViolation,
+  MissingToolError,
+  shared,
+} from '../case.ts';
 
 /** Compiles the services' programs, so that the search finds them in the cache. */
 function prepareServices(services: readonly Service[]): void {
@@ -21,12 +28,27 @@ function prepareServices(services: readonly Service[]): void {
   for (const service of services) service.prepare?.({});
 }
 
-function caseOf(name: string, isScripted: boolean): BugCase {
+/** Returns the checkout's own directory of programs, with their dependencies installed. */
+function installPrograms({ checkout }: CaseContext): string {
+  const folder = directoryIn(checkout, 'bench/bugs/programs');
+  install(folder);
+  return folder;
+}
+
+/** Returns a copy of today's replicated systems that runs on the checkout, which may be older than they are. */
+const copyReplicated = shared(({ checkout }) => {
+  const folder = projectOf(checkout);
+  for (const name of ['replicated', 'shared.mjs'])
+    cpSync(join(root, 'bench/bugs/programs', name), join(folder, name), { recursive: true });
+  return folder;
+});
+
+function caseOf(name: string, isScripted: boolean, folderOf = installPrograms): BugCase {
   return {
     name,
-    async prepare({ checkout, simulate }) {
-      install(directoryIn(checkout, 'bench/bugs/programs'));
-      const url = pathToFileURL(join(directoryIn(checkout, 'bench/bugs/programs'), name, 'buggy.mjs')).href;
+    async prepare(context) {
+      const { checkout, simulate } = context;
+      const url = pathToFileURL(join(folderOf(context), name, 'buggy.mjs')).href;
       const { default: buggy, isExpected, script } = await import(url);
       if (isScripted && script === undefined) throw new Error(`${name}/buggy.mjs exports no \`script\`.`);
       prepareServices(Object.values(buggy.machines));
@@ -61,6 +83,15 @@ export const deep: BugSet = {
   description: 'reported bugs in replicated and transactional systems; needs Go and Postgres',
   seeds: 100,
   cases: () => deepCaseNames.map((name) => ({ ...caseOf(name, false), name: basename(name) })),
+};
+
+export const replicated: BugSet = {
+  description:
+    'small systems that publish no roles: Raft, primary and backup, gossip; from three first seeds',
+  seeds: 300,
+  from: [1, 1001, 2001],
+  cases: () =>
+    replicatedCaseNames.map((name) => ({ ...caseOf(name, false, copyReplicated), name: basename(name) })),
 };
 
 /** Most other cases fail within a few runs, whatever the search does. These took at least 20 on average. */

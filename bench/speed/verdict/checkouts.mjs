@@ -1,6 +1,6 @@
 // The option `--against` of the benchmarks.
 import { execFileSync } from 'node:child_process';
-import { existsSync, realpathSync } from 'node:fs';
+import { existsSync, mkdirSync, realpathSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fail, root, run } from '../../../tools/setup.mjs';
 import { newPath } from './measure.mjs';
@@ -25,6 +25,17 @@ export function checkoutOf(ref) {
     }
   }
   run(process.execPath, ['tools/build.mjs', 'program', 'report'], { cwd: folder, stdio: ['ignore', 2, 2] });
+  return folder;
+}
+
+/**
+ * Returns a new directory in which `detcd` is the checkout.
+ * @param {string} checkout
+ */
+export function projectOf(checkout) {
+  const folder = newPath();
+  mkdirSync(join(folder, 'node_modules'), { recursive: true });
+  symlinkSync(checkout, join(folder, 'node_modules/detcd'), 'junction');
   return folder;
 }
 

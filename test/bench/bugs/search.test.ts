@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Variant } from '../../../bench/bugs/case.ts';
 import { formatTotals, lostBugs, summarize } from '../../../bench/bugs/report.ts';
+import { ratesOf } from '../../../bench/records/bug_report.mjs';
 import { emptyResult, search, type SearchOptions } from '../../../bench/bugs/search.ts';
 import { SimulatorProcess } from '../../../bench/bugs/simulator_process.ts';
 
@@ -26,7 +27,11 @@ describe('a search', () => {
     ['starts at the first seed', { from: 5 }, { runs: 2, failure: { seed: 6 } }],
     ['keeps its budget of runs', { seeds: 3 }, { outcome: 'missed', runs: 3, failure: null }],
     ['ignores a failure after its CPU budget', { seeds: null, cpu: 3.5 }, { outcome: 'missed', runs: 3 }],
-    ['counts all failures for a rate', { rate: true }, { runs: 4, rate: { runs: 9, failingRuns: 2 } }],
+    [
+      'counts all failures for a rate',
+      { rate: true },
+      { runs: 4, rate: { runs: 9, failingRuns: 2, cpuSeconds: 9 } },
+    ],
     [
       'gives the twin the failing seed, and then the first ones',
       { twins: 3 },
@@ -126,6 +131,20 @@ describe('a report', () => {
       shrunk: { ...each, steps: [] },
     }));
     expect(formatTotals(summarize(setOf(), cases))).toContain('shrinking: 7; failing on the twin: 1 of 2');
+  });
+
+  it('counts the hits per CPU minute over all first seeds', () => {
+    const searched = (name: string, failingRuns: number, cpuSeconds: number) => ({
+      ...emptyResult(),
+      name,
+      from: 1,
+      rate: { runs: 10, failingRuns, cpuSeconds },
+    });
+    expect(ratesOf([searched('a', 1, 10), searched('a', 5, 20), searched('b', 0, 30)])).toEqual([
+      { name: 'a', hits: 6, runs: 20, perMinute: 12 },
+      { name: 'b', hits: 0, runs: 10, perMinute: 0 },
+      { name: 'all', hits: 6, runs: 30, perMinute: 6 },
+    ]);
   });
 
   it('calls a bug lost if no first seed finds it any more', () => {
