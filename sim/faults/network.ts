@@ -277,7 +277,7 @@ const letThrough = fault('letThrough', {
 })({
   does: 'delivers (`inOrder`, `reversed`) or drops (`lost`) the messages that these links hold. `only` selects message types, and `first` limits the count per link. The links keep holding new messages',
   family: 'network',
-  whyNotDrawn: hasDrawnEquivalent,
+  whyNotDrawn: null,
   apply(world, action) {
     const choice = { traffic: trafficOf(action.only), first: action.first ?? Infinity };
     eachLink(action, (from, to) => {

@@ -36,6 +36,14 @@ let socket;
 })();
 setInterval(() => (socket.write('a'), fs.writeFile('/data/a', 'a', { flush: true }, () => {})), 400);`;
 
+/** A group whose first member leads, and sends heartbeats. */
+const star = callback(({ number, show, send, after }) => {
+  const beat = (): unknown => (send(2, 'beat'), send(3, 'beat'), after(100, beat));
+  show({ role: number === 1 ? 'leader' : 'follower' });
+  if (number === 1) beat();
+  return { onMessage: () => undefined };
+});
+
 function drawnIn(seeds: number, ...args: Parameters<typeof scenarioOf>): string[] {
   const scenario = scenarioOf(...args);
   return Array.from({ length: seeds }, (_, at) => runScenario({ scenario, seed: String(at + 1) })).flatMap(
@@ -57,6 +65,7 @@ it('has each fault of the registry either in a default run or in the reference',
     // A fault of the network spares the links of the machines that are no targets.
     ...drawnIn(10, {}, { ...common, machines: { a: idle(), b: idle() }, nemesis: { exempt: ['b'] } }),
     ...drawnIn(20, {}, { ...common, machines: { etcd: etcd(), app: versions({ v1: idle(), v2: idle() }) } }),
+    ...drawnIn(30, {}, { ...common, machines: { star }, failover: { star: true } }),
     // These two need Go and Postgres, whose own tests see them drawn.
     'preempt',
     ...replicationFaults(false).flatMap((each) => ('draw' in each ? each.kind : [])),

@@ -34,7 +34,8 @@ function watching(timeoutMs: number, pingMs = 500): Scenario {
   );
   return {
     machines: { peer },
-    nemesis: { faults: ['kill', 'partition'] },
+    // A last fault at a rare moment extends the fault phase too.
+    nemesis: { faults: ['kill', 'partition'], strategies: ['!rare-moment'] },
     recoveryMs: 0,
     always: { patient: ({ logs }) => logs('gave up').length === 0 },
   };
