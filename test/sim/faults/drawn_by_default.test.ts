@@ -57,6 +57,8 @@ it('has each fault of the registry either in a default run or in the reference',
   const drawn = new Set([
     ...drawnIn(60, { 'store.js': store }, (program) => ({
       ...common,
+      // That strategy would take turns from the rarest conditions.
+      nemesis: { strategies: ['!rare-moment'] },
       machines: {
         a: program('store.js', { env: { PEER: 'b' } }),
         b: program('store.js', { env: { PEER: 'a' } }),
