@@ -267,7 +267,7 @@ const lessonConflict: EtcdScenario = {
     for (const client of [1, 2, 3]) yield* putX(nemesis, client, first, client, 20);
     const second = yield* nemesis.untilLeader(5000, first);
     yield* nemesis.sleep(300);
-    // Meanwhile the first leader campaigns until its term is the highest, so that only its log counts against it.
+    // Meanwhile the first leader campaigns until its term is the highest, so only its log counts against it.
     yield* putX(nemesis, 4, second, 4, 3500);
     nemesis.crash(second, 'keep');
     // A follower ignores vote requests for one election timeout after the last message from its leader.

@@ -24,7 +24,7 @@ export const storedFormats = {
   failures: {
     noun: msg('format/failures', 'file of stored failures'),
     oldest: 1,
-    version: 1,
+    version: 2,
     reader: 'readFailures',
   },
   /**
@@ -50,7 +50,7 @@ export const storedFormats = {
     version: 3,
     reader: 'parseResults',
   },
-  link: { noun: msg('format/link', 'share link'), oldest: 1, version: 1, reader: 'specOfLink' },
+  link: { noun: msg('format/link', 'share link'), oldest: 1, version: 2, reader: 'specOfLink' },
   /** etcd's own format, whose version is a release of etcd. The server compares it with `ownRelease`. */
   dataDirectory: {
     noun: msg('format/data-directory', 'data directory'),

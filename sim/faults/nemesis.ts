@@ -47,7 +47,6 @@ import { withParameters, withParametersOf } from './parameters.ts';
 import { type FaultMethods, genericFaults, type ScheduledFault } from './schedule.ts';
 import { aCrashMode, canRestart, findUnknownProcess, graceMsMax } from './process.ts';
 import type { FaultRegistry } from './registry.ts';
-import type { BoundaryCounts } from './strategies/boundary_counts.ts';
 import type { StrategyScheduler } from './strategy.ts';
 
 /** A service's replicas, as the nemesis sees them. */
@@ -116,6 +115,17 @@ export interface BoundaryFilter {
   readonly where?: (boundary: Boundary) => boolean;
 }
 
+/**
+ * The boundaries of a run without faults (see strategies/boundary_counts.ts).
+ * @internal
+ */
+export interface BaselineCounts {
+  /** Whether the run has seldom passed this variant of a boundary. */
+  isRareVariant(variant: string): boolean;
+  /** Whether one of these members has seldom sent to another. */
+  hasQuietLink(members: readonly number[]): boolean;
+}
+
 /** The interface through which a nemesis observes its run and injects faults. */
 export interface NemesisHost extends Pick<
   FaultWorld,
@@ -140,7 +150,7 @@ export interface NemesisHost extends Pick<
   /** Whether a program of the user's keeps writing files in the baseline. */
   isStore(): boolean;
   /** Returns the boundaries of the baseline, if the scenario has one. */
-  baselineCounts(): BoundaryCounts | undefined;
+  baselineCounts(): BaselineCounts | undefined;
   /** Returns the machines of the ready-made servers, such as etcd and Postgres. */
   servers(): readonly number[];
   /** Returns the machines with this host name. */

@@ -7,7 +7,7 @@
  *     { violation, seed, steps }       the shrunk faults, anchored to events
  *
  * A file states its version as a number under the key `$version`. A test's value is a list, so no test can be
- * mistaken for it. Version 1 is written without the key, so that every release reads it.
+ * mistaken for it. A file without the key has version 1, whose entries are valid as they are.
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { seedPattern } from '../base/seed.ts';
@@ -122,8 +122,9 @@ export function updateFailures(
 ): void {
   const tests = readFailures(path);
   tests.set(test, update(tests.get(test) ?? []));
+  const file = { $version: storedFormats.failures.version, ...Object.fromEntries(tests) };
   // This drops undefined fields.
-  const data: unknown = JSON.parse(JSON.stringify(Object.fromEntries(tests)));
+  const data: unknown = JSON.parse(JSON.stringify(file));
   // A full disk or Ctrl+C must not truncate the entries that are stored already.
   const temporary = `${path}.${process.pid}.tmp`;
   try {

@@ -41,8 +41,7 @@ describe('the stage', () => {
     const { atNs = 0, occurredNs = 0 } = flags[0] ?? {};
     expect(occurredNs).toBeLessThan(atNs);
     const [before, then] = [occurredNs - 1, occurredNs].map((ns) => newsAt(model, ns, null));
-    expect(then).not.toBe(before);
-    expect(then).toBe(newsAt({ ...model, flags }, atNs, null));
+    expect([before, then].map((news) => news?.includes('stale'))).toEqual([false, true]);
   });
 
   it('narrates faults in its headline, and has the simulator’s words for the others only outside lessons', () => {

@@ -4,7 +4,8 @@
  * (sim/trace/machine_view.ts).
  *
  * The picture fills its SVG element. It is laid out in CSS pixels, so that text stays legible on a phone, and
- * is scaled up only on large screens and for a projector. Instants can be drawn in any order. panels/stage.ts animates them.
+ * is scaled up only on large screens and for a projector. Instants can be drawn in any order.
+ * panels/stage.ts animates them.
  */
 import type { Lane } from '../../sim/base/lane.ts';
 import { machineOfClient } from '../model/connections.ts';

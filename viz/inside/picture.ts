@@ -46,7 +46,7 @@ export interface Emphasis {
   readonly subject: readonly PartName[];
   /** Drawings to put above the tiers. */
   readonly figures: readonly HTMLElement[];
-  /** Whether records are drawn with their revisions. Otherwise a commit also shows the tree that it replaces. */
+  /** Whether records show their revisions. Otherwise a commit also shows the tree that it replaces. */
   readonly hasRevisions: boolean;
   /** Default: the step's caption. */
   readonly headline: string | undefined;
@@ -224,7 +224,7 @@ function panicNotice({ text, message }: Panic): HTMLElement {
   );
 }
 
-/** Draws a torn record's sectors and checksum. Once it `isCutOff`, the member has computed the checksum too. */
+/** Draws a torn record's sectors and checksum. Once it `isCutOff`, it has a computed checksum too. */
 function tornItem({ sectors, checksums }: TornRecord, isCutOff: boolean): HTMLElement {
   const sector = (isKept: boolean): HTMLElement =>
     h('i', { class: isKept ? 'sector' : 'sector is-missing' }, isKept ? t`kept` : t`lost`);

@@ -1,4 +1,4 @@
-/** Lessons on logs that conflict: the election restriction, the repair of a log, and Figure 8 of the paper. */
+/** Lessons on logs that conflict: the election restriction, the repair of a log, and Figure 8. */
 import type { LaneId } from '../../sim/base/lane.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';

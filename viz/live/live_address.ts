@@ -7,7 +7,6 @@
  *
  * An action that leaves later actions out gets a new entry in the browser's history. Back returns to them.
  */
-import { durationMsMax, nsPerMs } from '../../core/limits.ts';
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import type { Session } from '../drawing/session.ts';
 import { type AddressedView, pageAddress, type ViewParams } from '../model/address.ts';
@@ -40,7 +39,7 @@ export async function linkedInjections(params: URLSearchParams): Promise<readonl
 
 /** Reads `now`, or returns null if it is absent. Throws an Error with a user-facing message. */
 export function linkedNowNs(params: URLSearchParams): number | null {
-  return runValues(params).whole('now', 0, durationMsMax * nsPerMs) ?? null;
+  return runValues(params).whole('now', 0, Number.MAX_SAFE_INTEGER) ?? null;
 }
 
 /** Whether the address of a live run opens the stage. It does unless it is about the lanes. */

@@ -130,7 +130,7 @@ export function readWal(disk: VirtualDisk, isSyncing: boolean): WalView {
   };
 }
 
-/** Describes the record at which a reader has stopped. A lost sector reads as zeros, or is not in the file. */
+/** Describes the record at which a reader has stopped. A lost sector is zeros, or is not in the file. */
 function tornRecordAt({ bytes, offset, damage }: SegmentReader): TornRecord {
   const length = bytes.length - offset < lengthFieldBytes ? 0 : frameLength(bytes, offset);
   const end = offset + lengthFieldBytes + length;

@@ -35,7 +35,7 @@ function installPrograms({ checkout }: CaseContext): string {
   return folder;
 }
 
-/** Returns a copy of today's replicated systems that runs on the checkout, which may be older than they are. */
+/** Returns a copy of today's replicated systems for the checkout, which may be older than they are. */
 const copyReplicated = shared(({ checkout }) => {
   const folder = projectOf(checkout);
   for (const name of ['replicated', 'shared.mjs'])

@@ -12,7 +12,7 @@
 import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import type { PassedBoundary } from '../../world/boundaries.ts';
-import type { Nemesis } from '../nemesis.ts';
+import type { BaselineCounts, Nemesis } from '../nemesis.ts';
 
 /** A boundary is rare while it has been passed at most this often, or at most once in `rareIntervalMs`. */
 const rareCountMax = 3;
@@ -30,7 +30,7 @@ interface Count {
 }
 
 /** The boundaries of one run. It keeps no reference to the run, so that a baseline can outlive that. */
-export class BoundaryCounts {
+export class BoundaryCounts implements BaselineCounts {
   /** By machine, peer and variant. */
   private readonly ofMachines = new Map<string, Count>();
   /** By group and variant, because the members' roles differ from run to run. */
@@ -43,7 +43,7 @@ export class BoundaryCounts {
   private lastNs = 0;
 
   /** Counts a boundary, and returns its variant if it is rare in this run and in the `baseline`. */
-  add(nemesis: Nemesis, boundary: PassedBoundary, baseline?: BoundaryCounts): string | undefined {
+  add(nemesis: Nemesis, boundary: PassedBoundary, baseline?: BaselineCounts): string | undefined {
     const { machine, kind, target } = boundary;
     const { group } = nemesis.lane(machine);
     if (group === undefined) return undefined;
@@ -57,7 +57,7 @@ export class BoundaryCounts {
     const variant = `${group} ${this.variantOf(nemesis, boundary)}`;
     this.count(this.ofGroups, variant);
     if (!this.isRare(this.count(this.ofMachines, `${machine} ${peer} ${variant}`))) return undefined;
-    if (baseline === undefined || baseline.isRare(baseline.ofGroups.get(variant))) return variant;
+    if (baseline === undefined || baseline.isRareVariant(variant)) return variant;
     // Which link is quiet depends on the leader, so only this run can tell.
     return peer !== undefined && baseline.hasQuietLink(members) ? variant : undefined;
   }
@@ -93,7 +93,11 @@ export class BoundaryCounts {
     return (count?.turns ?? 0) <= Math.max(rareCountMax, this.lastNs / (rareIntervalMs * nsPerMs));
   }
 
-  private hasQuietLink(members: readonly number[]): boolean {
+  isRareVariant(variant: string): boolean {
+    return this.isRare(this.ofGroups.get(variant));
+  }
+
+  hasQuietLink(members: readonly number[]): boolean {
     const isQuiet = (from: number, to: number): boolean =>
       (this.ofLinks.get(`${from} ${to}`)?.turns ?? 0) <= rareCountMax;
     return members.some((from) => members.some((to) => from !== to && isQuiet(from, to)));

@@ -338,7 +338,7 @@ export class Disruptor {
     return heal;
   }
 
-  /** Starts a fault on the machine that passes a boundary, if that is a target. Returns a function that heals it. */
+  /** Starts a fault, if possible on the machine that passes a boundary. Returns a function that heals it. */
   startAt(rules: DisruptionRules, boundary: Boundary): () => unknown {
     return this.startNear(rules, boundary.machine, peerAt(this.nemesis, boundary));
   }

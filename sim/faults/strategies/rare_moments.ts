@@ -55,7 +55,7 @@ export class RareMoments {
   /** The variant of the boundary that is being passed, if that is rare. */
   private rare: string | undefined;
 
-  /** `targets` are the machines whose boundaries it watches. `isChosen` is set if the user lists strategies. */
+  /** It watches the boundaries of `targets`. `isChosen` is set if the user lists strategies. */
   constructor(nemesis: Nemesis, disruptor: Disruptor, targets: readonly number[], isChosen: boolean) {
     const { internals } = nemesis;
     const random = nemesis.random.fork('rare moments');

@@ -48,7 +48,8 @@ describe.each(fixturesNamed(fixtureNames.failures))('the stored failures %s', (f
   const source = fixtureText('project/stored.test.mjs');
 
   it('have all their entries', () => {
-    expect(Object.fromEntries(readFailures(fixturePath(fixture)))).toEqual(JSON.parse(fixtureText(fixture)));
+    const { $version: _, ...tests } = JSON.parse(fixtureText(fixture));
+    expect(Object.fromEntries(readFailures(fixturePath(fixture)))).toEqual(tests);
   });
 
   it('catch their bugs', { tags: 'slow' }, () => {
