@@ -73,7 +73,7 @@ function contentsOf(
   const preVote = t`PreVote is from the Raft thesis. It asks about the next term, and changes no term or vote.`;
   switch (type) {
     case 'MsgApp': {
-      const entries = count === 0 ? t`none` : count === 1 ? index + 1 : `${index + 1}–${index + count}`;
+      const entries = count === 0 ? t`none` : count === 1 ? `#${index + 1}` : `${index + 1}–${index + count}`;
       const previous = { prevLogIndex: index, prevLogTerm: logTerm };
       return [{ term, leaderId: sender, ...previous, entries, leaderCommit: read('commit') }, ''];
     }
