@@ -45,6 +45,8 @@ export interface RingView {
   readonly highlight?: Highlight | undefined;
   /** The goal of a challenge, which is drawn before any other table. */
   readonly goal?: GoalPicture | undefined;
+  /** Whether the run cannot be changed, so that its machines and clients are no buttons (default false). */
+  readonly isFixed?: boolean;
   /** Whether the picture is for a projector (default false). */
   readonly isPresented?: boolean;
   /** For a picture that is not on the page: its size in pixels, and the playback time in ms. */
@@ -152,6 +154,7 @@ export class Ring {
       model,
       atNs,
       plain,
+      isFixed: view.isFixed ?? false,
       focus,
       machines,
       clients,

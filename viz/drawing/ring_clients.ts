@@ -160,7 +160,9 @@ function drawCard(frame: RingFrame, id: number, name: string): void {
     'stroke-width': isActive ? 3 : 1.5,
     ...(isAway && { 'stroke-dasharray': '4 5' }),
     'aria-label': [`${name}:`, ...lines].join(' '),
-    ...(plain === null ? { 'data-lane': id, role: 'button', tabindex: 0 } : { role: 'img' }),
+    ...(plain === null && !frame.isFixed
+      ? { 'data-lane': id, role: 'button', tabindex: 0 }
+      : { role: 'img' }),
   });
   const nameStyle = { size: font + 2, weight: 700 };
   if (!hasText || lines.length === 0) return void canvas.write(name, centre, nameStyle);

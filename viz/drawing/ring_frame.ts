@@ -119,6 +119,7 @@ export interface Instant {
   readonly model: RunModel;
   readonly atNs: number;
   readonly plain: BeginnerLevel | null;
+  readonly isFixed: boolean;
   readonly focus: StageFocus;
   readonly machines: readonly MachineState[];
   /** The clients that are drawn. */

@@ -55,7 +55,7 @@ function drawCircle(frame: RingFrame, machine: MachineState, centre: Point, chip
     ]
       .filter(Boolean)
       .join(' '),
-    ...(plain === null || plain === 'glance'
+    ...(!frame.isFixed && (plain === null || plain === 'glance')
       ? { 'data-lane': lane.id, role: 'button', tabindex: 0 }
       : { role: 'img' }),
   });

@@ -1,3 +1,8 @@
+import type { RunModel } from '../model/run_model.ts';
+
+/** Whether a run can be shown on the stage. A run of tests may have no machines. */
+export const hasStage = ({ machines }: RunModel): boolean => machines.length > 0;
+
 /** The moment that the stage shows. The stage moves it as it plays, and the controls of a run act at it. */
 export class StagePosition {
   /** The virtual time, or null while the timeline is shown instead of the stage. */

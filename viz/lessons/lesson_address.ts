@@ -1,5 +1,5 @@
 /** The learner's place in a lesson, as the parameters of the address hold it. */
-import type { ViewParams } from '../model/address.ts';
+import { viewNames, type ViewParams } from '../model/address.ts';
 import type { AddressValues } from '../model/address_values.ts';
 import { t } from '../model/text.ts';
 import { type Settings, settingsOf } from './experiments/experiment.ts';
@@ -14,7 +14,19 @@ export interface LessonPlace {
 }
 
 /** Reads a place. A value that the lesson does not have is refused. */
-export function readPlace({ steps, experiment }: Lesson, values: AddressValues): LessonPlace {
+export function readPlace(lesson: Lesson, values: AddressValues): LessonPlace {
+  const place = placeOf(lesson, values);
+  if (!hasTools(lesson, place))
+    for (const name of viewNames) values.refuse(name, t`the lesson sets the view here`);
+  return place;
+}
+
+/** Whether the learner has the viewer's tools: at the summary, unless the lesson is for beginners. */
+export function hasTools({ steps, plain }: Lesson, { step, settings }: LessonPlace): boolean {
+  return step === steps.length && settings === null && plain === undefined;
+}
+
+function placeOf({ steps, experiment }: Lesson, values: AddressValues): LessonPlace {
   const step = (values.whole('step', 1, steps.length + 1) ?? 1) - 1;
   if (experiment === undefined) values.refuse('experiment', t`this lesson has no experiment`);
   else if (values.isOn('experiment')) return { step, settings: settingsOf(experiment, values) };

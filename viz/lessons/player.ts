@@ -8,7 +8,7 @@
 import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';
-import { pageAddress } from '../model/address.ts';
+import { hasView, pageAddress } from '../model/address.ts';
 import { logLane } from '../model/logs.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { translatable, t, translated } from '../model/text.ts';
@@ -31,7 +31,7 @@ import {
   resolveScenes,
   stageStepOf,
 } from './lesson.ts';
-import { type LessonPlace, placeParams, readPlace } from './lesson_address.ts';
+import { hasTools, type LessonPlace, placeParams, readPlace } from './lesson_address.ts';
 import { clearProgress, LessonAnswers, noChoice } from './progress.ts';
 
 interface PlayerHost {
@@ -148,8 +148,8 @@ export class LessonPlayer {
     if (key.startsWith('Page')) return this.panel.onKey(event);
     if (!(target instanceof Element) || target.closest(ownKeys) !== null) return;
     if (key.startsWith('Arrow') && target === this.parts?.page) return this.panel.onKey(event);
-    const hasTools = this.place.step === this.lesson.steps.length && this.lesson.plain === undefined;
-    if (letterOf(event) < 0 || hasTools || !this.host.hasSingleKeys()) return;
+    const isForTools = hasTools(this.lesson, { step: this.place.step, settings: null });
+    if (letterOf(event) < 0 || isForTools || !this.host.hasSingleKeys()) return;
     event.stopPropagation();
     this.panel.onKey(event);
   }
@@ -183,7 +183,7 @@ export class LessonPlayer {
       this.isOnStage = parts.page.querySelector('.ring-view') !== null;
       return this.host.display(this.model);
     }
-    this.enter(params.has('from'));
+    this.enter(hasTools(this.lesson, { step, settings }) && hasView(params));
     if (settings === null) this.panel.element.focus({ preventScroll: true });
     else this.showExperiment(parts, settings);
   }

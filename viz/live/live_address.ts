@@ -10,12 +10,11 @@
 import type { FaultAction } from '../../sim/faults/schedule.ts';
 import type { Session } from '../drawing/session.ts';
 import { type AddressedView, pageAddress, type ViewParams } from '../model/address.ts';
-import { runValues } from '../model/address_values.ts';
 import { pack, unpack } from '../model/run_link.ts';
 import { linkParams } from '../model/run_source.ts';
 import { t } from '../model/text.ts';
 import type { Injection, LiveRun } from './live_run.ts';
-import type { StagePosition } from '../drawing/stage_position.ts';
+import { hasStage, type StagePosition } from '../drawing/stage_position.ts';
 
 /** Returns the value of `acts`, or null if there is nothing to store. */
 export async function packInjections(injections: readonly Injection[]): Promise<string | null> {
@@ -37,9 +36,9 @@ export async function linkedInjections(params: URLSearchParams): Promise<readonl
   return injections;
 }
 
-/** Reads `now`, or returns null if it is absent. Throws an Error with a user-facing message. */
-export function linkedNowNs(params: URLSearchParams): number | null {
-  return runValues(params).whole('now', 0, Number.MAX_SAFE_INTEGER) ?? null;
+/** Reads `now`, and refuses it if it is after `endNs`. Returns null if it is absent or refused. */
+export function linkedNowNs(params: URLSearchParams, endNs = Number.MAX_SAFE_INTEGER): number | null {
+  return pageAddress.valuesOf(params).whole('now', 0, endNs) ?? null;
 }
 
 /** Whether the address of a live run opens the stage. It does unless it is about the lanes. */
@@ -71,11 +70,12 @@ export class LiveAddress implements AddressedView {
   constructor(run: AddressedRun, closed: AbortSignal) {
     const { live, session, position } = run;
     const params = linkParams(new URL(location.href));
-    const [nowNs, isOnStage] = [linkedNowNs(params), opensOnStage(params)];
+    const nowNs = linkedNowNs(params, live.nowNs);
+    const isOnStage = hasStage(session.model) && opensOnStage(params);
     this.run = run;
     this.acts = params.get('acts');
     this.injections = live.injections;
-    if (nowNs !== null && isOnStage) position.moveTo(Math.min(nowNs, live.nowNs));
+    if (nowNs !== null && isOnStage) position.moveTo(nowNs);
     this.shown = `${this.nowNs} ${isOnStage}`;
     pageAddress.bind(this, false);
     position.onMove(() => closed.aborted || this.followMoment());

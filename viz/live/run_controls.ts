@@ -95,10 +95,9 @@ export class RunControls {
     this.top = [...this.status.elements, ...this.mismatch(), ...this.bar()];
   }
 
-  /** Pauses or resumes a live run. Returns false if the run is not live. */
-  toggleLive(): boolean {
+  /** Pauses or resumes a live run. */
+  toggleLive(): void {
     if (this.live !== undefined) toggle(this.live);
-    return this.live !== undefined;
   }
 
   step(): void {
@@ -198,17 +197,15 @@ export class RunControls {
   }
 
   private async whyNotForkable(): Promise<string | null> {
-    const { hostReplays } = this.workspace;
-    if (hostReplays === null) return this.workspace.whyNot();
-    return hostReplays.canReplay ? null : hostReplays.whyNot;
+    const { workspace } = this;
+    return workspace.hostReplays === null ? workspace.whyNot() : workspace.whyFixed;
   }
 
   /** If neither the browser nor a server can fork the run, shows the reason and returns true. */
   private refusesChanges(): boolean {
-    const { hostReplays } = this.workspace;
-    if (hostReplays === null || hostReplays.canReplay) return false;
-    this.status.showError(hostReplays.whyNot);
-    return true;
+    const { whyFixed } = this.workspace;
+    if (whyFixed !== null) this.status.showError(whyFixed);
+    return whyFixed !== null;
   }
 
   /** Shows the progress of a fork. The user can stop one that `detcd view` runs. */
@@ -334,9 +331,17 @@ export class RunControls {
     return window.endNs >= model.durationNs ? live.nowNs : Math.floor(window.endNs);
   }
 
+  /**
+   * Returns the time at which an action at the moment `atNs` is due, before the other events of that time.
+   * The stage and a live run act after the events of the moment. A fork on the timeline starts before them.
+   */
+  private landingNs(atNs: number): number {
+    return atNs + Number(this.live !== undefined || this.view.position.atNs !== null);
+  }
+
   private actsAt(target: Target, atNs: number): readonly MenuAction[] {
     const { model } = this.view.session;
-    const acts = actsOn(target, shapeOf(model.info.lanes), factsAt(model, atNs));
+    const acts = actsOn(target, shapeOf(model.info.lanes), factsAt(model, this.landingNs(atNs) - 1));
     // A challenge does not allow requests by hand.
     return this.menu.element.closest('.in-challenge') === null
       ? acts
@@ -380,10 +385,9 @@ export class RunControls {
   /** Shows a message's fields. If the run can be changed, the menu can drop or delay the message. */
   private openMessageMenu(row: number, atNs: number, at: MenuPlace): void {
     const { model } = this.view.session;
-    const { branches, hostReplays } = this.workspace;
     const { target = { kind: 'cluster' } } =
       placeOfEvent(model, model.messages.sendEvents[row] as number) ?? {};
-    const isFixed = (this.live === undefined && branches === null) || hostReplays?.canReplay === false;
+    const isFixed = this.workspace.whyFixed !== null;
     const link = { label: t`all messages of this link`, open: () => this.openMenu(target, atNs, at) };
     const entries = isFixed ? { acts: [], more: [] } : { acts: messageActs(model, row, atNs), more: [link] };
     this.menu.open(this.menuRequest(atNs, { ...openMessage(model, row), ...entries, at }));
@@ -432,10 +436,8 @@ export class RunControls {
   private async act(actions: MenuAction['actions'], target: string, atNs: number): Promise<boolean> {
     const { live, status } = this;
     const { session, position, announce } = this.view;
-    const isOnStage = position.atNs !== null;
     if (live === undefined) {
-      // The stage shows the state after the events of its time, and a fork starts before those of its own.
-      this.promptFork(actions, target, atNs + Number(isOnStage));
+      this.promptFork(actions, target, this.landingNs(atNs));
       return false;
     }
     const message = translatedMessage(builtInFaults.flag(actions, session.model.info).long);

@@ -163,6 +163,8 @@ export class Workspace {
       // The user may have navigated away in the meantime.
       stop.signal.throwIfAborted();
       this.repeated = { count: injections.length, applied };
+      if (applied < injections.length)
+        this.mismatch = t`Actions in the address that do not apply to this run: ${injections.length - applied} of ${injections.length}.`;
       this.underway = { live, name: t`the live run`, atNs: 0, parent: -1 };
       return live.model;
     } finally {
@@ -214,10 +216,16 @@ export class Workspace {
   async whyNot(): Promise<string | null> {
     const names = (await this.catalogue()).map(({ name }) => name);
     const { branches } = this;
-    if (this.underway !== null) return null;
-    if (branches === null)
-      return t`A lesson's runs cannot be changed. Continue live from the end of the lesson instead.`;
+    if (this.underway !== null || branches === null) return this.whyFixed;
     return whyNotRunnable(branches.shown.run.model.info, names);
+  }
+
+  /** The reason why the displayed run takes no action, if it is a lesson's or no server replays it. */
+  get whyFixed(): string | null {
+    if (this.underway === null && this.branches === null)
+      return t`A lesson's runs cannot be changed. Continue live from the end of the lesson instead.`;
+    const { hostReplays } = this;
+    return hostReplays === null || hostReplays.canReplay ? null : hostReplays.whyNot;
   }
 
   /** Forks the displayed run at `atNs` and injects `actions`. Throws an Error with a user-facing message. */
@@ -253,10 +261,10 @@ export class Workspace {
       toNs: 0,
       endsAtViolation: how === 'end',
     });
-    const refusal = actions.length > 0 ? (await live.act(actions, forkNs - 1)).refusal : undefined;
-    if (refusal !== undefined) {
+    const { done, refusal } = actions.length > 0 ? await live.act(actions, forkNs - 1) : {};
+    if (refusal !== undefined || done === 0) {
       live.close();
-      throw new Error(translatedMessage(refusal));
+      throw new Error(refusal ? translatedMessage(refusal) : t`Nothing happened: ${name} does not apply now`);
     }
     this.underway = { live, name, atNs: point.atNs, parent: this.branches?.shown.id ?? -1 };
     if (how === 'live') {

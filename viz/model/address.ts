@@ -26,6 +26,24 @@ export interface AddressedView {
   restore(params: URLSearchParams): void;
 }
 
+/** The URL parameters that hold the view of the timeline. */
+export const viewNames = [
+  'from',
+  'to',
+  'sel',
+  'filter',
+  'lanes',
+  'violation',
+  'cone',
+  'internals',
+  'table',
+  'tableLane',
+  'tableKind',
+] as const;
+
+/** Whether an address sets any part of the timeline's view. */
+export const hasView = (params: URLSearchParams): boolean => viewNames.some((name) => params.has(name));
+
 const fragmentParams = ({ hash }: URL): URLSearchParams => new URLSearchParams(hash.slice(1));
 
 /** Returns the address with these parameters in its fragment. The other parameters stay. */

@@ -78,6 +78,12 @@ function contentsOf(
       return [{ term, leaderId: sender, ...previous, entries, leaderCommit: read('commit') }, ''];
     }
     case 'MsgAppResp':
+      // No log matches only up to index 0, so this response has compared no logs.
+      if (isAccepted && index === 0)
+        return [
+          { term },
+          t`This responds to a leader of an earlier term. The paper sets success to false. etcd sends only its term, so that leader steps down.`,
+        ];
       return isAccepted
         ? [
             { term, success: true, index },

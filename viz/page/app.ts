@@ -90,8 +90,8 @@ class App {
     moveTo: (params) => {
       const link = new URL(location.href);
       // A fork of an attempt at a challenge is another attempt.
-      const challenge = linkParams(link).get('challenge');
-      if (challenge !== null) params.set('challenge', challenge);
+      for (const [name, value] of linkParams(link))
+        if (['challenge', 'lang', 'theme'].includes(name)) params.set(name, value);
       link.search = '';
       link.hash = params.toString();
       history.replaceState(null, '', link);
@@ -174,6 +174,7 @@ class App {
    * Re-renders after a language change. The displayed run is kept, even if it is live or from a local file.
    */
   showAgain(): void {
+    pageAddress.flush();
     this.closeDock();
     const before = this.shown?.parts.session;
     if (before === undefined) return this.model === null ? this.fromAddress() : this.display(this.model);

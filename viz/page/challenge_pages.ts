@@ -247,9 +247,10 @@ export function attachChallenge({ page, side, session, setStage }: RunParts, cha
     if (change !== 'model') return;
     showFaults();
     // Invariants are checked while the run is live, so the player need not ask.
-    if (isViolated || !session.model.info.verdict.violations.some(({ id }) => id === challenge.goal)) return;
-    isViolated = true;
-    onCheck();
+    const wasViolated = isViolated;
+    // An action in the past can undo the violation.
+    isViolated = session.model.info.verdict.violations.some(({ id }) => id === challenge.goal);
+    if (isViolated && !wasViolated) onCheck();
   });
   showFaults();
   if (finalScore !== null) showScore(finalScore, session.model);

@@ -37,9 +37,10 @@ interface CommandContext {
     actHere(): void;
     openCallForm(): void;
     openForks(): void;
-    toggleLive(): boolean;
-    step(): void;
   };
+  /** Pause or resume a live run, and advance it by one event. They do nothing in a recorded run. */
+  readonly toggleLive: () => void;
+  readonly stepLive: () => void;
   readonly search: { focus(): void; step(direction: 1 | -1): void };
   readonly inspector: {
     /** Moves the focus to the inspector. */
@@ -73,9 +74,9 @@ export const commands: readonly Command[] = [
   command('Enter', 'Enter', translatable('focus the inspector; Esc returns'), ({ inspector }) =>
     inspector.enter(),
   ),
-  command('Space', 'Space', translatable('play, or pause'), ({ controls, transport }) => {
-    if (!controls.toggleLive()) transport.toggle();
-  }),
+  command('Space', 'Space', translatable('play, or pause'), ({ session, toggleLive, transport }) =>
+    session.live ? toggleLive() : transport.toggle(),
+  ),
   command('.', '.', translatable('next event, on any lane'), (context) => step(context, adjacentEvent, 1)),
   command(',', ',', translatable('previous event, on any lane'), (context) =>
     step(context, adjacentEvent, -1),
@@ -165,15 +166,8 @@ export const commands: readonly Command[] = [
   command('r R', 'R', translatable('runs and forks: show, compare, leave out, save'), ({ controls }) =>
     controls.openForks(),
   ),
-  command(
-    'g G',
-    'G',
-    translatable('pause or resume a live run'),
-    ({ controls }) => void controls.toggleLive(),
-  ),
-  command('y Y', 'Y', translatable('advance a live run to the next event'), ({ controls }) =>
-    controls.step(),
-  ),
+  command('g G', 'G', translatable('pause or resume a live run'), (context) => context.toggleLive()),
+  command('y Y', 'Y', translatable('advance a live run to the next event'), (context) => context.stepLive()),
   command('o O', 'O', translatable('open another trace'), (context) => context.open()),
   command('?', '?', translatable('this list'), (context) => context.help()),
 ];

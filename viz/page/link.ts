@@ -3,26 +3,11 @@ import { kindSchemas } from '../../sim/trace/kinds.ts';
 import type { TimeWindow } from '../drawing/frame.ts';
 import { lowerLaneNames } from '../drawing/rows.ts';
 import type { Session } from '../drawing/session.ts';
-import { pageAddress, type ViewParams } from '../model/address.ts';
+import { pageAddress, viewNames, type ViewParams } from '../model/address.ts';
 import { type AddressValues, parseDecimal } from '../model/address_values.ts';
 import { linkParams } from '../model/run_source.ts';
 import { t } from '../model/text.ts';
 import { windowOfSteps } from '../report/rows.ts';
-
-/** The URL parameters that hold the view of the timeline. */
-const viewNames = [
-  'from',
-  'to',
-  'sel',
-  'filter',
-  'lanes',
-  'violation',
-  'cone',
-  'internals',
-  'table',
-  'tableLane',
-  'tableKind',
-] as const;
 
 /** The URL parameters that ask for the report, and name its selected step. */
 const reportNames = ['report', 'row'];
@@ -49,13 +34,14 @@ export const switchNames = ['stage', 'embed', 'internals', 'report'];
 /** Returns the parameters that the page of a run reads, besides those of a lesson's place. */
 export function runNames(address: URL): string[] {
   const params = linkParams(address);
-  const common = [...viewNames, ...reportNames, ...switchNames, 'cmp', 't', 'bug'];
-  if (params.has('lesson')) return [...common, 'lesson', 'shown'];
+  const common = [...viewNames, ...reportNames, ...switchNames, 'cmp', 'bug'];
+  if (params.has('lesson')) return [...common, 't', 'lesson', 'shown'];
   const recorded = ['file', 'trace'].find((name) => params.has(name));
-  if (recorded !== undefined) return [...common, ...originNames, recorded];
+  if (recorded !== undefined) return [...common, 't', ...originNames, recorded];
+  // A live run has its moment in `now`, in place of `t`.
   if (params.has('live'))
     return [...common, ...specNames, 'challenge', 'live', 'at', 'traffic', 'acts', 'now'];
-  return params.has('scenario') ? [...common, ...specNames, 'challenge'] : common;
+  return [...common, 't', ...(params.has('scenario') ? [...specNames, 'challenge'] : [])];
 }
 
 /** Returns a URL's parameters without view state. Two URLs with the same result show the same run. */

@@ -1,9 +1,10 @@
 /** Binds the page of a run to the address, and copies links to it. */
 import { h } from '../drawing/dom.ts';
 import type { Session, SessionChange } from '../drawing/session.ts';
+import { hasStage } from '../drawing/stage_position.ts';
 import type { Theme } from '../drawing/theme.ts';
 import type { Workspace } from '../live/workspace.ts';
-import { type AddressedView, pageAddress, withParams } from '../model/address.ts';
+import { type AddressedView, hasView, pageAddress, withParams } from '../model/address.ts';
 import { linkParams, sourceOf } from '../model/run_source.ts';
 import { t } from '../model/text.ts';
 import type { CompareControl } from '../panels/compare.ts';
@@ -56,13 +57,15 @@ export function runView({ page, session, search, compare, stage }: AddressedPart
         ? { ...viewParams(session), ...(isOnStage() ? { stage: 'on' } : { stage: null, t: null }) }
         : {},
     restore: (params) => {
-      if (!params.has('lesson') || params.has('from')) restoreView(params, session);
+      if (!params.has('lesson') || hasView(params)) restoreView(params, session);
       search.follow(params.get('filter') ?? '');
       compare.follow(params.get('cmp'));
-      const wantsStage = params.has('stage') || params.has('embed');
+      const values = pageAddress.valuesOf(params);
+      if (!hasStage(session.model))
+        for (const name of ['stage', 'embed']) values.refuse(name, t`this run has no machines`);
+      const wantsStage = hasStage(session.model) && (params.has('stage') || params.has('embed'));
       const mustToggle = (): boolean => wantsStage !== isOnStage() && (wantsStage || isRecorded);
       if (!session.live && !params.has('lesson')) {
-        const values = pageAddress.valuesOf(params);
         if (wantsStage) values.timeNs('t', session.model.durationNs);
         else values.refuse('t', t`it needs ${'&stage'}`);
       }
@@ -108,7 +111,10 @@ export async function copyLink(
     showNote(refusal, 'refused');
     return announce(refusal);
   }
-  const link = withParams(address, { ...viewParams(session), stage, theme: theme.name }).href;
+  // A lesson sets the view itself, until its summary has the viewer's tools.
+  const isDirected = document.querySelector('.in-lesson:not(.lesson-over), .from-zero') !== null;
+  const view = isDirected ? {} : viewParams(session);
+  const link = withParams(address, { ...view, stage, theme: theme.name }).href;
   if (!session.live) history.replaceState(null, '', link);
   // The clipboard needs a secure origin, which the network address of `detcd view --host` is not.
   if (!isSecureContext) return void prompt(t`Copy link`, link);

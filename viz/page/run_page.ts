@@ -12,7 +12,7 @@ import { Timeline } from '../drawing/timeline.ts';
 import type { RunParts } from '../lessons/player.ts';
 import { opensOnStage } from '../live/live_address.ts';
 import type { ControlledRun, RunControls } from '../live/run_controls.ts';
-import { StagePosition } from '../drawing/stage_position.ts';
+import { hasStage, StagePosition } from '../drawing/stage_position.ts';
 import type { Workspace } from '../live/workspace.ts';
 import type { AddressedView } from '../model/address.ts';
 import { describeTraceEvent } from '../model/describe_event.ts';
@@ -74,11 +74,19 @@ export function openRun(
   const controls = new LazyControls(workspace, { ...view, copyLink: copy });
   const transport = transportOf(session, go, announce);
   const stage = lazyStage(session, theme, controls, workspace, { lanes: pair, position });
+  // The stage advances a live run itself. Otherwise the run would move on behind a still picture.
+  const isLiveOnStage = (): boolean => session.live && position.atNs !== null;
   const actions = {
     compare: () => (compare.comparing ? compare.toggle() : controls.compareOr(() => compare.toggle())),
     copyLink: copy,
     controls,
-    stage: () => stage((made) => made.toggle()),
+    toggleLive: () => {
+      if (isLiveOnStage()) stage((made) => made.togglePlayback());
+      else controls.toggleLive();
+    },
+    stepLive: () => (isLiveOnStage() ? stage((made) => made.step()) : controls.step()),
+    stage: () =>
+      hasStage(model) ? stage((made) => made.toggle()) : announce(t`This run has no machines to show.`),
     debug: () =>
       dock === null ? announce(t`The debugger is for the runs of your own scenarios.`) : dock.enter(),
     forks: () => controls.openForks(),
@@ -156,13 +164,12 @@ function transportOf(
  */
 function belowLanes(session: Session, transport: TransportBar, stage: () => void): HTMLElement {
   const choice = laneChoice(session);
-  const hasStage = session.model.machines.length > 0;
   const toStage = button(t`Stage`, t`Stage: watch it in slow motion (S)`, stage, 'plain to-stage');
   return h(
     'div',
     { class: 'below' },
     session.live ? null : transport.element,
-    hasStage ? toStage : null,
+    hasStage(session.model) ? toStage : null,
     choice,
   );
 }
@@ -190,7 +197,8 @@ function lazyStage(
     stage.then(use, () => (stage = null));
   };
   const prefersStage = session.live && opensOnStage(requested);
-  if (prefersStage || requested.has('stage') || requested.has('embed')) withStage((made) => made.toggle());
+  if (hasStage(session.model) && (prefersStage || requested.has('stage') || requested.has('embed')))
+    withStage((made) => made.toggle());
   return withStage;
 }
 
@@ -365,11 +373,11 @@ class LazyControls {
   }
 
   /**
-   * Pauses or resumes a live run, and returns false if the run is not live. It never has to load the
-   * controls, because they are loaded before a live run is shown.
+   * Pauses or resumes a live run. It never has to load the controls, because they are loaded before a live
+   * run is shown.
    */
-  toggleLive(): boolean {
-    return this.made?.toggleLive() ?? false;
+  toggleLive(): void {
+    this.made?.toggleLive();
   }
 
   step(): void {

@@ -226,7 +226,7 @@ export class Stage {
   private readonly go = h('button', {
     type: 'button',
     class: 'plain ring-go',
-    onclick: () => this.play(!this.isPlaying),
+    onclick: () => this.togglePlayback(),
   });
   private plain: BeginnerLevel | null = null;
   private pair: StageSetup['pair'] = null;
@@ -257,7 +257,7 @@ export class Stage {
     this.host = host;
     const [back, forth] = [
       button('\u2039', t`Previous event`, () => this.stepBack()),
-      button('\u203a', t`Next event`, () => void this.stepTo(nextEventNs)),
+      button('\u203a', t`Next event`, () => this.step()),
     ];
     const bar = h(
       'div',
@@ -404,6 +404,15 @@ export class Stage {
     });
   }
 
+  togglePlayback(): void {
+    this.play(!this.isPlaying);
+  }
+
+  /** Rests at the next event. */
+  step(): void {
+    void this.stepTo(nextEventNs);
+  }
+
   /** Jumps to the end of what may be shown. */
   skipToEnd(): void {
     this.restAt(this.endNs);
@@ -443,7 +452,7 @@ export class Stage {
 
   private linkTo(address: URL, atNs: number): string {
     const params = new URLSearchParams(address.hash.slice(1));
-    for (const name of ['stage', 't', 'shown', 'sel']) params.delete(name);
+    for (const name of ['stage', 't', 'shown', 'sel', 'cone']) params.delete(name);
     params.set('t', String(atNs));
     const isAnswered = document.querySelector('.lesson-answer') !== null;
     return new URL(`#${params.toString()}${isAnswered ? '&shown' : ''}&stage`, address).href;
@@ -543,7 +552,8 @@ export class Stage {
   /** Returns how to draw a run. Of a lesson's two runs, the one that its step is not about is dimmed. */
   private viewAt(atNs: number, session = this.session): RingView {
     const isPresented = document.documentElement.classList.contains('presenting');
-    const common = { palette: palettes[this.theme.name], plain: this.plain, isPresented };
+    const isFixed = this.params.has('lesson');
+    const common = { palette: palettes[this.theme.name], plain: this.plain, isPresented, isFixed };
     if (this.challenge === undefined) {
       const { focus, clients, highlight, asideEndNs } = this.lessonStep() ?? {};
       if (highlight === undefined || session === this.looking)
@@ -609,7 +619,7 @@ export class Stage {
     if (key === 'ArrowLeft') this.stepBack();
     else if (key === 'ArrowRight') void this.stepTo(event.shiftKey ? nextMessageNs : nextEventNs);
     else if (key !== ' ' && key !== 'Enter') return;
-    else if (lane === null) this.play(!this.isPlaying);
+    else if (lane === null) this.togglePlayback();
     else this.actOn(lane);
     event.preventDefault();
     event.stopPropagation();

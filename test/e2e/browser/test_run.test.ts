@@ -34,6 +34,12 @@ describePage('the report of a test run', (stage) => {
     await page.locator('.to-timeline').click();
     expect(await page.locator('.summary-lead').innerText()).toBe('1 passed, 1 failed');
     expect(await page.locator('.run').innerText()).not.toMatch(/idle|throughput|latency/);
+    await page.keyboard.press('s');
+    await page.locator('.live', { hasText: 'no machines' }).waitFor({ state: 'attached' });
+    await page.evaluate(`location.hash += '&stage'`);
+    await page.locator('.address-notice', { hasText: 'this run has no machines' }).waitFor();
+    expect(await page.locator('.ring-view').count()).toBe(0);
+    await page.getByRole('button', { name: 'Close', exact: true }).click();
     await page.locator('.to-report').click();
     await page.waitForSelector('.test-run');
     await page.close();

@@ -166,7 +166,9 @@ describe('cutting the power', () => {
     const fork = cutAt(kinds.indexOf('response'), 'drop');
     expect(runScenario(requestOf(fork.request.spec)).info.verdict.passed).toBe(true);
     const index = kindsOf(fork).indexOf('crash');
-    const linked = await linkedRecording(new URL(`http://page/${await positionLink({ ...fork, index })}`));
-    expect(recordMember(linked.request).steps[linked.index]).toEqual(fork.recording.steps[index]);
+    const link = await positionLink({ ...fork, index });
+    expect(link).toMatch(new RegExp(`&step=${index}$`));
+    const linked = await linkedRecording(new URL(`http://page/${link}`));
+    expect(recordMember(linked).steps[index]).toEqual(fork.recording.steps[index]);
   });
 });

@@ -17,6 +17,9 @@ it.each([
     ['read'],
   ],
   ['agree', 'experiment&step=0', 0, null, ['step', 'experiment']],
+  ['election', 'step=2&sel=5&from=0', 1, null, ['from', 'sel']],
+  ['election', 'step=5&sel=5&from=0', 4, null, []],
+  ['lease', 'step=4&experiment&sel=5', 3, { pause: 2, ttl: 4 }, ['sel']],
   ['agree', 'step=99', 0, null, ['step']],
   ['agree', 'step=1.5', 0, null, ['step']],
 ])('#lesson=%s&%s is used as typed, or refused', (id, params, step, settings, expected) => {

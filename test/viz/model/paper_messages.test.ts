@@ -20,6 +20,7 @@ it.for([
     'AppendEntries (MsgApp): term=5 leaderId=n1 prevLogIndex=7 prevLogTerm=4 entries=8–10 leaderCommit=6',
   ],
   ['MsgAppResp', { index: 10 }, 'AppendEntries response (MsgAppResp): term=5 success=true index=10'],
+  ['MsgAppResp', {}, 'AppendEntries response (MsgAppResp): term=5'],
   [
     'MsgAppResp',
     { index: 7, reject: 1, hint: 4, logTerm: 2 },
