@@ -473,11 +473,11 @@ class RunningTest {
     const isStored = !('isUsageError' in failure) && !isBaseline && !isInconclusive;
     if (isStored) stored.addUnshrunk(seed, request, file);
     const storedPath = relative('.', stored.path);
-    const recurrence = this.script.hasFailed
-      ? "with the script's faults at another I/O boundary, because its own no longer occurs"
-      : request.faultSchedule?.length === 0
+    const recurrence =
+      this.script.describeRecurrence() ??
+      (request.faultSchedule?.length === 0
         ? `with seed ${request.seed}, in the search for the failure in ${storedPath}`
-        : `with the faults in ${storedPath}`;
+        : `with the faults in ${storedPath}`);
     const rows = hasRecurred
       ? [formatRow('recurred', recurrence)]
       : isStored

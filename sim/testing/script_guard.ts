@@ -1,13 +1,16 @@
 /**
- * Keeps a test with a nemesis script guarding after the event that the script waits for is gone. It searches
- * once, after the first seed that passes (sim/search/stored/moved_script.ts).
+ * Keeps a test with a nemesis script guarding after the event that the script waits for is gone, or the
+ * line that it stalls. It searches once, after the first seed that passes (moved_script.ts and
+ * moved_stalls.ts in sim/search/stored).
  */
 import type { RunRequest } from '../run/run.ts';
 import { type RunResult, runResultOf } from '../run/verdict/verdict.ts';
 import { type ScriptSearch, searchWithMovedWaits } from '../search/stored/moved_script.ts';
+import { searchWithMovedStalls, type StallSearch } from '../search/stored/moved_stalls.ts';
 import { hasKnownFailure } from '../trace/known_failure.ts';
+import type { RunInfo } from '../trace/run_info.ts';
 import { isExportedTest } from './exported_test.ts';
-import { describeSearch, type FailureStore } from './stored_failures.ts';
+import { describeMissedStalls, describeSearch, type FailureStore } from './stored_failures.ts';
 
 /** The search of one test. */
 export class ScriptGuard {
@@ -18,6 +21,7 @@ export class ScriptGuard {
   private readonly stored: FailureStore;
   private hasSearched = false;
   private result: ScriptSearch | undefined;
+  private stalls: StallSearch | undefined;
 
   constructor(fullName: string, testPath: string, stored: FailureStore) {
     this.fullName = fullName;
@@ -25,8 +29,11 @@ export class ScriptGuard {
     this.stored = stored;
   }
 
-  get hasFailed(): boolean {
-    return this.result?.failing !== undefined;
+  /** Says how the search's failing run differs from the script. Undefined if no run has failed. */
+  describeRecurrence(): string | undefined {
+    if (this.result?.failing !== undefined)
+      return "with the script's faults at another I/O boundary, because its own no longer occurs";
+    return this.stalls?.failing && "with the script's stalls at other lines, because its own no longer occur";
   }
 
   /** Returns the search's first run with a new violation. `onRun` gets the number of each finished run. */
@@ -35,16 +42,19 @@ export class ScriptGuard {
     this.hasSearched = true;
     const isExported = isExportedTest(this.fullName, this.testPath);
     let count = 0;
+    const isFailure = (info: RunInfo): boolean => {
+      onRun(++count);
+      if (info.verdict.passed) this.passes.push(runResultOf(info));
+      return info.verdict.violations.length > 0;
+    };
     this.result = searchWithMovedWaits(
       seeded,
       { isExported, anchors: this.stored.anchors(seeded) },
-      (info) => {
-        onRun(++count);
-        if (info.verdict.passed) this.passes.push(runResultOf(info));
-        return info.verdict.violations.length > 0;
-      },
+      isFailure,
     );
-    return this.result?.failing;
+    if (this.result?.failing !== undefined || !isExported) return this.result?.failing;
+    this.stalls = searchWithMovedStalls(seeded, isFailure);
+    return this.stalls?.failing;
   }
 
   /**
@@ -57,12 +67,14 @@ export class ScriptGuard {
     return { ...result, activity: { ...activity, ended: [...ended] } };
   }
 
-  /** Returns the line that says what was tried, if there was a search. */
+  /** Returns a line for each search, which says what was tried. */
   describe(): string[] {
-    if (this.result === undefined) return [];
+    const { result, stalls } = this;
     const outcome = this.passes.some(hasKnownFailure) ? 'which had only known failures' : 'and none failed';
-    const { search, runs, hasSkippedWaits } = this.result;
-    const skipped = hasSkippedWaits ? ', then once without waiting' : '';
-    return [`nemesis script: ${describeSearch(search, runs)}${skipped}, ${outcome}`];
+    const skipped = result?.hasSkippedWaits === true ? ', then once without waiting' : '';
+    return [
+      ...(result === undefined ? [] : [`${describeSearch(result.search, result.runs)}${skipped}`]),
+      ...(stalls === undefined ? [] : [describeMissedStalls(stalls.missed, stalls.runs)]),
+    ].map((tried) => `nemesis script: ${tried}, ${outcome}`);
   }
 }

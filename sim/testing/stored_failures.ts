@@ -18,6 +18,7 @@ import { describeTrigger } from '../faults/trigger.ts';
 import { textWithoutCredentials } from '../files/run_files.ts';
 import { plural } from '../report/format.ts';
 import { redactorOf } from '../report/redaction.ts';
+import { abridge } from '../report/verdict.ts';
 import { injectsFaults, type RunRequest } from '../run/run.ts';
 import { type FailureReplay, replayFailure, type StoredFailure } from '../search/stored/neighbourhood.ts';
 import type { ShrinkResult } from '../search/shrink/shrink.ts';
@@ -203,11 +204,12 @@ function replayEntry(
 }
 
 function describeTried(entry: FailureEntry, replay: EntryReplay): string {
-  const { runs, exercisedRuns, search, hasUnknownFaults } = replay;
+  const { runs, exercisedRuns, search, missedStalls, hasUnknownFaults } = replay;
   if (hasUnknownFaults)
     return `its faults are unknown, because only the seed is stored. It was tried in ${plural(runs, 'run')}`;
   if (exercisedRuns > 0) return `exercised in ${plural(exercisedRuns, 'run')}`;
   if (search !== undefined) return describeSearch(search, runs);
+  if (missedStalls !== undefined) return describeMissedStalls(missedStalls, runs);
   const hasFaults = typeof entry !== 'string' && (hasSteps(entry) ? entry.steps : entry.faults).length > 0;
   if (hasFaults)
     return `its faults did not all land at their triggers. It was tried in ${plural(runs, 'run')}`;
@@ -220,6 +222,11 @@ export function describeSearch({ trigger, tried, total }: BoundarySearch, runs: 
   const { message } = describeTrigger({ ...trigger, machine: 0 }, () => trigger.machine);
   const places = `${tried} of ${trigger.machine}'s ${total} I/O ${total === 1 ? 'boundary' : 'boundaries'}`;
   return `its trigger (${textWithoutCredentials(message)}) no longer fires. It was tried at ${places} in ${plural(runs, 'run')}`;
+}
+
+/** Says which stalls are gone, and what was tried in their place. */
+export function describeMissedStalls(places: readonly string[], runs: number): string {
+  return `no goroutine stalled at ${abridge(places)}. It was tried in ${plural(runs, 'run')}, also with stalls at all other lines`;
 }
 
 type Redact = ReturnType<typeof redactorOf>;

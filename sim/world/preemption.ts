@@ -55,9 +55,12 @@ export interface Stall {
   readonly stallNs: number;
 }
 
+/** Whether `listed` names a line. It may leave out leading directories. */
+export const endsWithLine = (line: string, listed: string): boolean => `/${line}`.endsWith(`/${listed}`);
+
 /** Whether a line is among a fault's `lines`, if it has any. */
 function isListed({ lines }: PreemptionSettings, line: string): boolean {
-  return lines?.some((each) => `/${line}`.endsWith(`/${each}`)) ?? true;
+  return lines?.some((each) => endsWithLine(line, each)) ?? true;
 }
 
 /** A source line at which a thread can stall. */

@@ -13,16 +13,20 @@
  *     all anchors fired       a few of both, because an edit may have moved the bug away from its anchor, and
  *                             the stored run with longer faults, because it may have raised a timeout
  *
- * A run exercises the failure if each of its anchors (for the user, a trigger) fires, and its faults land.
+ * If the faults list stalls, the search also tries stalls at all lines (moved_stalls.ts).
+ *
+ * A run exercises the failure if each of its anchors (for the user, a trigger) fires, its faults land, and
+ * the stalls that they list occur.
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { baseSeedOf } from '../../base/seed.ts';
-import type { Anchor, FaultStep } from '../../faults/steps.ts';
+import type { Anchor, FaultStep, NamedAction } from '../../faults/steps.ts';
 import { openRun, type RunRequest } from '../../run/run.ts';
 import type { Knobs, RunInfo } from '../../trace/run_info.ts';
 import { anchorsOf, findObstacle, laneNamed } from '../step_obstacles.ts';
+import { findMissedStalls, listsStalls, withStallsAnywhere } from './moved_stalls.ts';
 import { type BoundarySearch, BoundarySurvey, movesOf } from './other_boundaries.ts';
 import { SearchBudget } from './search_budget.ts';
 import {
@@ -58,6 +62,8 @@ export interface FailureReplay {
   readonly exercisedRuns: number;
   /** The search that took the place of an anchor which never fired. Absent if there was none. */
   readonly search?: BoundarySearch;
+  /** The listed stalls that occurred in no run. Absent if there are none. */
+  readonly missedStalls?: readonly string[];
   /** The reason why the failure could not be tried. Absent if it was. */
   readonly obstacle?: StructuredMessage;
 }
@@ -133,6 +139,8 @@ class Replay {
   private readonly survey = new BoundarySurvey();
   private isSearching = false;
   private search: BoundarySearch | undefined;
+  /** Undefined until a run with the stored steps has passed. */
+  private missedStalls: readonly string[] | undefined;
   private runs = 0;
   private exercisedRuns = 0;
   /** Whether some run has passed, and whether one of those also had the faults. */
@@ -156,9 +164,15 @@ class Replay {
       const failing = this.play(attempt);
       if (failing !== undefined) return { failing, runs: this.runs, exercisedRuns: this.exercisedRuns };
     }
-    const { runs, exercisedRuns, search } = this;
+    const { runs, exercisedRuns, search, missedStalls = [] } = this;
     const obstacle = this.whyUntried();
-    return { runs, exercisedRuns, ...(search && { search }), ...(obstacle && { obstacle }) };
+    return {
+      runs,
+      exercisedRuns,
+      ...(search && { search }),
+      ...(missedStalls.length > 0 && { missedStalls }),
+      ...(obstacle && { obstacle }),
+    };
   }
 
   /** Yields the next attempt once the previous one has run, because it depends on the results so far. */
@@ -173,6 +187,25 @@ class Replay {
     if (steps.length === 0) while (budget.allowsRace(stored.seed)) yield this.furtherNeighbour();
     else if (this.exercisedRuns === 0 && missed.length > 0) yield* this.searchInPlaceOf(missed as [Anchor]);
     else yield* this.searchAround();
+    yield* this.searchOtherLines();
+  }
+
+  /**
+   * Tries the listed stalls at all lines. Even if they occur, an edit may have put other code on their lines.
+   * But a script has chosen its lines, so they stay while they stall something.
+   */
+  private *searchOtherLines(): Generator<Attempt, void> {
+    const { steps } = this.stored;
+    const isChosen = typeof this.base.scenario.nemesis === 'function' && this.missedStalls?.length === 0;
+    if (isChosen || !actionsOf(steps).some(listsStalls)) return;
+    const allows = this.budget.startBoundarySearch();
+    for (let round = 0; allows(); round++)
+      yield {
+        steps: steps.map((step) =>
+          'inject' in step ? { inject: withStallsAnywhere(step.inject, round) } : step,
+        ),
+        variation: { seedOffset: round, repeats: false, startsAsStored: true },
+      };
   }
 
   /** Tries the faults at other boundaries than the anchors that never fired. */
@@ -293,7 +326,10 @@ class Replay {
     const { isExercised, hasLandedAll, hasLandedAny } = player.progress;
     this.hasPassed = true;
     this.wasTried ||= steps.length === 0 || (options.isUnshrunk === true ? hasLandedAny : hasLandedAll);
-    if (isExercised && steps === stored.steps) this.exercisedRuns++;
+    if (steps !== stored.steps) return undefined;
+    const missed = findMissedStalls(actionsOf(steps), info);
+    this.missedStalls = this.missedStalls?.filter((place) => missed.includes(place)) ?? missed;
+    if (isExercised && missed.length === 0) this.exercisedRuns++;
     return undefined;
   }
 
@@ -310,6 +346,10 @@ class Replay {
     const fields = { stored: stored.input, input };
     return msg('stored/other-input', 'it had the input {stored}, but its seed now draws {input}', fields);
   }
+}
+
+function actionsOf(steps: readonly FaultStep[]): NamedAction[] {
+  return steps.filter((step) => 'inject' in step).map((step) => step.inject);
 }
 
 /** Returns the seed of the stored run or of a neighbour. */

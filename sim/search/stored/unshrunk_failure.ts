@@ -14,6 +14,7 @@ import { openRun, type RunRequest } from '../../run/run.ts';
 import { layoutOf } from '../../run/scenario/layout.ts';
 import type { RunInfo } from '../../trace/run_info.ts';
 import { type FailureReplay, replayFailure } from './neighbourhood.ts';
+import { findMissedStalls } from './moved_stalls.ts';
 import { anchorFaults, anchorOf } from './anchors.ts';
 import { checkAnchor, checkInjection, findObstacle, laneNamed } from '../step_obstacles.ts';
 
@@ -104,6 +105,7 @@ export function replayUnshrunk(
   // A replay ignores the `violation` id, because `isFailure` decides what counts.
   const stored = { ...unshrunk, violation: '', steps, knobs: info.options.knobs ?? {} };
   const others = replayFailure(base, stored, { isFailure, first: 2, searches: true, isUnshrunk: true });
-  const isExercised = hasLandedAll && steps.length > 0 && info.verdict.passed;
+  const hasStalled = findMissedStalls(unshrunk.faults, info).length === 0;
+  const isExercised = hasLandedAll && hasStalled && steps.length > 0 && info.verdict.passed;
   return { ...others, runs: 1 + others.runs, exercisedRuns: Number(isExercised) + others.exercisedRuns };
 }
