@@ -86,6 +86,7 @@ export class GoRuntime implements Runtime {
     const { build, args = [], env = {} } = options;
     const name = basename(build.program.replace(/(?:\/v\d+)?@[^/\\]*$/, ''));
     options.onStart?.(host);
+    const given = typeof env === 'function' ? env(host) : env;
     const process = new GoProcess(host, {
       build,
       argv: [name, ...(typeof args === 'function' ? args(host) : args)],
@@ -93,7 +94,9 @@ export class GoRuntime implements Runtime {
         HOSTNAME: host.name,
         HOME: '/home',
         PWD: '/app',
-        ...(typeof env === 'function' ? env(host) : env),
+        ...given,
+        // With any other number, Go's runtime would crash as it starts a second thread.
+        ...(given?.['GOMAXPROCS'] !== undefined && { GOMAXPROCS: '1' }),
       },
       optionalFeatures: options.optionalFeatures ?? [],
       blockedIps: options.blockedIps ?? [],

@@ -35,8 +35,9 @@ const mustPause = 2;
 const pending = 0xffff;
 /** The flags of `simClassifyCall` in overlay/points.go. */
 const Caller = { isOwn: 1, isFixed: 2 } as const;
+/** A context's `Err` is an atomic load, on which a loop may spin. */
 const isAtomic = (name: string): boolean =>
-  name.startsWith('sync/atomic.') || name.startsWith('sync.(*Map).');
+  /^(?:sync\/atomic\.|sync\.\(\*Map\)\.|context\..*\.Err$)/.test(name);
 
 const billion = 1_000_000_000n;
 /** Deadlines this close count as the same. Go adds a little to each (see overlay/clock.go). */
@@ -179,7 +180,8 @@ export class GoScheduler {
       },
       is_line_on_stack(pc: number, sp: number) {
         const site = symbols.siteOfCall(pc >>> 0);
-        return site !== null && symbols.sitesOnStack(sp).some(({ id }) => id === site.id);
+        // Only the log call's own line counts. A function that logs may keep a time that it was given.
+        return site !== null && symbols.sitesOnStack(sp)[0]?.id === site.id;
       },
       poll: (delayNs: number) => this.poll(delayNs),
       wait: (goroutine: number) => {

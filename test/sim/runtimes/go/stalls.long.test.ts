@@ -6,8 +6,8 @@ import { runScenario } from '../../../../sim/run/run.ts';
 import { tests } from '../../../../sim/workloads/tests/workload.ts';
 import { hasGo, suitesFolder } from './support.ts';
 
-function swarm(goArgs: string[], count: number) {
-  const workload = tests(join(suitesFolder, 'timing'), { goArgs });
+function swarm(goArgs: string[], count: number, env = {}) {
+  const workload = tests(join(suitesFolder, 'timing'), { goArgs, env });
   const scenario = completeScenario({ workload }, 'suite.ts');
   return Array.from({ length: count }, (_, at) => runScenario({ scenario, seed: String(at + 1) }).info);
 }
@@ -37,5 +37,9 @@ describe.runIf(hasGo)('stalls', () => {
   it('fail no sound use of atomics, the clock or the garbage collector', () => {
     const infos = swarm(['-run=Sound', '-skip=Timeout'], 8);
     expect(infos.map(({ verdict }) => verdict.passed)).toEqual(Array(8).fill(true));
+  });
+
+  it('need only one thread, whatever GOMAXPROCS says', () => {
+    expect(swarm(['-run=SoundAtomics'], 1, { GOMAXPROCS: '4' })[0]?.verdict.passed).toBe(true);
   });
 });

@@ -2,6 +2,7 @@ package timing
 
 import (
 	"context"
+	"log"
 	"runtime"
 	"strconv"
 	"sync"
@@ -139,5 +140,25 @@ func TestSoundFinalizer(t *testing.T) {
 	runtime.AddCleanup(new([64]byte), isCollected.Store, true)
 	for !isCollected.Load() {
 		runtime.GC()
+	}
+}
+
+func TestSoundContextSpin(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+	defer cancel()
+	for child := context.WithValue(ctx, t, 1); child.Err() == nil; {
+	}
+}
+
+func logged(at time.Time) time.Time {
+	log.Print("called")
+	return at
+}
+
+func TestSoundTimesOfLoggingFunction(t *testing.T) {
+	first := logged(time.Now())
+	second := logged(time.Now())
+	if !second.After(first) {
+		t.Fatal("two readings are equal")
 	}
 }
