@@ -26,7 +26,7 @@ function program(lines: readonly number[], racyLine?: number): Scenario {
         for (const line of lines) {
           const name = `example.com/main.go:${line}`;
           const site = { name, scope: 'main.go:main', id: lineIdOf(name) };
-          if (!host.machine.preemption?.drawStall(site, host.world.nowNs)) continue;
+          if (!host.machine.preemption?.drawStall(site, host.world.scheduler.nowNs)) continue;
           host.world.stalledLines.add(name);
           if (line === racyLine) throw new Error('the race');
         }
