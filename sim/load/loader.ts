@@ -245,7 +245,7 @@ export class ScenarioLoader {
     const scenario = {
       ...completeScenario({ workload }, pattern),
       name: slugOf(basename(directory)),
-      description: `go test ${[file, ...goArgs].join(' ')}`,
+      description: `The Go tests of ${file}${goArgs.length > 0 ? `, with ${goArgs.join(' ')}` : ''}`,
       // The run lasts until its tests have ended.
       durationMs: 500,
     };

@@ -5,8 +5,8 @@
  * - A stall ends halfway to it. That includes a stall that began before the timer was set.
  * - Stalls take at most half of its duration, or many of them would add up. Those that overlap count once.
  *
- * So work that needs less than half of its timeout is never late. A stall that has no time left still takes
- * 1 ns, which lets the other goroutines go first.
+ * So stalls never make work late that needs less than half of its timeout. A stall that has no time left
+ * still takes 1 ns, which lets the other goroutines go first.
  */
 import type { ProcessHost } from '../../run/machines/process.ts';
 import type { Stall } from '../../world/preemption.ts';
