@@ -42,7 +42,8 @@ const simFreePointsMax = 100_000
 type simFreeState struct {
 	// depth is the number of free calls on the goroutine's stack.
 	depth uint32
-	// calls is the value of simCalls as the outermost one began, and points counts the points since.
+	// calls is the value of simCalls as the outermost one began. points counts the points in free calls since the
+	// last step outside one, because a loop may consist of such calls alone.
 	calls, points uint32
 }
 
@@ -101,7 +102,7 @@ func simAtomicPoint(pc uintptr) {
 func simBeginFree() {
 	free := &getg().sim.free
 	if free.depth++; free.depth == 1 {
-		free.calls, free.points = *simCalls(), 0
+		free.calls = *simCalls()
 	}
 }
 

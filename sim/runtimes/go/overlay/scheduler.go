@@ -120,6 +120,9 @@ func simNext(pp *p) *g {
 // simBeginStep forgets what the arguments of log lines may have done since a goroutine's last preemption point.
 func simBeginStep(state *simGoroutine) {
 	state.steps++
+	if state.free.depth == 0 {
+		state.free.points = 0
+	}
 	state.draws[simMapOrderStream], state.draws[simRuntimeStream] = state.steps<<24, state.steps<<24
 	simEndReadings()
 }

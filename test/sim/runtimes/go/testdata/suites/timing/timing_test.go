@@ -2,6 +2,8 @@ package timing
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"log"
 	"runtime"
 	"strconv"
@@ -160,5 +162,24 @@ func TestSoundTimesOfLoggingFunction(t *testing.T) {
 	second := logged(time.Now())
 	if !second.After(first) {
 		t.Fatal("two readings are equal")
+	}
+}
+
+type closableWriter struct{ isClosed atomic.Bool }
+
+func (w *closableWriter) Write(data []byte) (int, error) {
+	if w.isClosed.Load() {
+		return 0, io.ErrClosedPipe
+	}
+	return len(data), nil
+}
+
+func TestSoundPrintSpin(t *testing.T) {
+	var w closableWriter
+	go w.isClosed.Store(true)
+	for {
+		if _, err := fmt.Fprint(&w, "x"); err != nil {
+			return
+		}
 	}
 }
