@@ -5,7 +5,9 @@ import { describe } from 'vitest';
 
 const store = (...flags: string[]) =>
   scenario({
-    machines: { store: go('.', { count: 3, args: ({ names }) => [`-members=${names}`, ...flags] }) },
+    machines: {
+      store: go('.', { count: 3, args: ({ names }) => [`-members=${names.join(',')}`, ...flags] }),
+    },
     failover: { store: true },
     workload: nodeWorkload('./clients.ts'),
     model: registerModel(''),
