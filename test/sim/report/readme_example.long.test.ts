@@ -67,7 +67,7 @@ it('the documents and the start page show a replay of the stored run', () => {
   const test = example.read('billing.test.ts');
   for (const path of ['README.md', tutorial]) expect(read(path)).toContain(`\`\`\`ts\n${test}\`\`\``);
   expectShown(tutorial, example.output);
-  expect(example.output, 'the code frame is at the check').toMatch(/❯ billing\.test\.ts:10:3\n/);
+  expect(example.output, 'the code frame is at the check').toMatch(/❯ billing\.test\.ts:11:3\n/);
 
   const report = /report +(\S+)/.exec(example.output)?.[1] ?? expect.unreachable(example.output);
   const { explanation } = readRunFile(traceAt(dirname(join(example.directory, report)))).info;
