@@ -29,17 +29,24 @@ describePage('a lesson’s experiment', (stage) => {
       await page.getByRole('button', { name: 'Experiment' }).click();
       const isSlider = (await page.locator('.experiment-slider').count()) > 0;
       if (isSlider) await page.keyboard.press('Home');
-      const [first, box] = [await headlineOf(page), await controlsBox(page)];
+      const first = await headlineOf(page);
+      // The instructions are on the first screen, and the outcome and the controls fit on one.
+      const [tasks, headline, controls] = await Promise.all(
+        ['.lesson-tasks', '.experiment-headline', '.experiment-controls'].map((part) =>
+          page.locator(part).boundingBox(),
+        ),
+      );
+      expect((tasks?.y ?? 0) + (tasks?.height ?? 0)).toBeLessThan(Math.min(headline?.y ?? 0, phone.height));
+      expect((controls?.y ?? 0) + (controls?.height ?? 0) - (headline?.y ?? 0)).toBeLessThan(
+        phone.height - 50,
+      );
+      // Otherwise the key would scroll to them.
+      await page.locator('.experiment-controls').scrollIntoViewIfNeeded();
+      const box = await controlsBox(page);
       await page.keyboard.press(isSlider ? 'End' : 'ArrowRight');
       const last = await headlineOf(page);
       expect(last).not.toBe(first);
       expect(await controlsBox(page)).toEqual(box);
-      // The instructions are on the first screen, and the outcome and the controls fit on one.
-      const [tasks, headline] = await Promise.all(
-        ['.lesson-tasks', '.experiment-headline'].map((part) => page.locator(part).boundingBox()),
-      );
-      expect((tasks?.y ?? 0) + (tasks?.height ?? 0)).toBeLessThan(Math.min(headline?.y ?? 0, phone.height));
-      expect((box?.y ?? 0) + (box?.height ?? 0) - (headline?.y ?? 0)).toBeLessThan(phone.height - 50);
       await page.locator('.experiment [role=status]', { hasText: last ?? '' }).waitFor({ state: 'attached' });
       expect([...(await axeViolations(page)), ...(await accessProblems(page)), ...errors]).toEqual([]);
       await page.close();

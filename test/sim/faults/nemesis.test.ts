@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { isSetting } from '../../../sim/faults/schedule.ts';
 import type { EtcdNemesis } from '../../../scenarios/api.ts';
 import { callback, etcd, type NemesisOptions, type Scenario, UsageError } from '../../../sim/api/browser.ts';
 import { defineFault, field, type Service } from '../../../sim/api/extend.ts';
@@ -154,7 +155,9 @@ describe('the default nemesis', () => {
     Array.from(
       { length: 40 },
       (_, seed) => runScenario(requestFor({ machines, nemesis }, seed)).info.faultSchedule,
-    ).flat();
+    )
+      .flat()
+      .filter((each) => !isSetting(each));
   const kindsWith = (options: NemesisOptions) => new Set<string>(faultsWith(options).map(({ kind }) => kind));
 
   it("injects generic faults and the services' own", { tags: 'slow' }, () => {

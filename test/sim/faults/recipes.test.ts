@@ -103,7 +103,8 @@ it('every recipe has a test', () => {
 it.for(expectations)('%s', { tags: 'slow' }, ([title, kinds, symptom]) => {
   const { schedule, lines } = runRecipe(title);
   const others = title === 'Use only some faults' ? drawnIn(title) : [];
-  expect(new Set([...schedule, ...others].map(({ kind }) => kind))).toEqual(new Set(kinds));
+  const faults = [...schedule, ...others].filter((each) => !isSetting(each));
+  expect(new Set(faults.map(({ kind }) => kind))).toEqual(new Set(kinds));
   if (symptom !== undefined) expect(lines).toContain(symptom);
 });
 
