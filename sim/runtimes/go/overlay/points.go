@@ -36,7 +36,7 @@ const (
 	simYieldCalls = 100
 )
 
-// simFreePointsMax is the number of points after which a free call is preempted too. It may be waiting in a loop.
+// simFreePointsMax is the number of points after which a free call is preempted and takes time. It may be waiting in a loop.
 const simFreePointsMax = 100_000
 
 type simFreeState struct {
@@ -109,7 +109,7 @@ func simBeginFree() {
 //go:linkname simEndFree
 func simEndFree() {
 	free := &getg().sim.free
-	if free.depth--; free.depth == 0 {
+	if free.depth--; free.depth == 0 && free.points < simFreePointsMax {
 		*simCalls() = free.calls
 	}
 }
