@@ -75,7 +75,7 @@ it('continues after the latest lesson, wherever the course has moved it', () => 
 });
 
 it.each(['', '{', 'null', '[]', '{"answers":[7],"isFinished":true}'])(
-  'starts anew from the record %j',
+  'starts again from the record %j',
   (text) => {
     const own = lesson('a', step('one'), step('two'));
     stored.set('detcd-lesson-a', text);
