@@ -47,6 +47,9 @@ function panicked({ id, fields: { member, text }, atNs }: Violation, error: RegE
 /** The names of snapshot files and WAL segments begin with a hexadecimal number. */
 const numberOf = (path: unknown): number => Number.parseInt(basename(String(path)), 16);
 
+/** Returns the index of a file TERM-INDEX.snap, or NaN for another file. */
+const snapshotIndexOf = (path: unknown): number => numberOf(/-(\w+)\.snap$/.exec(String(path))?.[1]);
+
 /** The member removed the missing file itself, after it had received a later snapshot. */
 export const supersededSnapshot: Matcher = (violation, { evidence }) => {
   const member = panicked(violation, /^failed to open snapshot backend: failed to find/, evidence);
@@ -66,6 +69,25 @@ export const partlyUndonePurge: Matcher = (violation, { evidence }) => {
     const hasGap = left.some((each) => each + 1 < oldest && !left.includes(each + 1));
     return machine === member?.machine && ns <= violation.atNs && hasGap;
   });
+};
+
+/**
+ * The member had purged the last snapshot that it had recorded in its WAL. It started with only newer files,
+ * which it had written but never recorded.
+ */
+export const purgedForOrphans: Matcher = (violation, { evidence }) => {
+  const member = panicked(violation, /^failed to (?:open|read) WAL/, evidence);
+  const earlier = evidence.processes.filter(
+    ({ machine, startNs }) => machine === member?.machine && startNs < member.startNs,
+  );
+  const recorded = earlier.findLast(({ snapshotIndex }) => snapshotIndex > 0)?.snapshotIndex;
+  const files = member?.snapshotFiles.map(snapshotIndexOf) ?? [];
+  return (
+    recorded !== undefined &&
+    files.length > 0 &&
+    files.every((index) => index > recorded) &&
+    earlier.some((each) => each.logged('removedFile').some(({ path }) => snapshotIndexOf(path) === recorded))
+  );
 };
 
 // --- Leases
@@ -209,10 +231,35 @@ export const blockedJoin: Matcher = ({ id, atNs, fields: { ms } }, { evidence })
       atNs - Number(ms) * nsPerMs <= (each.logged('serves')[0]?.ns ?? each.endNs),
   );
 
-// --- Permissions
+// --- Responses
 
-/** A member accepted an invalid token, after a snapshot with which it may have skipped the invalidation. */
-export const tokenAcrossSnapshot: Matcher = ({ id, fields, atNs }, { evidence, history }) => {
+/** The longest wait of the Raft loop for a reader of its read state (etcd: internalTimeout). */
+const readStateWaitNs = nsPerSecond;
+
+/**
+ * The Raft loop of the member or of its leader was blocked while the response was owed, after that process
+ * had repeated a ReadIndex request. The block ends with a timeout, or with the next read. That read discards
+ * two responses at once: the buffered one, and the one that the loop was waiting to hand over.
+ */
+export const lateReadStates: Matcher = ({ id, atNs, fields: { member, ms } }, { evidence }) => {
+  if (id !== 'api/responsiveness') return false;
+  const sinceNs = atNs - Number(ms) * nsPerMs;
+  const own = evidence.processAt(Number(String(member).slice(1)), atNs) ?? [];
+  return [own, evidence.leadersWithin(sinceNs, atNs)].flat().some((each) => {
+    const [first] = each.logged('repeatedRead');
+    const pairs = each
+      .logged('discardedRead')
+      .filter(({ ns }, at, all) => ns - (all[at - 1]?.ns ?? -Infinity) < nsPerMs);
+    return [...each.logged('blockedRaft'), ...pairs].some(
+      ({ ns }) => (first?.ns ?? Infinity) < ns && sinceNs < ns && ns - readStateWaitNs < atNs,
+    );
+  });
+};
+
+// --- Undisclosed
+
+/** Matches `etcd-undisclosed-1`. */
+export const undisclosed: Matcher = ({ id, fields, atNs }, { evidence, history }) => {
   const hasRestored = (machine: number, ns: number): boolean =>
     evidence.processAt(machine, ns)?.restoredRevisions(0, ns)[0] !== undefined;
   if (id === 'api/permissions' && fields['accepted'] && fields['error'] === errors.invalidAuthToken.message)
@@ -223,7 +270,6 @@ export const tokenAcrossSnapshot: Matcher = ({ id, fields, atNs }, { evidence, h
       outcome?.status === 'ok' &&
       hasRestored(evidence.machineOf(headerOf(bodyOf(outcome.response))?.member_id ?? 0n), returnNs ?? 0),
   );
-  // Their permissions are still checked.
   return (
     calls.length > 0 &&
     (() => calls.forEach((call) => Object.assign(call, { user: { name: call.user?.name } })))

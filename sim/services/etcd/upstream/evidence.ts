@@ -18,6 +18,14 @@ const messages = {
   restoredStore: ['kvstore restored'],
   failedRevoke: ['failed to revoke lease'],
   failedDowngradeQuery: ['failed to get downgrade enabled status'],
+  repeatedRead: [
+    'waiting for ReadIndex response took too long, retrying',
+    'first commit in current term: resending ReadIndex request',
+  ],
+  discardedRead: [
+    'ignored out-of-date read index response; local node read indexes queueing up and waiting to be in sync with leader',
+  ],
+  blockedRaft: ['timed out sending read state'],
   serves: ['ready to serve client requests'],
 } as const;
 
@@ -34,6 +42,10 @@ export class ProcessEvidence {
   readonly startNs: number;
   /** Whether it started without a WAL, as one of two voters. */
   isSecondVoter = false;
+  /** The names of the `.snap` files that it started with. */
+  snapshotFiles: readonly string[] = [];
+  /** The index of the last snapshot that it has loaded from its WAL or recorded there, or 0. */
+  snapshotIndex = 0;
   endNs = Infinity;
   /** The periods in which it was the leader. */
   readonly led: { readonly fromNs: number; toNs: number }[] = [];

@@ -59,6 +59,18 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: causes.partlyUndonePurge,
   },
   {
+    id: 'etcd-orphan-snapshot',
+    title: 'A member cannot start after it has purged its last valid snapshot in favour of orphaned ones',
+    releases: everywhere,
+    matches: causes.purgedForOrphans,
+  },
+  {
+    id: 'etcd-read-index-stall',
+    title: 'Late ReadIndex responses block the Raft loop for up to 1 s each',
+    releases: everywhere,
+    matches: causes.lateReadStates,
+  },
+  {
     id: 'etcd-early-renewal',
     title: 'A leader with a slow disk does not find a new lease',
     releases: everywhere,
@@ -77,10 +89,10 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: causes.expiryDuringRenewal,
   },
   {
-    id: 'etcd-stale-token',
-    title: 'A member that skips a change of password through a snapshot accepts the old tokens',
+    id: 'etcd-undisclosed-1',
+    title: 'A known issue whose details are not published',
     releases: everywhere,
-    matches: causes.tokenAcrossSnapshot,
+    matches: causes.undisclosed,
   },
   {
     id: 'etcd-alarm-action',

@@ -80,6 +80,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     this.knownPanic = null;
     this.evidence.processes.push(member.evidence);
     member.evidence.isSecondVoter = this.clusterState.roster.voters.length === 2 && !this.hasLog;
+    member.evidence.snapshotFiles = this.disk.list('member/snap').filter((name) => name.endsWith('.snap'));
     host.onEnd((lostPower) => {
       this.failpoints.awakeNs = 0;
       if (!lostPower && host.isTerminating) this.clusterState.facts.gracefulStops++;

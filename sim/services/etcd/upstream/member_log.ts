@@ -124,14 +124,18 @@ export class UpstreamMember implements MemberState {
       case 'saved snapshot':
       case 'saved snapshot to disk':
         clusterState.facts.snapshotsSaved++;
-        this.trace(Kind.snapshotSaved, Number(line['snapshot-index']), this.term);
+        this.evidence.snapshotIndex = Number(line['snapshot-index']);
+        this.trace(Kind.snapshotSaved, this.evidence.snapshotIndex, this.term);
         return clusterState.onTrigger('snapshotSaved', number);
       case 'applied snapshot':
         clusterState.facts.snapshotsInstalled++;
         this.installedIndex = Number(line['incoming-leader-snapshot-index']);
-        this.evidence.appliedIndex = this.installedIndex;
+        this.evidence.appliedIndex = this.evidence.snapshotIndex = this.installedIndex;
         this.trace(Kind.snapshotInstalled, this.installedIndex, this.term, 0);
         return clusterState.onTrigger('snapshotInstalled', number);
+      case 'recovered v2 store from snapshot':
+        this.evidence.snapshotIndex = Number(line['snapshot-index']);
+        return;
       case 'Recovering from snapshot backend':
         clusterState.facts.snapshotsFoundAtBoot++;
         return;

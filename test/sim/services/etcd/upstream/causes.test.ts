@@ -143,6 +143,22 @@ const unopened = () =>
     .log(1, saved, file(5));
 const corrupt = () => new Sample().panic('walpb: crc mismatch');
 
+function orphaned(recorded: number, purged: number, ...left: number[]): Sample {
+  const name = (index: number): string => `02-0${index}.snap`;
+  const sample = new Sample().log(2, 'purged', { path: `/member/snap/${name(purged)}` });
+  sample.leader.snapshotIndex = recorded;
+  sample.evidence.processes.push(
+    Object.assign(new ProcessEvidence(1, 8 * second), { snapshotFiles: left.map(name) }),
+  );
+  return sample.panic('failed to open WAL: wal: file not found');
+}
+
+const repeated = 'waiting for ReadIndex response took too long, retrying';
+const blocked = 'timed out sending read state';
+const discarded =
+  'ignored out-of-date read index response; local node read indexes queueing up and waiting to be in sync with leader';
+const overdue = (member = 'n2') => new Sample().report(10, 'api/responsiveness', { member, ms: 500 });
+
 const granted = () => new Sample().call(1, 'lease_grant', { ID: 7n, TTL: 10 }, { ID: 7n, TTL: 10 });
 const renew = (sample: Sample, at: number, TTL: number) =>
   sample.call(at, 'lease_keep_alive', { ID: 7n }, { ID: 7n, TTL });
@@ -241,15 +257,34 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
       'a join that is slow for another reason': () => slow(10, true, 'another'),
     },
   ],
-  'etcd-stale-token': [
+  'etcd-orphan-snapshot': [
+    () => orphaned(5, 5, 9),
+    {
+      'a purge of every snapshot': () => orphaned(5, 5),
+      'a purge of the newest snapshot': () => orphaned(5, 5, 3),
+      'a snapshot that vanished': () => orphaned(5, 3, 9),
+      'a newer snapshot that was recorded': () => orphaned(9, 5, 9),
+    },
+  ],
+  'etcd-read-index-stall': [
+    () => overdue().log(3, repeated, {}, 2).log(10.4, blocked, {}, 2),
+    {
+      'a block without a repeated request': () => overdue().log(10.4, blocked, {}, 2),
+      'an earlier block': () => overdue().log(3, repeated, {}, 2).log(9.4, blocked, {}, 2),
+      'a later block': () => overdue().log(3, repeated, {}, 2).log(11.1, blocked, {}, 2),
+      'a block of another follower': () => overdue('n1').log(3, repeated, {}, 2).log(10.4, blocked, {}, 2),
+      'one late response': () => overdue().log(3, repeated).log(10.1, discarded),
+    },
+  ],
+  'etcd-undisclosed-1': [
     () => unchecked(missingRejection, 'lease_grant', 'invalidAuthToken').restore(0.5, 2),
     {
-      'no snapshot': () => unchecked(missingRejection, 'lease_grant', 'invalidAuthToken'),
-      'a later snapshot': () => unchecked(missingRejection, 'lease_grant', 'invalidAuthToken').restore(2, 2),
-      'a snapshot of another member': () =>
+      'a run without its cause': () => unchecked(missingRejection, 'lease_grant', 'invalidAuthToken'),
+      'a later cause': () => unchecked(missingRejection, 'lease_grant', 'invalidAuthToken').restore(2, 2),
+      'a cause on another member': () =>
         unchecked(missingRejection, 'lease_grant', 'invalidAuthToken').restore(0.5, 2, 2),
-      'a missing permission': () => unchecked(missingRejection, 'put', 'permissionDenied').restore(0.5, 2),
-      'a wrong rejection': () => unchecked(unjustifiedRejection, 'put', 'invalidAuthToken').restore(0.5, 2),
+      'another error': () => unchecked(missingRejection, 'put', 'permissionDenied').restore(0.5, 2),
+      'another violation': () => unchecked(unjustifiedRejection, 'put', 'invalidAuthToken').restore(0.5, 2),
     },
   ],
   'etcd-late-confirmation': [
@@ -315,12 +350,12 @@ it.each([
   expect(violations.map((each) => each.cause?.['issue'] ?? each.id)).toEqual([id, issue]);
 });
 
-it('forgets the passwords only of the calls that a member served after a snapshot', () => {
+it('takes only the matching calls of etcd-undisclosed-1 out of the check', () => {
   const sample = written().restore(45, 4).report(70, 'auth/linearizability');
   for (const call of sample.history.calls) call.user = { name: key, password: key };
   const { violations } = filterOf(6, 18).checkPastKnown(sample.check, sample);
   // The sample reports its violation again, as the checker would if that had another cause.
-  expect(violations.map((each) => each.cause?.['issue'])).toEqual([undefined, 'etcd-stale-token']);
+  expect(violations.map((each) => each.cause?.['issue'])).toEqual([undefined, 'etcd-undisclosed-1']);
   expect(sample.history.calls.map(({ user }) => user?.password)).toEqual([
     key,
     key,
@@ -328,6 +363,12 @@ it('forgets the passwords only of the calls that a member served after a snapsho
     undefined,
     undefined,
   ]);
+});
+
+it("recognizes a block of the leader's Raft loop that a read has ended", () => {
+  const sample = overdue().log(3, repeated).log(10.1, discarded).log(10.1, discarded);
+  const identified = filterOf(7, 0).identify(sample.check().violations[0] as Violation, sample);
+  expect(identified.cause).toEqual({ issue: 'etcd-read-index-stall' });
 });
 
 it('excuses a stall after a known panic only if that has cost the quorum', () => {
