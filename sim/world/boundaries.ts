@@ -12,6 +12,7 @@
  * Runtimes report boundaries, and fault scripts and triggered faults listen to them. Listening never changes
  * a run.
  */
+import { getOrInsert } from '../../core/base/maps.ts';
 
 /** The kinds of boundary that are not specific to one service. */
 export const boundaryKinds = [
@@ -77,9 +78,7 @@ export function firstWordOf(text: string): string {
  * those with the same kind, target and first word of text, apart from numbers.
  */
 export function siteOf({ machine, kind, target, text }: Boundary): string {
-  // etcd's members pass many boundaries that have neither, and the two patterns are costly.
-  const isBare = target === '' && text === '';
-  return `${machine} ${kind} ${isBare ? ' ' : `${target} ${firstWordOf(text)}`.replace(variablePart, '#')}`;
+  return `${machine} ${kind} ${`${target} ${firstWordOf(text)}`.replace(variablePart, '#')}`;
 }
 
 /** A boundary at the moment at which it is passed. */
@@ -89,6 +88,16 @@ export interface PassedBoundary extends Boundary {
   /** How many boundaries of the same site were passed before it at the same virtual time. */
   readonly ordinal: number;
 }
+
+/** A site, and how often it was passed at the time of its last pass. */
+interface SitePasses {
+  readonly site: string;
+  atNs: number;
+  count: number;
+}
+
+/** A target or a word may be unique, as a temporary file's name is, so the cache is emptied at this size. */
+const cachedSitesMax = 4096;
 
 /** Delivers the boundaries of one run to their listeners. */
 export class Boundaries {
@@ -102,9 +111,10 @@ export class Boundaries {
   private readonly clock: { readonly nowNs: number };
   /** Replaced instead of changed, so that a new listener does not receive the current boundary. */
   private listeners: readonly ((boundary: PassedBoundary) => void)[] = [];
-  /** The sites that were passed at `ordinalsNs`, and how often. */
-  private readonly ordinals = new Map<string, number>();
-  private ordinalsNs = -1;
+  private readonly sites = new Map<string, SitePasses>();
+  /** The same by target, first word, kind and machine, which spares most boundaries the cost of `siteOf`. */
+  private readonly cache = new Map<string, Map<string, Map<string, SitePasses[]>>>();
+  private cachedCount = 0;
   private readonly afterTurnTasks: (() => void)[] = [];
 
   constructor(clock: { readonly nowNs: number }) {
@@ -126,14 +136,12 @@ export class Boundaries {
   pass(boundary: Boundary): void {
     if (!this.isWatched) return;
     if (this.current !== null) return this.passAfterTurn(boundary);
-    const { ordinals, clock } = this;
-    if (this.ordinalsNs !== clock.nowNs) ordinals.clear();
-    this.ordinalsNs = clock.nowNs;
-    const site = siteOf(boundary);
-    const ordinal = ordinals.get(site) ?? 0;
-    ordinals.set(site, ordinal + 1);
+    const { nowNs } = this.clock;
+    const passes = this.passesOf(boundary);
+    if (passes.atNs !== nowNs) passes.count = 0;
+    passes.atNs = nowNs;
     const { machine, kind, target, text } = boundary;
-    this.current = { machine, kind, target, text, site, ordinal };
+    this.current = { machine, kind, target, text, site: passes.site, ordinal: passes.count++ };
     try {
       for (const listener of this.listeners) listener(this.current);
     } catch (error) {
@@ -145,6 +153,20 @@ export class Boundaries {
     } finally {
       this.current = null;
     }
+  }
+
+  private passesOf(boundary: Boundary): SitePasses {
+    const { machine, kind, target, text } = boundary;
+    const word = text === '' ? '' : firstWordOf(text);
+    const cached = this.cache.get(target)?.get(word)?.get(kind)?.[machine];
+    if (cached !== undefined) return cached;
+    if (this.cachedCount++ % cachedSitesMax === 0) this.cache.clear();
+    const site = siteOf(boundary);
+    const byWord = getOrInsert(this.cache, target, () => new Map<string, Map<string, SitePasses[]>>());
+    const byKind = getOrInsert(byWord, word, () => new Map<string, SitePasses[]>());
+    const passes = getOrInsert(this.sites, site, () => ({ site, atNs: -1, count: 0 }));
+    getOrInsert(byKind, kind, () => [])[machine] = passes;
+    return passes;
   }
 
   /** Reports a boundary of code that cannot be interrupted, once that code has handled the current event. */

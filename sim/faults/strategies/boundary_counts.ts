@@ -29,37 +29,63 @@ interface Count {
   lastNs: number;
 }
 
+const newCount = (): Count => ({ turns: 0, lastNs: -1 });
+
+/** Returns a number for a machine and its peer, which is 0 if there is none. */
+const pairOf = (machine: number, peer: number): number => machine * 0x1_0000 + peer;
+
+/** The boundaries of one place that have the same detail. */
+interface Variant {
+  /** It is the same in every run. */
+  readonly name: string;
+  /** The count of the whole group, because the members' roles differ from run to run. */
+  readonly ofGroup: Count;
+  /** By `pairOf` the machine and its peer. */
+  readonly ofMachines: Map<number, Count>;
+}
+
+/** A site as the machines of a group share it. */
+interface Place {
+  readonly name: string;
+  /** By the text or the step of the protocol, and then by the place at which the turn began. */
+  readonly variants: Map<string, Map<Place | undefined, Variant>>;
+  variantCount: number;
+}
+
 /** The boundaries of one run. It keeps no reference to the run, so that a baseline can outlive that. */
 export class BoundaryCounts implements BaselineCounts {
-  /** By machine, peer and variant. */
-  private readonly ofMachines = new Map<string, Count>();
-  /** By group and variant, because the members' roles differ from run to run. */
-  private readonly ofGroups = new Map<string, Count>();
-  /** The messages between two members of a group, by sender and receiver. */
-  private readonly ofLinks = new Map<string, Count>();
-  private readonly variants = new Map<string, Set<string>>();
-  private readonly turns = new Map<number, { readonly atNs: number; readonly first: string }>();
+  private readonly places = new Map<string, Place>();
+  private readonly placesBySite = new Map<string, Place>();
+  private readonly variants = new Map<string, Variant>();
+  /** The messages between two members of a group, by `pairOf` the sender and the receiver. */
+  private readonly ofLinks = new Map<number, Count>();
+  /** The latest turn of each machine. */
+  private readonly turns: ({ readonly atNs: number; readonly first: Place } | undefined)[] = [];
   private readonly recentSenders: number[] = [];
+  private lanesByName: ReadonlyMap<string, number> | undefined;
   private lastNs = 0;
 
   /** Counts a boundary, and returns its variant if it is rare in this run and in the `baseline`. */
   add(nemesis: Nemesis, boundary: PassedBoundary, baseline?: BaselineCounts): string | undefined {
     const { machine, kind, target } = boundary;
-    const { group } = nemesis.lane(machine);
+    const { lanes, groups, nowNs } = nemesis.internals;
+    const group = lanes[machine]?.group;
     if (group === undefined) return undefined;
-    this.lastNs = nemesis.nowNs;
-    const members = nemesis.internals.groups.get(group)?.members ?? [];
-    const peer = members.find((member) => nemesis.lane(member).name === target);
-    if (peer !== undefined && kind === 'send') {
-      this.count(this.ofLinks, `${machine} ${peer}`);
+    this.lastNs = nowNs;
+    this.lanesByName ??= new Map(lanes.map(({ name, id }) => [name, id]));
+    const other = this.lanesByName.get(target) ?? 0;
+    const peer = lanes[other]?.group === group ? other : 0;
+    const pair = pairOf(machine, peer);
+    if (peer !== 0 && kind === 'send') {
+      this.count(this.ofLinks, pair);
       if (this.recentSenders.push(machine) > recentSendersMax) this.recentSenders.shift();
     }
-    const variant = `${group} ${this.variantOf(nemesis, boundary)}`;
-    this.count(this.ofGroups, variant);
-    if (!this.isRare(this.count(this.ofMachines, `${machine} ${peer} ${variant}`))) return undefined;
-    if (baseline === undefined || baseline.isRareVariant(variant)) return variant;
+    const { name, ofGroup, ofMachines } = this.variantOf(nemesis, boundary, group);
+    this.countTurn(ofGroup);
+    if (!this.isRare(this.count(ofMachines, pair))) return undefined;
+    if (baseline === undefined || baseline.isRareVariant(name)) return name;
     // Which link is quiet depends on the leader, so only this run can tell.
-    return peer !== undefined && baseline.hasQuietLink(members) ? variant : undefined;
+    return peer !== 0 && baseline.hasQuietLink(groups.get(group)?.members ?? []) ? name : undefined;
   }
 
   /** Returns the one of these machines that has lately sent the most messages within its group, if any. */
@@ -68,22 +94,52 @@ export class BoundaryCounts implements BaselineCounts {
     return machines.filter((each) => sentBy(each) > 0).sort((a, b) => sentBy(b) - sentBy(a) || a - b)[0];
   }
 
-  private variantOf({ nowNs, internals }: Nemesis, { machine, kind, text, site }: PassedBoundary): string {
-    const place = site.slice(site.indexOf(' '));
-    const turn = this.turns.get(machine);
-    if (turn?.atNs !== nowNs) this.turns.set(machine, { atNs: nowNs, first: place });
+  /** Every boundary comes here, so a known variant is found without building a string. */
+  private variantOf({ internals }: Nemesis, boundary: PassedBoundary, group: string): Variant {
+    const { machine, kind, text, site } = boundary;
+    const place = this.placesBySite.get(site) ?? this.addSite(site, group);
+    const turn = this.turns[machine];
+    const isFirst = turn?.atNs !== this.lastNs;
+    if (isFirst) this.turns[machine] = { atNs: this.lastNs, first: place };
+    const first = isFirst || kind === 'log' ? undefined : turn.first;
     const detail =
       kind === 'log'
         ? text.slice(0, textLengthMax).replace(wordWithDigit, '#')
-        : `${internals.tcp.atBoundary?.step.name ?? ''} ${turn?.atNs === nowNs ? turn.first : ''}`;
-    const known = getOrInsert(this.variants, place, () => new Set<string>());
-    if (known.size < variantsMax) known.add(detail);
-    return known.has(detail) ? `${place} ${detail}` : place;
+        : (internals.tcp.atBoundary?.step.name ?? '');
+    const known = place.variants.get(detail)?.get(first);
+    if (known !== undefined) return known;
+    if (place.variantCount === variantsMax) return this.variantNamed(place.name);
+    const variant = this.variantNamed(`${place.name} ${detail} ${first?.name ?? ''}`);
+    place.variantCount++;
+    getOrInsert(place.variants, detail, () => new Map<Place | undefined, Variant>()).set(first, variant);
+    return variant;
+  }
+
+  private addSite(site: string, group: string): Place {
+    const name = `${group}${site.slice(site.indexOf(' '))}`;
+    const place = getOrInsert(this.places, name, (): Place => ({
+      name,
+      variants: new Map(),
+      variantCount: 0,
+    }));
+    this.placesBySite.set(site, place);
+    return place;
+  }
+
+  private variantNamed(name: string): Variant {
+    return getOrInsert(this.variants, name, (): Variant => ({
+      name,
+      ofGroup: newCount(),
+      ofMachines: new Map(),
+    }));
+  }
+
+  private count(counts: Map<number, Count>, pair: number): Count {
+    return this.countTurn(getOrInsert(counts, pair, newCount));
   }
 
   /** A loop, such as one send for each peer, counts once. */
-  private count(counts: Map<string, Count>, key: string): Count {
-    const count = getOrInsert(counts, key, () => ({ turns: 0, lastNs: -1 }));
+  private countTurn(count: Count): Count {
     if (count.lastNs !== this.lastNs) count.turns++;
     count.lastNs = this.lastNs;
     return count;
@@ -94,12 +150,12 @@ export class BoundaryCounts implements BaselineCounts {
   }
 
   isRareVariant(variant: string): boolean {
-    return this.isRare(this.ofGroups.get(variant));
+    return this.isRare(this.variants.get(variant)?.ofGroup);
   }
 
   hasQuietLink(members: readonly number[]): boolean {
     const isQuiet = (from: number, to: number): boolean =>
-      (this.ofLinks.get(`${from} ${to}`)?.turns ?? 0) <= rareCountMax;
+      (this.ofLinks.get(pairOf(from, to))?.turns ?? 0) <= rareCountMax;
     return members.some((from) => members.some((to) => from !== to && isQuiet(from, to)));
   }
 }

@@ -70,7 +70,8 @@ export class RareMoments {
     this.random = random;
     this.restartPercent = random.pick([10, 50, 50, 80]);
     this.row = { ...rareMoment, weight: 48, applies, run: () => this.chain() };
-    this.hasLastStep = () => (isSampled || isSuitable()) && this.interruptions().length > 0;
+    let hasLastStep = false;
+    this.hasLastStep = () => (hasLastStep ||= (isSampled || isSuitable()) && this.interruptions().length > 0);
     // Counting is costly, and a second server may begin to listen at any time.
     if (!isSelected || (!isSampled && !isChosen && programs.length < 2)) return;
     const baseline = internals.baselineCounts();
