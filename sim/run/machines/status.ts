@@ -115,6 +115,7 @@ export function onStatus(host: Publisher, before: NodeStatus | null): void {
   // A group's machines have consecutive numbers.
   if (world.lanes[member - 1]?.group !== group && world.lanes[member + 1]?.group !== group) return;
   const { role, epoch = 0, term, vote } = status;
+  if (role !== 'follower' || status.epoch !== undefined) world.groupsWithRoles.add(group);
   if (term !== undefined) {
     const members = (): number[] => groupOf(world, member);
     const consensus =

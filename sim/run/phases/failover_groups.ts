@@ -5,10 +5,10 @@
  *     the group                               its majority must serve
  *     `failover` has `true` for it            yes
  *     `failover` has `false` for it           no
- *     it publishes a term or an epoch         yes, because it thereby says that its leader changes
+ *     it publishes roles                      yes
  *     any other                               no, and a pass says that its failover was not checked
  *
- * A role alone may be that of a fixed primary. Ready-made servers and the lab have checks of their own.
+ * Ready-made servers and the lab have checks of their own.
  */
 import { UsageError } from '../../base/input.ts';
 import { msg } from '../../base/message.ts';
@@ -16,7 +16,6 @@ import type { MinorityState } from '../../faults/majority.ts';
 import { type NemesisOptions, targetsOf } from '../../faults/strategies/default_nemesis.ts';
 import { quietStartMs } from '../../faults/strategies/disruptor.ts';
 import type { BackgroundStrategy } from '../../faults/strategy.ts';
-import { ProcessMachine } from '../machines/process_machine.ts';
 import type { RunParts } from './parts.ts';
 import { injectsFaults } from './request.ts';
 import { withoutCombinations } from '../scenario/deployment.ts';
@@ -69,13 +68,9 @@ export function candidateGroups({ services, request }: RunParts): ServiceGroup[]
   );
 }
 
-/** Whether a group has published a term, or a running member has published an epoch. */
-export function publishesElections({ world, injector }: RunParts, { name, members }: ServiceGroup): boolean {
-  const hasEpoch = (member: number): boolean => {
-    const machine = injector.machine(member);
-    return machine instanceof ProcessMachine && machine.hosts.some(({ status }) => Boolean(status.epoch));
-  };
-  return world.consensus.has(name) || members.some(hasEpoch);
+/** Whether the group has published its roles so far. */
+export function publishesRoles({ world }: RunParts, { name }: ServiceGroup): boolean {
+  return world.groupsWithRoles.has(name);
 }
 
 const isDeclared = ({ request }: RunParts, { name }: ServiceGroup): boolean =>
@@ -98,11 +93,11 @@ export function majorityStrategy(run: RunParts, options: NemesisOptions): Backgr
       const { generic } = targetsOf(nemesis, options);
       const targeted = candidates.filter(({ members }) => members.every((each) => generic.includes(each)));
       const findGroups = (): ServiceGroup[] =>
-        targeted.filter((group) => isDeclared(run, group) || publishesElections(run, group));
+        targeted.filter((group) => isDeclared(run, group) || publishesRoles(run, group));
       yield* nemesis.sleep(quietStartMs);
       while (findGroups().length === 0) yield* nemesis.sleep(pollMs);
       const group = random.pick(findGroups());
-      // A deaf leader keeps the Raft of the paper from electing another, so publishing a term does not imply
+      // A deaf leader keeps the Raft of the paper from electing another, so publishing roles does not imply
       // that a group survives one. Over TCP it is no separate case: a sender without acknowledgements stops.
       const mayBeDeaf = isDeclared(run, group) && !nemesis.usesTcp;
       nemesis.checkMajority(group.name, random.pick(allowed.filter((each) => mayBeDeaf || each !== 'deaf')));
@@ -129,7 +124,7 @@ export function noteUncheckedFailover(run: RunParts): void {
         ),
         { kind: 'unchecked' },
       );
-    else if (!isScripted && !isDeclared(run, each) && !publishesElections(run, each))
+    else if (!isScripted && !isDeclared(run, each) && !publishesRoles(run, each))
       world.warn(
         msg(
           'majority/undeclared',

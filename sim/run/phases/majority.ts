@@ -9,7 +9,7 @@
  * The built-in etcd and the lab state their own goals for this step. The goal of any other group is here:
  *
  *     with a workload      each kind of operation does as usual once, and some operation succeeds
- *     without one          a member of the majority leads, if the group publishes its elections
+ *     without one          a member of the majority leads, if the group publishes roles
  *
  * Only operations that could be served count against the group. A client may know only a member that is left
  * out, and a client that never tries the new leader shows nothing about the failover.
@@ -25,7 +25,7 @@ import type { ServiceGroup } from '../scenario/layout.ts';
 import type { Attempt } from '../workload/attempt.ts';
 import { ScriptClients } from '../workload/clients.ts';
 import { networkDueNs } from '../recovery/deadline.ts';
-import { candidateGroups, publishesElections } from './failover_groups.ts';
+import { candidateGroups, publishesRoles } from './failover_groups.ts';
 import type { RecoveryScript } from '../recovery/goals.ts';
 import { waitAtMost, withBareMajority } from '../recovery/steps.ts';
 
@@ -119,7 +119,7 @@ export class MajorityCheck {
   private readonly group: ServiceGroup;
   private readonly majority: readonly number[];
   private readonly state: MinorityState;
-  private readonly hasElections: boolean;
+  private readonly hasRoles: boolean;
   private readonly byKind = new Map<string, Demand>();
   /** A group without a leader may reject every request, which is the usual outcome at a follower. */
   private readonly anySuccess: Demand = { isMet: false, failures: [], failuresMin: streakMax };
@@ -135,7 +135,7 @@ export class MajorityCheck {
     this.minority = minority;
     this.majority = group.members.filter((member) => !minority.includes(member));
     this.state = state;
-    this.hasElections = publishesElections(run, group);
+    this.hasRoles = publishesRoles(run, group);
   }
 
   /** Returns the step's goals. Start them once everything but the minority is repaired. */
@@ -163,11 +163,11 @@ export class MajorityCheck {
     const deadlineMs = (): number => recovery.deadlineMs + (recovery.hasUserLimit ? 0 : bootMs);
     const dueNs = (): number => fromNs + deadlineMs() * nsPerMs;
     const missesLeader = (): boolean =>
-      this.majority.some((member) => isUnreached(member) && (!this.hasElections || this.leads(member)));
+      this.majority.some((member) => isUnreached(member) && (!this.hasRoles || this.leads(member)));
     const isDecided = (): boolean => {
       this.observe();
       if (world.violations.length > 0) return true;
-      if (!this.hasWorkload) return this.hasLed || !this.hasElections;
+      if (!this.hasWorkload) return this.hasLed || !this.hasRoles;
       const isLate = scheduler.nowNs >= fromNs + untriedNsMax;
       if (this.unmet.length > 0) return isLate && missesLeader();
       return isLate || this.countedOperations >= streakMax;
@@ -189,7 +189,7 @@ export class MajorityCheck {
     const failure = findMissed()?.failures.at(-1);
     if (failure !== undefined && !missesLeader()) this.reportFailure(failure.kind, failure.attempt);
     else if (this.countedOperations > 0 && this.unmet.length === 0) world.declare(majorityServes);
-    else if (this.hasWorkload || !this.hasElections) this.noteUntried();
+    else if (this.hasWorkload || !this.hasRoles) this.noteUntried();
     else if (this.hasLed) world.declare(majorityServes);
     else this.reportNoLeader();
   }
@@ -224,7 +224,7 @@ export class MajorityCheck {
   /** Reads the roles, and the operations that have ended since the last call. */
   private observe(): void {
     const { clients, baseline, request } = this.run;
-    this.hasLed ||= this.hasElections && this.majority.some((member) => this.leads(member));
+    this.hasLed ||= this.hasRoles && this.majority.some((member) => this.leads(member));
     const { ended = [] } = clients;
     if (baseline === undefined) return;
     for (; this.readCount < ended.length; this.readCount++) {

@@ -212,6 +212,11 @@ export class World implements Topology {
    */
   readonly consensus = new Map<string, GroupConsensus>();
   /**
+   * The groups of which a member has published a term, an epoch, or a role other than follower.
+   * @internal
+   */
+  readonly groupsWithRoles = new Set<string>();
+  /**
    * Returns the known failures that match a violation.
    * @internal
    */

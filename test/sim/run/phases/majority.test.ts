@@ -157,7 +157,7 @@ describe('the default nemesis', () => {
   it.each([
     ['a declared group', undefined, { store: true }, [id], []],
     ['a group that publishes an epoch', 'epoch', {}, [id], []],
-    ['a group that publishes only a role', 'role', {}, [], ['majority/undeclared']],
+    ['a group that publishes only a role', 'role', {}, [id], []],
     ['an undeclared group', undefined, {}, [], ['majority/undeclared']],
     ['a group that is set to false', 'epoch', { store: false }, [], []],
   ] as const)('with %s that needs all members', (_, publishes, failover, ids, notes) => {
