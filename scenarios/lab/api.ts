@@ -26,7 +26,7 @@ const commonStrategies = ['outage', 'degrade', 'depose-after-response'];
 const stageStrategies: Readonly<Record<StageName, readonly string[]>> = {
   elections: ['duplicate-votes'],
   replication: ['hold-responses', 'reverse-appends', 'deafen-leader'],
-  persistence: ['rare-moment', 'crash-replica', 'missing-sync', 'first-boot'],
+  persistence: ['crash-voter', 'crash-replica', 'missing-sync', 'first-boot'],
   clients: ['late-request', 'late-response', 'confirm-deposed', 'pause-leader'],
   snapshots: ['delay-catch-up', 'late-response', 'snapshot-over-match', 'snapshot-over-conflict'],
 };

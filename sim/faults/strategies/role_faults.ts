@@ -6,13 +6,14 @@
  *     n1  leads, isolated, takes writes . . . . . . . . . . . .  leads again, replicates its old entries
  *     n2                                  leads, isolated, takes a write . . . . . . . . . . . . .  leads
  *
- * Each attack here is a short script that waits for the boundaries `term` and `lead`. It knows no
+ * Each attack here is a short script that waits for the boundaries `term`, `vote` and `lead`. It knows no
  * message types and no timeouts. If a group publishes no roles, its traffic stands in for them (traffic.ts).
  */
 import type { Boundary } from '../../world/boundaries.ts';
 import type { RandomStream } from '../../world/random.ts';
 import type { Script } from '../../world/script.ts';
-import { pauseLeader } from './member_faults.ts';
+import { isApplication } from './disruptor.ts';
+import { pauseLeader, powerLosses } from './member_faults.ts';
 import { type Nemesis, usualDisk } from '../nemesis.ts';
 import type { SeedPlan } from './seed_plan.ts';
 import type { TurnStrategy } from '../strategy.ts';
@@ -29,6 +30,8 @@ class AttackSteps {
   /** Its `members` are the group's. */
   readonly nemesis: Nemesis;
   readonly random: RandomStream;
+  /** Whether an attack has led to an election. */
+  hasElected = false;
   /** Whether a member has published that it leads. */
   hasRoles = false;
   /** The links whose messages are held across the steps, or null. */
@@ -97,6 +100,7 @@ class AttackSteps {
       ? (yield* nemesis.untilBoundary({ kind: 'lead', machine: voters }, electionMsMax))?.machine
       : yield* busiestSender(nemesis, voters, this.random.pick([3, 4, 8, 16]), electionMsMax);
     if (!leader) throw new NoLeader();
+    this.hasElected = true;
     return leader;
   }
 
@@ -277,6 +281,29 @@ function* duplicateVotes(steps: AttackSteps, leader: number): Script {
   nemesis.link(voters, voters, {});
 }
 
+/** Crashes a member just after its vote, in an election that needs every vote. */
+function* crashVoter(steps: AttackSteps, leader: number): Script {
+  const { nemesis } = steps;
+  const voters = steps.quorum([], leader);
+  steps.connectOnly(voters);
+  // Of a program that does not publish its votes, the second member to enter or save a term is the voter.
+  let candidate = 0;
+  const boundary = yield* nemesis.untilBoundary(
+    {
+      kind: steps.hasRoles ? ['vote', 'term'] : 'sync',
+      machine: voters,
+      where: ({ kind, machine }) => kind === 'vote' || machine !== (candidate ||= machine),
+    },
+    electionMsMax,
+  );
+  // A program without a disk never syncs, although it may well elect leaders.
+  if (boundary === null && !steps.hasRoles) return;
+  if (boundary === null) throw new NoLeader();
+  yield* steps.afterMessages(boundary.machine, 'send', steps.random.pick([0, 1, 1]), voters);
+  yield* nemesis.sleep(1);
+  yield* powerLosses(nemesis, boundary.machine);
+}
+
 /** Delivers a leader's messages in reverse order to a follower without which it has no majority. */
 function* reverseAppends(steps: AttackSteps, leader: number): Script {
   const { nemesis, random } = steps;
@@ -356,6 +383,29 @@ function* stallLeader(steps: AttackSteps, leader: number): Script {
   }
 }
 
+/**
+ * Gives the leader a long tail of entries that no other member has, and deposes it. A partition cannot do
+ * that to a leader with a lease, but followers with a stalled disk may still respond to heartbeats.
+ */
+function* starveLeader(steps: AttackSteps): Script {
+  const { nemesis } = steps;
+  // The first tail should follow a common prefix, of which the members may have taken a snapshot.
+  if (!steps.hasElected) yield* nemesis.sleepBetween(1000, 3000);
+  const leader = yield* steps.findLeader();
+  if (leader === 0) return;
+  const followers = nemesis.peers(leader).filter((follower) => nemesis.isUp(follower));
+  for (const follower of followers) nemesis.stallDisk(follower);
+  yield* nemesis.sleepBetween(2000, 5000);
+  steps.connectOnly([]);
+  for (const follower of followers) {
+    nemesis.crash(follower, 'drop');
+    nemesis.releaseDisk(follower);
+  }
+  yield* nemesis.sleep(10);
+  for (const follower of followers) nemesis.restart(follower);
+  yield* steps.elect(followers);
+}
+
 interface Attack {
   readonly name: string;
   /** The fault families that it needs besides `partition`. */
@@ -394,12 +444,24 @@ const attacks: readonly Attack[] = [
     suits: (nemesis) => !nemesis.usesTcp,
     run: reverseAppends,
   },
+  { name: 'crash-voter', families: ['crash'], weight: 2, run: crashVoter },
   { name: 'crash-replica', families: ['crash', 'slowDisk'], weight: 3, run: crashReplica },
   {
     name: 'pause-leader',
     families: ['pause'],
     weight: 2,
     run: ({ nemesis }, leader) => pauseLeader(nemesis, leader),
+  },
+  {
+    name: 'starve-leader',
+    families: ['crash', 'slowDisk'],
+    weight: 10,
+    // etcd has a row of its own for a long tail.
+    suits: (nemesis) =>
+      nemesis.members.every(
+        (member) => isApplication(nemesis, member) && nemesis.disk(member).hasOpenedFiles,
+      ),
+    run: starveLeader,
   },
 ];
 

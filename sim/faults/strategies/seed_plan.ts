@@ -32,7 +32,7 @@ export interface SeedPlan {
 const plans: readonly SeedPlan[] = [
   { strategyCounts: [1, 2], forgetsAtEnd: true, attacks: 'programs', endsAtRareMoment: true },
   { attacks: 'any group', endsAtRareMoment: true },
-  { strategyCounts: [2, 3, 4], hasLongOutage: true },
+  { strategyCounts: [2, 3, 4], hasLongOutage: true, attacks: 'programs' },
   { strategyCounts: [1, 2], prefersRepetition: true },
   { strategyCounts: [1], prefersRepetition: true, attacks: 'any group', endsAtRareMoment: true },
   { hasLongOutage: true, attacks: 'any group' },

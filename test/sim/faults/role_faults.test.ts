@@ -6,6 +6,7 @@ import { attackNames } from '../../../sim/faults/strategies/role_faults.ts';
 import { completeScenario } from '../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import type { RunInfo } from '../../../sim/trace/run_info.ts';
+import { scenarioOf as nodeScenarioOf } from '../runtimes/node/project.ts';
 import { runs } from '../../support/runs.ts';
 
 /** Raft's election, without a log or a disk. It publishes only a role and an epoch. */
@@ -138,10 +139,29 @@ describe('the default nemesis', () => {
   });
 });
 
+it("stalls the disks of a program's followers, and then cuts their power", { tags: 'slow' }, () => {
+  const files = {
+    'member.js': `require('fs').writeFileSync('/data/log', 'a');
+      const role = require('os').hostname().endsWith('1') ? 'leader' : 'follower';
+      console.log('consensus-state', JSON.stringify({ role, term: 1 }));
+      setInterval(() => {}, 900);`,
+  };
+  const scenario = nodeScenarioOf(files, (program) => ({
+    machines: { member: program('member.js', { count: 3 }) },
+    durationMs: 10_000,
+    nemesis: { strategies: ['starve-leader'] },
+  }));
+  const { faultSchedule } = runScenario({ scenario, seed: '1' }).info;
+  const kindsOf = (member: number): string[] =>
+    faultSchedule.filter((each) => 'member' in each && each.member === member).map(({ kind }) => kind);
+  const attack = ['diskStall', 'crash', 'diskRelease', 'restart'];
+  expect([1, 2, 3].map(kindsOf)).toEqual([[], attack, attack]);
+});
+
 it('replays a run of an attack that no longer exists', () => {
   const { faultSchedule, digest } = runScenario({ scenario: scenarioOf({}), seed: '1' }).info;
-  const scenario = scenarioOf({ nemesis: { strategies: ['crash-voter'] } });
+  const scenario = scenarioOf({ nemesis: { strategies: ['promote-laggard'] } });
   expect(faultSchedule).not.toEqual([]);
   expect(runScenario({ scenario, seed: '1', faultSchedule }).info.digest).toBe(digest);
-  expect(() => runScenario({ scenario, seed: '1' })).toThrow('there is no strategy "crash-voter"');
+  expect(() => runScenario({ scenario, seed: '1' })).toThrow('there is no strategy "promote-laggard"');
 });
