@@ -59,6 +59,8 @@ export const v2HistoryBytesMax = 8 * 1024 * 1024;
  * Longest user or role name. This is bbolt's key size limit, and a longer name crashes a real etcd member.
  */
 export const storedNameBytesMax = 32_768;
+/** The longest password that can be set, which is bcrypt's limit. */
+export const passwordBytesMax = 72;
 /**
  * Maximum number of key ranges that a txn reads, compares or deletes, including in nested txns. It equals the
  * most that a txn without nesting can have. etcd's own limit does not add up sibling txns, so a 1 MB request
@@ -189,8 +191,6 @@ export const leaseTtlSecondsMax = 9_000_000_000;
 export const leaseCheckIntervalMs = 500;
 /** Maximum leases revoked per second, spread evenly over the expiry checks (etcd: leaseRevokeRate). */
 export const leaseRevokesPerSecond = 1000;
-/** Revocation of an expired lease is retried after this long (etcd: defaultExpiredleaseRetryInterval). */
-export const leaseRevokeRetryMs = 3000;
 /** Maximum lease revocations in flight per member (etcd: maxPendingRevokes). */
 export const leaseRevokesPendingMax = 16;
 /**

@@ -74,7 +74,7 @@ function exportMember(runName: string | undefined, flags: ExportFlags): number {
   const { clusterState, processes } = clusterOf(run);
   const atNs = clusterState.scheduler.nowNs;
   const process = processes[member - 1] as (typeof processes)[number];
-  const wasUp = process.isUp;
+  const wasUp = process.member !== null;
   if (mode === 'clean' && wasUp && !stopCleanly(run, member)) return exitCodes.failed;
   const random = new RandomStream(`export/${recorded.info.digest}/n${member}/${atNs}`);
   const image = imageAfterCrash(process.disk, mode === 'clean' ? 'keep' : mode, random);
@@ -122,17 +122,17 @@ function matchesRecording({ trace }: Run, recorded: RunFile, path: string): bool
 const terminationNs = 10_000_000_000;
 
 /**
- * Sends a member SIGTERM and runs the simulation until it has exited. Returns false if the member was down,
+ * Sends a member SIGTERM and runs the simulation until it has stopped. Returns false if the member was down,
  * or could not stop cleanly because its disk failed or stalled.
  */
 export function terminateMember(run: Run, number: number): boolean {
   const process = clusterOf(run).processes[number - 1];
-  if (process?.isUp !== true) return false;
-  const member = process.requireMember();
+  const member = process?.member ?? null;
+  if (process === undefined || member === null) return false;
   deterministic(() => {
     // Each export replays the run. After a drain or a transfer, the members' logs would not fit together.
     process.terminate(-1, { skipsRaft: true });
-    run.world.run(run.nowNs + terminationNs, () => !process.isUp);
+    run.world.run(run.nowNs + terminationNs, () => process.member !== member);
   });
   return member.stopped;
 }

@@ -1,4 +1,5 @@
 /** etcd's errors: their exact messages, their gRPC codes, and whether the request may have been applied. */
+import { passwordBytesMax } from '../limits.ts';
 import { authErrors } from '../store/auth/errors.ts';
 
 /** gRPC status codes by name. */
@@ -61,6 +62,7 @@ const keyValueSpecs = {
   duplicateKey: refused('INVALID_ARGUMENT', 'duplicate key given in txn request'),
   /** etcd has this error since 3.5. */
   invalidSortOption: refused('INVALID_ARGUMENT', 'invalid sort option'),
+  passwordTooLong: untranslated(`bcrypt: password length exceeds ${passwordBytesMax} bytes`, 'not-applied'),
   requestTooLarge: refused('INVALID_ARGUMENT', 'request is too large'),
   /**
    * The response exceeds detcd's size limit. etcd has no such error, but its gRPC layer fails an oversized
@@ -110,7 +112,8 @@ const membershipSpecs = {
 
 const serverSpecs = {
   // Caused by the member's state when the request arrived.
-  tooManyRequests: refused('RESOURCE_EXHAUSTED', 'too many requests'),
+  /** As with `memberNotEnoughStarted`, clients do not receive the declared code, RESOURCE_EXHAUSTED. */
+  tooManyRequests: refused('UNKNOWN', 'too many requests'),
   noLeader: refused('UNAVAILABLE', 'no leader'),
   /**
    * Rejects an alarm request that names neither a member nor an alarm type. It would be stored as an empty

@@ -8,18 +8,9 @@ import { decodeBase64Loosely, encodeBase64 } from '../base/base64.ts';
 import { type ByteString, fromText, toText } from '../base/bytes.ts';
 import { jsonDepthMax, jsonValuesMax } from '../limits.ts';
 import { type ErrorResponse, type GrpcCode, grpcCodes } from './errors.ts';
-import {
-  type ClientRequest,
-  type RequestKind,
-  requestKinds,
-  rpcs,
-  snapshotRpc,
-  type SuccessResponse,
-  watchRpc,
-} from './rpcs.ts';
+import { type ClientRequest, type RequestKind, requestKinds, rpcs, snapshotRpc, watchRpc } from './rpcs.ts';
 import type { AnySchema, MessageSchema, NamedField, RawMessage, ValueType } from './schema.ts';
-import type { WatchRequest } from './watch.ts';
-import { bodyOf, requestOf, rpcOf, zeroMessage } from './wire.ts';
+import { requestOf, rpcOf, zeroMessage } from './wire.ts';
 
 const kindByPath: ReadonlyMap<string, RequestKind> = new Map(
   requestKinds.flatMap((kind) => rpcs[kind].httpPaths.map((path) => [path, kind] as const)),
@@ -37,35 +28,19 @@ export function requestFromJson(kind: RequestKind, text: string): ClientRequest 
   return requestOf(kind, messageFromJson(rpcOf(kind).request, text));
 }
 
-/** Encodes a response body. Wrap LeaseKeepAlive responses with `streamLine`, because that RPC is a stream. */
-export function responseToJson(response: SuccessResponse): string {
-  return messageToJson(rpcOf(response.kind).response, bodyOf(response));
-}
-
-/** Decodes a message from the gateway's JSON format. Throws JsonError on invalid input. */
-export function watchRequestFromJson(text: string): WatchRequest {
-  return messageFromJson(watchRpc.request, text);
-}
-
-/** Wraps one response of a streaming RPC. */
-export function streamLine(json: string): string {
-  return `{"result":${json}}\n`;
-}
-
 /** Encodes an error response body. `httpStatusOf` gives the matching status. */
 export function errorToJson(error: ErrorResponse): string {
-  const message = quote(error.message);
-  return `{"error":${message},"message":${message},"code":${error.code}}`;
+  return `{"code":${error.code},"message":${quote(error.message)}}`;
 }
 
 const httpStatuses: ReadonlyMap<GrpcCode, number> = new Map<GrpcCode, number>([
-  [grpcCodes.CANCELLED, 408],
+  [grpcCodes.CANCELLED, 499],
   [grpcCodes.INVALID_ARGUMENT, 400],
   [grpcCodes.DEADLINE_EXCEEDED, 504],
   [grpcCodes.NOT_FOUND, 404],
   [grpcCodes.PERMISSION_DENIED, 403],
   [grpcCodes.RESOURCE_EXHAUSTED, 429],
-  [grpcCodes.FAILED_PRECONDITION, 412],
+  [grpcCodes.FAILED_PRECONDITION, 400],
   [grpcCodes.OUT_OF_RANGE, 400],
   [grpcCodes.UNIMPLEMENTED, 501],
   [grpcCodes.UNAVAILABLE, 503],
@@ -80,7 +55,7 @@ export function httpStatusOf(code: GrpcCode): number {
 // --- Encoding messages as JSON
 
 /**
- * Encodes a message as etcd 3.4's JSON gateway does. Fields keep their .proto names and order, and zero
+ * Encodes a message as etcd's JSON gateway does. Fields keep their .proto names and order, and zero
  * values are omitted. 64-bit integers are strings, bytes are base64 and enums are names. There is no
  * whitespace.
  */
@@ -162,22 +137,33 @@ const shortEscapes: ReadonlyMap<string, string> = new Map([
 
 /**
  * Decodes a message as etcd's gateway does. It accepts .proto or camelCase field names, integers as numbers
- * or strings, and enums by name or number. It treats null as absent, ignores unknown fields, and reads an
- * empty string as {}.
+ * or strings, and enums by name or number. It treats null as absent, and reads an empty string as {}. It
+ * ignores unknown fields, unknown names of enum values, and any text after the message.
  *
  * Throws a JsonError that names the invalid field.
  */
 export function messageFromJson<T>(schema: MessageSchema<T>, text: string, valuesMax = jsonValuesMax): T {
-  const value: JsonValue = text.trim() === '' ? new Map<string, JsonValue>() : parseJson(text, valuesMax);
+  const [value = new JsonObject()] = parseJson(text, valuesMax);
   return fromValue(schema, value, '');
+}
+
+/** Like `messageFromJson`, for the body of a streaming RPC, which has any number of requests in a row. */
+export function messagesFromJson<T>(schema: MessageSchema<T>, text: string): T[] {
+  return Array.from(parseJson(text, jsonValuesMax), (value) => fromValue(schema, value, ''));
 }
 
 function fromValue<T>(schema: MessageSchema<T>, value: JsonValue, path: string): T {
   const object = objectOf(value, path);
   const fields: Record<string, unknown> = {};
+  /** The field of the message's oneof that was given. No message has two oneofs. */
+  let chosen: string | null = null;
   for (const spec of schema.fields) {
-    const member = object.get(spec.name) ?? object.get(spec.camelName) ?? null;
     const at = path === '' ? spec.name : `${path}.${spec.name}`;
+    const member = memberOf(object, spec, at);
+    if (member !== null && spec.presence === 'oneof') {
+      if (chosen !== null) throw new JsonError(`${at}: cannot be given together with ${chosen}`);
+      chosen = spec.name;
+    }
     if (member !== null) fields[spec.name] = fieldFromJson(spec, member, at);
     else if (spec.presence === 'required') fields[spec.name] = absentValue(spec);
   }
@@ -191,8 +177,26 @@ function fromValue<T>(schema: MessageSchema<T>, value: JsonValue, path: string):
   }
 }
 
+/** Returns the value of a field under either of its names, or null if it is absent. */
+function memberOf(
+  object: JsonObject,
+  { name, camelName, type, repeated }: NamedField,
+  path: string,
+): JsonValue {
+  const names = (name === camelName ? [name] : [name, camelName]).filter((each) => object.has(each));
+  if (names.length > 1 || names.some((each) => object.duplicates?.has(each) === true))
+    throw new JsonError(`${path}: the field is given twice`);
+  const value = object.get(name) ?? object.get(camelName) ?? null;
+  return !repeated && isUnknownName(type, value) ? null : value;
+}
+
+/** Whether the value is a name that the enum lacks. Like an unknown field, it is ignored. */
+function isUnknownName(type: ValueType, value: JsonValue): boolean {
+  return type.kind === 'enum' && typeof value === 'string' && !type.names.includes(value);
+}
+
 function objectOf(value: JsonValue, path: string): JsonObject {
-  if (value instanceof Map) return value as JsonObject;
+  if (value instanceof JsonObject) return value;
   throw typeMismatch(path, 'an object', value);
 }
 
@@ -222,7 +226,9 @@ function fieldFromJson(spec: NamedField, value: JsonValue, path: string): unknow
   if (!spec.repeated) return valueFromJson(spec.type, value, path);
   if (!Array.isArray(value)) throw typeMismatch(path, 'an array', value);
   const elements = value as readonly JsonValue[];
-  return elements.map((element, index) => valueFromJson(spec.type, element, `${path}[${index}]`));
+  return elements.flatMap((element, index) =>
+    isUnknownName(spec.type, element) ? [] : [valueFromJson(spec.type, element, `${path}[${index}]`)],
+  );
 }
 
 function valueFromJson(type: ValueType, value: JsonValue, path: string): unknown {
@@ -258,7 +264,7 @@ const bounds: { readonly [Kind in ValueType['kind']]?: readonly [bigint, bigint]
 };
 
 function integer(kind: ValueType['kind'], value: JsonValue, path: string): bigint {
-  const parsed = typeof value === 'string' && /^-?(?:0|[1-9]\d{0,19})$/.test(value) ? BigInt(value) : value;
+  const parsed = typeof value === 'string' ? integerOf(value) : value;
   const [min, max] = bounds[kind] ?? [0n, 0n];
   if (typeof parsed !== 'bigint' || parsed < min || parsed > max) {
     throw typeMismatch(path, `an integer from ${min} to ${max}`, value);
@@ -306,17 +312,19 @@ export class JsonError extends Error {
   override readonly name = 'JsonError';
 }
 
-type JsonObject = ReadonlyMap<string, JsonValue>;
+class JsonObject extends Map<string, JsonValue> {
+  /** The names that occur more than once, if any. The map has the last value of each. */
+  duplicates: Set<string> | undefined;
+}
 
 /**
- * A parsed JSON value. An integer literal of up to 20 characters becomes a `bigint`, and any other number a
- * `number`.
+ * A parsed JSON value. A number becomes a `bigint` if `integerOf` accepts it, and otherwise a `number`.
  */
 type JsonValue = null | boolean | number | bigint | string | readonly JsonValue[] | JsonObject;
 
-/** Parses JSON. Unlike JSON.parse, it preserves 64-bit integers as bigints. Throws JsonError. */
-export function parseJson(text: string, valuesMax = Infinity): JsonValue {
-  return new Parser(text, valuesMax).document();
+/** Parses JSON values in a row. Unlike JSON.parse, it preserves 64-bit integers. Throws JsonError. */
+export function parseJson(text: string, valuesMax = Infinity): Iterable<JsonValue> {
+  return new Parser(text, valuesMax).values();
 }
 
 class Parser {
@@ -329,11 +337,9 @@ class Parser {
     this.valuesLeft = valuesMax;
   }
 
-  document(): JsonValue {
-    const value = this.value(0);
-    this.space();
-    if (this.at < this.text.length) throw this.error('unexpected text after the value');
-    return value;
+  /** Yields the values of a text that has any number of them. Each is parsed only when it is requested. */
+  *values(): Generator<JsonValue, undefined> {
+    for (this.space(); this.at < this.text.length; this.space()) yield this.value(0);
   }
 
   private error(what: string): JsonError {
@@ -374,12 +380,13 @@ class Parser {
   }
 
   private object(depth: number): JsonObject {
-    const members = new Map<string, JsonValue>();
+    const members = new JsonObject();
     if (this.take('}')) return members;
     do {
       this.expect('"');
       const name = this.string();
       this.expect(':');
+      if (members.has(name)) (members.duplicates ??= new Set()).add(name);
       members.set(name, this.value(depth + 1));
     } while (this.take(','));
     this.expect('}');
@@ -400,8 +407,7 @@ class Parser {
     const match = numberPattern.exec(this.text);
     if (match === null) throw this.error(this.at < this.text.length ? 'expected a value' : 'unexpected end');
     this.at = numberPattern.lastIndex;
-    const [digits, fraction] = match;
-    return fraction === '' && digits.length <= integerDigitsMax ? BigInt(digits) : Number(digits);
+    return integerOf(match[0]) ?? Number(match[0]);
   }
 
   /** Parses a string whose opening quote has been consumed. */
@@ -443,9 +449,20 @@ const literals: readonly (readonly [string, null | boolean])[] = [
 ];
 
 /**
- * The longest integer literal that is parsed as a bigint, enough for any 64-bit integer. The limit matters
+ * The most digits of a number that is parsed as a bigint, enough for any 64-bit integer. The limit matters
  * because BigInt parsing is quadratic: 4 MB of digits takes 13 s.
  */
 const integerDigitsMax = 20;
 
-const numberPattern = /-?(?:0|[1-9]\d*)((?:\.\d+)?(?:[eE][+-]?\d+)?)/y;
+const numberPattern = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
+const shortNumberParts = /^(-?(?:0|[1-9]\d{0,19}))(?:\.(\d{1,20}))?(?:[eE]([+-]?\d{1,3}))?$/;
+
+/** Returns the value of a JSON number if it is an integer, such as `100`, `100.0` or `1e2`. Otherwise null. */
+function integerOf(text: string): bigint | null {
+  const [, whole, fraction = '', exponent = '0'] = shortNumberParts.exec(text) ?? [];
+  const shift = Number(exponent) - fraction.length;
+  if (whole === undefined || Math.abs(shift) > integerDigitsMax) return null;
+  const [digits, scale] = [BigInt(whole + fraction), BigInt(`1${'0'.repeat(Math.abs(shift))}`)];
+  if (shift >= 0) return digits * scale;
+  return digits % scale === 0n ? digits / scale : null;
+}

@@ -8,7 +8,13 @@
  */
 import { type ByteString, emptyByteString, toText } from '../base/bytes.ts';
 import { SortedMap } from '../base/sorted_map.ts';
-import { storedNameBytesMax, txnOperationsMax, txnOperationsWithNestedMax, txnRangesMax } from '../limits.ts';
+import {
+  passwordBytesMax,
+  storedNameBytesMax,
+  txnOperationsMax,
+  txnOperationsWithNestedMax,
+  txnRangesMax,
+} from '../limits.ts';
 import { isValidPermission } from '../store/auth/permissions.ts';
 import { coversAny, keyRange, KeySet, noLease } from '../store/mvcc/revision.ts';
 import * as auth from './auth.ts';
@@ -452,7 +458,10 @@ export function validateRequest(
       return isNone ? errors.alarmNotGiven : null;
     }
     case 'user_add':
+      if (isPasswordTooLong(request)) return errors.passwordTooLong;
       return request.user_add.name.length > storedNameBytesMax ? errors.requestTooLarge : null;
+    case 'user_change_password':
+      return isPasswordTooLong(request) ? errors.passwordTooLong : null;
     case 'role_add':
       return request.role_add.name.length > storedNameBytesMax ? errors.requestTooLarge : null;
     case 'role_grant_permission': {
@@ -479,13 +488,22 @@ function checkOp(op: RequestOp, operationsMax: number): ErrorResponse | null {
   return null;
 }
 
-/**
- * Validates a range request. An unknown sort order means no sorting. An unknown sort target crashes etcd 3.4,
- * so it is rejected, as in 3.5.
- */
+/** Returns the password that the request sets, or null if it sets none. */
+export function newPasswordOf(request: ClientRequest): ByteString | null {
+  if (request.kind === 'user_change_password')
+    return request.user_change_password.password ?? emptyByteString;
+  if (request.kind !== 'user_add' || request.user_add.options?.no_password === true) return null;
+  return request.user_add.password ?? emptyByteString;
+}
+
+function isPasswordTooLong(request: ClientRequest): boolean {
+  return (newPasswordOf(request)?.length ?? 0) > passwordBytesMax;
+}
+
+/** Validates a range request. The decoders leave an unknown value of an enum as a number. */
 function checkRange({ key, sort_order, sort_target }: kv.RangeRequest): ErrorResponse | null {
   if (key.length === 0) return errors.emptyKey;
-  return typeof sort_target === 'number' && typeof sort_order !== 'number' ? errors.invalidSortOption : null;
+  return typeof sort_target === 'number' || typeof sort_order === 'number' ? errors.invalidSortOption : null;
 }
 
 /**

@@ -42,9 +42,14 @@ export function decodeBase64(text: string): ByteString | null {
   return decode(withoutPadding(text), standard);
 }
 
-/** Decodes base64 as Go's encoding/json does: skips line breaks and ignores trailing bits. */
+/**
+ * Decodes base64 as Go's protojson does. It takes either alphabet, with or without padding, skips line breaks
+ * and ignores trailing bits.
+ */
 export function decodeBase64Loosely(text: string): ByteString | null {
-  return decode(withoutPadding(text.replace(/[\r\n]/g, '')), standard, true);
+  const letters = text.replace(/[\r\n]/g, '');
+  const alphabet = /[-_]/.test(letters) ? urlSafe : standard;
+  return decode(letters.endsWith('=') ? withoutPadding(letters) : letters, alphabet, true);
 }
 
 /** Strips the padding. If the length is not a multiple of 4, returns a string that `decode` rejects. */

@@ -22,7 +22,7 @@ import {
 import { type NodeId, type NodeIdTable, noNode } from '../base/ids.ts';
 import { enumNumber, ProtobufReader, ProtobufWriter } from '../base/protobuf.ts';
 import { type BugSwitches, noBugs } from '../bugs.ts';
-import { learnersMax } from '../limits.ts';
+import { learnersMax, requestTimeoutMsOf } from '../limits.ts';
 import type { Snapshot } from '../raft/entry.ts';
 import { type ConfChange, ConfChangeType } from '../raft/membership.ts';
 import type { Backend, BatchTx, ConsistentIndex } from '../storage/backend/backend.ts';
@@ -102,6 +102,8 @@ export class MemberState {
     const { bugs, failpoint } = config;
     this.lessor = new Lessor({
       minTtl: parts.minTtl,
+      // etcd's request timeout follows from the election timeout, which is all that the checkers know.
+      revokeRetryMs: requestTimeoutMsOf(config.electionTicks * config.heartbeatIntervalMs),
       checkpoints: config.leaseCheckpoints,
       checkpointIntervalMs: config.leaseCheckpointMs,
       checkpointBatchMax: config.leaseCheckpointBatchMax,

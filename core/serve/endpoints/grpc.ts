@@ -66,7 +66,7 @@ function unaryMethods(host: ServedMember, credentials: Credentials): readonly Se
       if (response.kind === 'error') call.end(response);
       else if (host.unread.admit(call.socket, response, (release) => call.whenFlushed(release)))
         call.respond(bodyOf(response));
-      else call.end(errors.tooManyRequests);
+      else call.end(errors.responseTooLarge);
     };
     call.onRequest = (request) => {
       if (requiresLeader(call) && host.member.leader === noNode) respond(errors.noLeader);

@@ -3,18 +3,10 @@
  * /version. The handlers for /metrics and /v2 are passed in.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { errors } from '../../api/errors.ts';
-import {
-  httpStatusOf,
-  JsonError,
-  requestFromJson,
-  responseToJson,
-  routeOf,
-  streamLine,
-  watchRequestFromJson,
-} from '../../api/json.ts';
+import { errors, grpcCodes } from '../../api/errors.ts';
+import { JsonError, messagesFromJson, requestFromJson, routeOf } from '../../api/json.ts';
 import type { SnapshotResponse } from '../../api/maintenance.ts';
-import { type ClientResponse, type RequestKind, snapshotRpc, watchRpc } from '../../api/rpcs.ts';
+import { type ClientResponse, type RequestKind, rpcs, snapshotRpc, watchRpc } from '../../api/rpcs.ts';
 import { bodyOf, rpcOf } from '../../api/wire.ts';
 import { type ByteString, hexDigits } from '../../base/bytes.ts';
 import { cleanPath } from '../../store/v2/tree.ts';
@@ -29,6 +21,7 @@ import {
   sendText,
   beginStream,
   createBodyWriter,
+  failStream,
   type HttpHandler,
   invalidArgument,
   notFound,
@@ -36,7 +29,6 @@ import {
   readBody,
   refuse,
   sendMessage,
-  streamError,
   streamLineChunks,
   whenClosed,
 } from './reply.ts';
@@ -245,11 +237,11 @@ export class Gateway {
   private async serve(request: IncomingMessage, response: ServerResponse, path: string): Promise<void> {
     const route = routeOf(path);
     if (route === null && !this.locks.has(path)) {
-      sendText(response, 404, 'Not Found\n');
+      refuse(response, { kind: 'error', code: grpcCodes.NOT_FOUND, message: 'Not Found' });
       return;
     }
     if (request.method !== 'POST') {
-      sendText(response, 405, 'Method Not Allowed\n');
+      refuse(response, { kind: 'error', code: grpcCodes.UNIMPLEMENTED, message: 'Method Not Allowed' });
       return;
     }
     const bytes = await readBody(request, response);
@@ -259,6 +251,7 @@ export class Gateway {
     try {
       if (route === null) await this.locks.serve(path, body, token, response);
       else if (route === 'watch') this.watch(body, token, response);
+      else if (route === 'lease_keep_alive') await this.keepAlive(body, token, response);
       else if (route === 'snapshot') await this.snapshot(token, response);
       else this.call(route, body, token, response);
     } catch (error) {
@@ -275,24 +268,35 @@ export class Gateway {
     response: ServerResponse,
   ): void {
     this.host.call(requestFromJson(kind, body), token, (result: ClientResponse) => {
-      if (result.kind === 'error') {
-        if (kind === 'lease_keep_alive') sendJson(response, httpStatusOf(result.code), streamError(result));
-        else refuse(response, result);
-        return;
-      }
       const { scheduler, unread } = this.host;
-      if (kind === 'lease_keep_alive') {
-        response.setHeader('Grpc-Metadata-Content-Type', 'application/grpc');
-        // LeaseKeepAlive is a stream in gRPC, so its single response uses the stream format.
-        sendJson(response, 200, streamLine(responseToJson(result)));
-      } else if (unread.admit(response.req.socket, result, (release) => whenClosed(response, release)))
+      if (result.kind === 'error') refuse(response, result);
+      else if (unread.admit(response.req.socket, result, (release) => whenClosed(response, release)))
         sendMessage(scheduler, response, rpcOf(kind).response, bodyOf(result));
-      else refuse(response, errors.tooManyRequests);
+      else refuse(response, errors.responseTooLarge);
     });
   }
 
+  /** Renews the leases in turn. The stream ends after the last response, or at the first error. */
+  private async keepAlive(
+    body: string,
+    token: ByteString | undefined,
+    response: ServerResponse,
+  ): Promise<void> {
+    const rpc = rpcs.lease_keep_alive;
+    const requests = messagesFromJson(rpc.request, body);
+    const writer = createBodyWriter(this.host.scheduler, response);
+    for (const lease_keep_alive of requests) {
+      const result = await this.host.request({ kind: 'lease_keep_alive', lease_keep_alive }, token);
+      if (response.destroyed) return;
+      if (result.kind === 'error') return failStream(response, writer, result);
+      beginStream(response);
+      writer.write(result, streamLineChunks(rpcOf(result.kind).response, bodyOf(result)));
+    }
+    writer.end();
+  }
+
   private watch(body: string, token: ByteString | undefined, response: ServerResponse): void {
-    const first = watchRequestFromJson(body);
+    const requests = messagesFromJson(watchRpc.request, body);
     const writer = createBodyWriter(this.host.scheduler, response);
     let isOpen = true;
     const watch = this.host.openWatch(
@@ -306,8 +310,7 @@ export class Gateway {
         },
         onClosed(reason) {
           isOpen = false;
-          beginStream(response);
-          writer.end(streamError(errorOfReason(reason)));
+          failStream(response, writer, errorOfReason(reason));
         },
       },
       token,
@@ -316,7 +319,7 @@ export class Gateway {
       if (isOpen) watch.close();
       isOpen = false;
     });
-    if (isOpen) watch.request(first);
+    for (const request of requests) if (isOpen) watch.request(request);
   }
 
   private async snapshot(token: ByteString | undefined, response: ServerResponse): Promise<void> {
@@ -330,9 +333,7 @@ export class Gateway {
       await sendSnapshot(snapshotChunks(this.host, token), write, gone);
       writer.end();
     } catch (failure) {
-      const error = snapshotError(failure);
-      if (response.headersSent) writer.end(streamError(error));
-      else refuse(response, error);
+      failStream(response, writer, snapshotError(failure));
     }
   }
 }

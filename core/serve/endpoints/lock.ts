@@ -21,7 +21,7 @@ import { errorOfReason, RequestFailure } from '../config/errors.ts';
 import type { ServedMember } from '../host/member_host.ts';
 import type { Credentials } from './grpc.ts';
 import { type Call, methodOf, served, type ServedMethod } from './grpc_server.ts';
-import { beginStream, createBodyWriter, sendMessage, streamError, streamLineChunks } from './reply.ts';
+import { beginStream, createBodyWriter, failStream, sendMessage, streamLineChunks } from './reply.ts';
 
 const headerField = message(1, responseHeader);
 
@@ -461,7 +461,7 @@ export class LockGateway {
         afterQueued: (then) => writer.afterQueued(then),
       });
     } catch (failure) {
-      if (!client.isAborted) writer.end(streamError(asFailure(failure).response));
+      if (!client.isAborted) failStream(response, writer, asFailure(failure).response);
     }
   }
 }
@@ -485,11 +485,11 @@ class SessionClient {
 
   /**
    * Sends a request to the local member and returns the response body. Rejects with RequestFailure on an
-   * error response.
+   * error response. As in etcd, these services pass on its message, but not its code.
    */
   async call<Kind extends RequestKind>(kind: Kind, body: RequestBodies[Kind]): Promise<ResponseBodies[Kind]> {
     const result = await this.host.request(requestOf(kind, body), this.token);
-    if (result.kind === 'error') throw new RequestFailure(result);
+    if (result.kind === 'error') throw new RequestFailure({ ...result, code: grpcCodes.UNKNOWN });
     return (result as unknown as Readonly<Record<Kind, ResponseBodies[Kind]>>)[kind];
   }
 

@@ -105,11 +105,11 @@ export function readBody(request: IncomingMessage, response: ServerResponse): Pr
   return new Promise((resolve) => clientBodies.read(request, bodyBytesMax, refuseLarge, resolve));
 }
 
-/** Writes the headers of a stream with one JSON response per line. */
-export function beginStream(response: ServerResponse): void {
+/** Writes the headers of a stream with one JSON response per line, unless it has begun. */
+export function beginStream(response: ServerResponse, status = 200): void {
   if (response.headersSent) return;
   const type = { 'Content-Type': 'application/json', 'Grpc-Metadata-Content-Type': 'application/grpc' };
-  response.writeHead(200, type);
+  response.writeHead(status, type);
 }
 
 /** Creates the writer of a response's body. */
@@ -132,7 +132,7 @@ export function sendMessage<T>(
   writer.end();
 }
 
-/** Encodes one response of a streaming RPC like `streamLine`, but in chunks. */
+/** Encodes one response of a streaming RPC as a line, in chunks. */
 export function* streamLineChunks<T>(schema: MessageSchema<T>, message: T): Generator<string> {
   yield '{"result":';
   yield* jsonChunks(schema, message);
@@ -157,6 +157,8 @@ export function whenClosed(response: ServerResponse, then: () => void): void {
 }
 
 export function refuse(response: ServerResponse, error: ErrorResponse): void {
+  if (error.code === grpcCodes.UNAUTHENTICATED && !response.headersSent)
+    response.setHeader('WWW-Authenticate', error.message);
   sendJson(response, httpStatusOf(error.code), errorToJson(error));
 }
 
@@ -164,9 +166,8 @@ export function invalidArgument(message: string): ErrorResponse {
   return { kind: 'error', code: grpcCodes.INVALID_ARGUMENT, message };
 }
 
-/** Formats the last line of a stream that ends with an error. */
-export function streamError(error: ErrorResponse): string {
-  const { code, message } = error;
-  const http_code = httpStatusOf(code);
-  return `${JSON.stringify({ error: { grpc_code: code, http_code, message, http_status: '' } })}\n`;
+/** Ends a stream with an error. If it is the stream's first line, it also decides the HTTP status. */
+export function failStream(response: ServerResponse, writer: ResponseWriter, error: ErrorResponse): void {
+  beginStream(response, httpStatusOf(error.code));
+  writer.end(`{"error":${errorToJson(error)}}\n`);
 }

@@ -14,7 +14,7 @@
 import { availableParallelism } from 'node:os';
 import type { Worker } from 'node:worker_threads';
 import { errors } from '../../api/errors.ts';
-import type { ClientRequest, ClientResponse } from '../../api/rpcs.ts';
+import { type ClientRequest, type ClientResponse, newPasswordOf } from '../../api/rpcs.ts';
 import { assertDefined } from '../../base/assert.ts';
 import { type ByteString, emptyByteString, fromText, toText } from '../../base/bytes.ts';
 import type { PasswordHasher } from '../../store/auth/tokens.ts';
@@ -150,14 +150,6 @@ function refusing(respond: Respond): (failure: unknown) => void {
 
 function isRefused(response: ClientResponse): boolean {
   return response.kind === 'error' && response.message === errors.authFailed.message;
-}
-
-/** Returns the password that the request sets, or null if it sets none. */
-function newPasswordOf(request: ClientRequest): ByteString | null {
-  if (request.kind === 'user_change_password')
-    return request.user_change_password.password ?? emptyByteString;
-  if (request.kind !== 'user_add' || request.user_add.options?.no_password === true) return null;
-  return request.user_add.password ?? emptyByteString;
 }
 
 /**

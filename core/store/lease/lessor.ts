@@ -22,8 +22,8 @@ import {
   leaseCheckIntervalMs,
   leaseCheckpointBatchMax,
   leaseCheckpointIntervalMs,
-  leaseRevokeRetryMs,
   leaseRevokesPerSecond,
+  requestTimeoutMs,
   leaseStalledTicks,
   leaseTtlSecondsMax,
   nsPerMs,
@@ -49,6 +49,8 @@ import { TimeHeap } from './time_heap.ts';
 export interface LessorOptions {
   /** Minimum TTL in seconds. Shorter TTLs are raised to it. See `minimumTtl`. */
   readonly minTtl: number;
+  /** The time after which a revocation is retried. Default: etcd's default request timeout. */
+  readonly revokeRetryMs?: number;
   /**
    * Periodically checkpoint remaining TTLs to the log (etcd 3.4: --experimental-enable-lease-checkpoint).
    * Default: false.
@@ -65,6 +67,7 @@ export interface LessorOptions {
 export class Lessor implements LeaseAttachments {
   private readonly options: LessorOptions;
   private readonly bugs: BugSwitches;
+  private readonly revokeRetryMs: number;
   private readonly checkpointIntervalMs: number;
   private readonly checkpointBatchMax: number;
   private backend: LeaseBackend | null = null;
@@ -78,6 +81,7 @@ export class Lessor implements LeaseAttachments {
     assert(options.minTtl > 0, `minTtl must be positive, got ${options.minTtl} s`);
     this.options = options;
     this.bugs = options.bugs ?? noBugs;
+    this.revokeRetryMs = options.revokeRetryMs ?? requestTimeoutMs;
     this.checkpointIntervalMs = options.checkpointIntervalMs ?? leaseCheckpointIntervalMs;
     this.checkpointBatchMax = options.checkpointBatchMax ?? leaseCheckpointBatchMax;
   }
@@ -290,7 +294,7 @@ export class Lessor implements LeaseAttachments {
   /**
    * Returns the expired leases to revoke through the log, earliest first, up to the revoke rate limit. Call
    * it every `leaseCheckIntervalMs`. A proposal may be lost, so a lease that still exists after
-   * `leaseRevokeRetryMs` is returned again. Empty unless this member is the leader.
+   * `revokeRetryMs` is returned again. Empty unless this member is the leader.
    */
   takeExpired(nowNs: number): LeaseId[] {
     const limit = (leaseRevokesPerSecond * leaseCheckIntervalMs) / 1000;
@@ -299,7 +303,7 @@ export class Lessor implements LeaseAttachments {
     for (let due = this.expiries.first; due !== undefined && due.atMs <= nowMs; due = this.expiries.first) {
       if (expired.length === limit) break;
       expired.push(due.id);
-      this.expiries.set(due.id, nowMs + leaseRevokeRetryMs);
+      this.expiries.set(due.id, nowMs + this.revokeRetryMs);
     }
     return expired;
   }

@@ -147,6 +147,8 @@ const optionsSchema = z
     ...Object.fromEntries(
       Object.keys(memberLimits).map((name) => [name, name.endsWith('Ms') ? amount : limit]),
     ),
+    startMs: wholeNumber(0, durationMsMax),
+    exitMs: wholeNumber(0, durationMsMax),
     preVote: z.boolean(),
     electionTicks: wholeNumber(5),
     strictReconfiguration: z.boolean(),

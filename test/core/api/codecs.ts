@@ -28,3 +28,7 @@ export function decodeRaftRequest(bytes: Uint8Array): InternalRaftRequest {
     `InternalRaftRequest: no request in it${entry.fields.length > 0 ? `, fields ${entry.fields.join(', ')}` : ''}`,
   );
 }
+
+export function responseToJson(response: SuccessResponse): string {
+  return messageToJson(rpcOf(response.kind).response, bodyOf(response));
+}

@@ -1,19 +1,14 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { errors } from '../../../core/api/errors.ts';
-import {
-  errorToJson,
-  httpStatusOf,
-  requestFromJson,
-  responseToJson,
-  streamLine,
-} from '../../../core/api/json.ts';
+import { errorToJson, requestFromJson } from '../../../core/api/json.ts';
 import { encodeRaftRequest, isRaftRequest, readRaftEntry } from '../../../core/api/raft_request.ts';
 import { type ClientRequest, requestKinds, rpcs, validateRequest } from '../../../core/api/rpcs.ts';
 import { decodeResponse, encodeRequest } from '../../../core/api/wire.ts';
 import { fromText } from '../../../core/base/bytes.ts';
 import { GrpcSession } from '../../support/etcd_grpc.ts';
 import { EtcdProcess, hasEtcd } from '../../support/etcd_process.ts';
-import { encodeResponse, requestToJson, responseFromJson } from './codecs.ts';
+import { asEtcd34, httpStatusIn34 } from '../../support/since_etcd34.ts';
+import { encodeResponse, requestToJson, responseFromJson, responseToJson } from './codecs.ts';
 import { type Call, calls, rootCalls } from './gateway_calls.ts';
 import { hex, normalEntries, withoutHeader } from './oracle.ts';
 
@@ -55,7 +50,7 @@ describe.runIf(hasEtcd)('the gateway of a real etcd', () => {
     const { status, body: text } = await etcd.request('POST', path, json, headers);
     // etcd derives a member id from the URLs and the current second, so a duplicate add fails with "member
     // exists" only within the same second. If that second has passed, repeat both adds.
-    if (error === 'memberExists' && text === errorToJson(errors.peerUrlExists) && added !== null) {
+    if (error === 'memberExists' && text === asEtcd34(errorToJson(errors.peerUrlExists)) && added !== null) {
       await etcd.call('cluster/member/remove', { ID: added.id });
       await settle();
       await send(added.call, token);
@@ -63,12 +58,12 @@ describe.runIf(hasEtcd)('the gateway of a real etcd', () => {
     }
     if (request.kind === 'member_add' && status === 200) added = { call, id: JSON.parse(text).member.ID };
     if (error !== undefined) {
-      expect(text, `${path} ${json}`).toBe(errorToJson(errors[error]));
-      expect(status, `${path} ${json}`).toBe(httpStatusOf(errors[error].code));
+      expect(text, `${path} ${json}`).toBe(asEtcd34(errorToJson(errors[error])));
+      expect(status, `${path} ${json}`).toBe(httpStatusIn34(errors[error]));
     } else {
       const body = unary(request.kind) ? text : text.slice('{"result":'.length, -2);
       const printed = responseToJson(responseFromJson(request.kind, body));
-      expect(unary(request.kind) ? printed : streamLine(printed), `${path} ${json}`).toBe(text);
+      expect(unary(request.kind) ? printed : `{"result":${printed}}\n`, `${path} ${json}`).toBe(text);
       expect(status).toBe(200);
     }
     if (goesThroughTheLog(call)) proposed.push(request);

@@ -6,16 +6,14 @@ import {
   httpStatusOf,
   JsonError,
   parseJson,
+  messagesFromJson,
   messageToJson,
   requestFromJson,
-  responseToJson,
-  streamLine,
-  watchRequestFromJson,
 } from '../../../core/api/json.ts';
 import { type RequestKind, snapshotRpc, watchRpc } from '../../../core/api/rpcs.ts';
 import { decodeBase64Loosely, encodeBase64 } from '../../../core/base/base64.ts';
 import { type ByteString, fromText } from '../../../core/base/bytes.ts';
-import { requestToJson, responseFromJson } from './codecs.ts';
+import { requestToJson, responseFromJson, responseToJson } from './codecs.ts';
 
 const member = '"cluster_id":"6012025715201963436","member_id":"6662698563040693991"';
 
@@ -77,7 +75,7 @@ describe('JSON responses', () => {
         },
       ],
     });
-    expect(streamLine(line)).toBe(
+    expect(`{"result":${line}}\n`).toBe(
       `{"result":{"header":{${member},"revision":"2","raft_term":"2"},"events":[{"kv":{"key":"Zm9v",` +
         '"create_revision":"2","mod_revision":"2","version":"1","value":"YmFy"}},' +
         '{"type":"DELETE","kv":{"key":"Zm9v","mod_revision":"3"}}]}}\n',
@@ -92,11 +90,9 @@ describe('JSON responses', () => {
   });
 
   it('include the message and code of an error', () => {
-    expect(errorToJson(errors.leaseExists)).toBe(
-      '{"error":"etcdserver: lease already exists","message":"etcdserver: lease already exists","code":9}',
-    );
+    expect(errorToJson(errors.leaseExists)).toBe('{"code":9,"message":"etcdserver: lease already exists"}');
     const statuses = [errors.leaseExists, errors.leaseNotFound, errors.permissionDenied, errors.authFailed];
-    expect(statuses.map(({ code }) => httpStatusOf(code))).toEqual([412, 404, 403, 400]);
+    expect(statuses.map(({ code }) => httpStatusOf(code))).toEqual([400, 404, 403, 400]);
     expect([errors.noLeader, errors.noPasswordUser].map(({ code }) => httpStatusOf(code))).toEqual([
       503, 500,
     ]);
@@ -121,7 +117,7 @@ describe('requests in JSON', () => {
     for (const text of [
       '{"key":"Zm9v","range_end":"Zw==","limit":5,"sort_order":"DESCEND","sort_target":"MOD"}',
       ' { "key" : "Zm9v", "rangeEnd":"Zw==","limit":"5","sortOrder":2,"sortTarget":3, "nosuch":[{}] }\n',
-      '{"key":"Zm9v","range_end":null,"rangeEnd":"Zw==","limit":"5","sortOrder":2,"sortTarget":3,"revision":null}',
+      '{"key":"Zm9v","rangeEnd":"Zw==","limit":"5","sortOrder":2,"sortTarget":3,"revision":null}',
     ]) {
       expect(requestFromJson('range', text)).toEqual(wanted);
     }
@@ -149,27 +145,28 @@ describe('requests in JSON', () => {
   });
 
   it('decode the watch request oneof', () => {
-    expect(watchRequestFromJson('{"createRequest":{"key":"YQ==","filters":["NODELETE",0]}}')).toEqual({
-      kind: 'create',
-      create: { key: 'a', filters: ['NODELETE', 'NOPUT'] },
-    });
-    expect(watchRequestFromJson('{"progress_request":{}}')).toEqual({ kind: 'progress', progress: {} });
+    const body = '{"createRequest":{"key":"YQ==","filters":["NODELETE","OTHER",0]}}\n{"progress_request":{}}';
+    expect(messagesFromJson(watchRpc.request, body)).toEqual([
+      { kind: 'create', create: { key: 'a', filters: ['NODELETE', 'NOPUT'] } },
+      { kind: 'progress', progress: {} },
+    ]);
   });
 
   const invalidRequests: readonly (readonly [RequestKind, string, string])[] = [
     ['range', '{"key":"!!"}', 'key: expected base64, found "!!"'],
-    ['range', '{"key":"Zm8"}', 'key: expected base64, found "Zm8"'],
+    ['range', '{"key":"Zg="}', 'key: expected base64, found "Zg="'],
+    ['range', '{"key":"","key":""}', 'key: the field is given twice'],
     ['range', '{"key":5}', 'key: expected base64, found 5'],
     [
       'range',
       '{"limit":"x"}',
       'limit: expected an integer from -9223372036854775808 to 9223372036854775807, found "x"',
     ],
-    ['range', '{"limit":1.0}', 'limit: expected an integer from'],
+    ['range', '{"limit":1.5}', 'limit: expected an integer from'],
     ['range', '{"limit":9223372036854775808}', 'found 9223372036854775808'],
     ['range', '{"limit":true}', 'limit: expected an integer from'],
     ['range', '{"keysOnly":"true"}', 'keys_only: expected true or false, found "true"'],
-    ['range', '{"sort_order":"ASC"}', 'sort_order: expected one of NONE, ASCEND, DESCEND, found "ASC"'],
+    ['range', '{"sort_order":true}', 'sort_order: expected one of NONE, ASCEND, DESCEND, found true'],
     [
       'range',
       '{"sort_order":4294967296}',
@@ -180,7 +177,7 @@ describe('requests in JSON', () => {
     ['member_add', '{"peerURLs":[1]}', 'peerURLs[0]: expected a string, found 1'],
     [
       'role_grant_permission',
-      '{"perm":{"permType":"X"}}',
+      '{"perm":{"permType":[]}}',
       'perm.permType: expected one of READ, WRITE, READWRITE',
     ],
     ['role_grant_permission', '{"perm":[]}', 'perm: expected an object, found an array'],
@@ -192,7 +189,6 @@ describe('requests in JSON', () => {
     ['put', '[]', 'message: expected an object, found an array'],
     ['put', '{"key":"YQ=="', 'JSON at character 13: expected }'],
     ['put', '{"key"}', 'JSON at character 6: expected :'],
-    ['put', '{} {}', 'JSON at character 3: unexpected text after the value'],
     ['put', '{"key":"\\x"}', 'an unknown escape in a string'],
     ['put', '{"key":"a\nb"}', 'a control character or'],
     ['put', '{"key":', 'JSON at character 7: unexpected end'],
@@ -217,7 +213,7 @@ describe('the JSON reader', () => {
     fc.assert(
       fc.property(fc.json({ maxDepth: 4 }), fc.constantFrom(0, 2), (text, indent) => {
         const wanted: unknown = JSON.parse(text);
-        const read = plain(parseJson(JSON.stringify(wanted, null, indent)));
+        const read = plain([...parseJson(JSON.stringify(wanted, null, indent))][0]);
         expect(JSON.stringify(read)).toBe(JSON.stringify(wanted));
       }),
     );
@@ -240,7 +236,7 @@ describe('the JSON reader', () => {
           }
           let taken = true;
           try {
-            parseJson(changed);
+            taken = [...parseJson(changed)].length === 1;
           } catch (error) {
             expect(error).toBeInstanceOf(JsonError);
             taken = false;
@@ -253,7 +249,7 @@ describe('the JSON reader', () => {
   });
 
   it('rejects deep nesting without overflowing the stack', () => {
-    expect(() => parseJson('['.repeat(1_000_000))).toThrow(/nested deeper than/);
+    expect(() => [...parseJson('['.repeat(1_000_000))]).toThrow(/nested deeper than/);
     expect(() => requestFromJson('txn', '{"success":[{"request_txn":'.repeat(600))).toThrow(JsonError);
   });
 });
@@ -272,7 +268,7 @@ describe('base64', () => {
 
   it('skips line breaks and rejects invalid characters and lengths', () => {
     expect(decodeBase64Loosely('Zm\r\n9v\n')).toBe('foo');
-    for (const text of ['Zm9', 'Z', 'Zm9v=', '====', '_w==', 'Zm 9v', 'Z==='])
+    for (const text of ['Zg=', 'Z', 'Zm9v=', '====', '_+==', 'Zm 9v', 'Z==='])
       expect(decodeBase64Loosely(text), text).toBeNull();
   });
 });

@@ -60,7 +60,7 @@ describe('validation before proposing', () => {
       range: { key: fromText('a'), sort_order, sort_target: 9 },
     });
     expect(validateRequest(txn([sorted('NONE')]))).toBe(errors.invalidSortOption);
-    expect(validateRequest(sorted(7))).toBeNull();
+    expect(validateRequest(sorted(7))).toBe(errors.invalidSortOption);
   });
 
   it('counts at most 128 operations over nesting', () => {
@@ -203,7 +203,7 @@ describe('errors', () => {
     });
     expect(errors.tooManyRequests).toEqual({
       kind: 'error',
-      code: 8,
+      code: 2,
       message: 'etcdserver: too many requests',
     });
     expect(errors.timeout).toEqual({ kind: 'error', code: 14, message: 'etcdserver: request timed out' });

@@ -75,7 +75,9 @@ describe.runIf(hasEtcd)('HTTP responses match a real etcd’s', () => {
         // In etcd 3.4, the response to Alarm has no header.
         const header = '{"header":{"cluster_id":"N","member_id":"N","revision":"3","raft_term":"2"}}';
         const wanted = spec.path === '/v3/maintenance/alarm' ? expected.replace(/\{\}$/, header) : expected;
-        expect(`${line}\n${asEtcd34(found)}`).toBe(`${line}\n${wanted}`);
+        // etcd 3.4's gateway has another status for FAILED_PRECONDITION.
+        const ours = found.includes('{"code":9,') ? found.replace(/^400/, '412') : found;
+        expect(`${line}\n${asEtcd34(ours)}`).toBe(`${line}\n${wanted}`);
       }
     });
   }

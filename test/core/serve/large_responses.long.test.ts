@@ -6,7 +6,6 @@ import { ServerResponse } from 'node:http';
 import { connect } from 'node:http2';
 import { Duplex } from 'node:stream';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { responseToJson } from '../../../core/api/json.ts';
 import type { RequestOp } from '../../../core/api/kv.ts';
 import { rpcs, type SuccessResponse, watchRpc } from '../../../core/api/rpcs.ts';
 import { encodeRequest, encodeWatchRequest } from '../../../core/api/wire.ts';

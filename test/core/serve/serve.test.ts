@@ -265,7 +265,7 @@ describe('a client that does not read its responses', () => {
       range?.begin(fakeCall);
       fakeCall.onRequest({ key: 'k' });
     }
-    const refused = 'etcdserver: too many requests';
+    const refused = 'etcdserver: response is too large';
     expect(outcomes).toEqual(['response', 'response', refused, refused]);
   });
 });

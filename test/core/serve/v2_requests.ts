@@ -116,8 +116,6 @@ const others = [
   'POST /health',
   'GET /version',
   'OPTIONS /v3/kv/range',
-  'GET /v3/kv/range',
-  'POST /v3/kv/nope {}',
   'POST /v3/kv/range {}',
   'POST /v3/kv/range {"key":"Zm9v"}',
   'POST /v3%2Fkv/range {"key":"Zm9v"}',

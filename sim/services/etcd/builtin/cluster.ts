@@ -166,8 +166,8 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
    */
   private at(address: number): MemberProcess {
     const process = this.process(address);
-    const standIn = process.isUp ? 0 : this.clusterState.standInOf(address);
-    return standIn > 0 && this.process(standIn).isUp ? this.process(standIn) : process;
+    const standIn = process.takesMessages ? 0 : this.clusterState.standInOf(address);
+    return standIn > 0 && this.process(standIn).takesMessages ? this.process(standIn) : process;
   }
 
   private deliver(kind: number, to: number, sendEvent: number, from: number, payload: unknown): void {
@@ -179,7 +179,7 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
       from,
       payload,
       kind === Ev.messageCopy,
-      process.isUp,
+      process.takesMessages,
     );
     if (message !== null) process.message(message, this.transport.arrivalEvent);
   }
@@ -187,14 +187,14 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
   private deliverSnapshot(to: number, sendEvent: number, from: number, envelope: SnapshotEnvelope): void {
     const process = this.process(to);
     if (process.defer(Ev.snapshot, sendEvent, from, envelope)) return;
-    const message = this.transport.arriveSnapshot(to, sendEvent, from, envelope, process.isUp);
+    const message = this.transport.arriveSnapshot(to, sendEvent, from, envelope, process.takesMessages);
     if (message !== null) process.snapshot(message, envelope.database, this.transport.arrivalEvent);
   }
 
   private deliverPeerCall(to: number, sendEvent: number, envelope: PeerCallEnvelope): void {
     const process = this.process(to);
     if (process.defer(Ev.peerRequest, sendEvent, envelope.from, envelope)) return;
-    const id = this.transport.peers.arrive(to, envelope, process.isUp);
+    const id = this.transport.peers.arrive(to, envelope, process.takesMessages);
     if (id !== null) process.peerRequest(id, envelope.from, envelope.call, sendEvent);
   }
 

@@ -19,7 +19,7 @@ export interface Timing {
   readonly progressMs: number;
   /** The time in which a member or a watcher that is behind must get further. */
   readonly catchUpMs: number;
-  /** The time for a graceful stop: a drain and a leadership transfer that both time out, and a few syncs. */
+  /** The time for a graceful stop: a drain and a leadership transfer that both time out, syncs and the exit. */
   readonly stopMs: number;
   /** The wait for an administrative request. It outlasts the member's timeout, which reports the reason. */
   readonly adminMs: number;
@@ -31,8 +31,10 @@ export function lagMsOf({ delayMinNs, delayMeanNs }: LinkParameters): number {
   return Math.max(0, Math.ceil((2 * extraNs) / nsPerMs));
 }
 
+type TimingSettings = Partial<MemberConfig> & { readonly startMs?: number; readonly exitMs?: number };
+
 /** Derives the timing from the members' settings, the fault-free links and the time to copy a database. */
-export function timingOf(settings: Partial<MemberConfig> = {}, links = defaultLinks, copyMs = 0): Timing {
+export function timingOf(settings: TimingSettings = {}, links = defaultLinks, copyMs = 0): Timing {
   const config = { ...memberDefaults, ...settings };
   const heartbeatMs = config.heartbeatIntervalMs;
   const electionMs = config.electionTicks * heartbeatMs;
@@ -50,14 +52,16 @@ export function timingOf(settings: Partial<MemberConfig> = {}, links = defaultLi
   const adminMs = requestTimeoutMsOf(timeoutMs) + 1000;
   // A copy may have to wait for another that is in progress.
   const copiesMs = 2 * copyMs;
+  // `stopMs` has room for the default exit, and the rounds have room for the default start.
+  const { startMs = 0, exitMs = 0 } = settings;
   return {
     heartbeatMs,
     electionMs,
     lagMs,
     roundMs,
-    progressMs: 20 * roundMs + copiesMs,
-    catchUpMs: catchUpMs + copiesMs,
-    stopMs: stopMs + copiesMs,
+    progressMs: 20 * roundMs + copiesMs + startMs,
+    catchUpMs: catchUpMs + copiesMs + startMs,
+    stopMs: stopMs + copiesMs + exitMs,
     adminMs: adminMs + copiesMs,
   };
 }

@@ -12,3 +12,6 @@ export const snapshotTimeoutNs = 1000 * nsPerMs;
 
 /** How long a client waits for a response. After that, the outcome is unknown. */
 export const clientTimeoutMs = 1500;
+
+/** How long etcd waits for its peers' connections to close before it exits (etcd: `Etcd.Close`). */
+export const peerCloseMs = 1000;

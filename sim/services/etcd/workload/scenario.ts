@@ -14,6 +14,17 @@ import type { V2WatchRequest, V2WatchStart } from './v2.ts';
  * has etcd's default.
  */
 export interface MemberSettings extends Partial<MemberLimits> {
+  /**
+   * The time from a restart until the new process reads its disk (default 20). Raise it for a slow container
+   * or a large database. Upstream etcd does not take it.
+   */
+  readonly startMs?: number;
+  /**
+   * The time that a process takes to exit once it has stopped serving after SIGTERM. By default it is 1000
+   * while another member runs, because etcd then waits for the peers' connections, and otherwise 0. Upstream
+   * etcd takes its own time.
+   */
+  readonly exitMs?: number;
   /** Whether members run a pre-vote before they campaign. */
   readonly preVote?: boolean;
   /**

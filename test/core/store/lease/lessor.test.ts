@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import {
   electionTicks,
   heartbeatIntervalMs,
-  leaseRevokeRetryMs,
+  requestTimeoutMs,
   leaseRevokesPerSecond,
   leaseTtlSecondsMax,
   nsPerMs,
@@ -140,10 +140,10 @@ describe('expiry', () => {
     expect(lessor.takeExpired(5 * second + nsPerMs)).toEqual([7n]);
   });
 
-  it('is reported again every three seconds until the lease is revoked', () => {
+  it('is reported again after each request timeout until the lease is revoked', () => {
     const bench = primary();
     bench.lessor.grant(1n, 4, 0);
-    const retryNs = leaseRevokeRetryMs * nsPerMs;
+    const retryNs = requestTimeoutMs * nsPerMs;
     const first = bench.lessor.takeExpired(4 * second);
     expect(bench.lessor.takeExpired(4 * second + retryNs - nsPerMs)).toEqual([]);
     expect(bench.lessor.takeExpired(4 * second + retryNs)).toEqual([1n]);

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { leaseCheckIntervalMs, leaseRevokeRetryMs, nsPerMs, nsPerSecond } from '../../../../core/limits.ts';
+import { leaseCheckIntervalMs, requestTimeoutMs, nsPerMs, nsPerSecond } from '../../../../core/limits.ts';
 import { electionNs, LeaseCluster } from './cluster.ts';
 
 type Step = (cluster: LeaseCluster) => void;
@@ -92,8 +92,7 @@ describe('leases under leader changes', () => {
           cluster.agree();
           // Renewals stop. All leases must be gone after the maximum TTL plus the time to detect and revoke
           // them.
-          const endNs =
-            cluster.nowNs + ttlMax * nsPerSecond + electionNs + (leaseRevokeRetryMs + 1) * nsPerMs;
+          const endNs = cluster.nowNs + ttlMax * nsPerSecond + electionNs + (requestTimeoutMs + 1) * nsPerMs;
           while (cluster.nowNs < endNs + 2 * checkNs) {
             cluster.commit(Infinity);
             cluster.advance(checkNs);

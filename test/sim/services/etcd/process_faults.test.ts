@@ -46,7 +46,7 @@ describe('a graceful stop', () => {
             for (const member of followers.slice(1)) nemesis.restart(member);
             yield* nemesis.sleep(200);
             nemesis.stop(leader);
-            if (yield* nemesis.untilDown(leader, 200)) successor = nemesis.leader();
+            if (yield* nemesis.untilDown(leader, 1200)) successor = nemesis.leader();
           },
           { machines: { etcd: earlyEtcd({ members: 5 }) } },
         ),
@@ -69,11 +69,49 @@ describe('a graceful stop', () => {
           yield* nemesis.sleep(30);
           nemesis[step](leader);
         }
-        yield* nemesis.sleep(300);
+        yield* nemesis.sleep(1300);
         isUp = nemesis.isUp(leader);
       }),
     );
     expect([rows(file, 'stopped').length, isUp]).toEqual([cleanExits, endsUp]);
+  });
+
+  it.each([
+    [{}, 1000, 20],
+    [{ members: 1 }, 0, 20],
+    [{ exitMs: 0, startMs: 700 }, 0, 700],
+    [{ members: 1, exitMs: 300 }, 300, 20],
+  ])('with %j takes %i ms to exit, and %i ms to start', (options, exitMs, startMs) => {
+    let exitedNs = 0;
+    const file = passed(
+      scenarioWith(
+        function* (nemesis) {
+          yield* nemesis.untilLeader();
+          yield* nemesis.restartGracefully(1, 0);
+          exitedNs = nemesis.nowNs;
+        },
+        { machines: { etcd: earlyEtcd(options) }, durationMs: 5000 },
+      ),
+    );
+    const lastNs = (kind: 'stopped' | 'boot') => file.trace.timesNs[rows(file, kind).at(-1) ?? -1] ?? NaN;
+    expect((exitedNs - lastNs('stopped')) / 1e6).toBeCloseTo(exitMs, -2);
+    expect((lastNs('boot') - exitedNs) / 1e6).toBe(startMs);
+  });
+
+  it.each(['kill', 'crash', 'pause'] as const)('can meet a %s while the process exits', (fault) => {
+    const states: boolean[] = [];
+    const file = passed(
+      scenarioWith(function* (nemesis) {
+        const [member = 1] = nemesis.others(nemesis.leader());
+        nemesis.stop(member);
+        yield* nemesis.sleep(300);
+        states.push(nemesis.isUp(member));
+        nemesis[fault](member);
+        yield* nemesis.sleep(1000);
+        states.push(nemesis.isUp(member));
+      }),
+    );
+    expect([rows(file, 'stopped').length, ...states]).toEqual([1, true, fault === 'pause']);
   });
 
   it('that is pending at the end of a run completes, and the member restarts', () => {
@@ -100,7 +138,7 @@ describe('a graceful stop', () => {
         yield* nemesis.sleep(500);
         nemesis.note(nemesis.isUp(member) ? 'still up' : 'down');
         nemesis.releaseDisk(member);
-        yield* nemesis.untilDown(member, 1000);
+        yield* nemesis.untilDown(member, 1500);
         nemesis.stop(member);
         nemesis.restart(member);
       }),

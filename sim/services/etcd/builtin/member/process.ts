@@ -6,6 +6,8 @@
  *     scheduleBoot -> boot -> inputs (messages, timers, disk, requests) -> crash | terminate | failed
  *                             pause queues the inputs, and resume delivers them in order
  *
+ * After SIGTERM, the process outlives its member by `exitMs`. Its ports are closed then, but a restart waits.
+ *
  * Every start and every exit increments `incarnation`, so that timers and responses for an earlier process
  * are dropped. The disk and the clock belong to the machine and outlive its processes.
  */
@@ -70,6 +72,7 @@ import { ArmedFailpoints } from '../../state/failpoints.ts';
 import { JournalWriter } from '../../state/journal.ts';
 import { inSnapshot } from '../../../../checkers/consensus/raft_safety.ts';
 import { memberSettingsOf } from '../../state/knobs.ts';
+import { peerCloseMs } from '../../state/limits.ts';
 import { type LogLineage, LogRecorder } from './log_recorder.ts';
 import { MemberViewer } from './member_view.ts';
 import { Observation, type SyncsDone } from './observation.ts';
@@ -146,6 +149,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   private pausedNs = 0;
   /** When the process started, or null once its peers have seen it end. They do not see a power loss. */
   private connectedNs: number | null = null;
+  /** Whether the member has stopped, and the process has yet to exit. */
+  private isExiting = false;
   private startsAfterExit = false;
   /** Tells the gateway of the current process about SIGTERM. */
   onTerminate: (() => void) | null = null;
@@ -235,6 +240,11 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   /** Whether the process is running or paused. */
   get isUp(): boolean {
+    return this.member !== null || this.isExiting;
+  }
+
+  /** Whether the peer port is open. */
+  get takesMessages(): boolean {
     return this.member !== null;
   }
 
@@ -391,7 +401,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   override get isTerminating(): boolean {
-    return this.member?.isStopping === true;
+    return this.isExiting || this.member?.isStopping === true;
   }
 
   override get canStart(): boolean {
@@ -399,8 +409,36 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   override scheduleBoot(delayNs?: number): void {
+    const startMs = this.clusterState.options.member?.startMs;
     if (this.isTerminating) this.startsAfterExit = true;
-    else super.scheduleBoot(delayNs);
+    else super.scheduleBoot(delayNs ?? (startMs === undefined ? undefined : startMs * nsPerMs));
+  }
+
+  /** Discards the member that has stopped, and ends the process after the time that its exit takes. */
+  private beginExit(): void {
+    const { options, scheduler, roster, world } = this.clusterState;
+    const hasPeer = roster.members.some((each) => {
+      const peer = world.endpoints[each];
+      return peer !== this && peer instanceof MemberProcess && peer.takesMessages;
+    });
+    const exitMs = options.member?.exitMs ?? (hasPeer ? peerCloseMs : 0);
+    if (exitMs === 0) return this.exit();
+    const { startsAfterExit } = this;
+    this.end();
+    this.startsAfterExit = startsAfterExit;
+    this.isExiting = true;
+    const { incarnation } = this;
+    scheduler.schedule(scheduler.nowNs + exitMs * nsPerMs, Ev.machineTask, this.number, 0, 0, () => {
+      if (this.incarnation === incarnation) this.exit();
+    });
+  }
+
+  /** Ends the process, and starts the next one if a restart is waiting. */
+  private exit(): void {
+    // After a failed sync, a start needs the fault atlas's consent again.
+    const restarts = this.startsAfterExit && !this.disk.hidesLoss;
+    this.end();
+    if (restarts) this.scheduleBoot();
   }
 
   /** The kernel closes the connections of a killed process, so its clients do not wait for a timeout. */
@@ -437,6 +475,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.localStreams.clear();
     this.member = null;
     this.onTerminate = null;
+    this.isExiting = false;
     this.startsAfterExit = false;
     this.respondedStreams.clear();
     for (const stream of this.watchStreams.keys()) this.forgetStream(stream);
@@ -778,12 +817,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.observation.compare();
     this.journal?.afterInput();
     if (this.member?.role === 'leader') this.unproposed = null;
-    if (this.member?.stopped === true) this.observation.onStopped(this.member);
-    else if (this.member?.failed !== true) return;
-    // After a failed sync, a start needs the fault atlas's consent again.
-    const restarts = this.startsAfterExit && !this.disk.hidesLoss;
-    this.end();
-    if (restarts) this.scheduleBoot();
+    if (this.member?.stopped === true) {
+      this.observation.onStopped(this.member);
+      this.beginExit();
+    } else if (this.member?.failed === true) this.exit();
   }
 
   // --- Reporting I/O boundaries. A `target` is a path or a peer's number

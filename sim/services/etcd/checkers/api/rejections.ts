@@ -1,10 +1,10 @@
 /** The conditions of the errors that need no model, because they depend only on the request. */
 import { type ErrorResponse, grpcCodes } from '../../../../../core/api/errors.ts';
 import { type PutRequest, type RequestOp, txnsIn } from '../../../../../core/api/kv.ts';
-import { isAuthRequest, isRequestOp, validPeerUrls } from '../../../../../core/api/rpcs.ts';
+import { isAuthRequest, isRequestOp, newPasswordOf, validPeerUrls } from '../../../../../core/api/rpcs.ts';
 import { encodeRequest } from '../../../../../core/api/wire.ts';
 import { type ByteString, fromText, toText } from '../../../../../core/base/bytes.ts';
-import { storedNameBytesMax, txnOperationsMax } from '../../../../../core/limits.ts';
+import { passwordBytesMax, storedNameBytesMax, txnOperationsMax } from '../../../../../core/limits.ts';
 import { inRange, toTheEnd } from '../history/etcd_history.ts';
 import { type ApiRequest, type Exchange, hasSucceeded, operationsOf } from './exchanges.ts';
 import { allowedIf, type ApiModel, type ApiSettings, type Condition } from './model.ts';
@@ -111,6 +111,8 @@ export const optionalErrors = {
           (typeof op.range.sort_order === 'number' || typeof op.range.sort_target === 'number'),
       ),
     ),
+  passwordTooLong: ({ request }) =>
+    allowedIf(request.kind !== 'watch' && (newPasswordOf(request)?.length ?? 0) > passwordBytesMax),
   requestTooLarge: ({ request }) => allowedIf(isLarge(request)),
   responseTooLarge: onlyFor('range', 'txn', 'delete_range'),
   alarmNotGiven: onlyFor('alarm'),
@@ -139,9 +141,6 @@ export const optionalErrors = {
   userNotFound: (at) => (at.route.token ? null : aboutAuth(at)),
 } satisfies ApiModel['conditions'];
 
-/** bcrypt's limit. */
-const passwordBytesMax = 72;
-
 function hasInvalidText(value: unknown): boolean {
   if (typeof value === 'string') return fromText(toText(value as ByteString)) !== value;
   return typeof value === 'object' && value !== null && Object.values(value).some(hasInvalidText);
@@ -151,13 +150,10 @@ function hasInvalidText(value: unknown): boolean {
 export function exceedsLibraryLimit({ request }: Exchange, { code }: ErrorResponse): boolean {
   if (code === grpcCodes.RESOURCE_EXHAUSTED) return isLarge(request);
   // Since 3.7, the decoder rejects a name, password or URL that is not UTF-8.
-  if (code === grpcCodes.INTERNAL)
-    return !isRequestOp(request) && request.kind !== 'watch' && hasInvalidText(request);
-  const { password = '' } =
-    request.kind === 'user_add'
-      ? request.user_add
-      : request.kind === 'user_change_password'
-        ? request.user_change_password
-        : {};
-  return password.length > passwordBytesMax;
+  return (
+    code === grpcCodes.INTERNAL &&
+    !isRequestOp(request) &&
+    request.kind !== 'watch' &&
+    hasInvalidText(request)
+  );
 }

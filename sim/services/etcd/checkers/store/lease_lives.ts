@@ -16,7 +16,7 @@
 import type { RequestOp } from '../../../../../core/api/kv.ts';
 import { lowerBound, partitionPoint } from '../../../../../core/base/binary_search.ts';
 import { getOrInsert } from '../../../../../core/base/maps.ts';
-import { nsPerMs, nsPerSecond } from '../../../../../core/limits.ts';
+import { nsPerMs, nsPerSecond, requestTimeoutMsOf } from '../../../../../core/limits.ts';
 import {
   type EtcdOperation,
   type EtcdResponse,
@@ -235,10 +235,11 @@ function reignsOf(operations: readonly EtcdOperation[]): ReadonlyMap<number, Lea
 }
 
 /**
- * How long etcd may take to revoke an expired lease: a scan every 500 ms, a retry after 3 s, and time to
- * commit.
+ * How long etcd may take to revoke an expired lease: a scan every 500 ms, a retry after the request timeout,
+ * and time to commit.
  */
-const revokeNs = 500 * nsPerMs + 3 * nsPerSecond + 500 * nsPerMs;
+const revokeNsOf = (electionNs: number): number =>
+  (500 + requestTimeoutMsOf(electionNs / nsPerMs) + 500) * nsPerMs;
 /**
  * The number of concurrent revokes (etcd's channel of 16 expired leases), and the time allowed for each
  * batch.
@@ -350,7 +351,9 @@ export class LeaseDeadlines {
   }
 
   private get graceNs(): number {
-    return this.longestNs(revokeNs) + Math.ceil(this.leases / revokesAtOnce) * revokesNs;
+    return (
+      this.longestNs(revokeNsOf(this.options.electionNs)) + Math.ceil(this.leases / revokesAtOnce) * revokesNs
+    );
   }
 
   /** Returns the real time that `ns` takes on the slowest clock. */

@@ -117,8 +117,8 @@ describe('the expiry deadline of a lease', () => {
   it('follows from an active leader and a renewal that proves its lease timers ran', () => {
     const leader = [...activeLeader(1, 0, 40), renewOther(6, 1)];
     expect(evident([grant, ...leader])).toEqual([]);
-    expect(evident([grant, ...leader, alive(20)])).toEqual([]);
-    expect(evident([grant, ...leader, alive(22.5)])).toEqual(['notImmortal']);
+    expect(evident([grant, ...leader, alive(24)])).toEqual([]);
+    expect(evident([grant, ...leader, alive(26.5)])).toEqual(['notImmortal']);
     const offender = alive(30);
     const [found] = checkLeases({ operations: [grant, ...leader, offender] }, {}).violations;
     expect(found?.operations[0]).toBe(offender.id);
@@ -128,15 +128,15 @@ describe('the expiry deadline of a lease', () => {
     );
     // Without the renewal of another lease, nothing proves that the leader's lease timers were running. The
     // checker then allows extra time for the leader to apply its log.
-    expect(evident([grant, ...activeLeader(1, 0, 40), alive(22.5)])).toEqual([]);
-    expect(evident([grant, ...activeLeader(1, 0, 40), alive(27)])).toEqual(['notImmortal']);
+    expect(evident([grant, ...activeLeader(1, 0, 40), alive(26.5)])).toEqual([]);
+    expect(evident([grant, ...activeLeader(1, 0, 40), alive(31)])).toEqual(['notImmortal']);
   });
 
   it('is postponed by a renewal, or a possible one', () => {
     const leader = [...activeLeader(1, 0, 60), renewOther(6, 1)];
-    expect(evident([grant, ...leader, renew(9, 10), alive(22.5)])).toEqual([]);
-    expect(evident([grant, ...leader, renew(9, 10), alive(30)])).toEqual(['notImmortal']);
-    expect(evident([grant, ...leader, renew(9, null), alive(30)])).toEqual([]);
+    expect(evident([grant, ...leader, renew(9, 10), alive(26.5)])).toEqual([]);
+    expect(evident([grant, ...leader, renew(9, 10), alive(34)])).toEqual(['notImmortal']);
+    expect(evident([grant, ...leader, renew(9, null), alive(34)])).toEqual([]);
     // A successful renewal itself proves that the lease was alive.
     expect(evident([grant, ...leader, renew(15, 10)])).toEqual([]);
     expect(evident([grant, ...leader, renew(30, 10)])).toEqual(['notImmortal']);
@@ -150,7 +150,7 @@ describe('the expiry deadline of a lease', () => {
       renewOther(22, 2),
     ];
     expect(evident([grant, ...leaders, alive(30)])).toEqual([]);
-    expect(evident([grant, ...leaders, alive(40)])).toEqual(['notImmortal']);
+    expect(evident([grant, ...leaders, alive(44)])).toEqual(['notImmortal']);
     const restless = Array.from({ length: 12 }, (_, at) => activeLeader(at + 1, at * 5, at * 5 + 5)).flat();
     expect(evident([grant, ...restless, alive(59)])).toEqual([]);
   });
@@ -159,7 +159,7 @@ describe('the expiry deadline of a lease', () => {
     const asleep = [...activeLeader(1, 0, 15), renewOther(6, 1), ...activeLeader(1, 30, 32)];
     expect(evident([grant, ...asleep, alive(31)])).toEqual([]);
     expect(
-      evident([grant, ...activeLeader(1, 0, 15), renewOther(6, 1), ...activeLeader(1, 30, 40), alive(38)]),
+      evident([grant, ...activeLeader(1, 0, 15), renewOther(6, 1), ...activeLeader(1, 30, 44), alive(42)]),
     ).toEqual(['notImmortal']);
     expect(evident([grant, ...activeLeader(1, 0, 15), renewOther(6, 1), alive(40)])).toEqual([]);
     expect(evident([grant, ...activeLeader(0, 0, 60), alive(50)])).toEqual([]);
@@ -168,7 +168,7 @@ describe('the expiry deadline of a lease', () => {
   it('assumes the slowest clock', () => {
     const leader = [...activeLeader(1, 0, 60), renewOther(6, 1)];
     expect(evident([grant, ...leader, alive(40)], 500_000)).toEqual([]);
-    expect(evident([grant, ...leader, alive(50)], 500_000)).toEqual(['notImmortal']);
+    expect(evident([grant, ...leader, alive(58)], 500_000)).toEqual(['notImmortal']);
     expect(evident([grant, ...leader, alive(59)], 1_000_000)).toEqual([]);
   });
 });

@@ -71,8 +71,8 @@ function leaseHistory(seed: number): LeaseHistory {
       dueMs = Math.max(dueMs, ms + 25 + ttl * 1000);
     }
     if (dueMs > 0 && isThere) last = reign;
-    // Add 500 ms for the leader's expiry scan, and 3 s because the revocation may be lost once and retried.
-    const goneMs = dueMs + 500 + 3000;
+    // Add 500 ms for the leader's expiry scan, and 7 s because the revocation may be lost once and retried.
+    const goneMs = dueMs + 500 + 7000;
     if (dueMs > 0 && goneMs < untilMs) return { operations, goneMs, reign };
   }
   return { operations, goneMs: Math.max(dueMs, last.fromMs), reign: last };
@@ -124,7 +124,7 @@ describe('a lease under changing leaders', () => {
         // Compute a time by which the checker must report a lease that still exists. It allows for ten
         // responses from the new leader, the old leader stepping down, and applying the log. It then adds the
         // TTL, an election timeout, the grace period, and one-second gaps between responses.
-        const ripeMs = Math.max(reign.fromMs + 10_000, goneMs) + 7000 + electionMs + 8000;
+        const ripeMs = Math.max(reign.fromMs + 10_000, goneMs) + 7000 + electionMs + 12_000;
         if (ripeMs > reign.untilMs - 500) return;
         injected++;
         expect(check(foundAt(ripeMs, history))).toEqual(['notImmortal']);
