@@ -11,7 +11,7 @@ import { rpcs, type SuccessResponse, watchRpc } from '../../../core/api/rpcs.ts'
 import { encodeRequest, encodeWatchRequest } from '../../../core/api/wire.ts';
 import { fromText } from '../../../core/base/bytes.ts';
 import type { KeyValue } from '../../../core/store/mvcc/revision.ts';
-import { encodeResponse, requestToJson } from '../api/codecs.ts';
+import { encodeResponse, requestToJson, responseToJson } from '../api/codecs.ts';
 import { InProcessDetcd } from './in_process_detcd.ts';
 
 const [key, value] = [fromText('large'), fromText('x'.repeat(300_000))];

@@ -12,6 +12,9 @@ import { earlyEtcd } from './early_etcd.ts';
 
 const busy = { clients: 4, workload: registers({ ...mixedRegisters, pauseMeanMs: 4 }) };
 
+/** Leaves time for a process to exit. */
+const longer = { durationMs: 4000 };
+
 describe('a graceful stop', () => {
   it('ends the process after syncing everything, and is traced', () => {
     let leader = 0;
@@ -20,7 +23,7 @@ describe('a graceful stop', () => {
         leader = nemesis.leader();
         yield* nemesis.restartGracefully(leader, 300);
         yield* nemesis.untilCaughtUp(leader);
-      }),
+      }, longer),
     );
     expect(kindsOf(file)).toEqual(['stop', 'restart']);
     const [ended = -1, ...more] = rows(file, 'stopped');
@@ -46,9 +49,9 @@ describe('a graceful stop', () => {
             for (const member of followers.slice(1)) nemesis.restart(member);
             yield* nemesis.sleep(200);
             nemesis.stop(leader);
-            if (yield* nemesis.untilDown(leader, 1200)) successor = nemesis.leader();
+            if (yield* nemesis.untilDown(leader, 200)) successor = nemesis.leader();
           },
-          { machines: { etcd: earlyEtcd({ members: 5 }) } },
+          { machines: { etcd: earlyEtcd({ members: 5, exitMs: 0 }) } },
         ),
       );
       expect(successor).toBe(expected);
@@ -71,7 +74,7 @@ describe('a graceful stop', () => {
         }
         yield* nemesis.sleep(1300);
         isUp = nemesis.isUp(leader);
-      }),
+      }, longer),
     );
     expect([rows(file, 'stopped').length, isUp]).toEqual([cleanExits, endsUp]);
   });
@@ -109,7 +112,7 @@ describe('a graceful stop', () => {
         nemesis[fault](member);
         yield* nemesis.sleep(1000);
         states.push(nemesis.isUp(member));
-      }),
+      }, longer),
     );
     expect([rows(file, 'stopped').length, ...states]).toEqual([1, true, fault === 'pause']);
   });
@@ -141,7 +144,7 @@ describe('a graceful stop', () => {
         yield* nemesis.untilDown(member, 1500);
         nemesis.stop(member);
         nemesis.restart(member);
-      }),
+      }, longer),
     );
     expect(kindsOf(file)).toEqual(['diskStall', 'stop', 'note', 'diskRelease', 'restart']);
     expect(file.info.faultSchedule[2]).toMatchObject({ text: 'still up' });
