@@ -457,7 +457,7 @@ const integerDigitsMax = 20;
 const numberPattern = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 const shortNumberParts = /^(-?(?:0|[1-9]\d{0,19}))(?:\.(\d{1,20}))?(?:[eE]([+-]?\d{1,3}))?$/;
 
-/** Returns the value of a JSON number if it is an integer, such as `100`, `100.0` or `1e2`. Otherwise null. */
+/** Returns the value of an integer in JSON, such as `100`, `100.0` or `1e2`. Otherwise null. */
 function integerOf(text: string): bigint | null {
   const [, whole, fraction = '', exponent = '0'] = shortNumberParts.exec(text) ?? [];
   const shift = Number(exponent) - fraction.length;

@@ -48,8 +48,8 @@ export function decodeBase64(text: string): ByteString | null {
  */
 export function decodeBase64Loosely(text: string): ByteString | null {
   const letters = text.replace(/[\r\n]/g, '');
-  const alphabet = /[-_]/.test(letters) ? urlSafe : standard;
-  return decode(letters.endsWith('=') ? withoutPadding(letters) : letters, alphabet, true);
+  const used = /[-_]/.test(letters) ? urlSafe : standard;
+  return decode(letters.endsWith('=') ? withoutPadding(letters) : letters, used, true);
 }
 
 /** Strips the padding. If the length is not a multiple of 4, returns a string that `decode` rejects. */

@@ -19,7 +19,7 @@ export interface Timing {
   readonly progressMs: number;
   /** The time in which a member or a watcher that is behind must get further. */
   readonly catchUpMs: number;
-  /** The time for a graceful stop: a drain and a leadership transfer that both time out, syncs and the exit. */
+  /** The time for a graceful stop: a drain and a transfer that both time out, syncs and the exit. */
   readonly stopMs: number;
   /** The wait for an administrative request. It outlasts the member's timeout, which reports the reason. */
   readonly adminMs: number;

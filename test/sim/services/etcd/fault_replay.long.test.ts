@@ -107,7 +107,7 @@ const mixtures = [
   { what: 'disks and members', script: theRest, members: 5 },
 ];
 const run = ({ script, members }: (typeof mixtures)[number]): EtcdScenario =>
-  scenarioWith(script, { durationMs: 2800, machines: { etcd: etcd({ members }) } });
+  scenarioWith(script, { durationMs: 3800, machines: { etcd: etcd({ members }) } });
 
 function expectParsedAndDescribed(file: RunFile): void {
   const list = JSON.parse(JSON.stringify(file.info.faultSchedule)) as readonly unknown[];
