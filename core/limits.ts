@@ -124,8 +124,10 @@ export type AutoCompaction =
   /** Keeps every revision that was current during the last `ms` milliseconds. */
   | { readonly mode: 'periodic'; readonly ms: number };
 
-/** Grace period between a member learning of its own removal and stopping. */
+/** How long a leader runs on after it has applied its own removal, so that its followers commit that. */
 export const removedGraceMs = 1000;
+/** The same for another member. etcd stops as soon as a peer refuses its connection. */
+export const removedRefusalMs = 5;
 
 /** The size at which a new WAL file begins (etcd: SegmentSizeBytes). */
 export const walSegmentBytes = 64_000_000;

@@ -14,7 +14,7 @@ import { assert } from '../base/assert.ts';
 import type { ByteString } from '../base/bytes.ts';
 import { type NodeId, noNode, type RequestId } from '../base/ids.ts';
 import { ProtobufError } from '../base/protobuf.ts';
-import { nsPerMs, removedGraceMs } from '../limits.ts';
+import { nsPerMs } from '../limits.ts';
 import type { DiskErrorCode, PortHandler, StreamId, Token } from '../ports.ts';
 import type { Entry } from '../raft/entry.ts';
 import { compactedError, entriesFrom, firstIndex, isEntries, lastIndex, termAt } from '../raft/log.ts';
@@ -324,8 +324,7 @@ export class Member implements PortHandler<EtcdTraffic> {
 
   private tick(running: RunningMember): void {
     const nowNs = this.ports.clock.nowNs();
-    const { removedAtNs } = running;
-    if (removedAtNs >= 0 && nowNs - removedAtNs >= removedGraceMs * nsPerMs) {
+    if (nowNs >= running.removedStopNs) {
       running.failAllPending();
       this.fail('the member has been permanently removed from the cluster');
       return;

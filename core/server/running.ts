@@ -8,11 +8,11 @@
 import { errors } from '../api/errors.ts';
 import { type ClientResponse, withMember } from '../api/rpcs.ts';
 import { type NodeId, noNode, type RequestId } from '../base/ids.ts';
-import { linkSilenceMs, nsPerMs } from '../limits.ts';
+import { linkSilenceMs, nsPerMs, removedGraceMs, removedRefusalMs } from '../limits.ts';
 import type { Token } from '../ports.ts';
 import type { Snapshot } from '../raft/entry.ts';
 import type { ConfChange } from '../raft/membership.ts';
-import { makeSnap, type Message, type SnapMessage } from '../raft/message.ts';
+import { makeSnap, type Message, MessageType, type SnapMessage } from '../raft/message.ts';
 import type { RawNode } from '../raft/node.ts';
 import type { SoftState } from '../raft/ready.ts';
 import type { Backend } from '../storage/backend/backend.ts';
@@ -99,8 +99,8 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
 
   /** When this member last became the leader. */
   leaderSinceNs = -Infinity;
-  /** When this member learned that it was removed from the cluster, or -1. */
-  removedAtNs = -1;
+  /** When this member stops, because it has learned that it was removed from the cluster. */
+  removedStopNs = Infinity;
   /**
    * Whether the v2 store may hold keys with a TTL. While it is false, the leader does not check the store for
    * expiring keys.
@@ -383,8 +383,9 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
   }
 
   send(message: Message): void {
-    // Send nothing to removed members (etcd: transport.RemovePeer).
-    if (this.state.membership.isRemoved(message.to)) return;
+    // Send nothing to removed members (etcd: transport.RemovePeer), except the append that commits the
+    // removal. etcd's leader sends that while it applies the entry.
+    if (message.type !== MessageType.app && this.state.membership.isRemoved(message.to)) return;
     this.ports.network.send(message.to, message);
   }
 
@@ -414,7 +415,12 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
   }
 
   onRemoved(): void {
-    if (this.removedAtNs < 0) this.removedAtNs = this.ports.clock.nowNs();
+    if (this.removedStopNs < Infinity) return;
+    const { clock } = this.ports;
+    const isLeader = this.node.role === 'leader';
+    const delayNs = (isLeader ? removedGraceMs : removedRefusalMs) * nsPerMs;
+    this.removedStopNs = clock.nowNs() + delayNs;
+    if (!isLeader) clock.armTimer(Timer.tick, delayNs);
   }
 
   // --- sending and receiving snapshots

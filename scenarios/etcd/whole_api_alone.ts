@@ -1,7 +1,7 @@
 import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { wholeApi } from './whole_api.ts';
 
-// Only with the usual number of slots do the checks require prompt events and progress.
+// With the usual number of slots, the checks require prompt events and progress on a busy stream too.
 const { watchChannelSlots: _, ...options } = wholeApi.machines.etcd.options;
 
 /** On upstream etcd, a request to one member takes far less CPU time than one to three. */

@@ -17,7 +17,7 @@ import type { ByteString } from '../../core/base/bytes.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import type { Outcome } from '../../core/client/api.ts';
 import { reactionTo } from '../../core/client/calls.ts';
-import { bytes } from '../../core/client/keys.ts';
+import { bytes, endOfKeys } from '../../core/client/keys.ts';
 import type { LeaseId } from '../../core/store/mvcc/revision.ts';
 import { listedMembers } from '../../sim/services/etcd/checkers/api/members.ts';
 import type { AnyRequestOptions } from '../../sim/services/etcd/workload/any_request.ts';
@@ -96,11 +96,13 @@ const absentUrl = /^http:\/\/n\d{3}:/;
 /** The rounds from the healing until a leader has been elected and has led for a round. */
 const settleRounds = 3;
 const calmRequests = 25;
+/** The timeout of the last compaction. It outlasts the batches of all compactions of a run. */
+const compactionRounds = 30;
 
 /**
  * The workload that sends any request to any member, under changing users. After the faults, it waits for the
  * cluster to settle and sends some more. The first client also keeps the cluster usable: it disarms alarms,
- * and disables auth at the end. So the scenario needs `windDownMs`.
+ * disables auth at the end, and waits for the compactions. So the scenario needs `windDownMs`.
  */
 export const anyCallsAsAdmin: Workload = (client) =>
   new AdminCalls(client, { ...trafficDefaults, pauseMeanMs: 25 }).run();
@@ -125,7 +127,7 @@ class AdminCalls extends AnyCalls {
     while (!client.over) yield* this.next();
     yield* client.sleep(settleRounds * client.roundMs);
     for (let left = calmRequests; left > 0; left--) yield* this.next();
-    if (!this.isAdmin) return;
+    if (!this.isAdmin) return yield* this.probeSurvivors();
     // A request that timed out may still take effect.
     for (let quiet = 0; quiet < 3; yield* client.sleep(500))
       quiet =
@@ -133,6 +135,27 @@ class AdminCalls extends AnyCalls {
         (yield* this.etcd.call({ kind: 'auth_disable', auth_disable: {} })).status === 'ok'
           ? quiet + 1
           : 0;
+    // It waits for all earlier compactions too. The later revisions stay for the final comparison of hashes.
+    const compact = { revision: Math.ceil(this.lastRevision / 2) || 1, physical: true };
+    yield* this.etcd.call({ kind: 'compact', compact }, { timeoutMs: compactionRounds * client.roundMs });
+  }
+
+  /** Requires responses from the watches and leases that have lived through the faults. */
+  private *probeSurvivors(): Script {
+    const { client, etcd, random } = this;
+    if (this.watches.length > 0) {
+      // Its confirmation shows that the stream's connection is intact.
+      const watch = yield* etcd.watch({ key: bytes('idle') });
+      yield* client.sleep(client.roundMs);
+      yield* watch.progress();
+      yield* watch.next(client.roundMs);
+    }
+    if (client.number !== 2 || random.chance(2, 3)) return;
+    // A lease is overdue only once responses have shown one leader for its TTL and five more rounds.
+    for (let left = 24; left > 0; left--) {
+      yield* client.sleep(client.roundMs / 4);
+      yield* etcd.call({ kind: 'range', range: { key: endOfKeys, range_end: endOfKeys } });
+    }
   }
 
   protected override *next(): Script {
@@ -188,7 +211,8 @@ class AdminCalls extends AnyCalls {
       Math.max(1, this.compacted, this.lastRevision - 5),
       this.lastRevision,
     );
-    const watch = yield* etcd.watch({ key, start_revision });
+    const filters = random.pick([[], [], ['NOPUT'], ['NODELETE']] as const);
+    const watch = yield* etcd.watch({ key, start_revision, filters });
     this.watches.push(watch);
     for (const pauseMs of [random.below(20), 300]) {
       yield* client.sleep(pauseMs);

@@ -56,6 +56,7 @@ export function hasUsualLinks({ network, scheduler, world }: ClusterState, dueNs
 
 /** The disturbances of one cluster. */
 export class CalmTracker implements Calm {
+  /** The removal of a member counts too, because its process ends with whatever it has received. */
   hasHadFault = false;
   private readonly cluster: ObservedCluster;
   private networkNs = -Infinity;
@@ -63,6 +64,9 @@ export class CalmTracker implements Calm {
   /** By machine: its last problem of its own, which may last into the future. */
   private readonly ownNs: number[];
   private readonly faulted = new Set<number>();
+  /** The machines that had a problem at the last poll, and have not been found sound since. */
+  private readonly impaired = new Set<EtcdMachine>();
+  private members: readonly number[] = [];
   private backlogged = new Set<object>();
   private rows = 0;
   private nextPollNs = 0;
@@ -92,7 +96,8 @@ export class CalmTracker implements Calm {
     const { cluster, ownNs } = this;
     const { scheduler, roster } = cluster.clusterState;
     this.catchUp();
-    const of = (each: number): number => (each === 0 ? undefined : ownNs[each]) ?? scheduler.nowNs;
+    const of = (each: number): number =>
+      (roster.members.includes(each) ? ownNs[each] : undefined) ?? scheduler.nowNs;
     const quorumNs = roster.voters.map(of).sort((a, b) => a - b)[cluster.voterCount >> 1] ?? scheduler.nowNs;
     return Math.max(this.networkNs, this.changeNs, of(member), of(cluster.leader()), quorumNs);
   }
@@ -131,6 +136,18 @@ export class CalmTracker implements Calm {
     if (count !== this.voters.count || (list !== roster.voters && list.join() !== roster.voters.join()))
       this.changeNs = scheduler.nowNs;
     this.voters = { list: roster.voters, count };
+    if (this.members !== roster.members)
+      this.hasHadFault ||= this.members.some(
+        (each) => each < this.ownNs.length && !roster.members.includes(each),
+      );
+    this.members = roster.members;
+    // Without a fault, a member settles in less than the time between two polls.
+    for (const machine of this.hasHadFault ? [] : this.impaired) {
+      if (!roster.members.includes(machine.number)) continue;
+      const isOver = this.impairedUntilNs(machine) < scheduler.nowNs;
+      if (isOver) this.impaired.delete(machine);
+      else this.ownNs[machine.number] = Math.max(this.ownNs[machine.number] as number, scheduler.nowNs);
+    }
     for (const { kinds, length } = trace; this.rows < length; this.rows++) {
       const kind = kinds[this.rows] as number;
       if (kind === Kind.fault) this.onFault(trace.text(this.rows, argument('fault', 'text')));
@@ -154,7 +171,7 @@ export class CalmTracker implements Calm {
 
   private poll(): void {
     const { cluster, ownNs, previous } = this;
-    const { scheduler, timing } = cluster.clusterState;
+    const { scheduler, timing, exchanges } = cluster.clusterState;
     const { nowNs } = scheduler;
     this.nextPollNs = nowNs + (timing.roundMs * nsPerMs) / 4;
     this.catchUp();
@@ -170,11 +187,15 @@ export class CalmTracker implements Calm {
       const untilNs = isCatchingUp ? nowNs : this.impairedUntilNs(machine);
       ownNs[number] = Math.max(ownNs[number] as number, untilNs);
       if (untilNs < nowNs) sound.push(number);
+      else this.impaired.add(machine);
     }
-    if (this.hasDeliveredBacklog() || !this.isNetworkSound(sound)) this.networkNs = nowNs;
+    if (!this.isNetworkSound(sound)) this.networkNs = nowNs;
     const leader = cluster.leader();
     const commitIndexes = ownNs.map((_, member) => cluster.commitIndex(member));
-    this.previous = { ns: nowNs, lastIndex: leader && cluster.lastIndex(leader), commitIndexes };
+    const lastIndex = leader && cluster.lastIndex(leader);
+    if (this.hasDeliveredBacklog() && previous.lastIndex > 0)
+      exchanges.onBacklog(Math.max(0, lastIndex - previous.lastIndex));
+    this.previous = { ns: nowNs, lastIndex, commitIndexes };
   }
 
   /** Returns the time until which a member's process, disk or clock is known to have a problem. */
@@ -202,10 +223,7 @@ export class CalmTracker implements Calm {
     );
   }
 
-  /**
-   * Whether a connection has caught up since the last poll. Its old messages then arrive at once, which
-   * disturbs a sound receiver too: after a burst of ReadIndex responses, upstream's Raft loop blocks for 1 s.
-   */
+  /** Whether a connection has caught up since the last poll. Its old proposals then arrive at once. */
   private hasDeliveredBacklog(): boolean {
     const live = [...this.cluster.injector.tcp.live];
     const hasCaughtUp = live.some((socket) => !socket.isRetransmitting && this.backlogged.has(socket));

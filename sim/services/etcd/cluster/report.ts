@@ -86,6 +86,7 @@ function whyNoModels({ clusterState, history }: BaseCluster): StructuredMessage 
 function apiSettingsOf(cluster: BaseCluster, { founders, backup }: Era): ApiSettings {
   const { clusterState, injector, copies, history } = cluster;
   const isDamaged = copies.damagedMembers().length > 0;
+  const compactsItself = (clusterState.options.member?.autoCompaction?.mode ?? 'off') !== 'off';
   const limitOf = (flag: string): number | undefined => {
     const value = flagValue(clusterState.options.upstreamFlags ?? [], flag);
     return value === undefined ? undefined : Number(value);
@@ -108,7 +109,7 @@ function apiSettingsOf(cluster: BaseCluster, { founders, backup }: Era): ApiSett
     commitMs: clusterState.knob('batchIntervalMs') + clusterState.timing.roundMs / 2,
     settleMs: 3 * clusterState.timing.roundMs,
     hasSnapshots: clusterState.facts.snapshotsInstalled > 0 || backup !== null,
-    compactsItself: (clusterState.options.member?.autoCompaction?.mode ?? 'off') !== 'off',
+    compactsItself,
     fastPpm: injector.clocks.fastestPpm,
     isDamaged,
     hasHiddenWrites: history.gaps.size > 0,
@@ -118,7 +119,11 @@ function apiSettingsOf(cluster: BaseCluster, { founders, backup }: Era): ApiSett
       requestTimeoutMsOf(clusterState.timing.electionMs),
     ),
     rejectsLoad: clusterState.hasChanged('unappliedEntriesMax'),
-    compactsSlowly: clusterState.hasChanged('compactionBatchLimit', 'compactionPauseMs'),
+    compactionBatchLimit: clusterState.knob('compactionBatchLimit'),
+    compactionPauseMs: clusterState.knob('compactionPauseMs'),
+    automaticCompactions: (compactsItself ? history.calls : []).flatMap(({ request, outcome, callNs }) =>
+      request.kind === 'compact' && outcome === null ? { revision: request.compact.revision, callNs } : [],
+    ),
     tolerates: cluster.tolerates,
   };
 }

@@ -163,9 +163,11 @@ export class ClusterState {
       roundMs,
       // A follower's read can take five round trips, and each can take far longer than the mean.
       responseMs: roundMs / 2 + 12 * lagMs,
-      watchSyncMs: this.hasChanged('watchersPerSync', 'watchChannelSlots')
+      watchSyncMs: this.hasChanged('watchersPerSync')
         ? Infinity
         : 2 * (this.knob('watchSyncIntervalMs') + this.knob('watchVictimIntervalMs')),
+      watchBatchRevisions: this.knob('watchBatchRevisionsMax'),
+      hasFewWatchSlots: this.hasChanged('watchChannelSlots'),
       notificationMs: this.knob('watchProgressIntervalMs'),
     });
     this.invariants = new Invariants(this.machines, (member) => world.nameOf(member), this.timing);

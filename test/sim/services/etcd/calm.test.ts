@@ -3,6 +3,7 @@ import { fromText } from '../../../../core/base/bytes.ts';
 import { nodeId } from '../../../../core/base/ids.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import { Member } from '../../../../core/server/member.ts';
+import { MvccStore } from '../../../../core/store/mvcc/store.ts';
 import { openRun, runScenario } from '../../../../sim/run/run.ts';
 import type { EtcdScenario } from '../../../../sim/services/etcd/service.ts';
 import { put } from '../../../core/server/requests.ts';
@@ -109,13 +110,16 @@ it('fails a run in which a member ignores a request while another one is down', 
   );
 });
 
-it('a connection that catches up disturbs everyone', () => {
+it('a connection that catches up disturbs no member, but its entries extend the deadlines', () => {
   const { directed, calmAfter } = start();
+  const onBacklog = vi.spyOn(directed.cluster.clusterState.exchanges, 'onBacklog');
   const socket = { isRetransmitting: true, local: { machine: 9 }, remote: { machine: 9 } };
   Object.defineProperty(directed.cluster.injector.tcp, 'live', { value: new Set([socket]) });
   expect(calmAfter(1000)).toEqual([1, 2, 3]);
   socket.isRetransmitting = false;
-  expect([calmAfter(300), calmAfter(1500)]).toEqual([[], [1, 2, 3]]);
+  for (let count = 0; count < 7; count++) directed.cluster.request(1, put('a', 'b'), -1, () => undefined);
+  expect(calmAfter(600)).toEqual([1, 2, 3]);
+  expect(onBacklog.mock.calls).toEqual([[7]]);
 });
 
 const withoutFaults = (changes: Partial<EtcdScenario>): EtcdScenario => ({
@@ -126,6 +130,53 @@ const withoutFaults = (changes: Partial<EtcdScenario>): EtcdScenario => ({
   durationMs: 20_000,
   nemesis: { faults: [] },
   ...changes,
+});
+
+it.each([
+  ['the leader', 1, Infinity],
+  ['a follower', 2, 1],
+])('the removal of %s is no failure', { tags: 'slow' }, (_, member, failedMax) => {
+  let [result, failed] = ['' as unknown, 0];
+  const scenario = withoutFaults({
+    clients: 3,
+    durationMs: 13_000,
+    *workload(client) {
+      yield* client.sleep(6000);
+      while (!client.over) {
+        if ((yield* client.put('a', 'b')).status !== 'ok') failed++;
+        yield* client.sleep(50);
+      }
+    },
+    *nemesis(nemesis) {
+      yield* nemesis.moveLeader(1);
+      yield* nemesis.sleep(7000);
+      result = yield* nemesis.admin('removeMember', member, 3);
+    },
+  });
+  expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+  expect(result).toBe('ok');
+  expect(failed).toBeLessThanOrEqual(failedMax);
+});
+
+it('allows for the batches of a physical compaction, but not for one that stops', { tags: 'slow' }, () => {
+  let tookNs = 0;
+  const scenario = withoutFaults({
+    machines: { etcd: earlyEtcd({ members: 1, compactionBatchLimit: 2, compactionPauseMs: 100 }) },
+    clients: 1,
+    *workload(client) {
+      yield* client.sleep(3000);
+      for (let count = 0; count < 50; count++) yield* client.put('a', String(count));
+      const startNs = yield* client.etcd.now();
+      const compact = { revision: 51, physical: true };
+      yield* client.etcd.call({ kind: 'compact', compact }, { timeoutMs: 15_000 });
+      tookNs = (yield* client.etcd.now()) - startNs;
+    },
+  });
+  const broken = () => runScenario({ scenario, seed: '1' }).info.verdict.violations.map(({ id }) => id);
+  expect(broken()).toEqual([]);
+  expect(tookNs).toBeGreaterThan(2000 * nsPerMs);
+  vi.spyOn(MvccStore.prototype, 'compactStep').mockReturnValue(true);
+  expect(broken()).toContain('api/responsiveness');
 });
 
 it('allows for slow links', { tags: 'slow' }, () => {

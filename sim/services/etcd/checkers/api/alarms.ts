@@ -67,6 +67,26 @@ function reportedSmallUntil(exchanges: readonly Exchange[], settings: ApiSetting
   return Math.min(...settings.founders.map((_, at) => lastOf(at + 1)?.start ?? 0));
 }
 
+/** Returns the periods in which a CORRUPT alarm that a client has raised may have been active. */
+export function corruptPeriods(exchanges: readonly Exchange[]): { fromNs: number; toNs: number }[] {
+  const changes = exchanges.flatMap((by) =>
+    by.request.kind === 'alarm' && by.request.alarm.alarm === 'CORRUPT' && mayTakeEffect(by)
+      ? { by, action: by.request.alarm.action, name: nameOf(by.request.alarm) }
+      : [],
+  );
+  return changes
+    .filter(({ action }) => action === 'ACTIVATE')
+    .map((raised) => {
+      const disarmed = changes.find(
+        ({ by, action, name }) =>
+          action === 'DEACTIVATE' && name === raised.name && by.start > raised.by.end && hasSucceeded(by),
+      );
+      // An activation with an unknown outcome may take effect at any later time.
+      const toNs = hasSucceeded(raised.by) ? (disarmed?.by.returnNs ?? Infinity) : Infinity;
+      return { fromNs: raised.by.callNs, toNs };
+    });
+}
+
 /** The alarms of one run. */
 export class AlarmsModel implements ApiModel {
   private readonly raised = new Variables<string, boolean>(() => false);

@@ -4,7 +4,7 @@
  */
 import { type ErrorResponse, grpcCodes } from '../../../../../core/api/errors.ts';
 import { nsPerMs } from '../../../../../core/limits.ts';
-import { type Exchange, mayTakeEffect } from './exchanges.ts';
+import type { Exchange } from './exchanges.ts';
 import { allowedIf, type ApiModel, type ApiSettings, type Condition } from './model.ts';
 
 const quorumOf = (voters: number): number => (voters >> 1) + 1;
@@ -24,36 +24,20 @@ function mayCostQuorum({ request: { kind }, isCalm, connectivity }: Exchange): b
 export const changesMembers = ({ request: { kind } }: Exchange): boolean =>
   kind.startsWith('member_') && kind !== 'member_list';
 
-/** A compaction pauses after each batch of 1,000 revisions. Ten pauses fit into the time for a response. */
-const promptOpsMax = 10_000;
-
-const countOps = (all: readonly Exchange[]): number =>
-  all.reduce(
-    (sum, { request }) => sum + (request.kind === 'txn' ? (request.txn.success?.length ?? 0) : 1),
-    0,
-  );
-
-/** Whether a request may wait for other work, or be dropped, although the member is calm. */
-export function mayWait(at: Exchange, all: readonly Exchange[], settings: ApiSettings): boolean {
-  if (at.request.kind === 'compact')
-    return at.request.compact.physical === true && (settings.compactsSlowly || countOps(all) > promptOpsMax);
-  // The renewal of an expired lease waits for its revocation, which a CORRUPT alarm rejects.
-  if (at.request.kind === 'lease_keep_alive')
-    return all.some(
-      (each) =>
-        each.start < at.end &&
-        mayTakeEffect(each) &&
-        each.request.kind === 'alarm' &&
-        each.request.alarm.action === 'ACTIVATE' &&
-        each.request.alarm.alarm === 'CORRUPT',
-    );
-  // The leader drops a membership change until it has applied the one before.
+/**
+ * Whether Raft may drop a request although the members are calm. Until a member has applied a membership
+ * change, it neither accepts another one nor starts an election.
+ */
+export function mayBeDropped(at: Exchange, all: readonly Exchange[], settings: ApiSettings): boolean {
   const marginNs = settings.electionMs * nsPerMs;
   const isNear = (other: Exchange): boolean => other !== at && Math.abs(other.callNs - at.callNs) < marginNs;
-  return changesMembers(at) && all.some((other) => changesMembers(other) && isNear(other));
+  return (
+    (changesMembers(at) || at.request.kind === 'move_leader') &&
+    all.some((other) => changesMembers(other) && isNear(other))
+  );
 }
 
-/** Whether a timeout or a cancellation can have ended a request. `Exchange.overdueNs` covers a late one. */
+/** Whether a timeout or a cancellation can have ended a request. `Exchange.overdue` covers a late one. */
 function mayHaveTimedOut({ isCalm, route, callNs, returnNs }: Exchange, settings: ApiSettings): boolean {
   const dueNs = Math.min(route.deadlineNs ?? Infinity, callNs + settings.requestTimeoutMs * nsPerMs);
   // A member counts in ticks.

@@ -6,8 +6,9 @@ import { type ErrorName, errorNames, errors } from '../../../../../core/api/erro
 import { msg, type StructuredMessage, templateKey } from '../../../../base/message.ts';
 import { createViolation, type Property, type Violation } from '../../../../trace/violation.ts';
 import { AlarmsModel } from './alarms.ts';
-import { isInterrupted, mayWait, refusals } from './availability.ts';
-import type { ApiResponse, Exchange, ExchangeLog } from './exchanges.ts';
+import { isInterrupted, mayBeDropped, refusals } from './availability.ts';
+import { CompactionQueue } from './compactions.ts';
+import type { ApiResponse, Exchange, ExchangeLog, Overdue } from './exchanges.ts';
 import { HeadersModel } from './headers.ts';
 import { LeasesModel } from './lease_listings.ts';
 import { MembersModel } from './members.ts';
@@ -15,7 +16,7 @@ import type { ApiModel, ApiSettings, Condition, Expect } from './model.ts';
 import { PermissionsModel } from './permissions.ts';
 import { duplicateKey, exceedsLibraryLimit, optionalErrors, tooManyOps, validation } from './rejections.ts';
 import { about } from '../../../../trace/subject.ts';
-import { storedNameBytesMax } from '../../../../../core/limits.ts';
+import { nsPerMs, storedNameBytesMax } from '../../../../../core/limits.ts';
 
 /** The properties that `checkApi` verifies. */
 export const apiGuarantees = {
@@ -106,7 +107,7 @@ export function checkApi(
   const own = all.filter(({ response, start }) => response && start > inheritedUntil);
   for (const exchange of own.sort((a, b) => a.end - b.end))
     checker.check(exchange, exchange.response as ApiResponse);
-  for (const exchange of all) if (exchange.start > inheritedUntil) checker.checkDelay(exchange, all);
+  for (const exchange of all) if (exchange.start > inheritedUntil) checker.checkDelay(exchange);
   for (const { subject, description, atNs } of streamProblems)
     checker.report(
       subject,
@@ -133,6 +134,10 @@ class ApiChecker {
   private readonly binding: Rule[] = [];
   private readonly settings: ApiSettings;
   private readonly permissions: PermissionsModel;
+  private readonly leases: LeasesModel;
+  private readonly all: readonly Exchange[];
+  /** Most runs never need it. */
+  private compactions: CompactionQueue | undefined;
 
   constructor(all: readonly Exchange[], settings: ApiSettings) {
     const headers = new HeadersModel(settings);
@@ -143,6 +148,8 @@ class ApiChecker {
     this.models = Object.entries({ members, alarms, leases, permissions, headers }) as [Subject, ApiModel][];
     this.settings = settings;
     this.permissions = permissions;
+    this.leases = leases;
+    this.all = all;
     const optional = { ...optionalErrors, ...refusals(settings) };
     // The type makes sure that every error has a condition.
     const conditions: Record<ErrorName, Condition> = {
@@ -219,18 +226,38 @@ class ApiChecker {
     }
   }
 
-  checkDelay(exchange: Exchange, all: readonly Exchange[]): void {
-    const { request, route, isCalm, overdue } = exchange;
+  checkDelay(exchange: Exchange): void {
+    const { request, route, isCalm, callNs, overdue } = exchange;
     if (isCalm) this.count('responses');
     // A member waits until it has applied the entry that a token names, which a forged one can put far ahead.
-    if (overdue === undefined || mayWait(exchange, all, this.settings) || this.permissions.isForged(route))
+    if (
+      overdue === undefined ||
+      mayBeDropped(exchange, this.all, this.settings) ||
+      this.permissions.isForged(route)
+    )
       return;
+    const dueNs = overdue.dueNs + Math.max(0, this.waitsUntilNs(exchange, overdue) - callNs);
+    if (dueNs > overdue.untilNs) return;
     const description = msg(
       'api/response-overdue',
       '{member} does not respond to a {request} within {ms} ms, although it has a leader and a quorum, and no fault disturbs it',
-      { member: `n${route.member}`, request: request.kind.replaceAll('_', ' '), ms: overdue.withinMs },
+      {
+        member: `n${route.member}`,
+        request: request.kind.replaceAll('_', ' '),
+        ms: Math.round((dueNs - callNs) / nsPerMs),
+      },
     );
-    this.report('responses', `${request.kind} overdue`, description, overdue.atNs, route.operation);
+    this.report('responses', `${request.kind} overdue`, description, dueNs, route.operation);
+  }
+
+  /** Returns the latest end of the work that a request waits for. */
+  private waitsUntilNs(at: Exchange, overdue: Overdue): number {
+    const { request, callNs } = at;
+    if (request.kind === 'lease_keep_alive')
+      return this.leases.blockedUntilNs(request.lease_keep_alive.ID, overdue.dueNs);
+    if (request.kind !== 'compact' || request.compact.physical !== true) return callNs;
+    this.compactions ??= new CompactionQueue(this.all, this.settings);
+    return this.compactions.finishedNs(at, overdue);
   }
 
   report(subject: Subject, key: string, description: StructuredMessage, atNs: number, operation = 0): void {

@@ -4,7 +4,7 @@
  * member.
  */
 import { outcomeOf } from '../../../../../core/api/errors.ts';
-import type { RequestOp } from '../../../../../core/api/kv.ts';
+import type { RequestOp, ResponseOp } from '../../../../../core/api/kv.ts';
 import {
   type ClientRequest,
   type ClientResponse,
@@ -15,6 +15,7 @@ import type { WatchCreateRequest, WatchResponse } from '../../../../../core/api/
 import type { ByteString } from '../../../../../core/base/bytes.ts';
 import { nsPerMs } from '../../../../../core/limits.ts';
 import type { StructuredMessage } from '../../../../base/message.ts';
+import { revisionOf } from '../history/etcd_history.ts';
 
 /** A unary request, or the creation of a watch. */
 export type ApiRequest = ClientRequest | { readonly kind: 'watch'; readonly watch: WatchCreateRequest };
@@ -43,6 +44,8 @@ export interface Connectivity {
 
 /** The disturbances that the simulator has seen (cluster/calm.ts). */
 export interface Calm {
+  /** Whether a fault may have lost a message or broken a connection. */
+  readonly hasHadFault: boolean;
   /** The time after a disturbance until a member is calm. */
   readonly settleNs: number;
   /** Returns the time of a member's last disturbance. */
@@ -59,16 +62,37 @@ export interface ResponseTiming {
   readonly responseMs: number;
   /** For the next step of a watcher that is behind. Infinity if watchers may starve each other. */
   readonly watchSyncMs: number;
+  /** The most revisions that such a step covers. */
+  readonly watchBatchRevisions: number;
+  /** Whether the watches of a stream have so few slots for responses that they block each other. */
+  readonly hasFewWatchSlots: boolean;
   /** The interval of progress notifications. */
   readonly notificationMs: number;
 }
 
-/** A response that a member owes. It lapses at the member's next disturbance. */
+/** A response that a member owes on a watch stream. It lapses at the member's next disturbance. */
 export interface Obligation {
   readonly member: number;
   readonly sinceNs: number;
-  readonly dueNs: number;
+  dueNs: number;
   readonly onOverdue: (withinMs: number) => void;
+}
+
+/** A period in which a calm member has left a request without a response. */
+export interface Overdue {
+  /** Since when the member has been calm. */
+  readonly calmNs: number;
+  /** The deadline, unless the request waits for other work. */
+  readonly dueNs: number;
+  /** The last time at which the member was seen to be calm, and the caller still waited. */
+  readonly untilNs: number;
+}
+
+/** A change of a key that a response has acknowledged. */
+export interface KeyChange {
+  readonly key: ByteString;
+  /** The watch filter that drops its event. */
+  readonly filter: 'NOPUT' | 'NODELETE';
 }
 
 /** A request and its response. `start`, `end`, `fresh` and `since` count the log's events. */
@@ -91,8 +115,7 @@ export interface Exchange {
   isCalm: boolean;
   /** At the response to a request about members. */
   connectivity?: Connectivity;
-  /** Set if the member stayed calm for this long, and did not respond. */
-  overdue?: { readonly withinMs: number; readonly atNs: number };
+  overdue?: Overdue;
 }
 
 /** A violation that `WatchStream` has found. */
@@ -102,8 +125,8 @@ export interface StreamProblem {
   readonly atNs: number;
 }
 
-/** The time that each request ahead of another one can take: a few syncs. */
-const queuedRequestMs = 20;
+/** The time that a request ahead of another one, or a batch of a compaction, can take: a few syncs. */
+export const queuedRequestMs = 20;
 
 /** The exchanges of one run. */
 export class ExchangeLog {
@@ -114,6 +137,7 @@ export class ExchangeLog {
   readonly timing: ResponseTiming;
   /** The cluster sets it. */
   calm: Calm = {
+    hasHadFault: true,
     settleNs: 0,
     disturbedNs: () => Infinity,
     allCalmSinceNs: () => Infinity,
@@ -121,14 +145,18 @@ export class ExchangeLog {
   };
   /** The responses that are owed. Delete one when it arrives. */
   readonly obligations = new Set<Obligation>();
-  /** Called with each acknowledged put. */
-  readonly putListeners = new Set<(key: ByteString, revision: number) => void>();
+  readonly changeListeners = new Set<(change: KeyChange, revision: number) => void>();
+  /** The highest revision in a response. */
+  revision = 0;
   private readonly roster: { readonly voters: readonly number[] };
   /** By member: the latest request that it has applied and acknowledged. */
   private readonly applied: Exchange[] = [];
   /** The number of requests and responses so far. */
   events = 0;
-  private readonly owed = new Map<Exchange, Obligation>();
+  /** The deadline of each request whose response is owed. */
+  private readonly owed = new Map<Exchange, number>();
+  /** When the leader has worked off the last backlog that a connection delivered. */
+  private backlogEndNs = 0;
   /** The leadership transfers that were not rejected. The leader drops proposals during one. */
   private transfers: Exchange[] = [];
 
@@ -151,25 +179,60 @@ export class ExchangeLog {
     return this.disturbedNs(member) + this.calm.settleNs <= sinceNs;
   }
 
+  /** Returns the deadline of a response that takes `withinMs` after the work that is ahead of it. */
+  private deadlineNs(withinMs: number): number {
+    const startNs = Math.max(this.clock.nowNs, this.backlogEndNs);
+    return startNs + (withinMs + this.owed.size * queuedRequestMs) * nsPerMs;
+  }
+
   /** Requires a response within `withinMs`, if the member is calm until then. */
   require(member: number, withinMs: number, onOverdue: Obligation['onOverdue']): Obligation {
-    const { nowNs } = this.clock;
-    const dueNs = nowNs + (withinMs + this.owed.size * queuedRequestMs) * nsPerMs;
-    const obligation = { member, sinceNs: nowNs, dueNs, onOverdue };
+    const obligation = { member, sinceNs: this.clock.nowNs, dueNs: this.deadlineNs(withinMs), onOverdue };
     this.obligations.add(obligation);
     return obligation;
   }
 
-  /** Ends the obligations that are due, and reports those whose member has stayed calm. */
+  /** Extends the deadlines for the log entries that a connection has delivered at once. */
+  onBacklog(entries: number): void {
+    const workNs = entries * queuedRequestMs * nsPerMs;
+    this.backlogEndNs = Math.max(this.backlogEndNs, this.clock.nowNs) + workNs;
+    for (const obligation of this.obligations) obligation.dueNs += workNs;
+    for (const [exchange, dueNs] of this.owed) this.owed.set(exchange, dueNs + workNs);
+  }
+
+  /** Records the responses that are overdue although their member has stayed calm. */
   reportOverdue(): void {
+    const { nowNs } = this.clock;
     for (const obligation of this.obligations) {
       const { member, sinceNs, dueNs, onOverdue } = obligation;
-      if (dueNs > this.clock.nowNs) continue;
+      if (dueNs > nowNs) continue;
       this.obligations.delete(obligation);
       if (this.isCalm(member, sinceNs)) onOverdue(Math.round((dueNs - sinceNs) / nsPerMs));
     }
-    for (const [exchange, obligation] of this.owed)
-      if (!this.obligations.has(obligation)) this.owed.delete(exchange);
+    for (const [exchange, dueNs] of this.owed) {
+      if (dueNs > nowNs) continue;
+      const untilNs = Math.min(nowNs, exchange.route.deadlineNs ?? Infinity);
+      const calmNs = this.calmSinceNs(exchange);
+      // Without a fault, a member that is settling only delays a request. A new leader drops a membership
+      // change, though.
+      const isKept = !this.calm.hasHadFault && !changesRoles(exchange.request);
+      const isOwed = dueNs <= untilNs && calmNs <= exchange.callNs + (isKept ? this.calm.settleNs - 1 : 0);
+      if (isOwed) exchange.overdue = { calmNs, dueNs, untilNs };
+      if (!isOwed || untilNs < nowNs) this.owed.delete(exchange);
+    }
+  }
+
+  /**
+   * Returns the time since which the members that a request needs have been calm. A leadership transfer may
+   * need any voter. One that works starts an election, which ends the calm.
+   */
+  private calmSinceNs(exchange: Exchange): number {
+    const { calm, roster } = this;
+    const { member } = exchange.route;
+    const others = exchange.request.kind === 'move_leader' ? roster.voters : [];
+    // The roster lacks upstream's voters that have no machine.
+    if (others.length > 0 && others.length < calm.connectivity(member).voters) return Infinity;
+    return Math.max(...[member, ...others].map((each) => this.disturbedNs(each, exchange))) + calm.settleNs;
   }
 
   /** Saves memory, like `CallHistory.shareWith`. */
@@ -202,17 +265,12 @@ export class ExchangeLog {
     // A renewal of an expired lease waits for its revocation.
     const { responseMs, roundMs } = this.timing;
     const withinMs = responseMs + (request.kind === 'lease_keep_alive' ? roundMs : 0);
-    const obligation = this.require(route.member, withinMs, (waitedMs) => {
-      if (obligation.dueNs <= (route.deadlineNs ?? Infinity))
-        exchange.overdue = { withinMs: waitedMs, atNs: obligation.dueNs };
-    });
-    this.owed.set(exchange, obligation);
+    this.owed.set(exchange, this.deadlineNs(withinMs));
     return exchange;
   }
 
   /** Stops requiring the response to a request. */
   release(exchange: Exchange): void {
-    this.obligations.delete(this.owed.get(exchange) as Obligation);
     this.owed.delete(exchange);
   }
 
@@ -226,11 +284,13 @@ export class ExchangeLog {
     exchange.isCalm = exchange.disturbedNs + this.calm.settleNs <= exchange.callNs;
     if (request.kind === 'move_leader' && !mayTakeEffect(exchange))
       this.transfers = this.transfers.filter((each) => each !== exchange);
-    if (request.kind === 'move_leader' || request.kind.startsWith('member_'))
-      exchange.connectivity = this.calm.connectivity(route.member);
-    if (!hasSucceeded(exchange)) return;
-    if (request.kind === 'put' && response?.kind === 'put')
-      for (const listener of this.putListeners) listener(request.put.key, response.put.header.revision);
+    if (changesRoles(request)) exchange.connectivity = this.calm.connectivity(route.member);
+    if (response === null || response.kind === 'error') return;
+    const revision = revisionIn(exchange) ?? 0;
+    this.revision = Math.max(this.revision, revision);
+    if (this.changeListeners.size > 0)
+      for (const change of changesOf(request, response))
+        for (const listener of this.changeListeners) listener(change, revision);
     if (isForwarded(request)) {
       if (exchange.isCalm) exchange.since = start;
     } else if (isLogged(request)) {
@@ -239,6 +299,30 @@ export class ExchangeLog {
     } else if (request.kind === 'member_list' && request.member_list.linearizable === true)
       exchange.since = start;
   }
+}
+
+const changesRoles = ({ kind }: ApiRequest): boolean =>
+  kind === 'move_leader' || (kind.startsWith('member_') && kind !== 'member_list');
+
+/** Returns the revision in the header of a successful unary response. */
+export function revisionIn({ response }: Exchange): number | undefined {
+  return response && response.kind !== 'error' && response.kind !== 'watch'
+    ? revisionOf(response)
+    : undefined;
+}
+
+/** Returns the changes of keys that a response shows. A deleted range does not name its keys by default. */
+function changesOf(request: ApiRequest, response: ApiResponse | ResponseOp | undefined): KeyChange[] {
+  if (request.kind === 'put') return [{ key: request.put.key, filter: 'NOPUT' }];
+  if (request.kind === 'delete_range' && response?.kind === 'delete_range') {
+    const { deleted, prev_kvs } = response.delete_range;
+    const pairs = deleted > 0 && !request.delete_range.range_end ? [request.delete_range] : prev_kvs;
+    return pairs.map(({ key }) => ({ key, filter: 'NODELETE' }));
+  }
+  if (request.kind !== 'txn' || response?.kind !== 'txn') return [];
+  const { succeeded, responses } = response.txn;
+  const branch = succeeded ? request.txn.success : request.txn.failure;
+  return branch.flatMap((op, at) => changesOf(op, responses[at]));
 }
 
 /** Whether nothing has disturbed the member of `at` from the request of `first` to the response of `at`. */

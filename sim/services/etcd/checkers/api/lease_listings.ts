@@ -7,8 +7,9 @@ import { noOperation, type RequestOp, type ResponseOp } from '../../../../../cor
 import type { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } from '../../../../../core/api/lease.ts';
 import { isRequestOp } from '../../../../../core/api/rpcs.ts';
 import type { ByteString } from '../../../../../core/base/bytes.ts';
-import { nsPerMs, nsPerSecond } from '../../../../../core/limits.ts';
+import { nsPerMs, nsPerSecond, requestTimeoutMsOf } from '../../../../../core/limits.ts';
 import { inRange, keepsSomething, noLease } from '../history/etcd_history.ts';
+import { corruptPeriods } from './alarms.ts';
 import { changesMembers } from './availability.ts';
 import {
   type ApiResponse,
@@ -48,8 +49,7 @@ export class LeasesModel implements ApiModel {
   private readonly settings: ApiSettings;
   /** By lease: its grants and renewals. */
   private readonly holds = new Map<bigint, Exchange[]>();
-  /** A CORRUPT alarm blocks the revocation of an expired lease. */
-  private mayBeBlocked = false;
+  private readonly corruptPeriods: ReturnType<typeof corruptPeriods>;
   /**
    * Raft turns a membership change that it drops into an empty entry, at which the leader restarts all
    * leases.
@@ -60,13 +60,13 @@ export class LeasesModel implements ApiModel {
   constructor(exchanges: readonly Exchange[], settings: ApiSettings) {
     this.exchanges = exchanges.filter(mayTakeEffect);
     this.settings = settings;
+    this.corruptPeriods = corruptPeriods(exchanges);
     this.restartedAt =
       this.exchanges.find((each) => changesMembers(each) && !hasSucceeded(each))?.start ?? Infinity;
     for (const by of this.exchanges) {
       const { request, response } = by;
       if (request.kind === 'lease_revoke') this.granted.set(request.lease_revoke.ID, false, by);
       if (request.kind === 'lease_keep_alive') addTo(this.holds, request.lease_keep_alive.ID, by);
-      this.mayBeBlocked ||= request.kind === 'alarm' && request.alarm.alarm === 'CORRUPT';
       if (request.kind !== 'lease_grant') continue;
       const { ID = noLease, TTL: ttl } =
         response?.kind === 'lease_grant' ? response.lease_grant : request.lease_grant;
@@ -110,11 +110,28 @@ export class LeasesModel implements ApiModel {
   }
 
   /**
+   * Returns the time until which the CORRUPT alarms up to `untilNs` can delay the revocation of a lease, and
+   * so a renewal that waits for it. An alarm rejects the revocation, and the leader retries after a request
+   * timeout.
+   */
+  blockedUntilNs(id: bigint, untilNs: number): number {
+    const { electionMs, requestTimeoutMs } = this.settings;
+    const retryNs = Math.max(requestTimeoutMs, requestTimeoutMsOf(electionMs)) * nsPerMs;
+    const grantedNs = this.grants.get(id)?.[0]?.by.callNs ?? 0;
+    return this.corruptPeriods.reduce(
+      (lastNs, { fromNs, toNs }) =>
+        fromNs <= untilNs && toNs >= grantedNs ? Math.max(lastNs, toNs + retryNs) : lastNs,
+      -Infinity,
+    );
+  }
+
+  /**
    * Whether a lease must have been revoked. Under faults, ../leases.ts checks that for the leases with keys.
    */
   private isOverdue(id: bigint, at: Exchange): boolean {
     const { hasHiddenWrites, settleMs } = this.settings;
-    if (!this.hasOneLeader(id, at) || hasHiddenWrites || this.mayBeBlocked) return false;
+    if (!this.hasOneLeader(id, at) || hasHiddenWrites) return false;
+    if (this.blockedUntilNs(id, at.returnNs) + settleMs * nsPerMs >= at.callNs) return false;
     const lifeMs =
       1000 * Math.max(...(this.ttlsOf(id) ?? [Infinity])) + settleMs + spreadMsOf(this.grants.size);
     const isOver = (hold: Exchange): boolean =>

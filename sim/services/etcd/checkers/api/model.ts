@@ -86,8 +86,10 @@ export interface ApiSettings {
   readonly requestTimeoutMs: number;
   /** Whether the limit on unapplied entries is so low that ordinary load reaches it. */
   readonly rejectsLoad: boolean;
-  /** Whether a compaction has smaller batches or longer pauses than by default. */
-  readonly compactsSlowly: boolean;
+  readonly compactionBatchLimit: number;
+  readonly compactionPauseMs: number;
+  /** The compactions that members may have requested themselves. */
+  readonly automaticCompactions: readonly { readonly revision: number; readonly callNs: number }[];
   /**
    * Whether the release has a known issue. Call it only for a response that would otherwise be a violation.
    */

@@ -6,17 +6,16 @@
  *
  *     after a cancel request       its confirmation
  *     after a progress request     a response, if every watch has caught up
- *     after an acknowledged put    its event, on every watch of the key
+ *     after an acknowledged write  its event, on every watch of the key
  *     with progress_notify         a response in every few intervals
  */
 import { errorNames, errors } from '../../../../../core/api/errors.ts';
 import type { WatchCreateRequest, WatchRequest, WatchResponse } from '../../../../../core/api/watch.ts';
-import type { ByteString } from '../../../../../core/base/bytes.ts';
 import { nsPerMs } from '../../../../../core/limits.ts';
 import { msg, type StructuredMessage } from '../../../../base/message.ts';
 import { spanOf } from '../auth.ts';
 import { firstKeyOf, inRange } from '../history/etcd_history.ts';
-import type { Exchange, ExchangeLog, Obligation, Route } from './exchanges.ts';
+import type { Exchange, ExchangeLog, KeyChange, Obligation, Route } from './exchanges.ts';
 
 /** The id of a response that is for no particular watch. */
 const noWatch = -1;
@@ -26,7 +25,7 @@ interface Watch {
   readonly create: WatchCreateRequest;
   /** The first revision whose events it has not received. */
   next: number;
-  /** The highest revision of an acknowledged put that it must receive. */
+  /** The highest revision of an acknowledged write that it must receive. */
   due: number;
 }
 
@@ -49,7 +48,7 @@ const describeOverdue = {
   event: (fields: Overdue) =>
     msg(
       'api/event-overdue',
-      '{member} does not send watch {id} the event of an acknowledged put within {ms} ms, although no fault disturbs it',
+      '{member} does not send watch {id} the event of an acknowledged write within {ms} ms, although no fault disturbs it',
       fields,
     ),
   notification: (fields: Overdue) =>
@@ -86,6 +85,8 @@ export class WatchStream {
   /** The last response, and the last one that was not a progress notification. */
   private respondedNs: number;
   private busyNs = 0;
+  /** When the obligations that a disturbance has ended are next renewed. */
+  private renewalNs = 0;
   /** The highest revision in a header. */
   private revision = 0;
   private isClosed = false;
@@ -96,22 +97,21 @@ export class WatchStream {
     this.route = route;
     this.isRead = isRead;
     this.respondedNs = log.clock.nowNs;
-    log.putListeners.add(this.onPut);
+    log.changeListeners.add(this.onChange);
   }
 
   /** Must be called when either end closes the stream. */
   close(): void {
     this.isClosed = true;
-    this.log.putListeners.delete(this.onPut);
+    this.log.changeListeners.delete(this.onChange);
     for (const { exchange } of this.pending) this.log.release(exchange);
   }
 
   /** A fault may have broken the connection unnoticed, unless a response has arrived since. */
   private get isLive(): boolean {
     const { log, route } = this;
-    return (
-      !this.isClosed && !this.isAmbiguous && this.isRead() && log.disturbedNs(route.member) < this.respondedNs
-    );
+    const isConnected = log.disturbedNs(route.member) < this.respondedNs || !log.calm.hasHadFault;
+    return !this.isClosed && !this.isAmbiguous && this.isRead() && isConnected;
   }
 
   private require(kind: OwedKind, id: number, withinMs: number): void {
@@ -119,8 +119,14 @@ export class WatchStream {
     const key = `${kind} ${id}` as const;
     if (withinMs === Infinity || log.obligations.has(this.owed.get(key) as Obligation)) return;
     const obligation = log.require(route.member, withinMs, (ms) => {
+      if (!this.isLive) return;
+      // Another response may have taken the slot. A member then drops progress, and retries events.
+      if (log.timing.hasFewWatchSlots && kind !== 'cancel' && this.respondedNs >= obligation.sinceNs) {
+        const watch = this.active.get(id);
+        return watch && this.requireUpdates(id, watch);
+      }
       const description = describeOverdue[kind]({ member: `n${route.member}`, id, ms });
-      if (this.isLive) log.streamProblems.push({ subject: 'responses', description, atNs: obligation.dueNs });
+      log.streamProblems.push({ subject: 'responses', description, atNs: obligation.dueNs });
     });
     this.owed.set(key, obligation);
   }
@@ -130,23 +136,35 @@ export class WatchStream {
     this.owed.delete(`${kind} ${id}`);
   }
 
-  private readonly onPut = (key: ByteString, revision: number): void => {
+  private readonly onChange = ({ key, filter }: KeyChange, revision: number): void => {
     for (const [id, watch] of this.active) {
       const { create } = watch;
       const isWatched =
-        inRange(key, firstKeyOf(create), create.range_end) && !create.filters?.includes('NOPUT');
+        inRange(key, firstKeyOf(create), create.range_end) && !create.filters?.includes(filter);
       if (!isWatched || revision < watch.next) continue;
       watch.due = Math.max(watch.due, revision);
       this.requireUpdates(id, watch);
     }
   };
 
-  private requireUpdates(id: number, { create, next, due }: Watch): void {
-    const { responseMs, watchSyncMs, notificationMs } = this.log.timing;
-    if (due >= next) this.require('event', id, responseMs + watchSyncMs);
+  private requireUpdates(id: number, watch: Watch): void {
+    const { create, next, due } = watch;
+    const { responseMs, notificationMs } = this.log.timing;
+    const withinMs = responseMs + this.silenceMs(watch);
+    if (due >= next) this.require('event', id, withinMs);
     // A member skips one notification after an event, and varies the interval.
     if (create.progress_notify === true && this.hasStarted(create))
-      this.require('notification', id, 3 * notificationMs + responseMs + watchSyncMs);
+      this.require('notification', id, 3 * notificationMs + withinMs);
+  }
+
+  /**
+   * Returns how long a watcher that is behind can go without events. It gets a batch of revisions in every
+   * sync, but a filter may drop all events of each batch that is left.
+   */
+  private silenceMs({ create, next }: Watch): number {
+    const { timing, revision } = this.log;
+    const dropped = (create.filters?.length ?? 0) > 0 ? Math.max(0, revision + 1 - next) : 0;
+    return (1 + Math.floor(dropped / timing.watchBatchRevisions)) * timing.watchSyncMs;
   }
 
   private hasStarted({ start_revision: start = 0 }: WatchCreateRequest): boolean {
@@ -158,21 +176,18 @@ export class WatchStream {
     return this.active.size > 0 && this.active.size === this.taken.size;
   }
 
-  /**
-   * A watcher that is behind gets events in every sync, so after a quiet one it has caught up. That does not
-   * hold if a filter may drop all events of a sync.
-   */
+  /** Whether every watch has been silent for longer than one that is behind can be. */
   private get hasCaughtUp(): boolean {
-    const { clock, timing } = this.log;
-    const watches = [...this.active];
+    const { log, route } = this;
+    // A snapshot puts every watcher behind.
+    const silentMs = (log.clock.nowNs - Math.max(this.busyNs, log.disturbedNs(route.member))) / nsPerMs;
     return (
       this.pending.length === 0 &&
       this.takesProgressRequests &&
-      !watches.some(
-        ([, { create }]) => (create.start_revision ?? 0) > 0 && (create.filters?.length ?? 0) > 0,
-      ) &&
-      watches.every(([id, { create }]) => !this.owed.has(`cancel ${id}`) && this.hasStarted(create)) &&
-      this.busyNs + timing.watchSyncMs * nsPerMs < clock.nowNs
+      [...this.active].every(
+        ([id, watch]) =>
+          !this.owed.has(`cancel ${id}`) && this.hasStarted(watch.create) && this.silenceMs(watch) < silentMs,
+      )
     );
   }
 
@@ -202,6 +217,10 @@ export class WatchStream {
     if (this.isAmbiguous) return;
     const field = response.created ? this.onCreated(response) : this.onUpdate(response);
     this.renewObligations(response);
+    if (this.respondedNs >= this.renewalNs) {
+      this.renewalNs = this.respondedNs + this.log.timing.roundMs * nsPerMs;
+      for (const [id, watch] of this.active) this.requireUpdates(id, watch);
+    }
     if (field === null) return;
     const description = msg(
       'api/wrong-watch-response',
@@ -214,6 +233,7 @@ export class WatchStream {
   private renewObligations({ watch_id: id, created, canceled, events, header }: WatchResponse): void {
     this.respondedNs = this.log.clock.nowNs;
     this.revision = Math.max(this.revision, header.revision);
+    this.log.revision = Math.max(this.log.revision, header.revision);
     if (created || canceled || events.length > 0) this.busyNs = this.respondedNs;
     if (created && canceled) return;
     if (id === noWatch) return this.release('progress', id);

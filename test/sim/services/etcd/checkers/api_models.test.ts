@@ -30,10 +30,19 @@ const settings = {
   hasHadFault: false,
   requestTimeoutMs: 7000,
   rejectsLoad: false,
-  compactsSlowly: false,
+  compactionBatchLimit: 1000,
+  compactionPauseMs: 10,
+  automaticCompactions: [] as { revision: number; callNs: number }[],
   tolerates: (() => false) as (issue: string) => boolean,
 };
-const timing = { roundMs: 1000, responseMs: 500, watchSyncMs: 220, notificationMs: 5000 };
+const timing = {
+  roundMs: 1000,
+  responseMs: 500,
+  watchSyncMs: 220,
+  watchBatchRevisions: 1000,
+  hasFewWatchSlots: false,
+  notificationMs: 5000,
+};
 const header = { cluster_id: 9n, member_id: 1n, revision: 5, raft_term: 2 };
 
 interface Run {
@@ -47,22 +56,26 @@ interface Run {
     voters: number;
     connected: number;
     isRead: boolean;
+    n2DisturbedNs: number;
   };
 }
 type Step = (run: Run) => unknown;
 
 function violated(steps: readonly Step[]): string[] {
   const clock = { nowNs: 2 * nsPerSecond };
-  const world = { disturbedNs: 0, isLeader: true, voters: 5, connected: 5, isRead: true };
-  const log = new ExchangeLog(clock, { voters: [1, 2] }, timing);
+  const world = { disturbedNs: 0, isLeader: true, voters: 5, connected: 5, isRead: true, n2DisturbedNs: 0 };
+  const log = new ExchangeLog(clock, { voters: [1, 2] }, { ...timing });
   log.calm = {
+    get hasHadFault() {
+      return run.settings.hasHadFault;
+    },
     settleNs: nsPerSecond,
     allCalmSinceNs: () => Infinity,
-    disturbedNs: () => world.disturbedNs,
+    disturbedNs: (member) => Math.max(world.disturbedNs, member === 2 ? world.n2DisturbedNs : 0),
     connectivity: () => ({ ...world }),
   };
   const stream = new WatchStream(log, { member: 1, token: undefined }, () => world.isRead);
-  const run = { log, clock, world, settings: { ...settings }, stream };
+  const run: Run = { log, clock, world, settings: { ...settings }, stream };
   for (const step of steps) step(run);
   return checkApi(log, run.settings).violations.map(({ id }) => id);
 }
@@ -174,6 +187,18 @@ const receive =
     } as unknown as WatchResponse);
 const create = (fields: object = {}): Step => send('create', { key: 'a', watch_id: 4, ...fields });
 const laterPut = put({ header: { ...header, revision: 6 } });
+const tune =
+  (changes: Partial<typeof timing>): Step =>
+  ({ log }) =>
+    Object.assign(log.timing, changes);
+const compact = (revision: number, route?: Partial<Route>): Step =>
+  ask('compact', { revision, physical: true }, route);
+/** Each batch takes 100 ms. The puts, at revision 5, and their tombstones fill 20 batches. */
+const manyVersions = [
+  configure({ compactionBatchLimit: 10, compactionPauseMs: 80 }),
+  ...Array.from({ length: 99 }, () => put()),
+];
+const deleteKey = call('delete_range', { key: 'a' }, { header: { ...header, revision: 6 }, deleted: 1 });
 const created = receive({ created: true });
 const rejected = receive({ created: true, canceled: true, watch_id: -1, cancel_reason: 'no' });
 
@@ -257,10 +282,7 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       alarm('ACTIVATE', noSpace),
       [put('noSpace'), call('delete_range', { key: 'a' }, 'noSpace')],
     ],
-    'CORRUPT blocks deletes': [
-      [alarm('ACTIVATE', noSpace), alarm('ACTIVATE', corrupt)],
-      call('delete_range', { key: 'a' }),
-    ],
+    'CORRUPT blocks deletes': [[alarm('ACTIVATE', noSpace), alarm('ACTIVATE', corrupt)], deleteKey],
     'NOSPACE needs a small quota': [[configure({ quotaBytes: 9000 }), fault], alarms(noSpace)],
     'CORRUPT needs a damaged disk': [[configure({ isDamaged: true }), fault], alarms(corrupt)],
     'a full database takes no put': [
@@ -290,6 +312,16 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
   'api/lease-listings': {
     'a lease is listed until it expires': [grant, [wait(10), wait(9)], leases()],
     'a lease without keys expires': [grant, [wait(12), wait(14)], leases(3n)],
+    'an alarm before a grant does not keep the lease': [
+      alarm('ACTIVATE', corrupt),
+      alarm('DEACTIVATE', corrupt),
+      wait(1),
+      grant,
+      wait(9),
+      [alarm('ACTIVATE', corrupt), nothing],
+      wait(5),
+      leases(3n),
+    ],
     'a new leader spreads the expiries of many leases': [
       [
         (run) =>
@@ -472,6 +504,20 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
     'a request gets a response': [askPut(), [wait(0.4), wait(0.6)]],
     'a fault can lose a request': [askPut(), wait(0.1), [fault, nothing], wait(1)],
     'calm returns after a fault': [fault, [wait(0.9), wait(1.1)], askPut(), wait(1)],
+    'without a fault, a member that is settling keeps a request': [
+      observe({ disturbedNs: 1.9 * nsPerSecond }),
+      [configure({ hasHadFault: true }), nothing],
+      askPut(),
+      wait(1),
+    ],
+    'only a fault can break an idle stream': [
+      create(),
+      created,
+      [fault, observe({ disturbedNs: 2 * nsPerSecond })],
+      wait(2),
+      laterPut,
+      wait(1),
+    ],
     'a caller can give up early': [[askPut({ deadlineNs: 2.3 * nsPerSecond }), askPut()], wait(1)],
     'requests queue': [
       [(run) => Array.from({ length: 10 }, () => ask('member_remove', { ID: 9n })(run)), nothing],
@@ -484,26 +530,85 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       ask('member_promote', learner),
       wait(1),
     ],
-    'only a slow compaction takes long': [
-      [configure({ compactsSlowly: true }), nothing],
-      ask('compact', { revision: 2, physical: true }),
+    'a backlog delays the requests before it': [
+      askPut(),
+      ({ log }) => log.onBacklog(50),
+      [wait(1.4), wait(1.6)],
+    ],
+    'a backlog delays the requests after it': [
+      ({ log }) => log.onBacklog(50),
+      askPut(),
+      [wait(1.4), wait(1.6)],
+    ],
+    'a compaction takes the time of its batches': [
+      ...manyVersions,
+      compact(5),
+      wait(1),
+      [wait(1.6), wait(1.8)],
+    ],
+    'a compaction leaves the later revisions alone': [...manyVersions, [compact(5), compact(4)], wait(1)],
+    'only a physical compaction waits': [
+      ...manyVersions,
+      [compact(5), ask('compact', { revision: 5 })],
       wait(1),
     ],
-    'a compaction of many revisions takes long': [
-      [ask('txn', txn(...Array.from({ length: 10_000 }, () => putOp)), { deadlineNs: 0 }), nothing],
-      ask('compact', { revision: 2, physical: true }),
-      wait(1),
+    'a compaction waits for the one before': [
+      ...manyVersions,
+      call('compact', { revision: 5 }),
+      [nothing, wait(3)],
+      compact(6),
+      wait(2),
     ],
-    'a renewal can wait after a CORRUPT alarm': [
+    'a compaction waits for an automatic one': [
+      ...manyVersions,
+      [configure({ automaticCompactions: [{ revision: 5, callNs: 0 }] }), nothing],
+      compact(4),
+      wait(2),
+    ],
+    'a fault can make a member repeat a compaction': [
+      ...manyVersions,
+      call('compact', { revision: 5 }),
+      wait(3),
+      [fault, nothing],
+      wait(1.1),
+      compact(6),
+      wait(2),
+    ],
+    'a fault can interrupt a long compaction': [
+      ...manyVersions,
+      compact(5),
+      wait(1),
+      [fault, nothing],
+      wait(5),
+    ],
+    'a caller can give up during a long compaction': [
+      ...manyVersions,
+      [compact(5, { deadlineNs: 4 * nsPerSecond }), compact(5, { deadlineNs: 5 * nsPerSecond })],
+      wait(1),
+      wait(5),
+    ],
+    'a renewal can wait during a CORRUPT alarm': [
       [alarm('ACTIVATE', corrupt), alarm('ACTIVATE', noSpace)],
       ask('lease_keep_alive', { ID: 3n }),
-      wait(2),
+      wait(20),
+    ],
+    'a renewal waits for one retry after the alarm': [
+      grant,
+      alarm('ACTIVATE', corrupt),
+      alarm('DEACTIVATE', corrupt),
+      ask('lease_keep_alive', { ID: 3n }),
+      [wait(8), wait(9)],
+    ],
+    'a transfer starts an election, if every voter is calm': [
+      observe({ voters: 2 }),
+      [observe({ n2DisturbedNs: Infinity }), nothing],
+      ask('move_leader', { targetID: 2n }),
+      wait(1),
     ],
     'a forged token can wait': [...enableAuth, [askPut({ token: 'x.99' }), askPut(user)], wait(1)],
     'a watch is confirmed': [create(), [created, nothing], wait(1)],
     'a slow reader is owed nothing': [[observe({ isRead: false }), nothing], create(), wait(1)],
     'a closed stream is owed nothing': [create(), [({ stream }) => stream.close(), nothing], wait(1)],
-    'a fault can break an idle stream': [create(), created, [fault, nothing], wait(2), laterPut, wait(1)],
     'a cancellation is confirmed': [
       create(),
       created,
@@ -520,11 +625,55 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
       wait(1),
     ],
     'a new watch may be behind': [create(), created, [wait(0.1), wait(0.3)], send('progress', {}), wait(1)],
-    'a filter can hide that a watch is behind': [
-      [create({ start_revision: 2, filters: ['NOPUT'] }), create({ start_revision: 2 })],
+    'a filter can hide that a watch is behind, until it has had all its batches': [
+      tune({ watchBatchRevisions: 1 }),
+      create({ start_revision: 2, filters: ['NOPUT'] }),
       created,
-      wait(1),
+      [wait(1), wait(1.2)],
       send('progress', {}),
+      wait(1),
+    ],
+    'a filter can delay the next event': [
+      tune({ watchBatchRevisions: 1 }),
+      create({ start_revision: 2, filters: ['NODELETE'] }),
+      created,
+      laterPut,
+      [wait(1.8), wait(1.9)],
+    ],
+    'a watch waits for a slot only while another one gets responses': [
+      tune({ hasFewWatchSlots: true }),
+      create(),
+      created,
+      wait(0.1),
+      laterPut,
+      create({ watch_id: 5 }),
+      receive({ created: true, watch_id: 5, header: { ...header, revision: 6 } }),
+      wait(1),
+      [nothing, wait(1)],
+    ],
+    'an event from during a fault is owed once the stream responds again': [
+      create(),
+      created,
+      laterPut,
+      fault,
+      wait(2),
+      create({ watch_id: 5 }),
+      receive({ created: true, watch_id: 5, header: { ...header, revision: 6 } }),
+      [receive({ events: [{ kv: { mod_revision: 6 } }] }), nothing],
+      wait(1),
+    ],
+    'a delete reaches its watches': [
+      [create({ filters: ['NODELETE'] }), create()],
+      created,
+      deleteKey,
+      wait(1),
+    ],
+    "a txn's executed put reaches its watches": [
+      create(),
+      created,
+      [false, true].map((succeeded) =>
+        call('txn', txn(putOp), { header: { ...header, revision: 6 }, succeeded, responses: [] }),
+      ) as [Step, Step],
       wait(1),
     ],
     'a watch from the future has no progress': [

@@ -1,8 +1,10 @@
 /** Provokes known issues in real releases, which shows that the evidence of their causes is recorded. */
 import { describe, expect, it } from 'vitest';
 import { loader } from '../../../../../cli/shared/run_selection.ts';
+import { nodeId } from '../../../../../core/base/ids.ts';
 import { bytes } from '../../../../../core/client/keys.ts';
 import { checkLeaseLifetimes, expireOneLease } from '../../../../../scenarios/workloads/lease_handovers.ts';
+import { steadyWrites } from '../../../../../scenarios/workloads/steady_writes.ts';
 import { runScenario } from '../../../../../sim/run/run.ts';
 import { runResultOf, verdictOf } from '../../../../../sim/run/verdict/verdict.ts';
 import {
@@ -13,6 +15,7 @@ import {
 } from '../../../../../sim/services/etcd/service.ts';
 import { sumKnownFailures } from '../../../../../sim/trace/known_failure.ts';
 import type { Script } from '../../../../../sim/world/script.ts';
+import { get, put } from '../../../../core/server/requests.ts';
 import { hasGo } from '../../../runtimes/go/support.ts';
 
 function runWith(options: EtcdOptions, parts: Partial<EtcdScenario>, bugs: string[] = []) {
@@ -85,6 +88,59 @@ describe.runIf(hasGo)('upstream etcd', () => {
       },
     );
     expect(result).toMatchObject(only('etcd-early-renewal'));
+  });
+
+  it('blocks its Raft loop after late ReadIndex responses', () => {
+    const endpoint = nodeId(3);
+    const result = runWith(
+      {},
+      {
+        durationMs: 14_000,
+        *workload(client) {
+          yield* client.sleep(500);
+          yield* client.etcd.call(get('a'), { endpoint, timeoutMs: 9000 });
+          yield* client.sleep(2200);
+          yield* client.etcd.call(put('a', 'b'), { endpoint, timeoutMs: 9000 });
+        },
+        *nemesis(nemesis) {
+          yield* nemesis.moveLeader(1);
+          nemesis.hold([3], [1]);
+          yield* nemesis.sleep(4000);
+          // The member's retries arrive one by one, so that each response has a Ready of its own.
+          for (let count = 0; count < 200; count++) {
+            nemesis.letThrough([3], [1], { first: 1 });
+            yield* nemesis.sleep(2);
+          }
+          nemesis.heal();
+        },
+      },
+    );
+    expect(result).toMatchObject(only('etcd-read-index-stall'));
+  });
+
+  it('purges its last valid snapshot', () => {
+    const result = runWith(
+      {
+        members: 1,
+        flags: '--max-snapshots=1 --max-wals=1',
+        snapshotCount: 100,
+        walSegmentBytes: 5000,
+        purgeIntervalMs: 500,
+      },
+      {
+        workload: steadyWrites({ intervalMs: 10 }),
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(5000);
+          for (let count = 0; count < 2; count++) {
+            nemesis.failpoint(1, 'raftBeforeWALSaveSnapshot', 0, 'keep');
+            yield* nemesis.untilDown(1, 3000);
+            nemesis.restart(1);
+            yield* nemesis.sleep(1);
+          }
+        },
+      },
+    );
+    expect(result).toMatchObject(only('etcd-orphan-snapshot'));
   });
 
   it('is slow while a second voter joins', () => {
