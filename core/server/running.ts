@@ -417,10 +417,9 @@ export class RunningMember implements RequestContext, RaftLoopHost, ApplierHost,
   onRemoved(): void {
     if (this.removedStopNs < Infinity) return;
     const { clock } = this.ports;
-    const isLeader = this.node.role === 'leader';
-    const delayNs = (isLeader ? removedGraceMs : removedRefusalMs) * nsPerMs;
+    const delayNs = (isLeader(this) ? removedGraceMs : removedRefusalMs) * nsPerMs;
     this.removedStopNs = clock.nowNs() + delayNs;
-    if (!isLeader) clock.armTimer(Timer.tick, delayNs);
+    if (!isLeader(this)) clock.armTimer(Timer.tick, delayNs);
   }
 
   // --- sending and receiving snapshots

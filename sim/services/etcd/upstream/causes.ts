@@ -242,9 +242,9 @@ const readStateWaitNs = nsPerSecond;
  * two responses at once: the buffered one, and the one that the loop was waiting to hand over.
  */
 export const lateReadStates: Matcher = ({ id, atNs, fields: { member, ms } }, { evidence }) => {
-  if (id !== 'api/responsiveness') return false;
+  if (id !== 'api/responsiveness' || typeof member !== 'string') return false;
   const sinceNs = atNs - Number(ms) * nsPerMs;
-  const own = evidence.processAt(Number(String(member).slice(1)), atNs) ?? [];
+  const own = evidence.processAt(Number(member.slice(1)), atNs) ?? [];
   return [own, evidence.leadersWithin(sinceNs, atNs)].flat().some((each) => {
     const [first] = each.logged('repeatedRead');
     const pairs = each

@@ -92,6 +92,7 @@ describe.runIf(hasGo)('upstream etcd', () => {
 
   it('blocks its Raft loop after late ReadIndex responses', () => {
     const endpoint = nodeId(3);
+    let hasRead = false;
     const result = runWith(
       {},
       {
@@ -99,7 +100,9 @@ describe.runIf(hasGo)('upstream etcd', () => {
         *workload(client) {
           yield* client.sleep(500);
           yield* client.etcd.call(get('a'), { endpoint, timeoutMs: 9000 });
-          yield* client.sleep(2200);
+          hasRead = true;
+          // The member is calm again after 1 s, and blocked for 2 s.
+          yield* client.sleep(1150);
           yield* client.etcd.call(put('a', 'b'), { endpoint, timeoutMs: 9000 });
         },
         *nemesis(nemesis) {
@@ -107,7 +110,7 @@ describe.runIf(hasGo)('upstream etcd', () => {
           nemesis.hold([3], [1]);
           yield* nemesis.sleep(4000);
           // The member's retries arrive one by one, so that each response has a Ready of its own.
-          for (let count = 0; count < 200; count++) {
+          for (let left = 30; left > 0; left -= Number(hasRead)) {
             nemesis.letThrough([3], [1], { first: 1 });
             yield* nemesis.sleep(2);
           }

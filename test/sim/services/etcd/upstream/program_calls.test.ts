@@ -60,7 +60,14 @@ function connect(pieceBytes: number, preface = http2Preface) {
   const exchanges = new ExchangeLog(
     scheduler,
     { voters: [1] },
-    { roundMs: 1000, responseMs: 500, watchSyncMs: 220, notificationMs: 5000 },
+    {
+      roundMs: 1000,
+      responseMs: 500,
+      watchSyncMs: 220,
+      watchBatchRevisions: 1000,
+      hasFewWatchSlots: false,
+      notificationMs: 5000,
+    },
   );
   const tap = new GrpcTap(new ProgramConnection(recorder, exchanges, 'app', { number: 1, cause: 7 }));
   const [client, server] = [new HPACK(), new HPACK()];
