@@ -357,8 +357,15 @@ export const watchReopenMinMs = 1;
 export const watchReopenMaxMs = 100;
 /** Flow-control window of a watch stream: responses sent but not yet acknowledged by the client. */
 export const watchWindow = 32;
-/** A failed lease renewal is retried after this long, until the lease has expired (etcd: retryConnWait). */
+/** How often a client sends the renewals that are due, and its pause between two lease streams (clientv3). */
 export const keepAliveRetryMs = 500;
+/** How often a client looks for leases that have had no renewal for their TTL (clientv3: deadlineLoop). */
+export const keepAliveSweepMs = 1000;
+/**
+ * A member looks for its leader once per election timeout. After this many misses in a row, it ends the
+ * streams that require a leader (etcd: maxNoLeaderCnt).
+ */
+export const leaderlessPollsMax = 3;
 
 /**
  * File descriptors reserved for the member's own use. Client connections that would need them are refused

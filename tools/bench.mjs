@@ -39,7 +39,7 @@ const benchmarks = {
     entry: 'dist/bench/speed/cluster.js',
   },
   outages: {
-    purpose: 'how long writes stop, and how many fail, after the same faults on native and on simulated etcd',
+    purpose: 'what the same faults cost writes, leases and watches on native and on simulated etcd',
     targets: ['modules', 'program'],
     entry: 'dist/bench/speed/outages/main.js',
   },

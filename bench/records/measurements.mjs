@@ -116,7 +116,7 @@ export const measurements = {
       'Failed: native',
       'upstream',
       "detcd's",
-      'Outage: native',
+      'Time: native',
       'upstream',
       "detcd's",
     ),

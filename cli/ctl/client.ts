@@ -4,13 +4,20 @@
  * operations are generators, which `CtlClient.run` turns into promises.
  */
 import type { ClientDuplexStream } from '@grpc/grpc-js';
-import { errorFromMessage, type ErrorResponse, errors, grpcCodes } from '../../core/api/errors.ts';
-import type { LeaseKeepAliveResponse } from '../../core/api/lease.ts';
+import {
+  connectionLost,
+  errorFromMessage,
+  type ErrorResponse,
+  errors,
+  grpcCodes,
+} from '../../core/api/errors.ts';
+import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from '../../core/api/lease.ts';
 import {
   type ClientRequest,
   type RequestBodies,
   type RequestKind,
   type ResponseBodies,
+  type Rpc,
   rpcs,
   watchRpc,
 } from '../../core/api/rpcs.ts';
@@ -45,6 +52,8 @@ interface ConnectOptions {
   readonly keepaliveMs: number;
   readonly keepaliveTimeoutMs: number;
   readonly observer?: ClientObserver;
+  /** Whether a member without a leader closes the watches (default false). */
+  readonly requireLeader?: boolean;
 }
 
 /** A failed request. The message matches that of etcd's Go client. */
@@ -88,7 +97,7 @@ export class CtlClient {
     this.ports = new GrpcPorts(this.channels, (wait, result) => this.resume(wait, result));
     this.client = new Client(
       this.ports,
-      { endpoints: [...this.channels.keys()], timeoutMs },
+      { endpoints: [...this.channels.keys()], timeoutMs, requireLeader: options.requireLeader ?? false },
       options.observer ?? null,
     );
     this.ports.serve(this.client);
@@ -154,7 +163,14 @@ export class CtlClient {
   }
 }
 
-type WatchCall = ClientDuplexStream<WatchRequest, WatchResponse>;
+/** A stream of watches or of renewals. */
+interface Stream {
+  /** Null until the channel has connected. */
+  call: ClientDuplexStream<unknown, unknown> | null;
+  readonly unsent: (WatchRequest | LeaseKeepAliveRequest)[];
+  /** The renewals that have no response yet, oldest first. */
+  readonly attempts: RequestId[];
+}
 
 /** Implements the core client's I/O interfaces (`ClientPorts`) with gRPC and the real clock. */
 class GrpcPorts implements ClientPorts {
@@ -162,7 +178,7 @@ class GrpcPorts implements ClientPorts {
   readonly random = systemRandom;
   private readonly channels: ReadonlyMap<NodeId, Channel>;
   private readonly onResume: (wait: WaitId, result: unknown) => void;
-  private readonly streams = new Map<StreamId, { call: WatchCall | null; readonly unsent: WatchRequest[] }>();
+  private readonly streams = new Map<StreamId, Stream>();
   private client: Client | null = null;
   private nextStream = 1;
 
@@ -193,7 +209,11 @@ class GrpcPorts implements ClientPorts {
     return { isRetransmitting: false, ping: () => undefined, close: () => undefined };
   }
 
-  send({ to, token }: Route, attempt: RequestId, request: ClientRequest): void {
+  send({ to, token, stream }: Route, attempt: RequestId, request: ClientRequest): void {
+    if (stream !== undefined && request.kind === 'lease_keep_alive') {
+      this.streams.get(stream)?.attempts.push(attempt);
+      return this.sendStream(stream, request.lease_keep_alive);
+    }
     const channel = this.channel(to);
     channel.connect((connected) => {
       if (this.client === null) return;
@@ -215,14 +235,14 @@ class GrpcPorts implements ClientPorts {
     });
   }
 
-  /** Renews a lease once. LeaseKeepAlive is a streaming RPC, so this opens a new stream for each renewal. */
+  /** Renews a lease once. LeaseKeepAlive is a streaming RPC, so this opens a stream of its own. */
   private keepAlive(
     channel: Channel,
     attempt: RequestId,
     { lease_keep_alive: body }: Extract<ClientRequest, { kind: 'lease_keep_alive' }>,
     token: ByteString | undefined,
   ): void {
-    const call = channel.duplex(rpcs.lease_keep_alive, token);
+    const call = channel.duplex(rpcs.lease_keep_alive, token, true);
     call.once('data', (result: LeaseKeepAliveResponse) => {
       call.end();
       if (this.client !== null) this.to.onResponse(attempt, responseOf('lease_keep_alive', result));
@@ -233,36 +253,53 @@ class GrpcPorts implements ClientPorts {
     call.write(body);
   }
 
-  // --- watches
+  // --- Streams
 
-  openStream({ to, token }: Route): StreamId {
+  openStream(route: Route): StreamId {
+    return this.open(watchRpc, route, (id, response: WatchResponse) =>
+      this.to.onStreamResponse(id, response),
+    );
+  }
+
+  openLeaseStream(route: Route): StreamId {
+    return this.open(rpcs.lease_keep_alive, route, (id, response) => {
+      const attempt = this.streams.get(id)?.attempts.shift();
+      if (attempt !== undefined) this.to.onResponse(attempt, responseOf('lease_keep_alive', response));
+    });
+  }
+
+  private open<Request, Response>(
+    rpc: Rpc<Request, Response>,
+    { to, token, requiresLeader }: Route,
+    receive: (id: StreamId, response: Response) => void,
+  ): StreamId {
     const id = this.nextStream++;
-    this.streams.set(id, { call: null, unsent: [] });
+    const stream: Stream = { call: null, unsent: [], attempts: [] };
+    this.streams.set(id, stream);
     const channel = this.channel(to);
+    const isOpen = (): boolean => this.streams.has(id) && this.client !== null;
     channel.connect((connected) => {
-      const stream = this.streams.get(id);
-      if (stream === undefined || this.client === null) return;
-      if (!connected) {
-        this.lost(id);
-        return;
-      }
-      const call = channel.duplex(watchRpc, token);
-      stream.call = call;
-      call.on('data', (result: WatchResponse) => {
-        if (this.streams.has(id)) this.to.onStreamResponse(id, result);
-      });
-      call.on('end', () => this.lost(id));
-      call.on('error', () => this.lost(id));
-      for (const request of stream.unsent) call.write(request);
+      if (!isOpen()) return;
+      if (!connected) return queueMicrotask(() => this.lost(id, connectionLost));
+      const call = channel.duplex(rpc, token, requiresLeader);
+      stream.call = call as Stream['call'];
+      call.on('data', (response: Response) => isOpen() && receive(id, response));
+      call.on('error', (error) => this.lost(id, errorOf(error)));
+      call.on('end', () => this.lost(id, connectionLost));
+      for (const request of stream.unsent) stream.call?.write(request);
     });
     return id;
   }
 
-  private lost(id: StreamId): void {
-    if (this.streams.delete(id) && this.client !== null) this.to.onStreamClosed(id);
+  private lost(id: StreamId, error: ErrorResponse): void {
+    const [attempt] = this.streams.get(id)?.attempts ?? [];
+    if (!this.streams.delete(id) || this.client === null) return;
+    // The client renews a rejected token only if it gets the error as a response.
+    if (attempt !== undefined && error.code !== grpcCodes.UNAVAILABLE) this.to.onResponse(attempt, error);
+    this.to.onStreamClosed(id, error);
   }
 
-  sendStream(id: StreamId, request: WatchRequest): void {
+  sendStream(id: StreamId, request: WatchRequest | LeaseKeepAliveRequest): void {
     const stream = this.streams.get(id);
     if (stream === undefined) return;
     if (stream.call === null) stream.unsent.push(request);

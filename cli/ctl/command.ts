@@ -29,6 +29,8 @@ export interface ConnectChoice {
   /** Skips authentication even with --user. */
   readonly isAnonymous?: true;
   readonly observer?: ClientObserver;
+  /** Makes a member without a leader close the watches. */
+  readonly requireLeader?: true;
 }
 
 export interface CtlArguments {

@@ -219,11 +219,12 @@ export class Channel {
   duplex<Request, Response>(
     rpc: Rpc<Request, Response>,
     token: ByteString | undefined,
+    requiresLeader: boolean,
   ): ClientDuplexStream<Request, Response> {
     const { path, requestSerialize, responseDeserialize } = methodOf(rpc, 'bothStream');
     const metadata = metadataOf(token);
     // Make a member that has lost its leader end the stream instead of hanging (clientv3: WithRequireLeader).
-    metadata.set('hasleader', 'true');
+    if (requiresLeader) metadata.set('hasleader', 'true');
     return this.keep(
       this.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata),
     );

@@ -153,6 +153,7 @@ function newClient(flags: FlagValues, defaults: readonly string[], choice: Conne
   return new CtlClient({
     endpoints: choice.endpoints ?? defaults,
     tls: choice.tls ?? tlsChoiceOf(flags),
+    requireLeader: choice.requireLeader ?? false,
     dialTimeoutMs: flags.durationMs('dial-timeout'),
     commandTimeoutMs: flags.durationMs('command-timeout'),
     keepaliveMs: flags.durationMs('keepalive-time'),

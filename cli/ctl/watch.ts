@@ -1,5 +1,5 @@
 /** `watch` prints events, and optionally runs a program for each, until it is interrupted. */
-import { errors } from '../../core/api/errors.ts';
+import { type ErrorResponse, errors } from '../../core/api/errors.ts';
 import { responseHeader } from '../../core/api/kv.ts';
 import * as schema from '../../core/api/watch.ts';
 import type { WatchResponse } from '../../core/api/watch.ts';
@@ -72,6 +72,9 @@ function cancelReason({ compact_revision: compacted, cancel_reason: reason }: Wa
   return reason === '' ? errors.futureRevision.message : toText(reason);
 }
 
+const canceledFailure = (): CtlFailure =>
+  new CtlFailure(ctlExit.interrupted, 'watch is canceled by the server');
+
 /** Prints watch responses in order and runs their programs. */
 class Printer implements ClientObserver {
   readonly programs = new Map<number, readonly string[]>();
@@ -89,6 +92,15 @@ class Printer implements ClientObserver {
   onWatch(): void {}
   onWatchResumed(): void {}
   onWatchCanceled(): void {}
+
+  onWatchClosed(_: number, { message }: ErrorResponse): void {
+    this.queue = this.queue.then(() => this.cancel(message)).catch((error: CtlFailure) => this.onEnd(error));
+  }
+
+  private cancel(reason: string): never {
+    this.ctl.io.err(`watch was canceled (${reason})\n`);
+    throw canceledFailure();
+  }
 
   onWatchResponse(watch: number, response: WatchResponse): void {
     if (response.created && !response.canceled) return;
@@ -115,7 +127,7 @@ class Printer implements ClientObserver {
       if (code !== 0)
         throw new CtlFailure(ctlExit.error, `command ${JSON.stringify(program)} error (exit status ${code})`);
     }
-    if (canceled) throw new CtlFailure(ctlExit.interrupted, 'watch is canceled by the server');
+    if (canceled) throw canceledFailure();
   }
 }
 
@@ -170,7 +182,7 @@ ETCD_WATCH_KEY, _VALUE, _EVENT_TYPE and _REVISION in its environment. ETCDCTL_WA
     let fail: (failure: CtlFailure) => void = () => undefined;
     const failed = new Promise<never>((_, reject) => (fail = reject));
     const printer = new Printer(ctl, fail);
-    const client = await ctl.connect({ observer: printer });
+    const client = await ctl.connect({ observer: printer, requireLeader: true });
     if (watched === null) await Promise.race([failed, interact(ctl, client, printer)]);
     else {
       await begin(client, printer, watched);

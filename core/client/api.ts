@@ -92,10 +92,17 @@ export interface EtcdClient {
   leaseKeepAlive(id: LeaseId): Task<Outcome<LeaseKeepAliveResponse>>;
   /** Reads a lease's remaining TTL. With `withKeys`, the response also lists the lease's keys. */
   leaseTimeToLive(id: LeaseId, withKeys?: boolean): Task<Outcome<LeaseTimeToLiveResponse>>;
-  /** Starts renewing the lease in the background. `ttlSeconds` is the TTL from the grant response. */
+  /**
+   * Starts renewing the lease in the background. `ttlSeconds` is the TTL from the grant response. As in
+   * clientv3, all renewals share one stream, which stays on its member until that member or its connection
+   * ends it.
+   */
   keepAlive(id: LeaseId, ttlSeconds: number): Task<LeaseKeeper>;
 
-  /** Starts a watch. It resumes automatically after a connection failure. */
+  /**
+   * Starts a watch. It resumes automatically after a connection failure. With `requireLeader`, a member that
+   * has no leader ends it with the update `canceled`.
+   */
   watch(options: WatchOptions): Task<WatchHandle>;
 
   /**
@@ -108,7 +115,7 @@ export interface EtcdClient {
 
   /**
    * Replaces the members over which the client spreads its requests in turn (default: all). One member pins
-   * the client to it. Open watches move only when their stream breaks.
+   * the client to it. Open watches and renewals move only when their stream breaks.
    */
   setEndpoints(endpoints: readonly number[]): Task;
 
@@ -196,9 +203,10 @@ export type WatchUpdate =
    * start at `compactRevision`, but it misses the discarded events.
    */
   | { readonly kind: 'compacted'; readonly compactRevision: number }
+  /** The script or the member has ended the watch, for example with "etcdserver: no leader". */
   | { readonly kind: 'canceled'; readonly reason: string };
 
-/** Renews a lease in the background, every third of its TTL. */
+/** Renews a lease in the background, a third of its TTL after each response, rounded up to 500 ms. */
 export interface LeaseKeeper {
   /** The lease that is being renewed. */
   readonly lease: LeaseId;
@@ -221,7 +229,8 @@ export type KeeperState =
   | { readonly kind: 'kept'; readonly untilNs: number }
   /**
    * The lease is lost. The reason is `expired` if a member reported that the lease does not exist, or
-   * `silent` if no renewal succeeded for a whole TTL.
+   * `silent` if no renewal succeeded for a whole TTL. As in clientv3, that is noticed up to a second late,
+   * when the lease may be gone already, so rely on it only until `untilNs`.
    */
   | { readonly kind: 'lost'; readonly reason: 'expired' | 'silent' }
   | { readonly kind: 'stopped' };

@@ -7,12 +7,15 @@
  *
  * A request's timeout or error says nothing about its connection. So a member that is frozen, slow or cut off
  * keeps its share of the requests. Only keep-alive, which is off by default, closes a silent connection.
+ *
+ * A member that is stopping takes no new requests on a connection, but still serves the open ones (HTTP/2:
+ * GOAWAY). Such a connection is replaced, and drains: it keeps its streams and its keep-alive until it ends.
  */
 import { assert } from '../base/assert.ts';
 import type { NodeId } from '../base/ids.ts';
 import { connectTimeoutMs, keepAliveTimeoutMs, nsPerMs, reconnectBackoff } from '../limits.ts';
 import type { Random, Token } from '../ports.ts';
-import type { Timers } from './timers.ts';
+import type { ConnectionId, Timers } from './timers.ts';
 
 /** The settings of an etcd client. The defaults are those of clientv3, the official Go client. */
 export interface ClientSettings {
@@ -29,8 +32,9 @@ export interface ClientSettings {
   /** The longest wait between two attempts to connect, before jitter (gRPC: `MaxDelay`, default 120,000). */
   readonly backoffMaxMs?: number;
   /**
-   * Whether a member that knows no leader rejects requests and ends watch streams, instead of holding them
-   * (clientv3: `WithRequireLeader`, default false). `keepAlive` always requires a leader for its renewals.
+   * Whether a member that knows no leader rejects requests and new watches (clientv3: `WithRequireLeader`,
+   * default false). After three election timeouts, it also closes the open watches, which do not resume. The
+   * stream of `keepAlive` always requires a leader, and is always reopened.
    */
   readonly requireLeader?: boolean;
 }
@@ -60,13 +64,18 @@ export interface ConnectionPorts {
   connect(to: NodeId, events: ConnectionEvents): Connection;
 }
 
-interface Link {
+/** The member and the connection for a request or a stream. */
+export interface PickedConnection {
   readonly to: NodeId;
-  state: 'idle' | 'connecting' | 'ready' | 'backoff';
-  connection: Connection | null;
-  /** The number of attempts to connect that have failed in a row. */
-  failures: number;
-  /** Ends the states `connecting` and `backoff`. In `ready`, it is the next check of the keep-alive. */
+  readonly connection: ConnectionId;
+}
+
+/** A connection, and the state of its keep-alive. */
+interface TrackedConnection {
+  readonly id: ConnectionId;
+  readonly link: Link;
+  readonly port: Connection;
+  /** The next check of the keep-alive. */
   timer: Token;
   receivedNs: number;
   /** The time of the first request and of the ping since `receivedNs`, or Infinity. */
@@ -74,16 +83,27 @@ interface Link {
   pingedNs: number;
 }
 
+/** An endpoint, and the connection that takes its new requests. */
+interface Link {
+  readonly to: NodeId;
+  state: 'idle' | 'connecting' | 'ready' | 'backoff';
+  connection: TrackedConnection | null;
+  /** The number of attempts to connect that have failed in a row. */
+  failures: number;
+  /** Ends the states `connecting` and `backoff`. */
+  timer: Token;
+}
+
 interface BalancerParts {
   readonly ports: ConnectionPorts;
   readonly timers: Timers;
   readonly settings: ClientSettings;
-  /** Whether a request or a watch stream is open on a member's connection. */
-  isBusy(to: NodeId): boolean;
+  /** Whether a request or a stream is open on a connection. */
+  isBusy(connection: ConnectionId): boolean;
   /** Called when `pick` may have a connection again. */
   onReady(): void;
-  /** Called when the client has closed a connection, which ends its requests and its watch stream. */
-  onAborted(to: NodeId): void;
+  /** Called when the client has closed a connection, which ends its requests and streams. */
+  onAborted(connection: ConnectionId): void;
 }
 
 export class Balancer {
@@ -91,8 +111,11 @@ export class Balancer {
   connectedSinceNs = Infinity;
   private readonly parts: BalancerParts;
   private readonly links = new Map<NodeId, Link>();
+  /** The connections that are ready or draining. */
+  private readonly established = new Map<ConnectionId, TrackedConnection>();
   private endpoints: readonly Link[] = [];
   private position: number;
+  private nextId = 1;
 
   /** The round begins at index `start`. The client connects when it first needs a connection. */
   constructor(parts: BalancerParts, endpoints: readonly NodeId[], start: number) {
@@ -108,76 +131,110 @@ export class Balancer {
   /** Replaces the members that `pick` chooses from. Open requests and streams stay where they are. */
   setEndpoints(endpoints: readonly NodeId[]): void {
     assert(endpoints.length > 0, 'a client needs at least one endpoint');
-    const unused = { connection: null, failures: 0, timer: 0, receivedNs: 0, sentNs: 0, pingedNs: 0 };
-    for (const to of endpoints) if (!this.links.has(to)) this.links.set(to, { ...unused, to, state: 'idle' });
+    for (const to of endpoints)
+      if (!this.links.has(to))
+        this.links.set(to, { to, state: 'idle', connection: null, failures: 0, timer: 0 });
     this.endpoints = endpoints.map((to) => this.links.get(to) as Link);
     this.noteConnectivity();
   }
 
-  /** Returns `preferred` if it is ready, otherwise the next member that is, or null if there is none. */
-  pick(preferred: NodeId | null = null): NodeId | null {
+  /** Returns the next connection that is ready, or null if there is none. */
+  pick(): PickedConnection | null {
     const { endpoints } = this;
-    let picked = endpoints.find(({ to, state }) => to === preferred && state === 'ready');
+    let picked: PickedConnection | null = null;
     const first = this.position;
     for (let at = first; at < first + endpoints.length; at++) {
       const link = endpoints[at % endpoints.length] as Link;
       if (link.state === 'idle') this.connect(link);
-      if (link.state !== 'ready' || picked !== undefined) continue;
-      picked = link;
+      if (link.state !== 'ready' || picked !== null) continue;
+      picked = { to: link.to, connection: (link.connection as TrackedConnection).id };
       this.position = (at + 1) % endpoints.length;
     }
-    if (picked === undefined) return null;
-    picked.sentNs = Math.min(picked.sentNs, this.parts.timers.nowNs());
+    if (picked !== null) this.onSent(picked.connection);
+    return picked;
+  }
+
+  /** The client has sent something on a connection. `pick` implies it. */
+  onSent(id: ConnectionId): void {
+    const connection = this.established.get(id);
+    if (connection === undefined) return;
+    connection.sentNs = Math.min(connection.sentNs, this.parts.timers.nowNs());
     // An unused connection is not pinged, so a request can make a ping due.
-    if (this.parts.settings.keepAliveMs !== undefined) this.arm(picked, 0);
-    return picked.to;
+    if (this.parts.settings.keepAliveMs !== undefined) this.armPing(connection, 0);
   }
 
-  /** A member has sent something on its connection. */
-  onReceived(from: NodeId): void {
-    const link = this.links.get(from) as Link;
-    link.receivedNs = this.parts.timers.nowNs();
-    link.sentNs = Infinity;
-    link.pingedNs = Infinity;
+  /** The member has sent something on a connection. */
+  onReceived(id: ConnectionId): void {
+    const connection = this.established.get(id);
+    if (connection === undefined) return;
+    connection.receivedNs = this.parts.timers.nowNs();
+    connection.sentNs = Infinity;
+    connection.pingedNs = Infinity;
   }
 
-  /** A member has refused a request, so its connection has ended. */
-  onRefused(by: NodeId): void {
-    const link = this.links.get(by) as Link;
-    if (link.state === 'ready') this.connect(link);
+  /** The member has refused a request, so the connection takes no more. */
+  onRefused(id: ConnectionId): void {
+    const link = this.established.get(id)?.link;
+    if (link?.connection?.id === id) this.connect(link);
   }
 
   /**
-   * Ends all backoffs, and replaces the connections that are broken, as if the client had waited long enough.
-   * With `only`, it affects just that member's connection.
+   * Ends all backoffs, and closes the connections that are broken, as if the client had waited long enough.
+   * With `only`, it affects just that member's connections.
    */
   reconnect(only?: NodeId): void {
+    this.forgetDrained();
     for (const link of this.links.values()) {
       if (link.state === 'idle' || link.to !== (only ?? link.to)) continue;
       link.failures = 0;
-      if (link.state === 'ready' && link.connection?.isRetransmitting === false) link.connection.ping();
-      else this.abort(link);
+      if (link.state !== 'ready') {
+        const { connection } = link;
+        this.connect(link);
+        connection?.port.close();
+      }
+      for (const connection of [...this.established.values()].filter((each) => each.link === link))
+        if (connection.port.isRetransmitting) this.abort(connection);
+        else connection.port.ping();
     }
   }
 
   onTimer(to: NodeId): void {
     const link = this.links.get(to) as Link;
-    if (link.state === 'ready') this.keepAlive(link);
-    else if (link.state === 'backoff') this.connect(link);
-    else {
-      const { connection } = link;
-      this.backOff(link);
-      connection?.close();
+    if (link.state === 'backoff') return this.connect(link);
+    const { connection } = link;
+    this.backOff(link);
+    connection?.port.close();
+  }
+
+  /** Pings or closes a silent connection, and arms the timer for the next check. */
+  keepAlive(id: ConnectionId): void {
+    const { timers, settings } = this.parts;
+    const connection = this.established.get(id);
+    if (settings.keepAliveMs === undefined || connection === undefined) return;
+    const nowNs = timers.nowNs();
+    const timeoutNs = (settings.keepAliveTimeoutMs ?? keepAliveTimeoutMs) * nsPerMs;
+    // With keep-alive, grpc-go also sets TCP_USER_TIMEOUT. The kernel of a frozen process still acknowledges.
+    const isUndelivered = nowNs >= connection.sentNs + timeoutNs && connection.port.isRetransmitting;
+    if (isUndelivered || nowNs >= connection.pingedNs + timeoutNs) return this.abort(connection);
+    const pingNs = connection.receivedNs + settings.keepAliveMs * nsPerMs;
+    if (nowNs >= pingNs && connection.pingedNs === Infinity && this.parts.isBusy(id)) {
+      connection.pingedNs = nowNs;
+      connection.port.ping();
     }
+    const duesNs = [pingNs, connection.sentNs + timeoutNs, connection.pingedNs + timeoutNs];
+    const dueNs = Math.min(...duesNs.filter((ns) => ns > nowNs));
+    if (dueNs < Infinity) this.armPing(connection, dueNs - nowNs);
   }
 
   private connect(link: Link): void {
     link.state = 'connecting';
     this.noteConnectivity();
     this.arm(link, connectTimeoutMs * nsPerMs);
-    const connection: Connection = this.parts.ports.connect(link.to, {
+    const id = this.nextId++;
+    const port = this.parts.ports.connect(link.to, {
       onAlive: () => {
-        if (link.connection === connection) this.onAlive(link);
+        if (link.connection === connection) this.onReady(connection);
+        else this.onReceived(id);
       },
       onClosed: () => {
         if (link.connection !== connection) return;
@@ -185,15 +242,24 @@ export class Balancer {
         else this.backOff(link);
       },
     });
+    const connection: TrackedConnection = { id, link, port, timer: 0, receivedNs: 0, sentNs: 0, pingedNs: 0 };
     link.connection = connection;
+    this.forgetDrained();
   }
 
-  private onAlive(link: Link): void {
-    this.onReceived(link.to);
+  private forgetDrained(): void {
+    for (const [id, { link }] of this.established)
+      if (link.connection?.id !== id && !this.parts.isBusy(id)) this.established.delete(id);
+  }
+
+  private onReady(connection: TrackedConnection): void {
+    const { id, link } = connection;
+    this.established.set(id, connection);
+    this.onReceived(id);
     link.state = 'ready';
     link.failures = 0;
     this.parts.timers.cancel(link.timer);
-    this.keepAlive(link);
+    this.keepAlive(id);
     this.noteConnectivity();
     this.parts.onReady();
   }
@@ -212,31 +278,18 @@ export class Balancer {
     this.arm(link, Math.round(waitMs * (1 + percent / 100) * nsPerMs));
   }
 
-  /** Pings or closes a silent connection, and arms the timer for the next check. */
-  private keepAlive(link: Link): void {
-    const { timers, settings } = this.parts;
-    const { connection } = link;
-    if (settings.keepAliveMs === undefined || connection === null) return;
-    const nowNs = timers.nowNs();
-    const timeoutNs = (settings.keepAliveTimeoutMs ?? keepAliveTimeoutMs) * nsPerMs;
-    // With keep-alive, grpc-go also sets TCP_USER_TIMEOUT. The kernel of a frozen process still acknowledges.
-    const isUndelivered = nowNs >= link.sentNs + timeoutNs && connection.isRetransmitting;
-    if (isUndelivered || nowNs >= link.pingedNs + timeoutNs) return this.abort(link);
-    const pingNs = link.receivedNs + settings.keepAliveMs * nsPerMs;
-    if (nowNs >= pingNs && link.pingedNs === Infinity && this.parts.isBusy(link.to)) {
-      link.pingedNs = nowNs;
-      connection.ping();
-    }
-    const duesNs = [pingNs, link.sentNs + timeoutNs, link.pingedNs + timeoutNs].filter((ns) => ns > nowNs);
-    const dueNs = Math.min(...duesNs);
-    if (dueNs < Infinity) this.arm(link, dueNs - nowNs);
+  private abort(connection: TrackedConnection): void {
+    const { id, link, port } = connection;
+    this.established.delete(id);
+    if (link.connection === connection) this.connect(link);
+    port.close();
+    this.parts.onAborted(id);
   }
 
-  private abort(link: Link): void {
-    const { connection, state } = link;
-    this.connect(link);
-    connection?.close();
-    if (state === 'ready') this.parts.onAborted(link.to);
+  private armPing(connection: TrackedConnection, delayNs: number): void {
+    const { timers } = this.parts;
+    timers.cancel(connection.timer);
+    connection.timer = timers.arm(delayNs, { kind: 'ping', connection: connection.id });
   }
 
   private arm(link: Link, delayNs: number): void {

@@ -22,7 +22,7 @@ import { clientAttemptsMax, clientRetryMs, nsPerMs } from '../limits.ts';
 import type { Clock, StreamId, Token } from '../ports.ts';
 import type { CallOptions, KeeperId, Outcome, WatchId, WatchOptions } from './api.ts';
 import type { Balancer, ConnectionPorts } from './balancer.ts';
-import type { CallId, Timers, WaitId } from './timers.ts';
+import type { CallId, ConnectionId, Timers, WaitId } from './timers.ts';
 
 interface Call {
   readonly id: CallId;
@@ -30,11 +30,14 @@ interface Call {
   readonly by: Caller;
   /** The only endpoint to use, or null to let the balancer choose. */
   readonly fixed: NodeId | null;
+  /** The stream that carries a keeper's renewal. Such a call is sent once, and has no timeout. */
+  readonly stream: LeaseStream | null;
   readonly timeoutMs: number;
   deadline: Token;
   /** The attempt in flight, or null while the call waits for a retry. */
   attempt: RequestId | null;
-  endpoint: NodeId | null;
+  /** The connection of the last attempt, or null if it had one of its own. */
+  connection: ConnectionId | null;
   attempts: number;
   /** True if an attempt may have been applied. */
   maybeApplied: boolean;
@@ -42,6 +45,12 @@ interface Call {
   /** The error message of the last attempt. */
   message: string;
   error: ErrorResponse | null;
+}
+
+/** An open stream of lease renewals. */
+export interface LeaseStream {
+  readonly route: Route & { readonly stream: StreamId };
+  readonly connection: ConnectionId;
 }
 
 /** Maximum re-authentications per call. Repeated auth changes could otherwise cause endless retries. */
@@ -70,8 +79,6 @@ export class Calls {
   private renewal: CallId | null = null;
   /** Calls that wait for a connection. */
   private readonly unconnected = new Set<Call>();
-  /** clientv3 renews all leases on one stream, which stays on its member until it fails. */
-  private leaseEndpoint: NodeId | null = null;
   private nextCall = 1;
   private nextAttempt = 1;
 
@@ -79,19 +86,21 @@ export class Calls {
     this.parts = parts;
   }
 
-  begin(request: ClientRequest, options: CallOptions, by: Caller): CallId {
+  begin(request: ClientRequest, options: CallOptions, by: Caller, stream: LeaseStream | null = null): CallId {
     const { timers, observer } = this.parts;
     const id = this.nextCall++;
     const timeoutMs = options.timeoutMs ?? this.parts.timeoutMs;
+    const timeoutNs = Math.round(timeoutMs * nsPerMs);
     const call: Call = {
       id,
       request,
       by,
       fixed: options.endpoint ?? null,
+      stream,
       timeoutMs,
-      deadline: timers.arm(Math.round(timeoutMs * nsPerMs), { kind: 'callDeadline', call: id }),
+      deadline: stream === null ? timers.arm(timeoutNs, { kind: 'callDeadline', call: id }) : 0,
       attempt: null,
-      endpoint: null,
+      connection: null,
       attempts: 0,
       maybeApplied: false,
       signIns: 0,
@@ -105,27 +114,32 @@ export class Calls {
   }
 
   private send(call: Call): void {
+    const { balancer, signIn, requireLeader: requiresLeader } = this.parts;
+    if (call.stream !== null) {
+      balancer.onSent(call.stream.connection);
+      return this.sendAttempt(call, call.stream.route, call.stream.connection);
+    }
     if (this.renewal !== null && call.request.kind !== 'authenticate') {
       this.awaitingToken.push(call);
       return;
     }
-    const { ports, balancer, signIn, requireLeader } = this.parts;
-    const isKeeper = call.by.kind === 'keeper';
-    const endpoint = call.fixed ?? balancer.pick(isKeeper ? this.leaseEndpoint : null);
-    if (endpoint === null) {
+    const isDirect = call.fixed !== null;
+    const picked = isDirect ? { to: call.fixed, connection: null } : balancer.pick();
+    if (picked === null) {
       this.unconnected.add(call);
       return;
     }
-    if (isKeeper) this.leaseEndpoint = endpoint;
+    const token = call.request.kind === 'authenticate' ? undefined : signIn.token;
+    this.sendAttempt(call, { to: picked.to, token, isDirect, requiresLeader }, picked.connection);
+  }
+
+  private sendAttempt(call: Call, route: Route, connection: ConnectionId | null): void {
     const attempt = requestId(this.nextAttempt++);
     call.attempt = attempt;
-    call.endpoint = endpoint;
+    call.connection = connection;
     call.attempts++;
     this.byAttempt.set(attempt, call);
-    const token = call.request.kind === 'authenticate' ? undefined : signIn.token;
-    const isDirect = call.fixed !== null;
-    const route = { to: endpoint, token, isDirect, requiresLeader: requireLeader || isKeeper };
-    ports.send(route, attempt, call.request, call.id);
+    this.parts.ports.send(route, attempt, call.request, call.id);
   }
 
   /** Sends the calls that wait for a connection, if there is one now. */
@@ -135,11 +149,18 @@ export class Calls {
     for (const call of waiting) this.send(call);
   }
 
-  /** Returns the attempts in flight on the balancer's connection to a member. */
-  attemptsOn(to: NodeId): RequestId[] {
-    return [...this.byAttempt].flatMap(([id, { fixed, endpoint }]) =>
-      fixed === null && endpoint === to ? id : [],
-    );
+  /** Returns the attempts in flight on one of the balancer's connections. */
+  attemptsOn(connection: ConnectionId): RequestId[] {
+    return [...this.byAttempt].flatMap(([id, call]) => (call.connection === connection ? id : []));
+  }
+
+  /** Ends the calls of a stream that has ended. Whatever the error, the member may have served them. */
+  abandon(stream: LeaseStream, error: ErrorResponse): void {
+    for (const [attempt, call] of this.byAttempt) {
+      if (call.stream !== stream) continue;
+      this.byAttempt.delete(attempt);
+      this.finish(call, { status: 'unknown', message: error.message, error });
+    }
   }
 
   // --- Handling responses and timeouts
@@ -147,8 +168,8 @@ export class Calls {
   onResponse(attempt: RequestId, response: ClientResponse): void {
     const call = this.take(attempt);
     if (call === undefined) return;
-    if (call.fixed === null && response !== connectionLost)
-      this.parts.balancer.onReceived(call.endpoint as NodeId);
+    if (call.connection !== null && response !== connectionLost)
+      this.parts.balancer.onReceived(call.connection);
     if (response.kind === 'error') this.failed(call, response);
     else this.finish(call, { status: 'ok', response });
   }
@@ -159,8 +180,8 @@ export class Calls {
     if (call === undefined) return;
     call.message = 'connection refused';
     call.error = null;
-    if (call.fixed !== null) return this.giveUp(call);
-    this.parts.balancer.onRefused(call.endpoint as NodeId);
+    if (call.connection !== null) this.parts.balancer.onRefused(call.connection);
+    if (call.fixed !== null || call.stream !== null) return this.giveUp(call);
     // gRPC repeats such an attempt itself, so clientv3 does not count it.
     call.attempts--;
     this.send(call);
@@ -178,9 +199,13 @@ export class Calls {
     call.message = error.message;
     call.error = error;
     if (outcomeOf(error) === 'unknown') call.maybeApplied = true;
-    if (call.by.kind === 'keeper') this.leaseEndpoint = null;
     const reaction = reactionTo(call.request, error, this.parts.balancer.size);
-    if (reaction === 'retry' && call.fixed === null && call.attempts < clientAttemptsMax) this.retry(call);
+    if (call.stream !== null) {
+      // A stream keeps the token that it was opened with, so the new one is for the next stream.
+      if (reaction === 'signIn') this.renewToken();
+      this.giveUp(call);
+    } else if (reaction === 'retry' && call.fixed === null && call.attempts < clientAttemptsMax)
+      this.retry(call);
     else if (reaction === 'signIn' && this.mayRenewFor(call)) this.sendWithNewToken(call);
     else this.giveUp(call);
   }
@@ -396,7 +421,7 @@ export type Caller =
   | { readonly kind: 'keeper'; readonly keeper: KeeperId }
   | { readonly kind: 'client' };
 
-/** The destination and the metadata of an attempt or a watch stream. */
+/** The destination and the metadata of an attempt or a stream. */
 export interface Route {
   readonly to: NodeId;
   readonly token: ByteString | undefined;
@@ -404,6 +429,8 @@ export interface Route {
   readonly isDirect: boolean;
   /** Whether a member that knows no leader must reject it. */
   readonly requiresLeader: boolean;
+  /** The stream from `ClientPorts.openLeaseStream` that carries the attempt, if any. */
+  readonly stream?: StreamId;
 }
 
 /**
@@ -425,6 +452,11 @@ export interface ClientPorts extends ConnectionPorts {
   sendStream(stream: StreamId, request: WatchRequest): void;
   /** Acknowledges `count` more responses, which reopens the flow control window. */
   takeStream(stream: StreamId, count: number): void;
+  /**
+   * Opens a stream of lease renewals, which `send` fills. It delivers them or ends. The implementation
+   * reports the end of either kind of stream with `Client.onStreamClosed`.
+   */
+  openLeaseStream(route: Route): StreamId;
   closeStream(stream: StreamId): void;
   /** Resumes a suspended script with the result of its effect. */
   resume(wait: WaitId, result: unknown): void;
@@ -444,4 +476,6 @@ export interface ClientObserver {
    */
   onWatchResponse(watch: WatchId, response: WatchResponse): void;
   onWatchCanceled(watch: WatchId): void;
+  /** The member has ended the watch's stream with an error after which the watch does not resume. */
+  onWatchClosed(watch: WatchId, error: ErrorResponse): void;
 }

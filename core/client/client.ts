@@ -4,7 +4,7 @@
  * `ClientPorts`. The work is split into connections (balancer.ts), requests (calls.ts), watches (watches.ts)
  * and lease renewals (keepers.ts).
  */
-import { connectionLost } from '../api/errors.ts';
+import { connectionLost, type ErrorResponse } from '../api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../api/rpcs.ts';
 import type { WatchResponse } from '../api/watch.ts';
 import type { NodeId, RequestId } from '../base/ids.ts';
@@ -14,7 +14,7 @@ import type { LeaseId } from '../store/mvcc/revision.ts';
 import type { CallOptions, ClientEffect, KeeperId, KeeperState, Outcome } from './api.ts';
 import { Balancer, type ClientSettings } from './balancer.ts';
 import { type Caller, Calls, type ClientObserver, type ClientPorts, SignIn } from './calls.ts';
-import { type CallId, Timers, type WaitId } from './timers.ts';
+import { type CallId, type ConnectionId, Timers, type WaitId } from './timers.ts';
 import { Keepers } from './keepers.ts';
 import { Watches } from './watches.ts';
 
@@ -56,9 +56,10 @@ export class Client {
         ports,
         timers,
         settings: options,
-        isBusy: (to) => this.calls.attemptsOn(to).length > 0 || this.watches.streamOn(to) !== null,
+        isBusy: (id) =>
+          this.watches.uses(id) || this.keepers.uses(id) || this.calls.attemptsOn(id).length > 0,
         onReady: () => this.onConnected(),
-        onAborted: (to) => this.onAborted(to),
+        onAborted: (id) => this.onAborted(id),
       },
       options.endpoints,
       options.start ?? 0,
@@ -78,7 +79,7 @@ export class Client {
       window: options.watchWindow ?? watchWindow,
       renewToken: () => this.calls.renewToken(),
     });
-    this.keepers = new Keepers(ports, timers, this.calls);
+    this.keepers = new Keepers({ ports, timers, balancer, signIn, calls: this.calls });
   }
 
   // --- Starting the effects that scripts yield
@@ -183,9 +184,10 @@ export class Client {
     this.watches.onResponse(stream, response);
   }
 
-  /** The member closed or rejected the stream, or the connection was lost. */
-  onStreamClosed(stream: StreamId): void {
-    this.watches.onClosed(stream);
+  /** The member closed or rejected a stream of either kind, or the connection was lost. */
+  onStreamClosed(stream: StreamId, error: ErrorResponse = connectionLost): void {
+    this.keepers.onClosed(stream, error);
+    this.watches.onClosed(stream, error);
   }
 
   onTimer(token: Token): void {
@@ -194,9 +196,10 @@ export class Client {
     if (due.kind === 'callDeadline') this.calls.onDeadline(due.call);
     else if (due.kind === 'callRetry') this.calls.onRetry(due.call);
     else if (due.kind === 'connection') this.balancer.onTimer(due.to);
+    else if (due.kind === 'ping') this.balancer.keepAlive(due.connection);
     else if (due.kind === 'watchWait') this.watches.onWaitTimeout(due.watch, due.wait);
     else if (due.kind === 'streamReopen') this.watches.onReopen();
-    else if (due.kind === 'keeperRenew') this.keepers.onRenew(due.keeper);
+    else if (due.kind === 'keeperTick') this.keepers.onTick();
     else if (due.kind === 'keeperDeadline') this.keepers.onDeadline(due.keeper);
     else if (due.kind === 'keeperWait') this.keepers.onWaitTimeout(due.keeper, due.wait);
     else this.ports.resume(due.wait, undefined);
@@ -205,15 +208,13 @@ export class Client {
   private onConnected(): void {
     this.calls.onConnected();
     this.watches.onConnected();
+    this.keepers.onConnected();
   }
 
-  private onAborted(to: NodeId): void {
-    const stream = this.watches.streamOn(to);
-    if (stream !== null) {
-      this.ports.closeStream(stream);
-      this.watches.onClosed(stream);
-    }
-    for (const attempt of this.calls.attemptsOn(to)) this.calls.onResponse(attempt, connectionLost);
+  private onAborted(connection: ConnectionId): void {
+    this.watches.onAborted(connection);
+    this.keepers.onAborted(connection);
+    for (const attempt of this.calls.attemptsOn(connection)) this.calls.onResponse(attempt, connectionLost);
   }
 
   private onDone(call: CallId, request: ClientRequest, by: Caller, outcome: Outcome): void {

@@ -3,6 +3,8 @@ import type { NodeId } from '../base/ids.ts';
 import type { Clock, Token } from '../ports.ts';
 import type { KeeperId, WatchId } from './api.ts';
 
+/** Identifies a connection within one client. */
+export type ConnectionId = number;
 /** Identifies a call within one client. A call includes all attempts for one request. */
 export type CallId = number;
 /**
@@ -17,8 +19,9 @@ type TimerPurpose =
   | { readonly kind: 'callRetry'; readonly call: CallId }
   | { readonly kind: 'watchWait'; readonly watch: WatchId; readonly wait: WaitId }
   | { readonly kind: 'connection'; readonly to: NodeId }
+  | { readonly kind: 'ping'; readonly connection: ConnectionId }
   | { readonly kind: 'streamReopen' }
-  | { readonly kind: 'keeperRenew'; readonly keeper: KeeperId }
+  | { readonly kind: 'keeperTick' }
   | { readonly kind: 'keeperDeadline'; readonly keeper: KeeperId }
   | { readonly kind: 'keeperWait'; readonly keeper: KeeperId; readonly wait: WaitId }
   | { readonly kind: 'sleep'; readonly wait: WaitId };

@@ -11,23 +11,24 @@
  *
  * Without the progress notification, the watch would resume at 7. If 7 were compacted, the watch would end
  * with `compacted` although it had missed no event.
+ *
+ * If the member ends the stream because it has no leader, the watches do not resume. They end with `canceled`.
  */
-import { errors } from '../api/errors.ts';
+import { connectionLost, type ErrorResponse, errors } from '../api/errors.ts';
 import type { WatchResponse } from '../api/watch.ts';
 import { assert } from '../base/assert.ts';
 import { fromText, toText } from '../base/bytes.ts';
-import type { NodeId } from '../base/ids.ts';
 import { nsPerMs, watchReopenMaxMs, watchReopenMinMs } from '../limits.ts';
 import type { StreamId, Token } from '../ports.ts';
 import { type WatchEvent, noWatchId, type WatchCreateRequest } from '../store/watch/messages.ts';
 import type { WatchUpdate, WatchId, WatchOptions } from './api.ts';
 import type { Balancer } from './balancer.ts';
 import type { ClientObserver, ClientPorts, SignIn } from './calls.ts';
-import type { Timers, WaitId } from './timers.ts';
+import type { ConnectionId, Timers, WaitId } from './timers.ts';
 
 interface Stream {
   readonly id: StreamId;
-  readonly endpoint: NodeId;
+  readonly connection: ConnectionId;
   /** Number of responses received but not yet acknowledged to the member. */
   taken: number;
   /** Watches whose create request has no response yet, in request order. */
@@ -131,13 +132,13 @@ export class Watches {
 
   private open(): void {
     const { ports, balancer, signIn, window, requireLeader: requiresLeader } = this.parts;
-    const endpoint = balancer.pick();
-    if (endpoint === null) return;
+    const picked = balancer.pick();
+    if (picked === null) return;
     const id = ports.openStream(
-      { to: endpoint, token: signIn.token, isDirect: false, requiresLeader },
+      { to: picked.to, token: signIn.token, isDirect: false, requiresLeader },
       window,
     );
-    this.stream = { id, endpoint, taken: 0, creating: [] };
+    this.stream = { id, connection: picked.connection, taken: 0, creating: [] };
     for (const watch of this.live()) this.create(this.stream, watch);
   }
 
@@ -148,14 +149,25 @@ export class Watches {
   }
 
   /** The member closed the stream or the connection was lost. Reopens it with exponential backoff. */
-  onClosed(id: StreamId): void {
+  onClosed(id: StreamId, error: ErrorResponse): void {
     if (this.stream?.id !== id) return;
     this.abandon();
+    if (error.message === errors.noLeader.message) return this.endAll(error);
     if (this.live().length === 0) return;
     const pauseMs = Math.min(watchReopenMinMs << Math.min(this.failures, 20), watchReopenMaxMs);
     this.failures++;
     this.reopening = true;
     this.parts.timers.arm(pauseMs * nsPerMs, { kind: 'streamReopen' });
+  }
+
+  private endAll(error: ErrorResponse): void {
+    const ended = this.live();
+    for (const watch of ended) {
+      watch.end({ kind: 'canceled', reason: error.message });
+      this.parts.observer?.onWatchClosed(watch.id, error);
+    }
+    // A script that is woken may start a watch, whose new stream must not resume the others.
+    for (const watch of ended) this.wake(watch);
   }
 
   private abandon(): void {
@@ -173,9 +185,17 @@ export class Watches {
     if (this.stream === null && !this.reopening && this.live().length > 0) this.open();
   }
 
-  /** Returns the stream if it is on a member's connection. */
-  streamOn(to: NodeId): StreamId | null {
-    return this.stream?.endpoint === to ? this.stream.id : null;
+  /** Whether the stream is open on a connection. */
+  uses(connection: ConnectionId): boolean {
+    return this.stream?.connection === connection;
+  }
+
+  /** The client has closed a connection. */
+  onAborted(connection: ConnectionId): void {
+    if (this.stream?.connection !== connection) return;
+    const { id } = this.stream;
+    this.parts.ports.closeStream(id);
+    this.onClosed(id, connectionLost);
   }
 
   /**
@@ -195,7 +215,7 @@ export class Watches {
     const { stream } = this;
     if (stream?.id !== id) return;
     this.failures = 0;
-    this.parts.balancer.onReceived(stream.endpoint);
+    this.parts.balancer.onReceived(stream.connection);
     stream.taken++;
     if (stream.taken >= this.parts.window / 2) {
       this.parts.ports.takeStream(id, stream.taken);

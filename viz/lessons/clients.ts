@@ -209,18 +209,18 @@ export const leaseExpiry: Lesson = {
       text: 'c1 gets a lease of 2 s. It creates the key “lock”, which ends with that lease.',
       question: {
         prompt: 'How often does it renew?',
-        choices: ['Once per TTL', 'Three times per TTL', 'Never, while it is connected'],
+        choices: ['Once per TTL', 'More than once per TTL', 'Never, while it is connected'],
         right: 1,
       },
       reveal: thereafter(renewed, renewed),
       outcome: 'c1 keeps renewing its lease',
-      answer: 'It renews every 0.67 s, so one lost renewal does no harm.',
+      answer: 'It renews every second, well before its TTL ends.',
       assert: {
-        claim: 'Two consecutive renewals are a third of the TTL apart.',
+        claim: 'Two consecutive renewals are half of the TTL apart.',
         holds: ({ run, shown }) => {
           const before = renewed(run, returns(succeeded('leaseGrant'))(run, -1));
           const ns = nsOf(run, shown) - nsOf(run, before);
-          return ns > 600_000_000 && ns < 800_000_000;
+          return ns > 900_000_000 && ns < 1_100_000_000;
         },
       },
     },

@@ -27,6 +27,17 @@ export interface Experiment {
   readonly pinned?: true;
 }
 
+/**
+ * An experiment with new clients in each trial, in place of the writes. They either keep leases with a TTL
+ * alive, or watch the member that is neither the leader nor the follower, and require a leader.
+ */
+export interface StreamExperiment extends Pick<Experiment, 'name' | 'steps'> {
+  readonly clients: { readonly kind: 'holders'; readonly ttlSeconds: number } | { readonly kind: 'watcher' };
+}
+
+/** The holders start one after the other, so that the fault hits them at all points between two renewals. */
+export const holders = { count: 24, intervalMs: 100 };
+
 const killFor = (member: number, downMs: number): Step[] => [
   ['kill', member, downMs],
   ['restart', member, 0],
@@ -42,6 +53,15 @@ const restartGracefully = (member: number): Step[] => [
   ['restart', member, 1500],
 ];
 
+const loseQuorum =
+  (downMs: number, thenMs: number) =>
+  (leader: number, follower: number): Step[] => [
+    ['kill', leader, 0],
+    ['kill', follower, downMs],
+    ['restart', leader, 0],
+    ['restart', follower, thenMs],
+  ];
+
 export const experiments: readonly Experiment[] = [
   { name: 'SIGKILL of the leader', steps: (leader) => killFor(leader, 3500), backoffMs: 2500 },
   {
@@ -51,15 +71,7 @@ export const experiments: readonly Experiment[] = [
     backoffMs: 4000,
   },
   { name: 'SIGSTOP of the leader', steps: pauseFor3s },
-  {
-    name: 'Quorum lost for 3 s',
-    steps: (leader, follower) => [
-      ['kill', leader, 0],
-      ['kill', follower, 3000],
-      ['restart', leader, 0],
-      ['restart', follower, 4000],
-    ],
-  },
+  { name: 'Quorum lost for 3 s', steps: loseQuorum(3000, 4000) },
   { name: 'SIGKILL of a follower', steps: (_, follower) => killFor(follower, 1500), backoffMs: 1200 },
   { name: 'SIGSTOP of a follower', steps: (_, follower) => pauseFor3s(follower) },
   {
@@ -81,12 +93,26 @@ export const experiments: readonly Experiment[] = [
   },
 ];
 
+export const streamExperiments: readonly StreamExperiment[] = [
+  ...[5, 10].map((ttlSeconds): StreamExperiment => ({
+    name: `Leases of ${ttlSeconds} s, a follower cut off`,
+    clients: { kind: 'holders', ttlSeconds },
+    steps: (_, follower) => [
+      ['isolate', follower, 1000 * ttlSeconds + 1000],
+      ['heal', follower, 1000],
+    ],
+  })),
+  { name: 'A watch, quorum lost for 6 s', clients: { kind: 'watcher' }, steps: loseQuorum(6000, 0) },
+  { name: 'A watch, quorum lost for 2 s', clients: { kind: 'watcher' }, steps: loseQuorum(2000, 3500) },
+];
+
 /** The result of one trial. */
 export interface Trial {
-  /** The longest time in which no client was served. */
-  readonly outageMs: number;
-  /** The number of writes that began during the steps, and of those that failed. */
-  readonly writes: number;
+  /** The longest time in which no write was served, or the time until the watch was closed, if it was. */
+  readonly timeMs: number | null;
+  /** The number of writes that began during the steps, of holders or of watches. */
+  readonly total: number;
+  /** The number of those that failed, lost their keys or were closed. */
   readonly failed: number;
 }
 
@@ -97,18 +123,23 @@ export function measureTrial(attempts: readonly Attempt[], filter: OperationFilt
   const begun = selected.filter(({ startNs }) => startNs >= fromMs * nsPerMs && startNs < toMs * nsPerMs);
   const { figures } = measureOperations({ attempts, leaderChanges: undefined }, selected, filter, true);
   const failed = begun.filter(({ result }) => result === 'error').length;
-  return { outageMs: figures.longestOutageMs, writes: begun.length, failed };
+  return { timeMs: figures.longestOutageMs, total: begun.length, failed };
 }
 
-/** Returns the steps of a trial, and the clients to measure. */
+/** Returns the steps of a trial, the clients to measure, and the member that has neither role in the steps. */
 export function planTrial(experiment: Experiment, leader: number) {
   const follower = (leader % members.length) + 1;
   const filter: OperationFilter = experiment.pinned ? { client: follower } : {};
-  return { steps: experiment.steps(leader, follower), filter };
+  return { steps: experiment.steps(leader, follower), filter, third: (follower % members.length) + 1 };
 }
 
 /** Returns the pause before each trial. They vary, so that the faults do not keep step with Raft's ticks. */
 export function pausesMs(trials: number): number[] {
   const random = new RandomStream('pauses');
   return Array.from({ length: trials }, () => 500 + random.below(200));
+}
+
+/** The same for streams. The pauses are spread over the second in which a member looks for its leader once. */
+export function streamPausesMs(trials: number): number[] {
+  return Array.from({ length: trials }, (_, at) => 200 + Math.round((1000 * at) / trials));
 }

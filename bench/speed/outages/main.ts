@@ -6,22 +6,41 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { packageRoot } from '../../../core/host/package_root.ts';
 import { type MetricRow, tabulateMetrics } from '../../../sim/trace/summary/comparison.ts';
-import { experiments, type Trial } from './experiments.ts';
-import { measureNative } from './native.ts';
-import { measureSimulated } from './simulated.ts';
+import { experiments, streamExperiments, type Trial } from './experiments.ts';
+import { measureNative, measureNativeStreams, type Programs } from './native.ts';
+import { measureSimulated, measureSimulatedStreams } from './simulated.ts';
 
 const version = 'v3.6.18';
-/** Fewer values give a median no confidence interval. */
-const trialsMin = 6;
 const clustersAtOnce = 4;
 
-const usage = `usage: npm run bench -- outages [--trials N]
+/** A row of the table. `version` selects upstream etcd. */
+interface Row {
+  readonly name: string;
+  native(trials: number, programs: Programs): Promise<Trial[]>;
+  simulated(trials: number, version?: string): Trial[];
+}
 
-Measures how long writes stop, and how many fail, on etcd ${version} on loopback with the official client,
+const allRows: readonly Row[] = [
+  ...experiments.map((each): Row => ({
+    name: each.name,
+    native: (...args) => measureNative(each, ...args),
+    simulated: (...args) => measureSimulated(each, ...args),
+  })),
+  ...streamExperiments.map((each): Row => ({
+    name: each.name,
+    native: (...args) => measureNativeStreams(each, ...args),
+    simulated: (...args) => measureSimulatedStreams(each, ...args),
+  })),
+];
+
+const usage = `usage: npm run bench -- outages [--trials N] [--only TEXT]...
+
+Measures what faults cost writes, leases and watches: on etcd ${version} on loopback with the official client,
 on the same release in the simulator, and on detcd's own etcd. It needs Go, which builds that release twice
 on the first run. Use an idle machine.
 
-  --trials N    how often each experiment is repeated on its cluster (default 7)
+  --trials N    how often each experiment is repeated (default 7; a median's interval needs 6)
+  --only TEXT   run only the experiments whose names contain this text
   NATIVE_ETCD   in the environment: an executable of that release, which saves one build`;
 
 const pathOf = (path: string): string => fileURLToPath(new URL(path, packageRoot));
@@ -48,24 +67,29 @@ function buildNative(): string {
   return path;
 }
 
-function summarize(trials: readonly Trial[]): MetricRow {
-  const runs = trials.map(({ outageMs }, at) => ({ scenario: '', seed: `${at}`, metrics: { outageMs } }));
-  return tabulateMetrics(runs).rows[0] as MetricRow;
+/** Returns the median time, or undefined if no trial has a time. */
+function summarize(trials: readonly Trial[]): MetricRow | undefined {
+  const runs = trials.flatMap(({ timeMs }, at) =>
+    timeMs === null ? [] : { scenario: '', seed: `${at}`, metrics: { timeMs } },
+  );
+  return runs.length === 0 ? undefined : tabulateMetrics(runs).rows[0];
 }
 
-const formatEstimate = ({ median, interval }: MetricRow): string =>
-  `${Math.round(median)} (${interval?.map(Math.round).join('–')})`;
-
-/** Marks a median that is neither within a quarter of the native one, nor within 100 ms. */
-const markOf = (simulated: MetricRow, native: MetricRow): string =>
-  Math.abs(simulated.median - native.median) > Math.max(native.median / 4, 100) ? ' †' : '';
+/** Formats a median, and marks one that is neither within a quarter of the native one, nor within 100 ms. */
+function formatTime(row: MetricRow | undefined, native: MetricRow | undefined): string {
+  if (row === undefined) return '–';
+  const interval = row.interval ? ` (${row.interval.map(Math.round).join('–')})` : '';
+  const isOff =
+    native !== undefined && Math.abs(row.median - native.median) > Math.max(native.median / 4, 100);
+  return `${Math.round(row.median)}${interval}${isOff ? ' †' : ''}`;
+}
 
 function failedPercent(trials: readonly Trial[]): number {
-  const total = (field: keyof Trial): number => trials.reduce((sum, trial) => sum + trial[field], 0);
-  return (100 * total('failed')) / total('writes');
+  const total = (field: 'failed' | 'total'): number => trials.reduce((sum, trial) => sum + trial[field], 0);
+  return (100 * total('failed')) / total('total');
 }
 
-/** Formats the share of failed writes, and marks one that is more than ten points from the native one. */
+/** Formats the share that failed, and marks one that is more than ten points from the native one. */
 const formatShare = (percent: number, native: number): string =>
   `${Math.round(percent)} %${Math.abs(percent - native) > 10 ? ' †' : ''}`;
 
@@ -75,16 +99,25 @@ const printRow = (name: string, cells: readonly string[]): boolean =>
 
 async function main(): Promise<number> {
   const { values } = parseArgs({
-    options: { trials: { type: 'string', default: '7' }, help: { type: 'boolean' } },
+    options: {
+      trials: { type: 'string', default: '7' },
+      only: { type: 'string', multiple: true },
+      help: { type: 'boolean' },
+    },
   });
   if (values.help === true) {
     print(usage);
     return 0;
   }
   const trials = Number(values.trials);
-  if (!Number.isInteger(trials) || trials < trialsMin) {
+  if (!Number.isInteger(trials) || trials < 1) {
+    process.stderr.write(`--trials: expected a whole number of 1 or more, got "${values.trials}".\n`);
+    return 2;
+  }
+  const rows = allRows.filter(({ name }) => values.only?.some((text) => name.includes(text)) ?? true);
+  if (rows.length === 0) {
     process.stderr.write(
-      `--trials: expected a whole number of ${trialsMin} or more, got "${values.trials}".\n`,
+      `--only: expected a part of one of these names:\n${allRows.map(({ name }) => `  ${name}\n`).join('')}`,
     );
     return 2;
   }
@@ -101,39 +134,38 @@ async function main(): Promise<number> {
   }
   // The native clusters mostly wait, so a few share the machine with each other, but not with a simulation.
   const natives: Trial[][] = [];
-  const waiting = [...experiments.entries()];
+  const waiting = [...rows.entries()];
   const runWaiting = async (): Promise<void> => {
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift())
-      natives[next[0]] = await measureNative(next[1], trials, programs);
+      natives[next[0]] = await next[1].native(trials, programs);
   };
   await Promise.all(Array.from({ length: clustersAtOnce }, runWaiting));
-  print(
-    `etcd and clientv3 ${version}, ${trials} trials each; outage: the median of the longest, in ms (95% interval)`,
-  );
+  print(`etcd and clientv3 ${version}, ${trials} trials each; time: the median, in ms (95% interval)`);
   printRow(
     '',
-    ['failed', 'outage'].flatMap((figure) =>
+    ['failed', 'time'].flatMap((figure) =>
       ['native', 'upstream', 'detcd'].map((side) => `${figure}, ${side}`),
     ),
   );
   const samples: string[] = [];
-  for (const [at, experiment] of experiments.entries()) {
+  for (const [at, row] of rows.entries()) {
     const native = natives[at] ?? [];
     const sides = {
       native,
-      upstream: measureSimulated(experiment, trials, version),
-      detcd: measureSimulated(experiment, trials),
+      upstream: row.simulated(trials, version),
+      detcd: row.simulated(trials),
     };
     const results = Object.values(sides);
-    printRow(experiment.name, [
+    printRow(row.name, [
       ...results.map((each) => formatShare(failedPercent(each), failedPercent(native))),
-      ...results.map(summarize).map((each) => formatEstimate(each) + markOf(each, summarize(native))),
+      ...results.map(summarize).map((each) => formatTime(each, summarize(native))),
     ]);
     for (const [side, each] of Object.entries(sides)) {
       const cells = each.map(
-        ({ outageMs, failed, writes }) => `${Math.round(outageMs)} ms ${failed}/${writes}`,
+        ({ timeMs, failed, total }) =>
+          `${timeMs === null ? '' : `${Math.round(timeMs)} ms `}${failed}/${total}`,
       );
-      samples.push(`${experiment.name}, ${side}: ${cells.join(', ')}`);
+      samples.push(`${row.name}, ${side}: ${cells.join(', ')}`);
     }
   }
   print(`\n${samples.join('\n')}`);

@@ -10,11 +10,14 @@ import { freePort } from '../../../test/support/free_port.ts';
 import { type Cluster, type ClusterMember, withCluster } from '../../../test/core/serve/cluster.ts';
 import {
   type Experiment,
+  holders,
   measureTrial,
   members,
   pausesMs,
   planTrial,
   type Step,
+  type StreamExperiment,
+  streamPausesMs,
   type Trial,
   writes,
 } from './experiments.ts';
@@ -93,6 +96,33 @@ function startClients(program: string, cluster: Cluster, pinned: boolean): () =>
   };
 }
 
+/** Resolves when the clients' streams are open. The function that it returns ends them, and measures them. */
+async function openStreams(
+  program: string,
+  clients: StreamExperiment['clients'],
+  urls: readonly string[],
+): Promise<(faultMs: number) => Promise<Trial>> {
+  const flags =
+    clients.kind === 'watcher'
+      ? ['-watch']
+      : [`-holders=${holders.count}`, `-interval=${holders.intervalMs}ms`, `-ttl=${clients.ttlSeconds}`];
+  const child = spawn(program, [...flags, ...urls], { stdio: ['pipe', 'pipe', 'inherit'] });
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+  const nextLine = async (): Promise<string> => {
+    const line = await lines.next();
+    if (line.done === true) throw new Error(`${program} ${flags.join(' ')} has ended early.`);
+    return line.value;
+  };
+  await nextLine();
+  return async (faultMs) => {
+    child.stdin.end();
+    const result = Number(await nextLine());
+    if (clients.kind === 'holders') return { timeMs: null, total: holders.count, failed: result };
+    const timeMs = result === 0 ? null : result / 1000 - performance.timeOrigin - faultMs;
+    return { timeMs, total: 1, failed: result === 0 ? 0 : 1 };
+  };
+}
+
 async function perform(
   cluster: Cluster,
   network: PeerNetwork,
@@ -112,12 +142,12 @@ async function perform(
   await sleep(waitMs);
 }
 
-/** Resolves to the result of each trial. */
-export async function measureNative(
+/** Runs `work` on a new cluster that is set up for an experiment. */
+function withExperiment<Result>(
   experiment: Experiment,
-  trials: number,
   programs: Programs,
-): Promise<Trial[]> {
+  work: (cluster: Cluster, network: PeerNetwork) => Promise<Result>,
+): Promise<Result> {
   const network = new PeerNetwork();
   const isPartitioned = experiment.steps(1, 2).some(([action]) => action === 'isolate');
   const options = {
@@ -125,23 +155,58 @@ export async function measureNative(
     etcdPath: programs.etcd,
     ...(isPartitioned && { peerListenerOf: (url: string) => network.forward(url) }),
   };
-  const filters: OperationFilter[] = [];
-  const attempts = await withCluster(
+  return withCluster(
     members.map(() => 'etcd'),
     options,
-    async (cluster) => {
-      const endClients = startClients(programs.client, cluster, experiment.pinned ?? false);
-      for (const pauseMs of pausesMs(trials)) {
-        await Promise.all(cluster.members.map((member) => member.isReady()));
-        const { steps, filter } = planTrial(experiment, cluster.members.indexOf(await cluster.leader()) + 1);
-        await sleep(pauseMs);
-        const fromMs = performance.now();
-        for (const step of steps) await perform(cluster, network, step);
-        filters.push({ ...filter, fromMs, toMs: performance.now() });
-        await sleep(experiment.backoffMs ?? 0);
-      }
-      return endClients();
-    },
+    (cluster) => work(cluster, network),
   ).finally(() => network.close());
-  return filters.map((filter) => measureTrial(attempts, filter));
+}
+
+async function planWhenReady(experiment: Experiment, cluster: Cluster) {
+  await Promise.all(cluster.members.map((member) => member.isReady()));
+  return planTrial(experiment, cluster.members.indexOf(await cluster.leader()) + 1);
+}
+
+/** Resolves to the result of each trial. */
+export function measureNative(experiment: Experiment, trials: number, programs: Programs): Promise<Trial[]> {
+  return withExperiment(experiment, programs, async (cluster, network) => {
+    const filters: OperationFilter[] = [];
+    const endClients = startClients(programs.client, cluster, experiment.pinned ?? false);
+    for (const pauseMs of pausesMs(trials)) {
+      const { steps, filter } = await planWhenReady(experiment, cluster);
+      await sleep(pauseMs);
+      const fromMs = performance.now();
+      for (const step of steps) await perform(cluster, network, step);
+      filters.push({ ...filter, fromMs, toMs: performance.now() });
+      await sleep(experiment.backoffMs ?? 0);
+    }
+    const attempts = await endClients();
+    return filters.map((filter) => measureTrial(attempts, filter));
+  });
+}
+
+/** Resolves to the result of each trial. */
+export function measureNativeStreams(
+  experiment: StreamExperiment,
+  trials: number,
+  programs: Programs,
+): Promise<Trial[]> {
+  const { clients } = experiment;
+  return withExperiment(experiment, programs, async (cluster, network) => {
+    const results: Trial[] = [];
+    for (const pauseMs of streamPausesMs(trials)) {
+      const { steps, third } = await planWhenReady(experiment, cluster);
+      const urls = cluster.members.map(({ url }) => url);
+      const end = await openStreams(
+        programs.client,
+        clients,
+        clients.kind === 'watcher' ? urls.slice(third - 1, third) : urls,
+      );
+      await sleep(pauseMs);
+      const faultMs = performance.now();
+      for (const step of steps) await perform(cluster, network, step);
+      results.push(await end(faultMs));
+    }
+    return results;
+  });
 }

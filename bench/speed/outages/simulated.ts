@@ -1,23 +1,30 @@
 /** Runs an experiment in the simulator, through the bundle, with the default network and disks. */
+import { nodeId } from '../../../core/base/ids.ts';
 import { packageRoot } from '../../../core/host/package_root.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import type * as Scenarios from '../../../scenarios/api.ts';
 import type * as Library from '../../../sim/api/library.ts';
+import type { EtcdNemesis } from '../../../sim/services/etcd/service.ts';
 import type { Workload } from '../../../sim/services/etcd/workload/scenario.ts';
 import type { Attempt, OperationFilter } from '../../../sim/trace/availability.ts';
+import type { Script } from '../../../sim/world/script.ts';
 import {
   type Experiment,
+  holders,
   measureTrial,
   members,
   pausesMs,
   planTrial,
+  type Step,
+  type StreamExperiment,
+  streamPausesMs,
   type Trial,
   writes,
 } from './experiments.ts';
 
 const load = (name: string): Promise<unknown> => import(new URL(`dist/program/${name}.js`, packageRoot).href);
 const { etcd, run, scenario } = (await load('library')) as typeof Library;
-const { steadyWrites } = (await load('etcd')) as typeof Scenarios;
+const { bytes, openSession, steadyWrites } = (await load('etcd')) as typeof Scenarios;
 
 /** Allowances for the first election, for the pause before a trial, and for a graceful exit. */
 const [startupMs, pauseMsMax, exitMs] = [8000, 800, 2200];
@@ -35,6 +42,15 @@ function loggedWrites(pinned: boolean): Workload {
     };
     return steadyWrites({ ...writes, pinned })(Object.create(client, { etcd: { value: { ...api, put } } }));
   };
+}
+
+function* perform(nemesis: EtcdNemesis, steps: readonly Step[], exitMsMax: number): Script {
+  for (const [action, member, waitMs] of steps) {
+    if (action === 'heal') nemesis.heal();
+    else nemesis[action](member);
+    if (action === 'stop') yield* nemesis.untilDown(member, exitMsMax);
+    yield* nemesis.sleep(waitMs);
+  }
 }
 
 /** Returns the result of each trial. `version` selects upstream etcd. */
@@ -57,12 +73,7 @@ export function measureSimulated(experiment: Experiment, trials: number, version
         for (const member of members) yield* nemesis.untilCaughtUp(member);
         yield* nemesis.sleep(pauseMs);
         const fromMs = nemesis.nowNs / nsPerMs;
-        for (const [action, member, waitMs] of steps) {
-          if (action === 'heal') nemesis.heal();
-          else nemesis[action](member);
-          if (action === 'stop') yield* nemesis.untilDown(member, trialMs);
-          yield* nemesis.sleep(waitMs);
-        }
+        yield* perform(nemesis, steps, trialMs);
         filters.push({ ...filter, fromMs, toMs: nemesis.nowNs / nsPerMs });
         yield* nemesis.sleep(backoffMs);
       }
@@ -78,4 +89,70 @@ export function measureSimulated(experiment: Experiment, trials: number, version
   if (filters.length !== trials)
     throw new Error(`${experiment.name}: only ${filters.length} of ${trials} trials fit into the run.`);
   return filters.map((filter) => measureTrial(attempts, filter));
+}
+
+/** The time by which n1 leads, and the clients of a stream experiment start. */
+const settledMs = 3500;
+
+/** Returns a workload that logs whether its client has lost its key by `endMs`. */
+function holdLease(ttlSeconds: number, endMs: number): Workload {
+  return function* (client) {
+    const { etcd: api, number } = client;
+    const key = bytes(`key${number}`);
+    yield* client.sleep(settledMs + (number - 1) * holders.intervalMs);
+    const session = yield* openSession(api, ttlSeconds, 2000);
+    if (session.status !== 'ok') return;
+    if ((yield* api.put(key, key, { lease: session.value.lease })).status !== 'ok') return;
+    yield* client.sleep(endMs - (yield* api.now()) / nsPerMs);
+    const got = yield* api.get(key, { endpoint: nodeId(1) });
+    if (got.status === 'ok') client.log('result', { hasFailed: got.response.count === 0 });
+  };
+}
+
+/** Returns a workload that logs whether its watch was closed by `endMs`, and when. */
+function watchMember(member: number, endMs: number): Workload {
+  return function* (client) {
+    const { etcd: api } = client;
+    yield* client.sleep(settledMs);
+    yield* api.setEndpoints([member]);
+    const watch = yield* api.watch({ key: bytes('key') });
+    const hasFailed = (yield* watch.next(endMs - settledMs)) !== null;
+    client.log('result', { hasFailed, ...(hasFailed && { closedMs: (yield* api.now()) / nsPerMs }) });
+  };
+}
+
+/** Returns the result of each trial, which is a run of its own. `version` selects upstream etcd. */
+export function measureSimulatedStreams(
+  experiment: StreamExperiment,
+  trials: number,
+  version?: string,
+): Trial[] {
+  const { clients, name } = experiment;
+  const { steps, third } = planTrial(experiment, 1);
+  const total = clients.kind === 'holders' ? holders.count : 1;
+  return streamPausesMs(trials).map((pauseMs, at) => {
+    const faultMs = settledMs + total * holders.intervalMs + pauseMs;
+    const endMs = steps.reduce((sum, [, , waitMs]) => sum + waitMs, faultMs);
+    let results: readonly Readonly<Record<string, unknown>>[] = [];
+    const client = { requireLeader: clients.kind === 'watcher' };
+    const simulation = scenario({
+      machines: { etcd: etcd({ client, ...(version !== undefined && { version }) }) },
+      clients: total,
+      durationMs: endMs + 100,
+      workload: clients.kind === 'holders' ? holdLease(clients.ttlSeconds, endMs) : watchMember(third, endMs),
+      *nemesis(nemesis) {
+        yield* nemesis.moveLeader(1);
+        yield* nemesis.sleep(faultMs - nemesis.nowNs / nsPerMs);
+        yield* perform(nemesis, steps, exitMs);
+      },
+      check: ({ logs }) => void (results = logs('result')),
+    });
+    const { violations } = run(simulation, { seed: at + 1 });
+    if (violations.length > 0) throw new Error(`${name}: ${violations[0]?.message}`);
+    if (results.length !== total)
+      throw new Error(`${name}: only ${results.length} of ${total} clients finished.`);
+    const closedMs = results[0]?.['closedMs'];
+    const failed = results.filter(({ hasFailed }) => hasFailed === true).length;
+    return { timeMs: typeof closedMs === 'number' ? closedMs - faultMs : null, total, failed };
+  });
 }

@@ -70,7 +70,10 @@ export class Session {
       if (ms <= 0) return 'timeout';
       const update = yield* watch.next(Math.min(ms, livenessPollMs));
       if (update !== null) return update;
-      if (!(yield* this.isAlive())) return 'lost';
+      if (yield* this.isAlive()) continue;
+      // A late renewal must not revive a session that was reported lost.
+      yield* this.abandon();
+      return 'lost';
     }
   }
 }

@@ -29,7 +29,7 @@ import type { WatchRequest, WatchResponse } from '../../api/watch.ts';
 import { bodyOf, requestOf, rpcOf } from '../../api/wire.ts';
 import { type ByteString, fromBytes, fromText } from '../../base/bytes.ts';
 import { type NodeId, noNode } from '../../base/ids.ts';
-import { keepAlivesWaitingMax } from '../../limits.ts';
+import { keepAlivesWaitingMax, leaderlessPollsMax } from '../../limits.ts';
 import type { Log } from '../../ports.ts';
 import type { Member } from '../../server/member.ts';
 import { clusterVersion } from '../../version.ts';
@@ -69,7 +69,7 @@ function unaryMethods(host: ServedMember, credentials: Credentials): readonly Se
       else call.end(errors.responseTooLarge);
     };
     call.onRequest = (request) => {
-      if (requiresLeader(call) && host.member.leader === noNode) respond(errors.noLeader);
+      if (lacksLeader(host, call)) respond(errors.noLeader);
       else host.call(requestOf(kind, request), credentials.ofCall(call), respond);
     };
   };
@@ -85,6 +85,7 @@ function serveKeepAlives(
   monitor: LeaderMonitor,
   call: Call<LeaseKeepAliveRequest, LeaseKeepAliveResponse>,
 ): void {
+  if (lacksLeader(host, call)) return call.end(errors.noLeader);
   const requests: LeaseKeepAliveRequest[] = [];
   const token = credentials.ofCall(call);
   let isWaiting = false;
@@ -127,6 +128,7 @@ function serveWatch(
   monitor: LeaderMonitor,
   call: Call<WatchRequest, WatchResponse>,
 ): void {
+  if (lacksLeader(host, call)) return call.end(errors.noLeader);
   let isClosedByMember = false;
   const watch = host.openWatch(
     {
@@ -252,8 +254,10 @@ function requiresLeader({ headers }: Caller): boolean {
   return headers['hasleader'] === 'true';
 }
 
-/** Streams that require a leader end after this many election timeouts without one (etcd: maxNoLeaderCnt). */
-const leaderlessMax = 3;
+/** Whether a new call must be rejected, because it requires a leader and the member knows none. */
+function lacksLeader(host: ServedMember, call: Caller): boolean {
+  return requiresLeader(call) && host.member.leader === noNode;
+}
 
 /** Ends the streams that require a leader when the member has had none for too long. */
 export class LeaderMonitor {
@@ -284,7 +288,7 @@ export class LeaderMonitor {
       this.changes++;
     }
     this.leaderless = leader === noNode ? this.leaderless + 1 : 0;
-    if (this.leaderless < leaderlessMax) return;
+    if (this.leaderless < leaderlessPollsMax) return;
     for (const end of this.endCallbacks) end();
     this.endCallbacks.clear();
   }

@@ -28,7 +28,8 @@ function observe(options: EtcdOptions, fault: Fault, victim: 'leader' | 'followe
         yield* client.sleep(4000);
         for (;;) {
           const put = yield* client.etcd.put(bytes('a'), bytes('1'), { timeoutMs: 300 });
-          isWatching = (yield* watch.next(50)) !== null || (isWatching && put.status !== 'ok');
+          const update = yield* watch.next(50);
+          isWatching = update === null ? isWatching && put.status !== 'ok' : update.kind === 'events';
           client.log('write', { message: put.status === 'ok' ? 'ok' : put.message, isWatching });
           yield* client.sleep(50);
         }
@@ -87,7 +88,7 @@ export function testBadMember(base: EtcdOptions): void {
   it('require-leader makes a cut-off member reject its writes at once, and end its watch', () => {
     expect(observe({ ...base, client: { requireLeader: true } }, isolate, 'follower', 9000)).toEqual({
       failures: Array.from({ length: 5 }, () => 'etcdserver: no leader'),
-      hasEvents: true,
+      hasEvents: false,
     });
   });
 }

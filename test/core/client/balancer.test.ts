@@ -38,13 +38,46 @@ describe('round robin', () => {
     world.connection(2).onAlive();
     expect([...world.sent, ...world.streams]).toMatchObject([{ to: 2 }, { to: 2 }]);
   });
+});
 
-  it('renews a lease on one member, which must have a leader, until that member returns an error', () => {
-    const world = new ScriptedCluster();
-    world.run(world.etcd.keepAlive(5n, 60));
-    world.advance(1500);
-    world.respond(errors.noLeader);
-    expect(world.sent).toMatchObject([1, 1, 2].map((to) => ({ to, requiresLeader: true })));
+describe('a connection that drains', () => {
+  function draining(options = {}) {
+    const world = new ScriptedCluster(options);
+    const old = world.connection(1);
+    world.run(world.etcd.setEndpoints([nodeId(1)]));
+    world.run(world.etcd.watch({ key }));
+    world.run(world.etcd.keepAlive(5n, 600));
+    world.respond(done('lease_keep_alive', { ID: 5n, TTL: 600 }));
+    world.run(world.etcd.setEndpoints([1, 2].map(nodeId)));
+    old.onClosed();
+    return { world, old, open: () => world.streams.filter(({ closed }) => !closed).map(({ to }) => to) };
+  }
+
+  it('keeps its streams, even if its successor is closed', () => {
+    const { world, old, open } = draining();
+    world.connection(1).onAlive();
+    world.connection(1).isRetransmitting = true;
+    world.client.balancer.reconnect();
+    world.advance(1000);
+    expect([old.pings, old.isClosed, open()]).toEqual([1, false, [1, 1]]);
+  });
+
+  it('is closed by `reconnect` if it is broken', () => {
+    const { world, old, open } = draining();
+    old.isRetransmitting = true;
+    world.client.balancer.reconnect();
+    world.advance(1000);
+    expect([old.isClosed, open()]).toEqual([true, [2, 2]]);
+  });
+
+  it('is closed by keep-alive if it falls silent', () => {
+    const { world, old, open } = draining({ keepAliveMs: 10_000, keepAliveTimeoutMs: 2000 });
+    world.advance(11_000);
+    old.onAlive();
+    world.advance(11_000);
+    expect([old.pings, open()]).toEqual([2, [1, 1]]);
+    world.advance(2000);
+    expect(open()).toEqual([2, 2]);
   });
 });
 

@@ -63,25 +63,35 @@ describe('a lease that is kept alive', () => {
     expect(keyIsThere(cluster)).toBe(false);
   });
 
-  it('is reported lost before the cluster revokes it, if the client is partitioned', { tags: 'slow' }, () => {
-    const cluster = ready('lost');
-    let lostNs = 0;
-    const holder = cluster.clients[1];
-    holder?.start(
-      (function* ({ etcd }): Script {
-        const keeper = yield* etcd.keepAlive(yield* granted(etcd, 4), 4);
-        const lost = yield* keeper.lost(60_000);
-        expect(lost).toEqual({ kind: 'lost', reason: 'silent' });
-        lostNs = yield* etcd.now();
-      })(holder.workloadClient),
-    );
-    runMs(cluster, 6000);
-    const client = cluster.clusterState.world.endpointOfClient(2);
-    cluster.injector.apply({ kind: 'partition', from: [client], to: [1, 2, 3] });
-    while (keyIsThere(cluster)) runMs(cluster, 50);
-    expect(lostNs).toBeGreaterThan(0);
-    expect(lostNs).toBeLessThanOrEqual(cluster.clusterState.scheduler.nowNs);
-  });
+  it(
+    'is relied on only until the cluster may revoke it, if the client is partitioned',
+    { tags: 'slow' },
+    () => {
+      const cluster = ready('lost');
+      let [untilNs, lostNs] = [0, 0];
+      const holder = cluster.clients[1];
+      holder?.start(
+        (function* ({ etcd }): Script {
+          const keeper = yield* etcd.keepAlive(yield* granted(etcd, 4), 4);
+          let state = yield* keeper.state();
+          for (; state.kind === 'kept'; state = yield* keeper.state()) {
+            ({ untilNs } = state);
+            yield* keeper.lost(100);
+          }
+          expect(state).toEqual({ kind: 'lost', reason: 'silent' });
+          lostNs = yield* etcd.now();
+        })(holder.workloadClient),
+      );
+      runMs(cluster, 6000);
+      const client = cluster.clusterState.world.endpointOfClient(2);
+      cluster.injector.apply({ kind: 'partition', from: [client], to: [1, 2, 3] });
+      while (keyIsThere(cluster)) runMs(cluster, 50);
+      expect(untilNs).toBeLessThanOrEqual(cluster.clusterState.scheduler.nowNs);
+      runMs(cluster, 1100);
+      expect(lostNs).toBeGreaterThan(untilNs);
+      expect(lostNs).toBeLessThan(untilNs + 1_100_000_000);
+    },
+  );
 });
 
 /** Sends each request and throws unless it succeeds. */

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { errors } from '../../../core/api/errors.ts';
 import type { KeeperState, LeaseKeeper } from '../../../core/client/api.ts';
+import { bytes } from '../../../core/client/keys.ts';
 import { keepAliveRetryMs } from '../../../core/limits.ts';
 import { done, ScriptedCluster } from './scripted.ts';
 
@@ -46,6 +47,48 @@ describe('a lease keeper', () => {
     expect(world.observed[0]).toBe('invoke 1 lease_keep_alive by keeper');
   });
 
+  it('sends a renewal at the first tick after it is due', () => {
+    const { world } = keeping();
+    world.advance(1);
+    world.respond(renewed);
+    world.advance(2498);
+    expect(world.sent.length).toBe(1);
+    world.advance(1);
+    expect(world.sent.length).toBe(2);
+  });
+
+  it('renews all leases on one stream that requires a leader, and opens the next after a pause', () => {
+    const { world } = keeping();
+    world.run(world.etcd.keepAlive(8n, ttl));
+    world.advance(3200);
+    world.break(1, errors.noLeader);
+    expect(world.observed.slice(-2)).toEqual(['return 1 unknown', 'return 2 unknown']);
+    world.advance(keepAliveRetryMs - 1);
+    expect(world.streams).toHaveLength(1);
+    world.advance(1);
+    expect(world.sent).toMatchObject([1, 1, 2, 2].map((to) => ({ to, stream: to, requiresLeader: true })));
+  });
+
+  it('repeats a renewal once after a late response', () => {
+    const { world, state } = keeping();
+    for (const _ of [1, 2]) {
+      world.advance(1000);
+      world.respond(renewed);
+    }
+    expect([world.sent.length, state()]).toEqual([2, { kind: 'kept', untilNs: 7_000_000_000 }]);
+  });
+
+  it('opens the next stream with a new token if the member rejects the old one', () => {
+    const world = new ScriptedCluster();
+    world.run(world.etcd.authenticate(bytes('u'), bytes('p')));
+    world.respond(done('authenticate', { token: 'old' }));
+    world.run(world.etcd.keepAlive(7n, ttl));
+    world.respond(errors.invalidAuthToken);
+    world.respond(done('authenticate', { token: 'new' }));
+    world.advance(keepAliveRetryMs);
+    expect(world.streams).toMatchObject([{ token: 'old', closed: true }, { token: 'new' }]);
+  });
+
   it('counts the TTL from the request, not from the response', () => {
     const { world, state } = keeping();
     expect(state()).toEqual({ kind: 'kept', untilNs: 0 });
@@ -66,14 +109,12 @@ describe('a lease keeper', () => {
     expect(world.sent.length).toBe(sent);
   });
 
-  it('retries until the TTL has passed, then reports the lease as lost', () => {
+  it('waits for a silent member, and reports the lease as lost at the first sweep after the TTL', () => {
     const { world, lost } = keeping();
+    world.advance(300);
     world.respond(renewed);
-    world.advance(2000);
-    expect(world.sent.length).toBe(2);
-    world.advance(1000 + keepAliveRetryMs);
-    expect(world.sent.length).toBe(3);
-    world.advance(2499);
+    world.advance(6699);
+    expect(world.route).toEqual([1, 1]);
     expect(lost()).toBeUndefined();
     world.advance(1);
     expect(lost()).toEqual({ kind: 'lost', reason: 'silent' });
@@ -94,7 +135,7 @@ describe('a lease keeper', () => {
     world.run(keeper.stop());
     expect(lost()).toEqual({ kind: 'stopped' });
     world.advance(100_000);
-    expect(world.sent.length).toBe(1);
+    expect([world.sent.length, world.stream().closed]).toEqual([1, true]);
   });
 
   it('lost() returns null on timeout', () => {

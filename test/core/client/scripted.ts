@@ -1,3 +1,4 @@
+import type { ErrorResponse } from '../../../core/api/errors.ts';
 import {
   type ClientRequest,
   type ClientResponse,
@@ -148,6 +149,10 @@ export class ScriptedCluster implements ClientPorts, ClientObserver {
     return id;
   }
 
+  openLeaseStream(route: Route): number {
+    return this.openStream(route, 0);
+  }
+
   sendStream(stream: number, request: WatchRequest): void {
     this.streams[stream - 1]?.requests.push(request);
   }
@@ -209,8 +214,8 @@ export class ScriptedCluster implements ClientPorts, ClientObserver {
     });
   }
 
-  break(id?: number): void {
-    this.client.onStreamClosed(this.stream(id).id);
+  break(id?: number, error?: ErrorResponse): void {
+    this.client.onStreamClosed(this.stream(id).id, error);
   }
 
   // --- observer
@@ -234,6 +239,10 @@ export class ScriptedCluster implements ClientPorts, ClientObserver {
   onWatchResponse(watch: number, { created, canceled, events, header }: WatchResponse): void {
     const what = created ? 'created' : canceled ? 'canceled' : `${events.length} events`;
     this.observed.push(`received ${watch} ${what} @${header.revision}`);
+  }
+
+  onWatchClosed(watch: number, { message }: ErrorResponse): void {
+    this.observed.push(`closed ${watch}: ${message}`);
   }
 
   onWatchCanceled(watch: number): void {

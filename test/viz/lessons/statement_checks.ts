@@ -991,8 +991,8 @@ const lease: StatementChecks[] = [
   {
     'c1 gets a lease of 2 s.': (w) => w.is(w.at, 'c1 return ok', /^grant a lease of 2 s/),
     'It creates the key “lock”, which ends with that lease.': (w) => takesLock(w, w.next('c1 invoke')),
-    'It renews every 0.67 s, so one lost renewal does no harm.': (w) =>
-      within(w.ms(w.next('return', renew), w.last('invoke', renew, w.shown)), 665, 675),
+    'It renews every second, well before its TTL ends.': (w) =>
+      within(w.ms(w.next('return', renew), w.last('invoke', renew, w.shown)), 900, 1000),
   },
   {
     'c1 is partitioned.': (w) => w.cutOff() === 'c1',

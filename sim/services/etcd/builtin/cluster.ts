@@ -225,7 +225,10 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
     // A direct request has no connection yet, so it fails in its handshake.
     if (row < 0 || (process.isOff && envelope.isDirect === false)) return;
     const isOpen = process.takesConnections && !process.isTerminating;
-    if (isOpen && !(envelope.requiresLeader === true && process.isLeaderless))
+    if (
+      isOpen &&
+      !(envelope.requiresLeader === true && envelope.stream === undefined && process.isLeaderless)
+    )
       return process.request(envelope, row);
     // If the port is closed, the connection is refused and the request certainly had no effect.
     const { call, operation, client } = envelope;

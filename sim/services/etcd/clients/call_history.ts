@@ -6,7 +6,7 @@
  * - `registersOf` treats each key as a separate register. It covers only keys that are written by single-key
  *   operations alone.
  */
-import { errors } from '../../../../core/api/errors.ts';
+import { type ErrorResponse, errors } from '../../../../core/api/errors.ts';
 import type { Compare, PutRequest } from '../../../../core/api/kv.ts';
 import {
   type AuthRequest,
@@ -219,6 +219,7 @@ interface PendingCall {
    * of request.
    */
   readonly record: Pick<RecordedCall, 'returnNs' | 'returnSequence' | 'outcome' | 'user'> | null;
+  readonly request: ClientRequest;
   readonly by: Caller;
   /**
    * For an authenticate request, the credentials that the client will have if the call succeeds. Null for
@@ -229,6 +230,14 @@ interface PendingCall {
   /** Whether the nemesis or the user injected the call, as opposed to the client's script. */
   readonly isInjected: boolean;
   readonly attempts: Attempts;
+}
+
+/** A script's position in the responses of a watch. */
+interface WatchReader {
+  readonly record: RecordedWatch;
+  read: number;
+  /** The update that follows the responses, once the member has closed the watch's stream for good. */
+  last: WatchUpdate | null;
 }
 
 /** The caller and the time of a call. */
@@ -258,7 +267,7 @@ export class CallRecorder implements ClientObserver {
   private readonly open = new Map<CallId, PendingCall>();
   private readonly watches = new Map<WatchId, RecordedWatch>();
   /** For each watch that the script has not canceled, how many of its responses the script has read. */
-  private readonly readers = new Map<WatchId, { readonly record: RecordedWatch; read: number }>();
+  private readonly readers = new Map<WatchId, WatchReader>();
   /**
    * The logical process under which the history records the script's calls. Each lease keep-alive loop
    * (`keepers`) and the client library (`ownProcess`) use separate processes, because their calls can be
@@ -310,6 +319,13 @@ export class CallRecorder implements ClientObserver {
     return [...this.open.values()].flatMap(({ attempts }) => attempts.inFlight ?? []);
   }
 
+  /** Whether a renewal of the lease is waiting for its response. */
+  isRenewing(lease: bigint): boolean {
+    for (const { request } of this.open.values())
+      if (request.kind === 'lease_keep_alive' && request.lease_keep_alive.ID === lease) return true;
+    return false;
+  }
+
   /** The watches that have not been canceled. */
   get openWatches(): Iterable<RecordedWatch> {
     return this.watches.values();
@@ -352,11 +368,17 @@ export class CallRecorder implements ClientObserver {
       invokeEvent: this.traceInvoke(start, injected?.cause ?? -1, request, isText),
       deadlineNs: start.callNs + timeoutNs,
       record: this.record(start, request, isText),
+      request,
       by,
       signsInAs: request.kind === 'authenticate' ? request.authenticate : null,
       isText,
       isInjected: injected !== null,
-      attempts: new Attempts(request, start.callNs, timeoutNs, options.endpoint !== undefined),
+      attempts: new Attempts(
+        request,
+        start.callNs,
+        timeoutNs,
+        options.endpoint !== undefined || by.kind === 'keeper',
+      ),
     });
   }
 
@@ -517,7 +539,7 @@ export class CallRecorder implements ClientObserver {
     };
     this.history.watches.push(record);
     this.watches.set(id, record);
-    this.readers.set(id, { record, read: 0 });
+    this.readers.set(id, { record, read: 0, last: null });
     const cause = this.injected?.cause ?? -1;
     this.injected = null;
     const opened = { kind: 'opened', ...watchRequestJson(request, 'trace') };
@@ -563,7 +585,7 @@ export class CallRecorder implements ClientObserver {
     while (next !== undefined && !isDeliverable(watchResponseKind(next))) next = responseAt(++reader.read);
     // A cancellation is never consumed: every later read returns it again.
     if (next?.canceled === false) reader.read++;
-    const expected = next === undefined ? null : toWatchResult(next);
+    const expected = next === undefined ? reader.last : toWatchResult(next);
     this.clusterState.invariants.ordering.onWatchRead(this.endpoint, reader.record.id, result, expected);
   }
 
@@ -571,6 +593,14 @@ export class CallRecorder implements ClientObserver {
     this.readers.delete(id);
     const record = this.watches.get(id);
     if (record !== undefined) this.traceWatch(record, 0, 0, { kind: 'closed' });
+    this.watches.delete(id);
+  }
+
+  onWatchClosed(id: WatchId, { message: reason }: ErrorResponse): void {
+    const reader = this.readers.get(id);
+    if (reader === undefined) return;
+    reader.last = { kind: 'canceled', reason };
+    this.traceWatch(reader.record, 0, 0, reader.last);
     this.watches.delete(id);
   }
 

@@ -5,7 +5,7 @@
  */
 import * as z from 'zod';
 import { checkInput, UsageError, wholeNumber } from '../../../base/input.ts';
-import { connectionLost } from '../../../../core/api/errors.ts';
+import { connectionLost, errorFromMessage } from '../../../../core/api/errors.ts';
 import type { LeaseKeepAliveResponse } from '../../../../core/api/lease.ts';
 import { type ClientRequest, rpcs } from '../../../../core/api/rpcs.ts';
 import type { WatchRequest } from '../../../../core/api/watch.ts';
@@ -28,7 +28,7 @@ import type { CallId, WaitId } from '../../../../core/client/timers.ts';
 import { Client, type ClientOptions } from '../../../../core/client/client.ts';
 import { bytes, prefixRange } from '../../../../core/client/keys.ts';
 import { withNamespace } from '../../../../core/client/recipes/namespace.ts';
-import { nsPerMs, nsPerSecond, watchWindow } from '../../../../core/limits.ts';
+import { keepAliveRetryMs, nsPerMs, nsPerSecond, watchWindow } from '../../../../core/limits.ts';
 import type { Random, StreamId, Token } from '../../../../core/ports.ts';
 import { revisionOf } from '../checkers/history/etcd_history.ts';
 import type { ClientCall } from '../faults/client.ts';
@@ -87,14 +87,14 @@ const adminKinds: ReadonlySet<string> = new Set([
 export const ignoredCall = 0;
 
 /**
- * Carries a client's requests and watch streams. It passes what comes back to the actor's `response` and
+ * Carries a client's requests and streams. It passes what comes back to the actor's `response` and
  * `frame`, never from within one of these methods.
  */
 export interface ClientTransport {
   connect(client: number, to: number, events: ConnectionEvents): Connection;
   /** The client stops waiting for the response at `deadlineNs`. */
   sendRequest(cause: number, to: number, envelope: RequestEnvelope, deadlineNs: number): void;
-  readonly watches: Pick<WatchTransport, 'open' | 'toMember' | 'clientDown'>;
+  readonly watches: Pick<WatchTransport, 'open' | 'openForLeases' | 'toMember' | 'clientDown'>;
   /** A token with root's permissions that needs no password. Upstream etcd has none. */
   readonly rootToken?: ByteString;
 }
@@ -155,6 +155,10 @@ export class ClientActor implements ClientPorts {
   private readonly unread: StreamEnvelope[] = [];
   /** Whether the client ignores all responses. */
   isDeaf = false;
+  /** The responses to renewals that have arrived meanwhile. A stream loses none. */
+  private readonly unreadRenewals: ResponseEnvelope[] = [];
+  /** The newest stream of lease renewals. */
+  private leaseStream: StreamId | null = null;
   /**
    * The calls and watch streams that carry fuzzed (hostile) requests. Their responses are read but not passed
    * to the workload script.
@@ -363,6 +367,7 @@ export class ClientActor implements ClientPorts {
 
   setDeaf(deaf: boolean): void {
     this.isDeaf = deaf;
+    for (const envelope of this.unreadRenewals.splice(0)) this.response(envelope);
     if (this.takeEveryMs === 0) this.takeAll();
   }
 
@@ -484,12 +489,8 @@ export class ClientActor implements ClientPorts {
     });
   }
 
-  send(
-    { to, token, isDirect, requiresLeader }: Route,
-    attempt: RequestId,
-    request: ClientRequest,
-    call: CallId,
-  ): void {
+  send(route: Route, attempt: RequestId, request: ClientRequest, call: CallId): void {
+    const { to, token, isDirect, requiresLeader, stream } = route;
     const { operation, invokeEvent, deadlineNs } = this.process.recorder.invocationOf(call);
     const { endpoint: client } = this;
     this.process.recorder.onSent(call, attempt, token);
@@ -498,7 +499,16 @@ export class ClientActor implements ClientPorts {
       this.nextRenewals.delete(request.lease_keep_alive.ID);
     }
     const signed = token ?? this.ownToken;
-    const envelope = { client, call: attempt, operation, request, token: signed, isDirect, requiresLeader };
+    const envelope = {
+      client,
+      call: attempt,
+      operation,
+      request,
+      token: signed,
+      isDirect,
+      requiresLeader,
+      stream,
+    };
     this.transport.sendRequest(invokeEvent, to, envelope, deadlineNs);
   }
 
@@ -516,6 +526,11 @@ export class ClientActor implements ClientPorts {
       { ...route, token: route.token ?? this.ownToken },
       window,
     );
+  }
+
+  openLeaseStream(route: Route): StreamId {
+    const token = route.token ?? this.ownToken;
+    return (this.leaseStream = this.transport.watches.openForLeases(this.endpoint, { ...route, token }));
   }
 
   sendStream(stream: StreamId, request: WatchRequest): void {
@@ -550,12 +565,12 @@ export class ClientActor implements ClientPorts {
   }
 
   /**
-   * Handles a frame that arrived on a watch stream. A client that reads slowly or not at all queues the
-   * frame.
+   * Handles a frame that arrived on a stream. A client that reads its watches slowly or not at all queues
+   * their frames.
    */
   frame(envelope: StreamEnvelope): void {
     if (this.isGone) return;
-    if (this.takeEveryMs === 0 && !this.isDeaf) this.take(envelope);
+    if (envelope.stream === this.leaseStream || (this.takeEveryMs === 0 && !this.isDeaf)) this.take(envelope);
     else this.unread.push(envelope);
   }
 
@@ -595,10 +610,13 @@ export class ClientActor implements ClientPorts {
     }
     if (this.hostileStreams.has(stream)) this.takeStream(stream, 1);
     else if (frame.kind === 'response') this.process.client.onStreamResponse(stream, frame.response);
-    else if (frame.kind === 'closed') this.process.client.onStreamClosed(stream);
+    else if (frame.kind === 'closed')
+      this.process.client.onStreamClosed(stream, errorFromMessage(frame.reason) ?? connectionLost);
   }
 
-  response({ call, operation, response }: ResponseEnvelope): void {
+  response(envelope: ResponseEnvelope): void {
+    const { call, operation, response } = envelope;
+    if (this.isDeaf && this.renewals.has(call)) this.unreadRenewals.push(envelope);
     if (this.isDeaf || operation < this.firstOperation) return;
     if (response !== null && response.kind !== 'error')
       this.revision = Math.max(this.revision, revisionOf(response) ?? 0);
@@ -626,9 +644,11 @@ export class ClientActor implements ClientPorts {
     const untilNs = client.keptUntilNs(ID);
     ordering.onClaim(this.endpoint, ID, untilNs, guaranteedUntilNs);
     // If the lease's deadline now derives from this response, the keep-alive loop accepted it, so the next
-    // renewal is due after a third of the TTL. A response to an abandoned attempt does not count.
-    if (TTL > 0 && untilNs === requestedNs + TTL * nsPerSecond)
-      this.nextRenewals.set(ID, { respondedNs: this.nowNs(), dueNs: this.nowNs() + (TTL * nsPerSecond) / 3 });
+    // renewal is due at the first tick after a third of the TTL. A response to an abandoned attempt does not
+    // count.
+    const dueNs = this.nowNs() + (TTL * nsPerSecond) / 3 + keepAliveRetryMs * nsPerMs;
+    if (TTL > 0 && untilNs === requestedNs + TTL * nsPerSecond && !recorder.isRenewing(ID))
+      this.nextRenewals.set(ID, { respondedNs: this.nowNs(), dueNs });
   }
 
   /**

@@ -10,6 +10,9 @@ export const streamTimeoutNs = 2000 * nsPerMs;
 /** How long a member waits for the acknowledgement of a snapshot. */
 export const snapshotTimeoutNs = 1000 * nsPerMs;
 
+/** TCP's shortest retransmission timeout, which doubles with each loss. */
+export const retransmitNs = 200 * nsPerMs;
+
 /** How long a client waits for a response. After that, the outcome is unknown. */
 export const clientTimeoutMs = 1500;
 

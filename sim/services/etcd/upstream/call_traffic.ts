@@ -1,10 +1,12 @@
 /**
- * Traces the workload's unary gRPC calls as the requests and responses of their operations, in place of the
+ * Traces the workload's gRPC calls as the requests and responses of their operations, in place of the
  * TCP segments that carry them. Explanations and the viewer then show which member served an operation.
  *
  * Only the headers of HTTP/2 frames are read (RFC 9113, section 4.1). Each side ends a unary call with the
- * flag END_STREAM: the client on its DATA, and the member on its trailers.
+ * flag END_STREAM: the client on its DATA, and the member on its trailers. On a stream of renewals, each
+ * message has a DATA frame of its own, and the responses are in the order of the requests.
  */
+import { getOrInsert } from '../../../../core/base/maps.ts';
 import { FrameFlag, FrameType, Http2Decoder } from '../../../protocols/http2.ts';
 import type { CarriedMessage, SegmentDecoder, TcpPath } from '../../../world/tcp_segment.ts';
 
@@ -30,18 +32,38 @@ export class CallTraffic {
   track(path: TcpPath, call: Call, operation: number): void {
     this.connections.get(path)?.operations.set(call, operation);
   }
+
+  /** Attributes the next message of a stream, and the response to it, to an operation. */
+  trackMessage(path: TcpPath, call: Call, operation: number): void {
+    const streams = this.connections.get(path)?.streams;
+    if (streams === undefined) return;
+    const { requests, responses } = getOrInsert(streams, call, () => ({ requests: [], responses: [] }));
+    requests.push(operation);
+    responses.push(operation);
+  }
 }
 
 class CallConnection {
   /** The calls that have not been answered. */
   readonly operations = new Map<Call, number>();
+  /** For each stream, the operations whose request or response has not been seen. */
+  readonly streams = new Map<Call, Record<'requests' | 'responses', number[]>>();
   private readonly requests = new Http2Decoder('client');
   private readonly responses = new Http2Decoder('server');
 
   push(isResponse: boolean, bytes: Uint8Array): CarriedMessage[] | undefined {
     const found: CarriedMessage[] = [];
     for (const { type, flags, stream } of (isResponse ? this.responses : this.requests).push(bytes)) {
-      if (type > FrameType.headers || (flags & FrameFlag.endStream) === 0) continue;
+      if (type > FrameType.headers) continue;
+      const isLast = (flags & FrameFlag.endStream) !== 0;
+      if (type === FrameType.headers && !isLast) continue;
+      for (const [call, { requests, responses }] of this.streams) {
+        if (call.id !== stream) continue;
+        const operation = (isResponse ? responses : requests).shift();
+        if (operation !== undefined) found.push({ operation, isResponse });
+        if (isResponse && responses.length === 0) this.streams.delete(call);
+      }
+      if (!isLast) continue;
       for (const [call, operation] of this.operations) {
         if (call.id !== stream) continue;
         found.push({ operation, isResponse });

@@ -7,6 +7,7 @@ import {
   connectionLost,
   errorFromMessage,
   type ErrorResponse,
+  errors,
   type GrpcCode,
 } from '../../../../core/api/errors.ts';
 import { type ClientRequest, type ClientResponse, snapshotRpc, watchRpc } from '../../../../core/api/rpcs.ts';
@@ -73,7 +74,14 @@ export interface WatchCall {
 /** Receives the events of a watch stream. */
 export interface WatchHandler {
   onResponse(response: WatchResponse): void;
-  onClosed(): void;
+  onClosed(error: ErrorResponse): void;
+}
+
+/** The client's side of a stream of lease renewals. */
+export interface LeaseCall {
+  /** Sends a renewal. `respond` is not called if the stream ends for a reason other than this renewal. */
+  renew(request: ClientRequest, call: ChannelCall, respond: (response: ClientResponse) => void): void;
+  cancel(): void;
 }
 
 /**
@@ -141,12 +149,37 @@ export class Channel {
   watch(to: number, route: CallRoute, window: number, handler: WatchHandler): WatchCall {
     const [connection, call] = this.createCall(to, watchRpc.grpcPath, route, {
       onMessage: (message) => handler.onResponse(decodeWatchResponse(message)),
-      onEnd: () => handler.onClosed(),
+      onEnd: (end) => handler.onClosed(streamErrorOf(end)),
     });
     call.credit = window;
     return {
       send: (request) => connection.send(call, encodeWatchRequest(request), false),
       take: (count) => this.world.after(0, () => connection.addCredit(call, count)),
+      cancel: () => connection.cancel(call),
+    };
+  }
+
+  /** Opens a stream of lease renewals, to which the member responds in order. */
+  leaseStream(to: number, route: CallRoute, onClosed: (error: ErrorResponse) => void): LeaseCall {
+    const kind = 'lease_keep_alive';
+    const pending: ((response: ClientResponse) => void)[] = [];
+    const [connection, call] = this.createCall(to, rpcOf(kind).grpcPath, route, {
+      onMessage: (message) => pending.shift()?.(decodeResponse(kind, message)),
+      onEnd(end) {
+        const error = streamErrorOf(end);
+        // A member reports "no leader" even while a renewal is in progress, so that is no response to it.
+        if (error !== errors.noLeader && error !== connectionLost) pending.shift()?.(error);
+        onClosed(error);
+      },
+    });
+    connection.start(call);
+    return {
+      renew: (request, { cause, operation }, respond) => {
+        this.machine.cause = cause;
+        pending.push(respond);
+        if (operation !== undefined) this.traffic?.trackMessage(connection.path, call, operation);
+        connection.send(call, encodeRequest(request), false);
+      },
       cancel: () => connection.cancel(call),
     };
   }
@@ -222,6 +255,8 @@ export class Channel {
     return new GrpcConnection(socket, `${this.world.nameOf(machine)}:${clientPort}`);
   }
 }
+
+const streamErrorOf = (end: CallEnd): ErrorResponse => (end === 'unsent' ? connectionLost : errorOf(end));
 
 /** Recognizes an error by its message, as etcd's client does, because some codes differ between releases. */
 export function errorOf(end: Exclude<CallEnd, 'unsent'>): ErrorResponse {

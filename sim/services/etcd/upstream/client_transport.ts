@@ -1,5 +1,6 @@
-/** Carries the requests and watch streams of the workload's clients to upstream members, over gRPC. */
+/** Carries the requests and streams of the workload's clients to upstream members, over gRPC. */
 import { errors } from '../../../../core/api/errors.ts';
+import type { ClientResponse } from '../../../../core/api/rpcs.ts';
 import type { WatchRequest, WatchResponse } from '../../../../core/api/watch.ts';
 import type { Connection, ConnectionEvents } from '../../../../core/client/balancer.ts';
 import type { Route } from '../../../../core/client/calls.ts';
@@ -11,7 +12,7 @@ import type { StreamFrame } from '../builtin/member/streams.ts';
 import type { RequestEnvelope } from '../builtin/member/transport.ts';
 import type { ClusterState } from '../state/cluster_state.ts';
 import { CallTraffic } from './call_traffic.ts';
-import { Channel, type WatchCall } from './channel.ts';
+import { Channel, type LeaseCall, type WatchCall } from './channel.ts';
 import { avoidedResponse, type IssueFilter } from './issue_filter.ts';
 import type { Membership } from './membership.ts';
 import type { Subject } from './subject.ts';
@@ -22,6 +23,7 @@ export class GrpcTransport implements ClientTransport {
   clientAt: (endpoint: number) => ClientActor | undefined = () => undefined;
   readonly watches: ClientTransport['watches'] = {
     open: (client, route, window) => this.openStream(client, route, window),
+    openForLeases: (client, route) => this.openLeaseStream(client, route),
     toMember: (stream, frame) => this.sendFrame(stream, frame),
     clientDown: (client) => this.dropClient(client),
   };
@@ -33,6 +35,7 @@ export class GrpcTransport implements ClientTransport {
   private readonly subject: Subject;
   private readonly channels = new Map<number, Channel>();
   private readonly streams = new Map<number, WatchCall>();
+  private readonly leaseStreams = new Map<number, LeaseCall>();
   /** The tokens of the users other than root. While auth is enabled, that includes the lack of a token. */
   private readonly userTokens = new Set<string | undefined>();
   private lastStream = 0;
@@ -58,7 +61,7 @@ export class GrpcTransport implements ClientTransport {
       return this.clusterState.world.after(nsPerMs, () => this.clientAt(client)?.response(response));
     }
     const exchange = this.clusterState.exchanges.begin({ member: to, token, operation, deadlineNs }, request);
-    this.channelOf(client).request(to, request, { ...envelope, deadlineNs, cause }, (response) => {
+    const respond = (response: ClientResponse | null): void => {
       this.clusterState.exchanges.complete(exchange, response);
       if (
         request.kind === 'authenticate' &&
@@ -71,7 +74,22 @@ export class GrpcTransport implements ClientTransport {
         this.userTokens.delete(undefined);
       if (response?.kind === 'lease_grant') this.clusterState.onTrigger('lease', to);
       this.clientAt(client)?.response({ call, operation, response });
+    };
+    const options = { ...envelope, deadlineNs, cause };
+    if (envelope.stream === undefined) return this.channelOf(client).request(to, request, options, respond);
+    // The member may still be serving an earlier renewal of the stream, from before it was calm.
+    this.clusterState.exchanges.release(exchange);
+    this.leaseStreams.get(envelope.stream)?.renew(request, options, respond);
+  }
+
+  private openLeaseStream(client: number, route: Route): number {
+    const stream = ++this.lastStream;
+    const call = this.channelOf(client).leaseStream(route.to, route, ({ message: reason }) => {
+      if (this.leaseStreams.delete(stream))
+        this.clientAt(client)?.frame({ stream, frame: { kind: 'closed', reason } });
     });
+    this.leaseStreams.set(stream, call);
+    return stream;
   }
 
   private channelOf(client: number): Channel {
@@ -101,10 +119,10 @@ export class GrpcTransport implements ClientTransport {
         this.clusterState.journal?.add('watchResponse', Number(member), { client, response });
         receive({ kind: 'response', response });
       },
-      onClosed: () => {
+      onClosed: ({ message: reason }) => {
         observer.close();
         this.streams.delete(stream);
-        receive({ kind: 'closed', reason: 'connection lost' });
+        receive({ kind: 'closed', reason });
       },
     });
     const send = (request: WatchRequest): void => {
@@ -124,7 +142,11 @@ export class GrpcTransport implements ClientTransport {
     const call = this.streams.get(stream);
     if (frame.kind === 'request') call?.send(frame.request);
     else if (frame.kind === 'taken') call?.take(frame.count);
-    else if (frame.kind === 'closed' && this.streams.delete(stream)) call?.cancel();
+    else if (frame.kind === 'closed') {
+      (call ?? this.leaseStreams.get(stream))?.cancel();
+      this.streams.delete(stream);
+      this.leaseStreams.delete(stream);
+    }
   }
 
   /** The client's machine loses power, so the members are not notified. */

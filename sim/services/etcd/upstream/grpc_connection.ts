@@ -61,6 +61,7 @@ export function statusOf(trailers: ReadonlyMap<string, string>): Exclude<CallEnd
 export class GrpcCall {
   /** The stream's id, or 0 while the call has not been sent. */
   id = 0;
+  isStarted = false;
   unsent = noBytes;
   endsAfterUnsent = false;
   sendWindow = 0;
@@ -132,7 +133,7 @@ export class GrpcConnection implements Connection {
     return this.stream.socket.retransmitNs > 0;
   }
 
-  /** Creates a call of the method at `path`. It starts with its first `send`. */
+  /** Creates a call of the method at `path`. It starts with `start` or its first `send`. */
   createCall(path: string, metadata: Readonly<Record<string, string>>, handler: CallHandler): GrpcCall {
     const fields = {
       ':method': 'POST',
@@ -153,11 +154,17 @@ export class GrpcConnection implements Connection {
     return this.calls.has(call);
   }
 
+  /** Sends the headers of a call that has no message yet. */
+  start(call: GrpcCall): void {
+    call.isStarted = true;
+    this.flush();
+  }
+
   /** Sends a message. `isLast` ends the client's side of the call. */
   send(call: GrpcCall, message: Uint8Array, isLast: boolean): void {
     call.unsent = Buffer.concat([call.unsent, Buffer.of(0), uint32(message.length), message]);
     call.endsAfterUnsent = isLast;
-    this.flush();
+    this.start(call);
   }
 
   /**
@@ -209,7 +216,7 @@ export class GrpcConnection implements Connection {
   private flush(): void {
     if (this.state === 'closed') return;
     for (const call of this.calls) {
-      if (call.id === 0 && call.unsent.length > 0 && this.state === 'ready') this.open(call);
+      if (call.id === 0 && call.isStarted && this.state === 'ready') this.open(call);
       while (call.id > 0) {
         const length = Math.min(call.unsent.length, call.sendWindow, this.sendWindow, frameBytesMax);
         if (length <= 0) break;

@@ -604,8 +604,11 @@ describe('the invariants detect a latent bug', () => {
       yield* etcd.sleep(5000);
     };
     expect(found(6, { workload })).toBe('');
-    vi.spyOn(Keepers.prototype, 'onRenew').mockImplementation(nothing);
+    const keepers = Keepers.prototype as unknown as { renew(): void };
+    const { renew } = keepers;
+    vi.spyOn(keepers, 'renew').mockImplementation(nothing).mockImplementationOnce(renew);
     expect(found(6, { workload })).toBe('liveness: for 0.7 s, c1 has been late in renewing lease 7');
+    vi.spyOn(keepers, 'renew').mockImplementation(renew);
     vi.spyOn(Keepers.prototype, 'onOutcome').mockImplementation(nothing);
     expect(found(6, { workload })).toMatch(/^attempts: c1, call \d+: the client ignored the TTL/);
   });

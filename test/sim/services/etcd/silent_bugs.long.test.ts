@@ -22,6 +22,7 @@ import { withStoredFaults } from '../../../support/fault_schedules.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 
+const armDeadline = Reflect.get(Keepers.prototype, 'armDeadline');
 const onStored = Reflect.get(RunningMember.prototype, 'onStored');
 
 /** Replaces a method, even a private one. */
@@ -92,8 +93,8 @@ it.each<[scenario: string, expected: RegExp, inject: () => void, seed?: string]>
     'lease-holders',
     /gave it up before it expired/,
     () =>
-      replace(Keepers, 'onRenew', function (this: Keepers, id: number) {
-        this.onDeadline(id);
+      replace(Keepers, 'armDeadline', function (this: Keepers, keeper: never) {
+        armDeadline.call(this, keeper, 0);
       }),
   ],
   [

@@ -1,18 +1,19 @@
 /**
- * Simulates the connections that deliver in order: clients' watch streams, and calls between members other
+ * Simulates the connections that deliver in order: clients' streams, and calls between members other
  * than Raft messages. When a link stops delivering, the connection fails after a timeout.
  */
+import { errors } from '../../../../../core/api/errors.ts';
 import type { WatchRequest, WatchResponse } from '../../../../../core/api/watch.ts';
 import type { ByteString } from '../../../../../core/base/bytes.ts';
 import { requestId, type RequestId } from '../../../../../core/base/ids.ts';
 import type { PeerResponse, PeerCall } from '../../../../../core/server/ports.ts';
 import type { Route } from '../../../../../core/client/calls.ts';
-import { nsPerMs } from '../../../../../core/limits.ts';
+import { leaderlessPollsMax, nsPerMs, requestTimeoutMsOf } from '../../../../../core/limits.ts';
 import type { VirtualMachine } from '../../../../run/machines/machine.ts';
 import { Kind } from '../../../../trace/kinds.ts';
 import type { WatchView } from '../../../../trace/machine_view.ts';
 import { otherTraffic } from '../../../../world/network.ts';
-import { peerCallTimeoutNs, streamTimeoutNs } from '../../state/limits.ts';
+import { peerCallTimeoutNs, retransmitNs, streamTimeoutNs } from '../../state/limits.ts';
 import { Ev, type ClusterState } from '../../state/cluster_state.ts';
 
 /** The state of a member that its clients' connections depend on. */
@@ -43,6 +44,8 @@ export type StreamFrame =
   /** The other end has closed the stream or is unreachable. */
   | { readonly kind: 'closed'; readonly reason: string };
 
+const noLeaderFrame: StreamFrame = { kind: 'closed', reason: errors.noLeader.message };
+
 export interface StreamEnvelope {
   readonly stream: number;
   readonly frame: StreamFrame;
@@ -51,6 +54,9 @@ export interface StreamEnvelope {
 interface Stream {
   readonly client: number;
   readonly member: number;
+  /** A stream of renewals has only its end as a frame. Its messages travel as calls (transport.ts). */
+  readonly carries: 'watches' | 'renewals';
+  readonly requiresLeader: boolean;
   /** The arrival time of the last frame in each direction, which keeps frames in order. */
   lastToMemberNs: number;
   lastToClientNs: number;
@@ -59,13 +65,15 @@ interface Stream {
 }
 
 /**
- * Carries clients' watch streams. Each is a connection that is ordered and lossless while the link is open. A
+ * Carries clients' streams. Each is a connection that is ordered and lossless while the link is open. A
  * frame that cannot be delivered breaks the connection. The member notices after a timeout, and the client as
  * soon after that as it can reach the member.
  */
 export class WatchTransport {
   private readonly clusterState: ClusterState;
   private readonly streams = new Map<number, Stream>();
+  /** The members that have streams that require a leader, and are polled for one. */
+  private readonly polled = new Set<number>();
   private nextStream = 1;
 
   constructor(clusterState: ClusterState) {
@@ -77,30 +85,60 @@ export class WatchTransport {
     return this.nextStream++;
   }
 
-  /** Opens a stream to a member and returns its id. */
-  open(client: number, { to: member, token, requiresLeader }: Route, window: number): number {
-    const stream = this.allocateId();
-    this.streams.set(stream, { client, member, lastToMemberNs: 0, lastToClientNs: 0, revision: undefined });
-    if (!requiresLeader || this.requireLeader(stream, member, 1))
-      this.toMember(stream, { kind: 'open', window, token });
-    return stream;
+  /** Opens a watch stream to a member and returns its id. */
+  open(client: number, route: Route, window: number): number {
+    const id = this.add(client, route, 'watches');
+    this.toMember(id, { kind: 'open', window, token: route.token });
+    return id;
   }
 
-  /** Ends a stream at its start, or after three election timeouts, if its member has no leader. */
-  private requireLeader(id: number, number: number, checksLeft: number): boolean {
+  /** Opens a stream of lease renewals to a member and returns its id. */
+  openForLeases(client: number, route: Route): number {
+    const id = this.add(client, route, 'renewals');
+    if (this.isOpen(id))
+      memberAt(this.clusterState, route.to).endListeners.push((lostPower) => {
+        if (!lostPower) this.toClient(id, { kind: 'closed', reason: 'connection lost' });
+      });
+    return id;
+  }
+
+  /** Whether the member still serves a stream. */
+  isOpen(id: number): boolean {
+    return this.streams.has(id);
+  }
+
+  private add(client: number, { to, requiresLeader }: Route, carries: Stream['carries']): number {
+    const id = this.allocateId();
+    const unused = { lastToMemberNs: 0, lastToClientNs: 0, revision: undefined };
+    const stream: Stream = { client, member: to, carries, requiresLeader, ...unused };
+    const member = memberAt(this.clusterState, to);
+    this.streams.set(id, stream);
+    if (member.isOff) this.break(id, stream);
+    else if (requiresLeader && member.isLeaderless) this.toClient(id, noLeaderFrame);
+    else if (requiresLeader && !this.polled.has(to)) this.pollLeader(to, 0);
+    return id;
+  }
+
+  /** Ends a member's streams that require a leader, all at once, when it has missed one often enough. */
+  private pollLeader(number: number, misses: number): void {
     const { world, timing } = this.clusterState;
-    const left = memberAt(this.clusterState, number).isLeaderless ? checksLeft - 1 : 3;
-    const frame: StreamFrame = { kind: 'closed', reason: 'no leader' };
-    if (left > 0)
-      world.after(
-        timing.electionMs * nsPerMs,
-        () => this.streams.has(id) && this.requireLeader(id, number, left),
-      );
-    else {
-      this.schedule(world.scheduler.nowNs, number, id, frame);
-      this.toClient(id, frame);
-    }
-    return left > 0;
+    this.polled.add(number);
+    world.after(timing.electionMs * nsPerMs, () => {
+      const streams = [...this.streams].filter(([, each]) => each.member === number && each.requiresLeader);
+      const { paused, isLeaderless } = memberAt(this.clusterState, number);
+      const missed = paused ? misses : isLeaderless ? misses + 1 : 0;
+      if (streams.length > 0 && missed < leaderlessPollsMax) return this.pollLeader(number, missed);
+      this.polled.delete(number);
+      for (const [id, stream] of streams) {
+        this.deliverToMember(
+          Math.max(world.scheduler.nowNs, stream.lastToMemberNs),
+          id,
+          stream,
+          noLeaderFrame,
+        );
+        this.toClient(id, noLeaderFrame);
+      }
+    });
   }
 
   toMember(id: number, frame: StreamFrame): void {
@@ -110,7 +148,7 @@ export class WatchTransport {
     if (atNs < 0) this.break(id, stream);
     else {
       stream.lastToMemberNs = Math.max(stream.lastToMemberNs, atNs);
-      this.schedule(stream.lastToMemberNs, stream.member, id, frame);
+      this.deliverToMember(stream.lastToMemberNs, id, stream, frame);
       if (frame.kind === 'closed') this.streams.delete(id);
     }
   }
@@ -150,13 +188,17 @@ export class WatchTransport {
     const { scheduler } = this.clusterState;
     const frame: StreamFrame = { kind: 'closed', reason: 'connection lost' };
     const atNs = scheduler.nowNs + streamTimeoutNs;
-    this.schedule(Math.max(atNs, stream.lastToMemberNs), stream.member, id, frame);
+    this.deliverToMember(Math.max(atNs, stream.lastToMemberNs), id, stream, frame);
     const notify = (): void => {
       if (isReachable(this.clusterState, stream.client, stream.member))
         this.schedule(scheduler.nowNs, stream.client, id, frame);
       else this.clusterState.world.after(streamTimeoutNs / 8, notify);
     };
     this.clusterState.world.after(Math.max(atNs, stream.lastToClientNs) - scheduler.nowNs, notify);
+  }
+
+  private deliverToMember(atNs: number, id: number, { member, carries }: Stream, frame: StreamFrame): void {
+    if (carries === 'watches') this.schedule(atNs, member, id, frame);
   }
 
   private schedule(atNs: number, target: number, stream: number, frame: StreamFrame): void {
@@ -169,11 +211,11 @@ export class WatchTransport {
     return this.streams.get(stream)?.client ?? 0;
   }
 
-  /** Returns a member's open streams, for the viewer. */
+  /** Returns a member's open watch streams, for the viewer. */
   servedBy(member: number): WatchView[] {
     const { machines } = this.clusterState.world.sizes;
     return [...this.streams.values()]
-      .filter((stream) => stream.member === member)
+      .filter((stream) => stream.member === member && stream.carries === 'watches')
       .map(({ client, revision }) => ({ client: client - machines, revision }));
   }
 
@@ -211,12 +253,21 @@ export interface PeerCallEnvelope {
   /** Identifies the caller's process, so that the response is dropped if the caller has restarted since. */
   readonly incarnation: number;
   readonly call: PeerCall;
+  /** Set on a retransmission: the wait before it. */
+  readonly backoffNs?: number;
 }
 
-/** Carries the HTTP calls between members. The caller always gets either a response or a timeout. */
+/**
+ * Carries the HTTP calls between members. The caller always gets either a response or a timeout.
+ *
+ * A follower forwards renewals on a connection that it keeps. If the leader falls silent, the next renewal is
+ * stuck on that connection until the request timeout, even after an election. Other calls fail in their dial.
+ */
 export class PeerCallTransport {
   private readonly clusterState: ClusterState;
   private readonly open = new Map<RequestId, { readonly to: number; readonly envelope: PeerCallEnvelope }>();
+  /** The idle connections that have carried a renewal, as `from/to`. */
+  private readonly idle = new Set<string>();
   private nextId = 1;
 
   constructor(clusterState: ClusterState) {
@@ -235,7 +286,22 @@ export class PeerCallTransport {
     const passage = network.send(from, to, scheduler.nowNs, otherTraffic, bytes);
     if (passage.fate === 'deliver' && !passage.corrupt) {
       scheduler.schedule(passage.deliverNs, Ev.peerRequest, to, sendEvent, from, envelope);
-    } else this.fail(envelope);
+    } else this.onLost(to, sendEvent, envelope);
+  }
+
+  private onLost(to: number, sendEvent: number, envelope: PeerCallEnvelope): void {
+    const { world, timing } = this.clusterState;
+    const { from, call, incarnation, backoffNs: lastNs } = envelope;
+    const isConnected =
+      lastNs !== undefined || (call.kind === 'lease_keep_alive' && this.idle.delete(`${from}/${to}`));
+    const backoffNs = lastNs === undefined ? retransmitNs : 2 * lastNs;
+    // The waits add up to about twice the last one.
+    if (!isConnected || 2 * backoffNs > requestTimeoutMsOf(timing.electionMs) * nsPerMs)
+      return this.fail(envelope);
+    world.after(backoffNs, () => {
+      if (memberAt(this.clusterState, from).incarnation === incarnation)
+        this.call(to, sendEvent, { ...envelope, backoffNs });
+    });
   }
 
   /**
@@ -243,7 +309,11 @@ export class PeerCallTransport {
    * delivered.
    */
   arrive(to: number, envelope: PeerCallEnvelope, up: boolean): RequestId | null {
-    if (!up || !this.clusterState.network.isOpen(envelope.from, to)) {
+    if (!this.clusterState.network.isOpen(envelope.from, to) || memberAt(this.clusterState, to).isOff) {
+      this.onLost(to, -1, envelope);
+      return null;
+    }
+    if (!up) {
       this.fail(envelope);
       return null;
     }
@@ -264,6 +334,7 @@ export class PeerCallTransport {
     const passage = network.send(from, caller, scheduler.nowNs, otherTraffic, bytes);
     if (passage.fate !== 'deliver' || passage.corrupt) this.fail(envelope);
     else {
+      if (envelope.call.kind === 'lease_keep_alive') this.idle.add(`${caller}/${from}`);
       const payload: PeerResponseEnvelope = { from, token, response, sendEvent };
       scheduler.schedule(passage.deliverNs, Ev.peerResponse, caller, sendEvent, incarnation, payload);
     }

@@ -5,6 +5,7 @@
  * - A raft message can be duplicated, delayed or lost.
  * - A snapshot has its own connection, and its sender learns whether it arrived.
  * - A client call travels over TCP, so it arrives at most once.
+ * - A renewal on a lease stream has no timeout, so a lost one, or its response, is retransmitted.
  * - A corrupted frame is never delivered. The receiver detects the bad checksum and resets the connection,
  *   which loses everything else in flight on it.
  */
@@ -31,7 +32,7 @@ import { decodeMessage, encodeMessage } from '../../../../../core/raft/wire.ts';
 import type { Forgery } from '../../faults/context.ts';
 import { dropReasons, Kind } from '../../../../trace/kinds.ts';
 import { type DropReason, otherTraffic, rememberedMessages } from '../../../../world/network.ts';
-import { snapshotTimeoutNs } from '../../state/limits.ts';
+import { retransmitNs, snapshotTimeoutNs, streamTimeoutNs } from '../../state/limits.ts';
 import { frameBytes, isReachable, memberAt, PeerCallTransport, WatchTransport } from './streams.ts';
 import { Ev, type ClusterState } from '../../state/cluster_state.ts';
 
@@ -50,6 +51,8 @@ export interface RequestEnvelope extends Partial<Pick<Route, 'isDirect' | 'requi
   readonly operation: number;
   readonly request: ClientRequest;
   readonly token: ByteString | undefined;
+  /** The lease stream that carries the request, if any. */
+  readonly stream?: number | undefined;
   /**
    * Set if the request came through the member's gateway. The response is then passed to this callback
    * instead of being sent over the network.
@@ -96,6 +99,15 @@ interface HeldItem extends InFlightItem {
   readonly trafficClass: number;
 }
 
+/** A renewal on a lease stream, until its response arrives. */
+interface StreamedCall {
+  readonly stream: number;
+  /** The request or the response, whichever was sent last. */
+  last: InFlightItem | null;
+  /** The wait before the next retransmission. */
+  backoffNs: number;
+}
+
 const reasonCode = Object.fromEntries(dropReasons.map((name, code) => [name, code])) as Readonly<
   Record<DropReason, number>
 >;
@@ -113,6 +125,8 @@ export class Transport {
   readonly watches: WatchTransport;
   readonly corruption: Corruption;
   private readonly delivered: DeliveredMessages;
+  /** By operation. */
+  private readonly streamedCalls = new Map<number, StreamedCall>();
 
   constructor(clusterState: ClusterState) {
     this.clusterState = clusterState;
@@ -361,6 +375,11 @@ export class Transport {
   }
 
   sendRequest(cause: number, to: number, envelope: RequestEnvelope): void {
+    const { stream, operation } = envelope;
+    if (stream !== undefined) {
+      if (!this.watches.isOpen(stream)) return;
+      this.streamedCalls.set(operation, { stream, last: null, backoffNs: retransmitNs });
+    }
     const sendEvent = this.clusterState.trace.add(
       Kind.requestSend,
       envelope.client,
@@ -387,8 +406,10 @@ export class Transport {
     const { clusterState } = this;
     const bytes = clusterState.network.isBandwidthLimited(from, to) ? frameBytes(payload) : 0;
     const passage = clusterState.network.send(from, to, clusterState.scheduler.nowNs, otherTraffic, bytes);
+    const streamed = this.streamedCalls.get(operation);
+    if (streamed !== undefined) streamed.last = { kind, to, sendEvent, from, payload };
     if (passage.fate === 'drop') {
-      clusterState.trace.add(Kind.requestDrop, to, sendEvent, from, operation, reasonCode[passage.reason]);
+      this.dropCall(to, sendEvent, from, operation, passage.reason);
       clusterState.facts.dropped(passage.reason);
     } else if (passage.fate === 'hold') {
       const held: HeldItem = { kind, trafficClass: otherTraffic, to, sendEvent, from, payload };
@@ -401,13 +422,28 @@ export class Transport {
     }
   }
 
+  private dropCall(to: number, sendEvent: number, from: number, operation: number, reason: DropReason): void {
+    const { trace, world } = this.clusterState;
+    trace.add(Kind.requestDrop, to, sendEvent, from, operation, reasonCode[reason]);
+    const streamed = this.streamedCalls.get(operation);
+    if (streamed === undefined) return;
+    const { kind, payload } = streamed.last as InFlightItem;
+    world.after(streamed.backoffNs, () => {
+      if (!this.watches.isOpen(streamed.stream)) return void this.streamedCalls.delete(operation);
+      const sent = kind === Ev.request ? Kind.requestSend : Kind.responseSend;
+      this.route(kind, from, to, trace.add(sent, from, sendEvent, to, operation), operation, payload);
+    });
+    streamed.backoffNs = Math.min(2 * streamed.backoffNs, streamTimeoutNs);
+  }
+
   /** Delivers a request or response. Returns its trace event, or -1 if a partition dropped it in flight. */
   arriveCall(to: number, sendEvent: number, from: number, operation: number, isRequest: boolean): number {
     const { clusterState } = this;
     if (!clusterState.network.isOpen(from, to)) {
-      clusterState.trace.add(Kind.requestDrop, to, sendEvent, from, operation, reasonCode.partition);
+      this.dropCall(to, sendEvent, from, operation, 'partition');
       return -1;
     }
+    if (!isRequest) this.streamedCalls.delete(operation);
     return clusterState.trace.add(
       isRequest ? Kind.requestDeliver : Kind.responseDeliver,
       to,
@@ -458,7 +494,7 @@ export class Transport {
     for (const { kind, to, sendEvent, from, payload } of messages) {
       if (kind === Ev.request || kind === Ev.response) {
         const { operation } = payload as RequestEnvelope | ResponseEnvelope;
-        this.clusterState.trace.add(Kind.requestDrop, to, sendEvent, from, operation, reasonCode[reason]);
+        this.dropCall(to, sendEvent, from, operation, reason);
         this.clusterState.facts.dropped(reason);
       } else if (kind === Ev.snapshot) {
         const { message, incarnation } = payload as SnapshotEnvelope;
@@ -549,7 +585,7 @@ class Corruption {
 
   /**
    * Resets the one connection between a client and a member, which loses its requests and responses in flight
-   * and breaks its watch streams.
+   * and breaks its streams.
    */
   private resetCalls(client: number, member: number): void {
     this.loseWaiting(
