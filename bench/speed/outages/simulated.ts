@@ -91,19 +91,20 @@ export function measureSimulated(experiment: Experiment, trials: number, version
   return filters.map((filter) => measureTrial(attempts, filter));
 }
 
-/** The time by which n1 leads, and the clients of a stream experiment start. */
-const settledMs = 3500;
+/** The time into the workload by which n1 leads, and at which the clients of a stream experiment start. */
+const settledMs = 1500;
 
 /** Returns a workload that logs whether its client has lost its key by `endMs`. */
 function holdLease(ttlSeconds: number, endMs: number): Workload {
   return function* (client) {
     const { etcd: api, number } = client;
     const key = bytes(`key${number}`);
+    const startNs = yield* api.now();
     yield* client.sleep(settledMs + (number - 1) * holders.intervalMs);
     const session = yield* openSession(api, ttlSeconds, 2000);
     if (session.status !== 'ok') return;
     if ((yield* api.put(key, key, { lease: session.value.lease })).status !== 'ok') return;
-    yield* client.sleep(endMs - (yield* api.now()) / nsPerMs);
+    yield* client.sleep(endMs - ((yield* api.now()) - startNs) / nsPerMs);
     const got = yield* api.get(key, { endpoint: nodeId(1) });
     if (got.status === 'ok') client.log('result', { hasFailed: got.response.count === 0 });
   };
@@ -113,11 +114,12 @@ function holdLease(ttlSeconds: number, endMs: number): Workload {
 function watchMember(member: number, endMs: number): Workload {
   return function* (client) {
     const { etcd: api } = client;
+    const startNs = yield* api.now();
     yield* client.sleep(settledMs);
     yield* api.setEndpoints([member]);
     const watch = yield* api.watch({ key: bytes('key') });
     const hasFailed = (yield* watch.next(endMs - settledMs)) !== null;
-    client.log('result', { hasFailed, ...(hasFailed && { closedMs: (yield* api.now()) / nsPerMs }) });
+    client.log('result', { hasFailed, ...(hasFailed && { closedMs: ((yield* api.now()) - startNs) / nsPerMs }) });
   };
 }
 
@@ -141,8 +143,9 @@ export function measureSimulatedStreams(
       durationMs: endMs + 100,
       workload: clients.kind === 'holders' ? holdLease(clients.ttlSeconds, endMs) : watchMember(third, endMs),
       *nemesis(nemesis) {
+        const startNs = nemesis.nowNs;
         yield* nemesis.moveLeader(1);
-        yield* nemesis.sleep(faultMs - nemesis.nowNs / nsPerMs);
+        yield* nemesis.sleep(faultMs - (nemesis.nowNs - startNs) / nsPerMs);
         yield* perform(nemesis, steps, exitMs);
       },
       check: ({ logs }) => void (results = logs('result')),

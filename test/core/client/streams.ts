@@ -7,11 +7,13 @@ import { nsPerMs } from '../../../core/limits.ts';
 import { etcd, run, scenario } from '../../../sim/api/library.ts';
 import type { EtcdNemesis, EtcdOptions } from '../../../sim/services/etcd/service.ts';
 
-const faultMs = 7000;
+/** The time of the fault after the start of the workload. */
+const faultMs = 4500;
 
 function* untilFault(nemesis: EtcdNemesis) {
+  const startNs = nemesis.nowNs;
   yield* nemesis.moveLeader('n1');
-  yield* nemesis.sleep(faultMs - nemesis.nowNs / nsPerMs);
+  yield* nemesis.sleep(faultMs - (nemesis.nowNs - startNs) / nsPerMs);
 }
 
 /** Returns how many of four holders, whose streams are on the follower n2, lose their keys by `afterMs`. */
@@ -29,13 +31,14 @@ function lostKeys(
       durationMs: faultMs + afterMs + 500,
       *workload(client) {
         const key = bytes(`h${client.number}`);
-        yield* client.sleep(4000 + 500 * client.number);
+        const startNs = yield* client.etcd.now();
+        yield* client.sleep(faultMs - 2750 + 500 * client.number);
         yield* client.etcd.setEndpoints([2]);
         const opened = yield* openSession(client.etcd, ttl, 2000);
         if (opened.status !== 'ok') throw new Error('no session');
         yield* client.etcd.put(key, key, { lease: opened.value.lease });
         yield* client.etcd.setEndpoints([1, 2, 3]);
-        yield* client.sleep(faultMs + afterMs - (yield* client.etcd.now()) / nsPerMs);
+        yield* client.sleep(faultMs + afterMs - ((yield* client.etcd.now()) - startNs) / nsPerMs);
         const got = yield* client.etcd.get(key, { endpoint: nodeId(3) });
         client.log('key', { count: got.status === 'ok' ? got.response.count : null });
       },
@@ -60,11 +63,12 @@ function watchEnd(options: EtcdOptions, downMs: number, startMs = faultMs - 1000
       clients: 1,
       durationMs: faultMs + 7000,
       *workload(client) {
+        const startNs = yield* client.etcd.now();
         yield* client.etcd.setEndpoints([3]);
         yield* client.sleep(startMs);
         const watch = yield* client.etcd.watch({ key: bytes('w') });
         const update = yield* watch.next(faultMs + 6000 - startMs);
-        client.log('end', { update, afterMs: (yield* client.etcd.now()) / nsPerMs - faultMs });
+        client.log('end', { update, afterMs: ((yield* client.etcd.now()) - startNs) / nsPerMs - faultMs });
       },
       *nemesis(nemesis) {
         yield* untilFault(nemesis);
