@@ -186,9 +186,9 @@ const renewed = event(
 );
 const watchNotified = event('watched', (run, at) => run.trace.arg(at, 2) > 0);
 
-function lastRenewal(run: RunModel): number {
+function lastRenewal(run: RunModel, before: number): number {
   let last = -1;
-  for (let at = renewed(run, -1); at >= 0; at = renewed(run, at)) last = at;
+  for (let at = renewed(run, -1); at >= 0 && at < before; at = renewed(run, at)) last = at;
   return last;
 }
 
@@ -238,11 +238,11 @@ export const leaseExpiry: Lesson = {
       reveal: watchNotified,
       outcome: 'The lease and its key are gone',
       answer: ({ run, shown }) =>
-        t`The leader *revokes* the lease through the log. ${between(run, lastRenewal(run), shown)} after the last renewal, c2 sees the deletion. A new leader would restart the TTL.`,
+        t`The leader *revokes* the lease through the log. ${between(run, lastRenewal(run, shown), shown)} after the last renewal, c2 sees the deletion. A new leader would restart the TTL.`,
       assert: {
         claim: 'The key was deleted between 2 s and 4 s after the last renewal.',
         holds: ({ run, shown }) => {
-          const ns = nsOf(run, shown) - nsOf(run, lastRenewal(run));
+          const ns = nsOf(run, shown) - nsOf(run, lastRenewal(run, shown));
           return ns > 2_000_000_000 && ns < 4_000_000_000;
         },
       },

@@ -1,43 +1,34 @@
 /** `npm run bench -- outages`: the same faults on native etcd, and on both etcds of the simulator. */
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { parseArgs } from 'node:util';
+import { parseArgs, promisify } from 'node:util';
 import { packageRoot } from '../../../core/host/package_root.ts';
 import { type MetricRow, tabulateMetrics } from '../../../sim/trace/summary/comparison.ts';
-import { experiments, streamExperiments, type Trial } from './experiments.ts';
-import { measureNative, measureNativeStreams, type Programs } from './native.ts';
-import { measureSimulated, measureSimulatedStreams } from './simulated.ts';
+import {
+  type Experiment,
+  experiments,
+  type StreamExperiment,
+  streamExperiments,
+  type Trial,
+} from './experiments.ts';
+import { measureNative, measureNativeStreams } from './native.ts';
 
 const version = 'v3.6.18';
-const clustersAtOnce = 4;
+const clustersAtOnce = 5;
 
-/** A row of the table. `version` selects upstream etcd. */
-interface Row {
-  readonly name: string;
-  native(trials: number, programs: Programs): Promise<Trial[]>;
-  simulated(trials: number, version?: string): Trial[];
-}
+/** A row of the table. */
+type Row = Experiment | StreamExperiment;
 
-const allRows: readonly Row[] = [
-  ...experiments.map((each): Row => ({
-    name: each.name,
-    native: (...args) => measureNative(each, ...args),
-    simulated: (...args) => measureSimulated(each, ...args),
-  })),
-  ...streamExperiments.map((each): Row => ({
-    name: each.name,
-    native: (...args) => measureNativeStreams(each, ...args),
-    simulated: (...args) => measureSimulatedStreams(each, ...args),
-  })),
-];
+const allRows: readonly Row[] = [...experiments, ...streamExperiments];
 
 const usage = `usage: npm run bench -- outages [--trials N] [--only TEXT]...
 
 Measures what faults cost writes, leases and watches: on etcd ${version} on loopback with the official client,
-on the same release in the simulator, and on detcd's own etcd. It needs Go, which builds that release twice
-on the first run. Use an idle machine.
+on the same release in the simulator, and on detcd's own etcd. It needs Linux, and Go, which builds that
+release twice on the first run. Use an idle machine.
 
   --trials N    how often each experiment is repeated (default 7; a median's interval needs 6)
   --only TEXT   run only the experiments whose names contain this text
@@ -97,6 +88,21 @@ const print = (line: string): boolean => process.stdout.write(`${line}\n`);
 const printRow = (name: string, cells: readonly string[]): boolean =>
   print(name.padEnd(38) + cells.map((cell) => cell.padStart(22)).join(''));
 
+/** Resolves to the simulated trials of each row, by its name. Each core takes a share of the rows. */
+async function simulate(
+  rows: readonly Row[],
+  trials: number,
+): Promise<Record<string, Record<string, Trial[]>>> {
+  const program = fileURLToPath(new URL('simulate_rows.js', import.meta.url));
+  const count = Math.min(availableParallelism(), rows.length);
+  const shares = Array.from({ length: count }, async (_, share) => {
+    const names = rows.filter((_row, at) => at % count === share).map(({ name }) => name);
+    const { stdout } = await promisify(execFile)(process.execPath, [program, version, `${trials}`, ...names]);
+    return JSON.parse(stdout) as [string, Record<string, Trial[]>][];
+  });
+  return Object.fromEntries((await Promise.all(shares)).flat());
+}
+
 async function main(): Promise<number> {
   const { values } = parseArgs({
     options: {
@@ -121,8 +127,8 @@ async function main(): Promise<number> {
     );
     return 2;
   }
-  if (spawnSync('go', ['version']).status !== 0) {
-    print('skipped: the official client and upstream etcd need Go.');
+  if (process.platform !== 'linux' || spawnSync('go', ['version']).status !== 0) {
+    print('skipped: the partitions need Linux, and the official client and upstream etcd need Go.');
     return 0;
   }
   const programs = { etcd: process.env['NATIVE_ETCD'] ?? buildNative(), client: buildClient() };
@@ -137,9 +143,12 @@ async function main(): Promise<number> {
   const waiting = [...rows.entries()];
   const runWaiting = async (): Promise<void> => {
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift())
-      natives[next[0]] = await next[1].native(trials, programs);
+      natives[next[0]] = await ('clients' in next[1]
+        ? measureNativeStreams(next[1], trials, programs)
+        : measureNative(next[1], trials, programs));
   };
   await Promise.all(Array.from({ length: clustersAtOnce }, runWaiting));
+  const simulated = await simulate(rows, trials);
   print(`etcd and clientv3 ${version}, ${trials} trials each; time: the median, in ms (95% interval)`);
   printRow(
     '',
@@ -150,11 +159,7 @@ async function main(): Promise<number> {
   const samples: string[] = [];
   for (const [at, row] of rows.entries()) {
     const native = natives[at] ?? [];
-    const sides = {
-      native,
-      upstream: row.simulated(trials, version),
-      detcd: row.simulated(trials),
-    };
+    const sides = { native, ...simulated[row.name] };
     const results = Object.values(sides);
     printRow(row.name, [
       ...results.map((each) => formatShare(failedPercent(each), failedPercent(native))),

@@ -1,6 +1,7 @@
 /** Runs an experiment on etcd processes on loopback, with etcd's official client. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -28,40 +29,56 @@ export interface Programs {
   readonly client: string;
 }
 
-/** Forwards the traffic between members. A partition holds a member's data back, as TCP would. */
+/** Returns the local ports of a process's TCP sockets. It needs Linux. */
+function portsOf(pid: number): Set<number> {
+  const files = new Set<string>();
+  for (const descriptor of readdirSync(`/proc/${pid}/fd`)) {
+    try {
+      files.add(readlinkSync(`/proc/${pid}/fd/${descriptor}`));
+    } catch (error) {
+      // The process may have closed it since.
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    }
+  }
+  const sockets = readFileSync(`/proc/${pid}/net/tcp`, 'utf8')
+    .split('\n')
+    .map((line) => line.trim().split(/ +/));
+  const own = sockets.filter((fields) => files.has(`socket:[${fields[9]}]`));
+  return new Set(own.map(([, address = '']) => Number.parseInt(address.slice(-4), 16)));
+}
+
+/**
+ * Forwards the traffic between members. A partition holds a member's data back, as TCP would. The sender is
+ * known only by its port, because a forwarded renewal does not name it.
+ */
 class PeerNetwork {
   private readonly servers: Server[] = [];
-  private readonly connections = new Map<readonly Socket[], { toUrl: string; fromId: string | undefined }>();
-  private isolated: { readonly url: string; readonly id: string } | null = null;
+  private readonly connections = new Map<readonly Socket[], { toUrl: string; fromPort: number }>();
+  private isolated: ClusterMember | null = null;
 
   /** Listens at a member's peer URL, and returns the URL to which it forwards. */
   async forward(toUrl: string): Promise<string> {
     const port = await freePort();
     const server = createServer({ noDelay: true }, (near) => {
-      near.on('error', () => near.destroy());
-      near.once('data', (request) => {
-        const far = connect({ port, host: '127.0.0.1', noDelay: true });
-        const ends = [near, far];
-        // Each of Raft's requests names its sender.
-        const fromId = /^x-server-from: (\w+)/im.exec(request.toString('latin1'))?.[1];
-        this.connections.set(ends, { toUrl, fromId });
-        near.pause().unshift(request);
-        near.on('data', (data) => far.write(data));
-        far.on('data', (data) => near.write(data)).on('error', () => far.destroy());
-        for (const end of ends)
-          end.on('close', () => this.connections.delete(ends) && ends.forEach((each) => each.destroy()));
-        this.isolate(this.isolated);
-      });
+      const far = connect({ port, host: '127.0.0.1', noDelay: true });
+      const ends = [near, far];
+      this.connections.set(ends, { toUrl, fromPort: near.remotePort ?? 0 });
+      near.on('data', (data) => far.write(data)).on('error', () => near.destroy());
+      far.on('data', (data) => near.write(data)).on('error', () => far.destroy());
+      for (const end of ends)
+        end.on('close', () => this.connections.delete(ends) && ends.forEach((each) => each.destroy()));
+      this.isolate(this.isolated);
     });
     this.servers.push(server.listen(Number(new URL(toUrl).port), '127.0.0.1'));
     return `http://127.0.0.1:${port}`;
   }
 
   /** Partitions one member from the others. Null heals the network. */
-  isolate(member: PeerNetwork['isolated']): void {
+  isolate(member: ClusterMember | null): void {
     this.isolated = member;
-    for (const [ends, { toUrl, fromId }] of this.connections) {
-      const isHeld = member !== null && (toUrl === member.url || fromId === member.id);
+    const ports = member?.pid === undefined ? new Set() : portsOf(member.pid);
+    for (const [ends, { toUrl, fromPort }] of this.connections) {
+      const isHeld = toUrl === member?.peerUrl || ports.has(fromPort);
       for (const end of ends) end[isHeld ? 'pause' : 'resume']();
     }
   }
@@ -135,7 +152,7 @@ async function perform(
     restart: () => cluster.restart(member),
     pause: () => member.signal('SIGSTOP'),
     resume: () => member.signal('SIGCONT'),
-    isolate: async () => network.isolate({ url: member.peerUrl, id: (await member.status()).id }),
+    isolate: () => network.isolate(member),
     heal: () => network.isolate(null),
   };
   await actions[action]();

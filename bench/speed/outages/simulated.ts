@@ -119,7 +119,10 @@ function watchMember(member: number, endMs: number): Workload {
     yield* api.setEndpoints([member]);
     const watch = yield* api.watch({ key: bytes('key') });
     const hasFailed = (yield* watch.next(endMs - settledMs)) !== null;
-    client.log('result', { hasFailed, ...(hasFailed && { closedMs: ((yield* api.now()) - startNs) / nsPerMs }) });
+    client.log('result', {
+      hasFailed,
+      ...(hasFailed && { closedMs: ((yield* api.now()) - startNs) / nsPerMs }),
+    });
   };
 }
 

@@ -1002,7 +1002,7 @@ const lease: StatementChecks[] = [
       !w.during('send MsgProp'),
     ],
     '{} after the last renewal, c2 sees the deletion.': (w, time) => [
-      w.time(w.last('c1 return ok', renew, w.end)) === time,
+      w.time(w.last('c1 return ok', renew, w.shown)) === time,
       w.is(w.shown, 'c2 watched', /"delete","key":"lock"/),
       w.after(`apply index=${w.top(w.leader(), w.shown).index} revision=${w.arg(w.shown, 'revision')}`) === 3,
     ],
