@@ -1,9 +1,9 @@
 /**
- * Keeps leases alive on one stream, which requires a leader (etcd: clientv3, lessor). A renewal is due a third
- * of the TTL after the last response, and the client sends the due ones every 500 ms.
+ * Keeps leases alive on one stream, which requires a leader (etcd: clientv3, lessor). A renewal is due a
+ * third of the TTL after the last response, and the client sends the due ones every 500 ms.
  *
- * A renewal has no timeout. The stream stays on its member until it ends, and the next one opens 500 ms later.
- * So a member that is cut off from its peers costs a lease with a TTL of 5 s:
+ * A renewal has no timeout. The stream stays on its member until it ends, and the next one opens 500 ms
+ * later. So a member that is cut off from its peers costs a lease with a TTL of 5 s:
  *
  *     0.0 s  renewed on m2      alive until 5 s
  *     1.0 s  m2 is cut off
@@ -13,8 +13,8 @@
  *     5.7 s  renewal sent to m3, too late
  *
  * A client can only know a time until which its lease is certainly alive. It counts from when it sent the
- * request, which precedes the renewal on the leader. The cluster may keep the lease longer, for example after a
- * leader change. So the client keeps trying until a sweep, once per second, finds that the last response is
+ * request, which precedes the renewal on the leader. The cluster may keep the lease longer, for example after
+ * a leader change. So the client keeps trying until a sweep, once per second, finds that the last response is
  * older than the TTL (`silent`), or a member reports that the lease does not exist (`expired`).
  *
  * clientv3 repeats an unanswered renewal every 500 ms. A member serves a stream in order, so the repetitions

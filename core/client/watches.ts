@@ -12,7 +12,7 @@
  * Without the progress notification, the watch would resume at 7. If 7 were compacted, the watch would end
  * with `compacted` although it had missed no event.
  *
- * If the member ends the stream because it has no leader, the watches do not resume. They end with `canceled`.
+ * If the member ends the stream because it has no leader, the watches end with `canceled` instead.
  */
 import { connectionLost, type ErrorResponse, errors } from '../api/errors.ts';
 import type { WatchResponse } from '../api/watch.ts';

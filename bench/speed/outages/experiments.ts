@@ -126,7 +126,7 @@ export function measureTrial(attempts: readonly Attempt[], filter: OperationFilt
   return { timeMs: figures.longestOutageMs, total: begun.length, failed };
 }
 
-/** Returns the steps of a trial, the clients to measure, and the member that has neither role in the steps. */
+/** Returns the steps of a trial, the clients to measure, and the member that the steps leave alone. */
 export function planTrial(experiment: Experiment, leader: number) {
   const follower = (leader % members.length) + 1;
   const filter: OperationFilter = experiment.pinned ? { client: follower } : {};
@@ -139,7 +139,7 @@ export function pausesMs(trials: number): number[] {
   return Array.from({ length: trials }, () => 500 + random.below(200));
 }
 
-/** The same for streams. The pauses are spread over the second in which a member looks for its leader once. */
+/** The same for streams. The pauses are spread over a second, in which a member polls its leader once. */
 export function streamPausesMs(trials: number): number[] {
   return Array.from({ length: trials }, (_, at) => 200 + Math.round((1000 * at) / trials));
 }

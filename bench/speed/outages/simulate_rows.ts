@@ -1,4 +1,4 @@
-/** `simulate_rows VERSION TRIALS NAME...`: prints the trials of experiments on both simulated etcds, as JSON. */
+/** `simulate_rows VERSION TRIALS NAME...`: prints the experiments' trials on both simulated etcds as JSON. */
 import { experiments, streamExperiments } from './experiments.ts';
 import { measureSimulated, measureSimulatedStreams } from './simulated.ts';
 

@@ -604,7 +604,7 @@ describe('the invariants detect a latent bug', () => {
       yield* etcd.sleep(5000);
     };
     expect(found(6, { workload })).toBe('');
-    const keepers = Keepers.prototype as unknown as { renew(): void };
+    const keepers = Keepers.prototype as unknown as { renew: () => void };
     const { renew } = keepers;
     vi.spyOn(keepers, 'renew').mockImplementation(nothing).mockImplementationOnce(renew);
     expect(found(6, { workload })).toBe('liveness: for 0.7 s, c1 has been late in renewing lease 7');
