@@ -31,7 +31,7 @@ func start() *raft.Raft {
 	name := must(os.Hostname())
 	config := raft.DefaultConfig()
 	config.LocalID, config.LogLevel = raft.ServerID(name), "info"
-	db := must(boltdb.NewBoltStore("/data/raft.db"))
+	db := openStore("/data/raft.db")
 	snaps := raft.NewDiscardSnapshotStore()
 	address := must(net.ResolveTCPAddr("tcp", name+":7000"))
 	transport := must(raft.NewTCPTransport(":7000", address, 3, time.Second, os.Stderr))
@@ -58,6 +58,20 @@ func (c *chain) Apply(entry *raft.Log) any {
 }
 func (c *chain) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.ErrUnsupported }
 func (c *chain) Restore(io.ReadCloser) error         { return errors.ErrUnsupported }
+
+// openStore creates the database under another name, because bbolt cannot open a file whose first write a power
+// loss has cut short.
+func openStore(path string) *boltdb.BoltStore {
+	if _, err := os.Stat(path); os.IsNotExist(err) {
+		must(0, os.RemoveAll(path+".new"))
+		must(0, must(boltdb.NewBoltStore(path+".new")).Close())
+		must(0, os.Rename(path+".new", path))
+	}
+	directory := must(os.Open("/data"))
+	defer directory.Close()
+	must(0, directory.Sync())
+	return must(boltdb.NewBoltStore(path))
+}
 
 func must[T any](value T, err error) T {
 	if err != nil {

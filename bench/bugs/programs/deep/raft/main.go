@@ -101,7 +101,7 @@ func start() *raft.Raft {
 			config.TrailingLogs = 5
 		}
 	}
-	db := must(boltdb.NewBoltStore("/data/raft.db"))
+	db := openStore("/data/raft.db")
 	snaps := must(raft.NewFileSnapshotStore("/data", 2, os.Stderr))
 	options := &raft.NetworkTransportConfig{MaxPool: 3, Timeout: time.Second}
 	// The pipeline can deadlock (hashicorp/raft#612), which looks like a transfer that hangs.
@@ -152,6 +152,20 @@ func (c *chain) Persist(sink raft.SnapshotSink) error {
 		return err
 	}
 	return sink.Close()
+}
+
+// openStore creates the database under another name, because bbolt cannot open a file whose first write a power
+// loss has cut short.
+func openStore(path string) *boltdb.BoltStore {
+	if _, err := os.Stat(path); os.IsNotExist(err) {
+		must(0, os.RemoveAll(path+".new"))
+		must(0, must(boltdb.NewBoltStore(path+".new")).Close())
+		must(0, os.Rename(path+".new", path))
+	}
+	directory := must(os.Open("/data"))
+	defer directory.Close()
+	must(0, directory.Sync())
+	return must(boltdb.NewBoltStore(path))
 }
 
 func must[T any](value T, err error) T {
