@@ -26,16 +26,18 @@ export interface SeedPlan {
   readonly attacks?: 'any group' | 'programs';
   /** Set if its last fault may land at a rare moment (rare_moments.ts). */
   readonly endsAtRareMoment?: true;
+  /** Set if its recovery starts with a bare majority. That would cure what a fault at a rare moment causes. */
+  readonly checksMajority?: true;
 }
 
 /** By the seed's number. */
 const plans: readonly SeedPlan[] = [
   { strategyCounts: [1, 2], forgetsAtEnd: true, attacks: 'programs', endsAtRareMoment: true },
   { attacks: 'any group', endsAtRareMoment: true },
-  { strategyCounts: [2, 3, 4], hasLongOutage: true, attacks: 'programs' },
-  { strategyCounts: [1, 2], prefersRepetition: true },
+  { strategyCounts: [2, 3, 4], hasLongOutage: true, attacks: 'programs', checksMajority: true },
+  { strategyCounts: [1, 2], prefersRepetition: true, checksMajority: true },
   { strategyCounts: [1], prefersRepetition: true, attacks: 'any group', endsAtRareMoment: true },
-  { hasLongOutage: true, attacks: 'any group' },
+  { hasLongOutage: true, attacks: 'any group', checksMajority: true },
 ];
 
 /** Returns the plan of the seed with this number. */

@@ -15,6 +15,7 @@ import { msg } from '../../base/message.ts';
 import type { MinorityState } from '../../faults/majority.ts';
 import { type NemesisOptions, targetsOf } from '../../faults/strategies/default_nemesis.ts';
 import { quietStartMs } from '../../faults/strategies/disruptor.ts';
+import { planOf } from '../../faults/strategies/seed_plan.ts';
 import type { BackgroundStrategy } from '../../faults/strategy.ts';
 import type { RunParts } from './parts.ts';
 import { injectsFaults } from './request.ts';
@@ -83,12 +84,13 @@ export function majorityStrategy(run: RunParts, options: NemesisOptions): Backgr
   const allowed = (Object.keys(familyByState) as MinorityState[]).filter(
     (state) => options.faults?.includes(familyByState[state]) ?? true,
   );
+  const isPlanned = planOf(nemesis.internals.seedNumber).checksMajority === true;
   // A built-in scenario is checked only on request.
   const isImplied = run.request.scenario.rejectsVacuousPass === true;
   const candidates = candidateGroups(run).filter((group) => isImplied || isDeclared(run, group));
   return {
     name: 'majority',
-    isDrawn: candidates.length > 0 && allowed.length > 0 && random.chance(1, 2),
+    isDrawn: candidates.length > 0 && allowed.length > 0 && isPlanned,
     *run() {
       const { generic } = targetsOf(nemesis, options);
       const targeted = candidates.filter(({ members }) => members.every((each) => generic.includes(each)));

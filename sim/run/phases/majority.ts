@@ -3,8 +3,12 @@
  * out. Repairing all members at once can cure a bug before it is seen, as when the third member's vote ends
  * an election that two cannot finish. TigerBeetle's simulator ends its runs in the same way.
  *
- *     majority   faults |-- must serve --|-- the rest of the recovery phase --|
- *     minority   faults |--- left out ---|
+ *     n1   faults |--- left out ---|        |-- must serve --|
+ *     n2   faults |-- must serve --| rejoin |-- must serve --|-- the rest of the recovery phase --|
+ *     n3   faults |-- must serve --|        |--- left out ---|
+ *
+ * The faults often leave no leader to take out. So a group of programs gets a second round, in which it loses
+ * the leader that it has by then, and needs the member that has just rejoined.
  *
  * The built-in etcd and the lab state their own goals for this step. The goal of any other group is here:
  *
@@ -115,6 +119,8 @@ const untriedNsMax = 30 * nsPerSecond;
 /** The step for one group of programs. */
 export class MajorityCheck {
   readonly minority: readonly number[];
+  /** Whether the majority has met its goal. */
+  hasServed = false;
   private readonly run: RunParts;
   private readonly group: ServiceGroup;
   private readonly majority: readonly number[];
@@ -146,6 +152,22 @@ export class MajorityCheck {
     const healthy = injector.endpoints.filter((each) => !this.minority.includes(each));
     yield* withBareMajority(injector, healthy, this.minority, this.awaitService(), this.state);
     recovery.outageEndNs = world.scheduler.nowNs;
+  }
+
+  /**
+   * Returns the next round, or undefined if a member has ended for good. Call it once all members are
+   * repaired. It first gives them a moment to rejoin.
+   */
+  nextRound(): MajorityCheck | undefined {
+    const { world, injector } = this.run;
+    world.run(world.scheduler.nowNs + leaseNs);
+    if (world.violations.length > 0) return undefined;
+    if (this.group.members.some((member) => injector.machine(member).isFinished)) return undefined;
+    const leaders = this.group.members.filter((member) => this.leads(member));
+    const minority = [...new Set([...leaders, ...world.random.fork('next minority').shuffle(this.majority)])]
+      .slice(0, this.minority.length)
+      .sort((a, b) => a - b);
+    return new MajorityCheck(this.run, this.group, minority, this.state);
   }
 
   private *awaitService(): RecoveryScript<void> {
@@ -188,10 +210,11 @@ export class MajorityCheck {
     if (world.violations.length > 0) return;
     const failure = findMissed()?.failures.at(-1);
     if (failure !== undefined && !missesLeader()) this.reportFailure(failure.kind, failure.attempt);
-    else if (this.countedOperations > 0 && this.unmet.length === 0) world.declare(majorityServes);
+    else if (this.countedOperations > 0 && this.unmet.length === 0) this.hasServed = true;
     else if (this.hasWorkload || !this.hasRoles) this.noteUntried();
-    else if (this.hasLed) world.declare(majorityServes);
+    else if (this.hasLed) this.hasServed = true;
     else this.reportNoLeader();
+    if (this.hasServed) world.declare(majorityServes);
   }
 
   /** Whether a client is running whose operations the baseline describes. */

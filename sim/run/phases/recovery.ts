@@ -9,7 +9,7 @@ import { sampleTraffic } from '../normal/traffic.ts';
 import type { RunParts } from './parts.ts';
 import { awaitNetwork } from '../recovery/deadline.ts';
 import { noteUncheckedFailover } from './failover_groups.ts';
-import { planMajorityCheck } from './majority.ts';
+import { type MajorityCheck, planMajorityCheck } from './majority.ts';
 import type { RecoveryStep } from '../recovery/steps.ts';
 import { watchForKnownOutage } from '../verdict/known_outage.ts';
 import { EventuallyGoals } from '../verdict/properties_hold.ts';
@@ -31,11 +31,9 @@ export function endFaults(run: RunParts): void {
   run.bootOutlastedFaults = run.awaited !== null;
   reachServiceGoals(run, 'faulty');
   const check = planMajorityCheck(run);
-  if (check !== undefined) {
-    repair(run, check.minority);
-    run.recovery.reach(check.goals());
-  }
-  heal(run);
+  healAfter(run, check);
+  const next = check?.hasServed === true ? check.nextRound() : undefined;
+  if (next !== undefined) healAfter(run, next);
   waitFor(world, () => run.awaited === null, bootTimeoutNs);
   if (run.awaited !== null)
     world.report(
@@ -103,9 +101,13 @@ function reachServiceGoals({ request, services, recovery }: RunParts, step: Reco
   for (const { instance } of services) recovery.reach(instance.recoveryGoals?.(step, workloadContinues));
 }
 
-/** Repairs everything, and waits until the repairs have taken effect. */
-function heal(run: RunParts): void {
+/** Repairs everything, after the `check` of a majority, and waits until the repairs have taken effect. */
+function healAfter(run: RunParts, check: MajorityCheck | undefined): void {
   const { world } = run;
+  if (check !== undefined) {
+    repair(run, check.minority);
+    run.recovery.reach(check.goals());
+  }
   const machines = healedByRunner(run);
   repair(run);
   // A process that is still handling SIGTERM restarts once it has exited, at the latest when it is killed.

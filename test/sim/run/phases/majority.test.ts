@@ -116,6 +116,16 @@ describe('the goal', () => {
     expect(idsOf(checkedWith('partitioned', { checksQuorum: false }))).toEqual([]);
   });
 
+  it('must be met again without the leader of that time', () => {
+    const leftOutOf = ({ faultSchedule }: RunInfo) =>
+      faultSchedule.flatMap((each) => (each.inRecovery && each.kind === 'kill' ? each.member : []));
+    // Member 1 leads whenever it is up.
+    const rounds = checkedWith('down', { publishes: 'role' }).map(leftOutOf);
+    expect(rounds.map(([, second]) => second)).toEqual(seeds.map(() => 1));
+    expect(rounds.some(([first]) => first !== 1)).toBe(true);
+    expect(checkedWith('down', {}).map((each) => new Set(leftOutOf(each)).size)).toEqual(seeds.map(() => 2));
+  });
+
   it('is not met by another kind of operation', () => {
     const workload = through([1, 2, 3], ['write', 'status']);
     expect(idsOf(checkedWith('down', { quorum: 3 }, { workload }))).toEqual([id]);
