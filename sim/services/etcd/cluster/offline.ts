@@ -16,7 +16,8 @@ import { Buckets } from '../../../../core/storage/backend/bucket_names.ts';
 import { SnapDbs } from '../../../../core/storage/snap/snap_db.ts';
 import { Publisher } from '../../../../core/storage/snap/snapshotter.ts';
 import { noSnapshot, openWal, validSnapshots } from '../../../../core/storage/wal/recover.ts';
-import { SimpleTokens, unprotectedHasher } from '../../../../core/store/auth/tokens.ts';
+import { type PasswordHasher, SimpleTokens, unprotectedHasher } from '../../../../core/store/auth/tokens.ts';
+import { minimumTtl } from '../../../../core/store/lease/lease.ts';
 import { scheduledCompactKey } from '../../../../core/store/mvcc/compaction.ts';
 import { encodeRevision, type KeyValue, revisionKey } from '../../../../core/store/mvcc/revision.ts';
 import { VirtualDisk } from '../../../world/disk/disk.ts';
@@ -36,14 +37,29 @@ export interface StoreContents {
 
 /** No result depends on its values. */
 const anyRandom = (): RandomStream => new RandomStream('offline');
+/** Since 3.5, an entry has the password's hash. If it has none, upstream stores none. */
+const entryHasher: PasswordHasher = {
+  ...unprotectedHasher,
+  hash: (password) => (password === emptyByteString ? password : unprotectedHasher.hash(password)),
+};
 /** The token of syncs that need not complete. */
 const stepToken = 1;
 
-/** Reads a saved snapshot. Returns null if it is corrupt. */
-export function readSnapshot(database: Uint8Array): StoreContents | null {
+/** Opens a copy of a database file. Throws BackendError. */
+export function openDatabase(database: Uint8Array): Backend {
   const disk = new VirtualDisk(silentHost, defaultDiskLatency, anyRandom());
   disk.write('db', 0, database);
-  return unlessCorrupt(() => contentsOf(openState(disk, 'db'), []));
+  return Backend.open(disk, 'db', { stepToken });
+}
+
+/** Reads a saved snapshot. Returns the error's message if it is corrupt. */
+export function readSnapshot(database: Uint8Array): StoreContents | string {
+  try {
+    return contentsOf(loadState(openDatabase(database)), []);
+  } catch (error) {
+    if (isStorageError(error)) return error.message;
+    throw error;
+  }
 }
 
 /**
@@ -90,12 +106,19 @@ function unlessCorrupt(read: () => StoreContents | null): StoreContents | null {
 }
 
 function openState(disk: VirtualDisk, path: string): MemberState {
-  const backend = Backend.open(disk, path, { stepToken });
+  return loadState(Backend.open(disk, path, { stepToken }));
+}
+
+/** Loads the state of a member from its database. Throws a storage error if that is corrupt. */
+export function loadState(
+  backend: Backend,
+  config = memberConfigs({ members: 1, clients: 0, bugs: noBugs })[0] as MemberConfig,
+): MemberState {
   const consistentIndex = new ConsistentIndex();
   loadPosition(consistentIndex, backend);
-  const [config] = memberConfigs({ members: 1, clients: 0, bugs: noBugs }) as [MemberConfig];
-  const security = { tokens: new SimpleTokens(anyRandom()), hasher: unprotectedHasher };
-  return new MemberState(config, { ...security, consistentIndex, backend, snapshot: null, minTtl: 1 });
+  const minTtl = minimumTtl(config.electionTicks, config.heartbeatIntervalMs);
+  const security = { tokens: new SimpleTokens(anyRandom()), hasher: entryHasher };
+  return new MemberState(config, { ...security, consistentIndex, backend, snapshot: null, minTtl });
 }
 
 function contentsOf(state: MemberState, unapplied: readonly Entry[]): StoreContents {

@@ -72,13 +72,18 @@ export class Operator implements OperatorCommands {
   }
 
   private saveSnapshot(member: number, cause: number, finish: (result: string) => void): void {
-    const { world, databaseSize } = this.cluster.clusterState;
+    const { world, databaseSize, invariants } = this.cluster.clusterState;
     const machine = this.cluster.injector.machine(member);
     const { incarnation } = machine;
+    const acknowledged = this.acknowledgedRevision(member, incarnation);
     this.cluster.downloadSnapshot(member, cause, (database) => {
       if (database === null || machine.incarnation !== incarnation) return finish('the download failed');
       const contents = readSnapshot(database);
-      if (contents === null) return finish('the snapshot is corrupt');
+      if (typeof contents === 'string') {
+        if (machine.disk.faultsHit === 0) invariants.audit.onCorruptBackend(member, contents);
+        return finish('the snapshot is corrupt');
+      }
+      if (machine.disk.faultsHit === 0) invariants.onBackup(member, contents.revision, acknowledged);
       // A snapshot has the state from the start of its download.
       const backup = this.recordBackup(contents);
       world.after(databaseSize?.transferNs(member) ?? 0, () => {
@@ -88,6 +93,19 @@ export class Operator implements OperatorCommands {
         finish('ok');
       });
     });
+  }
+
+  /** Returns the highest revision that a member has returned for a key request, in the current cluster. */
+  private acknowledgedRevision(member: number, incarnation: number): number {
+    const { clusterState, era } = this.cluster;
+    return clusterState.exchanges.all.reduce((most, { route, response, start }) => {
+      // Only detcd's own members serve before they have applied again what they had applied before a restart.
+      const isOwn = route.member === member && (route.incarnation ?? incarnation) === incarnation;
+      if (!isOwn || start <= era.start.exchanges) return most;
+      const kind = response?.kind;
+      const isOfKeys = kind === 'put' || kind === 'delete_range' || kind === 'txn' || kind === 'range';
+      return isOfKeys ? Math.max(most, revisionOf(response as SuccessResponse) ?? 0) : most;
+    }, 0);
   }
 
   /** Adds the contents to the history as a read. It is serializable, because the member may lag. */

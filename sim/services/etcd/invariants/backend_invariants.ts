@@ -67,7 +67,7 @@ type ReportViolation = (
 ) => void;
 
 /** A member's state as a list of strings, one per lease, user, role or alarm. */
-type Inventory = readonly string[];
+export type Inventory = readonly string[];
 
 /**
  * For each log index: the first member that was audited at that index, and its state. Members that are
@@ -314,40 +314,44 @@ export class Audit {
       );
     }
     const wrong = findBackendProblem(backend);
-    if (wrong !== null)
-      this.report(
-        'audited',
-        msg('audit/corrupt-backend', "{member}'s backend is corrupt: {problem}", {
-          member: name,
-          problem: wrong,
-        }),
-        [config.id],
-      );
+    if (wrong !== null) this.onCorruptBackend(config.id, wrong);
   }
 
-  private compare(
-    member: number,
-    ...sides: readonly (readonly [holder: () => MessageField, held: Inventory])[]
-  ): void {
-    this.checkCounts.audited++;
-    const [first = [], second = []] = sides.map(([, held]) => held);
-    if (first.length === second.length && first.every((line, at) => line === second[at])) return;
-    for (const [at, [holder, held]] of sides.entries()) {
-      const [other, theirs = []] = sides[1 - at] ?? [];
-      const known = new Set(theirs);
-      const alone = held.find((line) => !known.has(line));
-      if (alone !== undefined)
-        return this.report(
-          'audited',
-          msg('audit/mismatch', '{holder} has {item}, but {other} does not', {
-            holder: holder(),
-            item: alone,
-            other: other?.() ?? '',
-          }),
-          [member],
-        );
-    }
+  /** Called when a member's database, or a backup of it, is corrupt although its disk had no fault. */
+  onCorruptBackend(member: number, problem: MessageField): void {
+    const description = msg('audit/corrupt-backend', "{member}'s backend is corrupt: {problem}", {
+      member: this.nameOf(member),
+      problem,
+    });
+    this.report('audited', description, [member]);
   }
+
+  private compare(member: number, one: Holding, other: Holding): void {
+    this.checkCounts.audited++;
+    const mismatch = findMismatch(one, other);
+    if (mismatch !== null) this.report('audited', mismatch, [member]);
+  }
+}
+
+/** An inventory, with a function that names its holder. */
+type Holding = readonly [holder: () => MessageField, held: Inventory];
+
+/** Describes an item that only one of two inventories has, or returns null. */
+export function findMismatch(...sides: readonly [Holding, Holding]): StructuredMessage | null {
+  const [[, first], [, second]] = sides;
+  if (first.length === second.length && first.every((line, at) => line === second[at])) return null;
+  for (const [at, [holder, held]] of sides.entries()) {
+    const [other, theirs] = sides[1 - at] as Holding;
+    const known = new Set(theirs);
+    const item = held.find((line) => !known.has(line));
+    if (item !== undefined)
+      return msg('audit/mismatch', '{holder} has {item}, but {other} does not', {
+        holder: holder(),
+        item,
+        other: other(),
+      });
+  }
+  return null;
 }
 
 type MemberEntry = Pick<ClusterMember, 'id' | 'isLearner' | 'peerUrls'>;
@@ -427,12 +431,16 @@ function findLostCompaction({
   finishedCompactRevision,
 }: MvccStore): PendingMessage<'member'> | null {
   if (compacting || finishedCompactRevision >= compactRevision) return null;
-  return (context) =>
-    msg(
-      'audit/lost-compaction',
-      'on {member}, the compaction at revision {compactRevision} is neither finished nor scheduled',
-      { ...context, compactRevision },
-    );
+  return ({ member }) => describeLostCompaction(member, compactRevision);
+}
+
+/** Describes a compaction that a member has accepted, and no longer works on. */
+export function describeLostCompaction(member: MessageField, compactRevision: number): StructuredMessage {
+  return msg(
+    'audit/lost-compaction',
+    'on {member}, the compaction at revision {compactRevision} is neither finished nor scheduled',
+    { member, compactRevision },
+  );
 }
 
 /**
@@ -474,11 +482,13 @@ function findWrongAccess(auth: AuthStore): PendingMessage<'member'> | null {
 
 type StoredLease = Pick<Lease, 'id' | 'ttl' | 'remainingTtl'>;
 
+type CheckpointSetting = Pick<MemberConfig, 'persistLeaseCheckpoints'>;
+
 function inventoryOf(
   leases: readonly StoredLease[],
   auth: AuthState,
   alarms: Alarms,
-  config: MemberConfig,
+  config: CheckpointSetting,
 ): Inventory {
   // Without persisted checkpoints, a restart forgets the remaining TTL, as in etcd.
   const left = ({ remainingTtl }: StoredLease): number => (config.persistLeaseCheckpoints ? remainingTtl : 0);
@@ -491,7 +501,8 @@ function inventoryOf(
   ];
 }
 
-function storedIn(backend: Backend, config: MemberConfig): Inventory {
+/** Lists the leases, users, roles and alarms of a backend. */
+export function storedIn(backend: Backend, config: CheckpointSetting): Inventory {
   const alarms = new Alarms();
   alarms.recover(backend);
   const view = backend.read();

@@ -68,7 +68,7 @@ export const invariantGuarantees = {
   ackedWrites: {
     id: 'etcd/acknowledged-writes',
     guarantee:
-      'A write that was acknowledged to a client is in the log of every later leader (etcd API, Durability).',
+      'A write that was acknowledged to a client is in the log of every later leader, and in every later backup of the member that acknowledged it (etcd API, Durability).',
   },
   ...quorumGuarantees,
   ...localGuarantees,
@@ -388,6 +388,18 @@ export class Invariants {
     this.ackedDuringTerm = memberTerm;
   }
 
+  /** Checks a backup at `revision`. Its member had returned `acknowledged` to a client before the request. */
+  onBackup(member: number, revision: number, acknowledged: number): void {
+    this.checkCounts.ackedWrites++;
+    if (revision >= acknowledged) return;
+    const description = msg(
+      'etcd/stale-backup',
+      'a backup of {member} ends at revision {revision}, although {member} had acknowledged revision {acknowledged} before it was requested',
+      { member: this.nameOf(member), revision, acknowledged },
+    );
+    this.violate('ackedWrites', description, [member]);
+  }
+
   /**
    * Called when a member acknowledges to a leader that it has durably stored the entries up to (index, term).
    */
@@ -635,11 +647,8 @@ class LocalInvariants {
   /** Called after every input of a member. */
   onGauges(member: number, gauges: MemberGauges, limits: QueueLimits = memberLimits): void {
     this.checkCounts.boundedQueues++;
-    this.checkCounts.consistentIndex++;
+    this.onConsistentIndex(member, gauges.consistentIndex, gauges.appliedIndex);
     const state = this.state[member] as LocalState;
-    const { consistentIndex, appliedIndex } = gauges;
-    if (consistentIndex !== state.consistentIndex)
-      this.onConsistentIndex(member, consistentIndex, appliedIndex);
     const overfull =
       gauges.inflightMessages > limits.inflightMessagesMax ||
       gauges.unappliedEntries > unappliedMax ||
@@ -650,8 +659,11 @@ class LocalInvariants {
     state.overfull = overfull;
   }
 
-  private onConsistentIndex(member: number, consistentIndex: number, appliedIndex: number): void {
+  /** Checks a backend's consistent index against the previous one, and against the applied index. */
+  onConsistentIndex(member: number, consistentIndex: number, appliedIndex: number): void {
+    this.checkCounts.consistentIndex++;
     const state = this.state[member] as LocalState;
+    if (consistentIndex === state.consistentIndex) return;
     const name = this.nameOf(member);
     if (consistentIndex < state.consistentIndex) {
       const description = msg(
@@ -764,15 +776,19 @@ class LocalInvariants {
       const now = hashes.find(
         (each) => each.revision === revision && each.compactRevision === compactRevision,
       );
-      if (now === undefined || now.hash === hash) continue;
-      const description = msg(
-        'storage/compaction-changed-read',
-        'the compaction at revision {compactRevision} changed what {member} reads at revision {revision}',
-        { compactRevision, member: this.nameOf(member), revision },
-      );
-      this.report('keptRevisions', description, [member]);
+      if (now !== undefined && now.hash !== hash) this.onReadChanged(member, compactRevision, revision);
     }
     state.planned = [];
+  }
+
+  /** Called when a compaction has removed data that is readable at `revision`. */
+  onReadChanged(member: number, compactRevision: number, revision: number): void {
+    const description = msg(
+      'storage/compaction-changed-read',
+      'the compaction at revision {compactRevision} changed what {member} reads at revision {revision}',
+      { compactRevision, member: this.nameOf(member), revision },
+    );
+    this.report('keptRevisions', description, [member]);
   }
 
   /** Returns the revisions to hash again when the compaction finishes. */

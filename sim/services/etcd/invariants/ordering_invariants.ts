@@ -1058,20 +1058,21 @@ function missingAcks(
 
 /**
  * Counts the stored changes up to `revision` that no read at or after it can reach. These are all but the
- * newest change of each key, and the newest too if it is a delete before `revision`.
+ * newest change of each key, and the newest too if it is a delete before `revision`. A watch can request
+ * every change at `revision` itself, even if a txn has written one key twice.
  */
 export function unreadableIn(backend: Backend, revision: number): number {
-  /** By key: whether its newest change is a delete that no watcher can request any more. */
+  /** By key: whether its newest change is stored before `revision`, and still readable. */
   const newest = new Map<ByteString, boolean>();
   let stored = 0;
   const view = backend.read();
   const end = revisionKey({ main: revision + 1, sub: 0 });
   view.visit(Buckets.key, emptyByteString, end, (key, value) => {
     const { revision: at, tombstone } = parseRevisionKey(key);
-    newest.set(decodeKey(value), tombstone && at.main < revision);
-    stored++;
+    newest.set(decodeKey(value), !tombstone && at.main < revision);
+    if (at.main < revision) stored++;
     return true;
   });
   view.end();
-  return stored - [...newest.values()].filter((isGone) => !isGone).length;
+  return stored - [...newest.values()].filter((isReadable) => isReadable).length;
 }

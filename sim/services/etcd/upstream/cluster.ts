@@ -7,6 +7,7 @@
  *     simulator --gRPC, loopback--> :2379       administrative requests and the final checks
  *     member <--rafthttp--> :2380               Raft messages and commit indexes (peer_traffic.ts)
  *     member --> its log                        roles, membership and snapshots (member_log.ts)
+ *     member --> its database file              its state at each commit (database_invariants.ts)
  */
 import { errors } from '../../../../core/api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../../../core/api/rpcs.ts';
@@ -28,6 +29,8 @@ import { adminRequest, machineAt } from '../state/machine.ts';
 import { type CommittedEntry, Ev, ClusterState, type ClusterStateOptions } from '../state/cluster_state.ts';
 import type { CallTraffic } from './call_traffic.ts';
 import { GrpcTransport } from './client_transport.ts';
+import { WrittenEntries } from './database_invariants.ts';
+import type { Evidence } from './evidence.ts';
 import { siteOf, sitesOf } from './failpoints.ts';
 import { configure, memberFlags } from './flags.ts';
 import { withSimulatedPeerUrls } from './imported.ts';
@@ -78,6 +81,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
   readonly tolerates: BaseCluster['tolerates'];
   private readonly membership: Membership;
   private readonly traffic: PeerTraffic;
+  private readonly log: WrittenEntries;
   private readonly hasPrograms: boolean;
   private readonly calls: CallTraffic;
   /** The hooks of all versions that members can run. */
@@ -99,19 +103,28 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     const clusterState = new ClusterState(world, options);
     const membership = new Membership(clusterState);
     const transport = new GrpcTransport(clusterState, membership, issues, subject);
+    const log = new WrittenEntries();
     const machines = Array.from(
       { length: clusterState.machines },
-      (_, i) => new UpstreamMachine(clusterState, i + 1, issues.evidence),
+      (_, i) => new UpstreamMachine(clusterState, i + 1, issues.evidence, log),
     );
     super(clusterState, injector, machines, transport, withSimulatedPeerUrls(options.imported ?? []));
     this.membership = membership;
     this.tolerates = (issue) => issue !== 'lateAlarm' && issues.avoids(issue);
     this.hasPrograms = hasPrograms;
     this.calls = transport.calls;
-    this.traffic = new PeerTraffic(world, clusterState.invariants);
+    this.log = log;
+    this.traffic = new PeerTraffic(world, clusterState.invariants, {
+      preVote: options.member?.preVote ?? true,
+      votersOf: (member) => this.process(member).latest?.voters ?? [],
+    });
     this.faultContext = this.createFaultContext();
     const { evidence } = issues;
-    this.traffic.onEntry = (entry) => evidence.onEntry(entry, clusterState.scheduler.nowNs);
+    this.traffic.onEntry = (entry) => {
+      evidence.onEntry(entry, clusterState.scheduler.nowNs);
+      log.add(entry);
+    };
+    clusterState.exchanges.onSuccess = (exchange) => this.checkRead(exchange, evidence);
     evidence.machineOf = (id) => membership.machineOf(id);
     evidence.batchBytesMax =
       { ...options.knobs, ...options.member }.messageBytesMax ?? evidence.batchBytesMax;
@@ -188,8 +201,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
       name: runtime.name,
       start: (host) => {
         const member = new UpstreamMember(clusterState, host, this.membership, this.traffic);
-        this.process(host.machine.number).onStart(host, member, version);
         this.traffic.attach(host, this.calls.decoder);
+        this.process(host.machine.number).onStart(host, member, version);
         this.programCalls.attach(host);
         return runtime.start(host);
       },
@@ -220,6 +233,15 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     if (kind === Ev.clientTimer) this.client(target).timer(a, b);
     else if (kind === Ev.clientWake) this.client(target).wake(a);
     else if (kind === Ev.clientTake) this.client(target).takeOne(a);
+  }
+
+  /** Checks that a member has applied what was committed before a linearizable read that it has served. */
+  private checkRead({ request, route: { member }, callNs }: Exchange, { processes }: Evidence): void {
+    if (request.kind !== 'range' || request.range.serializable === true) return;
+    // The member may have restarted while the request or the response was in flight.
+    const candidates = processes.filter(({ machine, endNs }) => machine === member && endNs >= callNs);
+    const appliedIndex = Math.max(...candidates.map((each) => each.appliedIndex));
+    this.clusterState.invariants.ordering.onRead(member, appliedIndex, this.traffic.committedBefore(callNs));
   }
 
   // --- Requests from the simulator itself
@@ -259,7 +281,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
 
   downloadSnapshot(via: number, cause: number, receive: (database: Uint8Array | null) => void): void {
     // This request needs root, like a snapshot, so it signs in if that is necessary. It needs no quorum.
-    this.request(via, { kind: 'hash', hash: {} }, cause, () =>
+    // `Hash` would commit the member's pending batch, which is the snapshot's own job.
+    this.request(via, { kind: 'hash_kv', hash_kv: {} }, cause, () =>
       this.process(via).channel.snapshot(via, this.rootToken, receive),
     );
   }
@@ -273,6 +296,8 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     super.resetMembers(founders);
     this.membership.reset(founders);
     this.traffic.reset();
+    this.log.clear();
+    for (const { database } of this.processes) database.reset();
   }
 
   override get voterCount(): number {

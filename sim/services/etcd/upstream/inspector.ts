@@ -2,9 +2,11 @@
  * Inspects upstream members through etcd's API, as an operator would. At the end of a run:
  *
  * 1. `Status`: every member must have applied all entries, and be at the same revision.
- * 2. `HashKV`: members of one version must have the same hash at that revision.
- * 3. `Range`: every open watch must have received the last put of each key in its range.
- * 4. All voters must list the same members, alarms, leases, users and roles. The API models also check
+ * 2. Each member must have committed that revision to its file, and have no compaction that is stuck. This
+ *    takes no request, and comes before any that could make a member commit.
+ * 3. `HashKV`: members of one version must have the same hash at that revision.
+ * 4. `Range`: every open watch must have received the last put of each key in its range.
+ * 5. All voters must list the same members, alarms, leases, users and roles. The API models also check
  *    these responses, which reveals state that every member has lost.
  *
  * A lease may expire between two of these requests, so a difference counts only if it lasts until the
@@ -52,8 +54,10 @@ type Reply<Kind extends keyof ResponseBodies> = ResponseBodies[Kind] & { readonl
 /** A difference between the members that one round of requests found. */
 interface Difference {
   readonly description: StructuredMessage;
-  /** Set if members that have applied the same entries have different data. */
+  /** Set if members that have applied the same entries have different data, or one has left work undone. */
   readonly violates?: InvariantName;
+  /** The members that a violation is about (default: all). */
+  readonly members?: readonly number[];
   /** The revisions that watches are behind, in total. etcd serves those watches in no fixed order. */
   readonly watchLag?: number;
 }
@@ -200,7 +204,7 @@ export class UpstreamInspector implements ClusterInspector {
     }
     yield catchUp({ isMet: () => difference === null, probe }, () => difference?.watchLag ?? 0);
     if (difference?.violates === undefined) return difference?.description ?? null;
-    invariants.violate(difference.violates, difference.description, cluster.members);
+    invariants.violate(difference.violates, difference.description, difference.members ?? cluster.members);
     cluster.traceViolations();
     return difference.description;
   }
@@ -282,10 +286,25 @@ export class UpstreamInspector implements ClusterInspector {
     const voters = machines.filter((_, at) => statuses[at]?.isLearner === false);
     return (
       (isQuiet ? compareRevisions(statuses) : null) ??
+      this.findPendingWork(machines, this.cutoff?.revision ?? revision) ??
       (yield* this.compareHashes(voters, revision)) ??
       (yield* this.findSilentWatch(voters.slice(0, 1), this.cutoff?.revision ?? Infinity)) ??
       (yield* this.compareListings(voters))
     );
+  }
+
+  private findPendingWork(machines: readonly UpstreamMachine[], revision: number): Difference | null {
+    const { clusterState } = this.cluster;
+    // A member may postpone a commit by this much, and with it the record that a compaction has finished.
+    const intervalMs = clusterState.knob('batchIntervalMs');
+    if (2 * intervalMs > clusterState.timing.catchUpMs) return null;
+    // Almost every run ends with an uncommitted revision, so a long wait for that would cost CPU time.
+    const due = intervalMs > pollMs ? 0 : revision;
+    for (const { number, database } of machines) {
+      const pending = database.findPendingWork(due, clusterState.scheduler.nowNs, pollMs * nsPerMs);
+      if (pending !== null) return { ...pending, members: [number] };
+    }
+    return null;
   }
 
   private *compareListings(machines: readonly UpstreamMachine[]): RecoveryScript<Difference | null> {

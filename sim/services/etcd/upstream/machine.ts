@@ -1,8 +1,9 @@
 /**
  * The machine of an upstream member. Its process is a Go program, which the machine watches from outside:
- * through its log, its I/O boundaries, its failpoints and its exit.
+ * through its log, its I/O boundaries, its files, its failpoints and its exit.
  */
 import { nsPerSecond } from '../../../../core/limits.ts';
+import type { MemberConfig } from '../../../../core/server/config.ts';
 import type { ProcessHost } from '../../../run/machines/process.ts';
 import { ProcessMachine } from '../../../run/machines/process_machine.ts';
 import type { GoCrash } from '../../../runtimes/go/output.ts';
@@ -10,11 +11,13 @@ import type { Violation } from '../../../trace/violation.ts';
 import type { Boundary } from '../../../world/boundaries.ts';
 import type { CrashMode } from '../../../world/disk/faults.ts';
 import type { CrashOutcome } from '../../../world/disk/power_loss.ts';
+import { memberConfigs } from '../builtin/member/process.ts';
 import { ArmedFailpoints } from '../state/failpoints.ts';
 import type { MemberMachine } from '../faults/context.ts';
 import type { EtcdMachine } from '../state/machine.ts';
 import type { ClusterState } from '../state/cluster_state.ts';
 import { Channel } from './channel.ts';
+import { DatabaseInvariants, type WrittenEntries } from './database_invariants.ts';
 import type { Evidence } from './evidence.ts';
 import { describeFiring } from './failpoints.ts';
 import { failpointFails, injectedError } from './hooks.ts';
@@ -36,15 +39,24 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   knownPanic: Violation | null = null;
   /** The first error that etcd printed. It reports an invalid flag as plain text, or as a mere warning. */
   firstError: string | undefined;
+  readonly database: DatabaseInvariants;
   private segmentsBeforeCrash: readonly string[] = [];
   private readonly clusterState: ClusterState;
   private readonly evidence: Evidence;
 
-  constructor(clusterState: ClusterState, number: number, evidence: Evidence) {
+  constructor(clusterState: ClusterState, number: number, evidence: Evidence, log: WrittenEntries) {
     super(clusterState.world, number);
     this.evidence = evidence;
     this.clusterState = clusterState;
     this.channel = new Channel(clusterState.world, number);
+    const owner = {
+      number,
+      name: clusterState.world.nameOf(number),
+      disk: this.disk,
+      config: memberConfigs(clusterState.options)[number - 1] as MemberConfig,
+      appliedIndex: () => this.latest?.evidence.appliedIndex ?? 0,
+    };
+    this.database = new DatabaseInvariants(owner, clusterState.invariants, log);
   }
 
   get member(): UpstreamMember | null {
@@ -72,7 +84,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     // The service declares this fault impossible.
   }
 
-  /** Called before a process runs. */
+  /** Called before a process runs, and after `PeerTraffic.attach`. */
   onStart(host: ProcessHost, member: UpstreamMember, version: string): void {
     this.latest = member;
     this.version = version;
@@ -81,6 +93,12 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     this.evidence.processes.push(member.evidence);
     member.evidence.isSecondVoter = this.clusterState.roster.voters.length === 2 && !this.hasLog;
     member.evidence.snapshotFiles = this.disk.list('member/snap').filter((name) => name.endsWith('.snap'));
+    this.database.onStart();
+    const { onWrite } = host.files;
+    host.files.onWrite = (path, offsetBytes, bytes) => {
+      onWrite?.(path, offsetBytes, bytes);
+      this.database.onWrite(path, offsetBytes, bytes);
+    };
     host.onEnd((lostPower) => {
       this.failpoints.awakeNs = 0;
       if (!lostPower && host.isTerminating) this.clusterState.facts.gracefulStops++;
@@ -90,10 +108,14 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
   }
 
   /** Called at each I/O boundary of the process. */
-  onBoundary({ kind, target, text }: Boundary): void {
+  onBoundary(boundary: Boundary): void {
+    const { kind, target, text } = boundary;
+    this.database.onBoundary(boundary);
     const line = kind === 'log' ? parseLine(text) : null;
     const error = line === null ? text : line['error'];
     if (kind === 'log' && typeof error === 'string') this.firstError ??= error;
+    if (line?.msg === 'saved snapshot' || line?.msg === 'saved snapshot to disk')
+      this.database.onSnapshotSaved(Number(line['snapshot-index']));
     if (line !== null) this.member?.onLine(line);
     else if (kind === 'sync' && target.endsWith('/db')) this.clusterState.onTrigger('commit', this.number);
   }
@@ -105,6 +127,7 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     const failpoint = failpoints.reach(site);
     if (site === 'beforeApplyOneEntryNormal' || site === 'beforeApplyOneConfChange')
       this.latest?.onApply(failpoint?.sleepNs ?? 0);
+    if (site === 'compactAfterCommitBatch') this.database.compactedNs = clusterState.scheduler.nowNs;
     if (failpoint === null) return 0;
     const { sleepNs, error, mode = this.disk.hasLied ? 'drop' : 'random' } = failpoint;
     failpoints.awakeNs = Math.max(failpoints.awakeNs, clusterState.scheduler.nowNs + (sleepNs ?? 0));

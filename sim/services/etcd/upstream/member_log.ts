@@ -53,6 +53,7 @@ export class UpstreamMember implements MemberState {
   private readonly membership: Membership;
   private readonly traffic: PeerTraffic;
   private leader = 0;
+  private voterIds: readonly bigint[] = [];
   private recoveredCommit = 0;
 
   constructor(clusterState: ClusterState, host: ProcessHost, membership: Membership, traffic: PeerTraffic) {
@@ -80,6 +81,11 @@ export class UpstreamMember implements MemberState {
   /** Applying is not visible from outside, so this is the commit index. */
   get appliedIndex(): number {
     return this.commitIndex;
+  }
+
+  /** The voters of its own Raft configuration. One without a machine is 0. */
+  get voters(): readonly number[] {
+    return this.voterIds.map((id) => this.membership.machineOf(id));
   }
 
   private get number(): number {
@@ -172,7 +178,8 @@ export class UpstreamMember implements MemberState {
       this.traceRole();
       clusterState.onTrigger('start', number);
     } else if ((match = /to configuration voters=\((.*?)\)(?: learners=\((.*?)\))?/.exec(message)) !== null) {
-      for (const id of parseIds(match[1])) membership.advance(id, 'voter');
+      this.voterIds = parseIds(match[1]);
+      for (const id of this.voterIds) membership.advance(id, 'voter');
       for (const id of parseIds(match[2])) membership.advance(id, 'learner');
       if (this.ready) clusterState.onTrigger('change', number);
     } else if (message.includes(' cast MsgVote for ')) clusterState.onTrigger('vote', number);
@@ -190,6 +197,8 @@ export class UpstreamMember implements MemberState {
     }
     if (before === 'leader' || role !== 'leader') return;
     this.evidence.led.push({ fromNs: clusterState.scheduler.nowNs, toNs: Infinity });
+    const voters = { voters: this.voters, outgoing: [] };
+    clusterState.invariants.elections.onLeader(number, term, voters, voters);
     clusterState.facts.becameLeader(term);
     clusterState.onTrigger('lead', number);
   }

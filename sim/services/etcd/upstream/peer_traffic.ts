@@ -44,7 +44,7 @@ import type { CarriedMessage, ConnectionEnd, SegmentDecoder, TcpPath } from '../
 import type { Invariants } from '../invariants/invariants.ts';
 import type { Voters } from '../invariants/quorum_invariants.ts';
 import { PeerConnection, type PeerMessage, SeenIds } from './peer_connection.ts';
-import { PeerInvariants } from './peer_invariants.ts';
+import { PeerInvariants, type RaftSettings } from './peer_invariants.ts';
 
 const peerPort = 2380;
 
@@ -60,13 +60,17 @@ export class PeerTraffic {
   private readonly members = new Map<number, ObservedMember>();
   /** The highest index that a member has applied, or has found committed at its start. */
   private settledIndex = 0;
+  /** By index: the time at which a member first began to apply the entry. */
+  private readonly appliedNs = new Map<number, number>();
+  private readonly clock: { readonly nowNs: number };
   /** The voters over time. Those before the last change may have committed entries that follow it. */
   private voters: Voters[] = [];
 
   /** Reports violations to `invariants`. */
-  constructor(world: World, invariants: Invariants) {
+  constructor(world: World, invariants: Invariants, settings: RaftSettings) {
+    this.clock = world.scheduler;
     this.invariants = invariants;
-    this.peerInvariants = new PeerInvariants(invariants, (machine) => world.nameOf(machine));
+    this.peerInvariants = new PeerInvariants(invariants, (machine) => world.nameOf(machine), settings);
     // A member has one sync of its WAL at a time, so the syncs need no ids.
     world.boundaries.listen(({ kind, machine, target }) => {
       if (!target.endsWith('.wal') || !this.members.has(machine)) return;
@@ -94,6 +98,7 @@ export class PeerTraffic {
     this.members.clear();
     this.peerInvariants.reset();
     this.settledIndex = 0;
+    this.appliedNs.clear();
     this.voters = [];
   }
 
@@ -110,11 +115,19 @@ export class PeerTraffic {
   onApply(machine: number, memberTerm: number, index: number, voters: readonly number[]): void {
     if (index <= this.settledIndex) return;
     this.settledIndex = index;
+    this.appliedNs.set(index, this.clock.nowNs);
     if (String(voters) !== String(this.voters.at(-1)?.voters)) this.voters.push({ voters, outgoing: [] });
     const [before, after = before] = this.voters.slice(-2) as [Voters, Voters?];
     const term = this.logsByRecency().findLast((log) => index in log)?.[index]?.term ?? memberTerm;
     // The entries of term 1 add the founding members, and are committed from the start.
     if (term > 1) this.invariants.onQuorum(machine, index, term, before, after);
+  }
+
+  /** Returns the highest index that some member had begun to apply before a time, or 0. */
+  committedBefore(ns: number): number {
+    let index = this.settledIndex;
+    while (index > 0 && (this.appliedNs.get(index) ?? Infinity) >= ns) index--;
+    return index;
   }
 
   /** The highest index that the machine's latest process is known to have committed, or 0. */

@@ -22,6 +22,19 @@ const rebuilds = Object.entries({
 describe('runbook steps', { tags: 'slow' }, () => {
   it.for(Object.entries(runbookCases))('%s', ([, test]) => void test({}));
 
+  it('a backup must have what its member has acknowledged', () => {
+    const run = runRunbook(function* (nemesis, cluster) {
+      let old: Uint8Array | null = null;
+      cluster.downloadSnapshot(1, -1, (database) => (old = database));
+      yield* nemesis.sleep(1000);
+      yield* nemesis.saveSnapshot(1);
+      expect(cluster.clusterState.invariants.violations).toEqual([]);
+      vi.spyOn(cluster, 'downloadSnapshot').mockImplementation((_via, _cause, receive) => receive(old));
+      yield* nemesis.saveSnapshot(1);
+    });
+    expect(run.info.verdict.violations).toMatchObject([{ messageId: 'etcd/stale-backup' }]);
+  });
+
   it('a forced cluster keeps what its database has beyond the commit index in the WAL', () => {
     const run = runRunbook(
       function* (nemesis) {

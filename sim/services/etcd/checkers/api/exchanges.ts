@@ -146,6 +146,8 @@ export class ExchangeLog {
   /** The responses that are owed. Delete one when it arrives. */
   readonly obligations = new Set<Obligation>();
   readonly changeListeners = new Set<(change: KeyChange, revision: number) => void>();
+  /** Called with each exchange that succeeds. */
+  onSuccess: (exchange: Exchange) => void = () => undefined;
   /** The highest revision in a response. */
   revision = 0;
   private readonly roster: { readonly voters: readonly number[] };
@@ -286,6 +288,7 @@ export class ExchangeLog {
       this.transfers = this.transfers.filter((each) => each !== exchange);
     if (changesRoles(request)) exchange.connectivity = this.calm.connectivity(route.member);
     if (response === null || response.kind === 'error') return;
+    this.onSuccess(exchange);
     const revision = revisionIn(exchange) ?? 0;
     this.revision = Math.max(this.revision, revision);
     if (this.changeListeners.size > 0)

@@ -77,8 +77,8 @@ describe.runIf(hasGo)('upstream etcd', () => {
   });
 
   it.each([
-    [1, ['raft/commit-quorum']],
-    [3, ['raft/commit-quorum', 'storage/write-ahead']],
+    [1, ['raft/commit-quorum', 'storage/crash-recovery']],
+    [3, ['raft/commit-quorum', 'storage/crash-recovery', 'storage/write-ahead']],
   ])('fails without any fault if its %i members do not sync', (members, ids) => {
     const machines = { etcd: etcd({ members, version: '3.6', flags: '--unsafe-no-fsync' }) };
     const given = { machines, durationMs: 500, nemesis: { faults: [] } };
@@ -135,9 +135,7 @@ describe.runIf(hasGo)('upstream etcd', () => {
       scenario: loader.loadObject(given, 'etcd.long.test.ts'),
       seed: '1',
     }).info;
-    expect(verdict.checks.find(({ id }) => id === 'raft/state-machine-safety')?.status).toBe(
-      'not applicable',
-    );
+    expect(verdict.checks.find(({ id }) => id === 'etcd/bounded-queues')?.status).toBe('not applicable');
     expect(warnings?.map(({ messageId }) => messageId)).toContain('upstream/no-flag');
   });
 

@@ -117,7 +117,7 @@ describe('a peer connection', () => {
 });
 
 /** Three observed machines that listen on the peer port. */
-function cluster() {
+function cluster(preVote = false) {
   const lanes = [0, 1, 2, 3].map((id) => ({ id, kind: 'machine' as const, name: `n${id}` }));
   const world = new World(
     'peers',
@@ -125,7 +125,7 @@ function cluster() {
     defaultLinks,
   );
   const invariants = new Invariants(3, (member) => world.nameOf(member));
-  const traffic = new PeerTraffic(world, invariants);
+  const traffic = new PeerTraffic(world, invariants, { preVote, votersOf: () => [1, 2, 3] });
   const hosts: ProcessHost[] = [];
   for (const number of [1, 2, 3]) {
     const machine = new ProcessMachine(world, number);
@@ -295,6 +295,56 @@ describe('the invariants', () => {
     send(3, 2, append(3, [3, 1], 3, 3), append(3, [4, 3], 4));
     send(1, 2, append(2, [3, 1], 3, 2));
     expect(violations()).toEqual([]);
+  });
+});
+
+describe('the ordering invariants', () => {
+  const round = (context: string) => ({ ...heartbeat(2), context });
+  const response = (context: string) => ({ type: MessageType.heartbeatResp, term: 2, context });
+  const read = { type: MessageType.readIndex, term: 0, context: 'read' };
+  const confirmation = { type: MessageType.readIndexResp, term: 2, index: 1, context: 'read' };
+
+  it.for([
+    ['a later heartbeat, whose context sorts first', 'read', []],
+    ['an earlier heartbeat', 'zzz', [{ invariant: 'confirmedReads', fields: { missing: ['n2', 'n3'] } }]],
+  ] as const)('check a read that is confirmed by %s', ([, context, expected]) => {
+    const { send, violations } = cluster();
+    send(1, 3, round('zzz'));
+    send(2, 1, read);
+    send(1, 3, round('read'));
+    send(3, 1, response(context));
+    send(1, 2, confirmation);
+    expect(violations()).toMatchObject(expected);
+  });
+
+  it('allow a heartbeat to commit only what its receiver has acknowledged', () => {
+    const { save, send, violations } = cluster();
+    send(1, 2, append(2, [0, 0], 0, 2));
+    save(2, logged(2, 1))();
+    send(2, 1, ack(2, 1));
+    send(1, 2, heartbeat(2, 1));
+    send(1, 3, heartbeat(2, 1));
+    expect(violations()).toMatchObject([{ invariant: 'followerCommit', fields: { to: 'n3' } }]);
+  });
+
+  it('require a pre-vote before a campaign, except in a transfer', () => {
+    const { save, send, violations } = cluster(true);
+    const request = (term: number) => ({ type: MessageType.vote, term, index: 0, logTerm: 0, context: '' });
+    save(1, voted(4, 1))();
+    send(1, 2, { ...request(2), type: MessageType.preVote }, request(2));
+    send(1, 2, { ...request(3), context: 'CampaignTransfer' });
+    expect(violations()).toEqual([]);
+    send(1, 2, request(4));
+    expect(violations()).toMatchObject([{ invariant: 'leaderStability' }]);
+  });
+
+  it('know what was committed before a read', () => {
+    const { world, traffic, send } = cluster();
+    traffic.onApply(1, 1, 1, [1]);
+    send(1, 2, heartbeat(2));
+    const { nowNs } = world.scheduler;
+    traffic.onApply(1, 1, 2, [1]);
+    expect([0, nowNs, nowNs + 1].map((ns) => traffic.committedBefore(ns))).toEqual([0, 1, 2]);
   });
 });
 
