@@ -6,7 +6,7 @@
  *     entry 41                revoke lease 7
  *     database at entry 41    lease 7, change 12.0, change 13.0      violation: the lease is still stored
  *
- * The comparison covers the changes of keys, the compacted revision, leases, users, roles, alarms and members.
+ * It compares the changes of keys, the compacted revision, leases, users, roles, alarms and members.
  */
 import type { InternalRaftRequest } from '../../../../core/api/raft_request.ts';
 import { type ClientRequest, isAuthRequest, isRequestOp } from '../../../../core/api/rpcs.ts';

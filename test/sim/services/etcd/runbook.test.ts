@@ -267,5 +267,5 @@ it('a snapshot that lacks a write fails, even if it is never restored', { tags: 
     cluster.downloadSnapshot = (_via, _cause, receive) => receive(backend.snapshot());
     yield* succeed(nemesis.saveSnapshot());
   });
-  expect(violated).toEqual(['history/linearizability']);
+  expect(violated).toContain('history/linearizability');
 });

@@ -365,7 +365,7 @@ describe('the durability invariants', () => {
 
   it('require a synced entry or snapshot before an acknowledgement', () => {
     const { save, send, violations } = cluster();
-    send(1, 2, heartbeat(2, 1));
+    send(1, 2, append(2, [0, 0], 1));
     const snapshot = [RecordType.snapshot, encodeWith(writeSnapshotMark, { index: 9, term: 2 })] as const;
     for (const [index, record] of [
       [1, logged(2, 1)],
@@ -383,9 +383,9 @@ describe('the durability invariants', () => {
 
   it('allow a late acknowledgement of replaced entries, but require a sync of their replacement', () => {
     const { save, send, violations } = cluster();
-    send(1, 2, heartbeat(2, 1));
+    send(1, 2, append(2, [0, 0], 1));
     save(2, logged(2, 1), logged(2, 2), logged(2, 3))();
-    send(3, 2, heartbeat(3, 1));
+    send(3, 2, append(3, [0, 0], 1));
     save(2, logged(3, 2));
     send(2, 1, ack(2, 3));
     send(2, 3, ack(3, 2));
@@ -396,7 +396,7 @@ describe('the durability invariants', () => {
     const { traffic, save, send, violations } = cluster();
     save(2, logged(2, 1), logged(2, 2), voted(2, 1));
     traffic.onRecovered(2, 2, 1);
-    send(1, 2, heartbeat(2, 1));
+    send(1, 2, append(2, [0, 0], 1));
     send(2, 1, grant(2), ack(2, 2));
     traffic.onApply(2, 2, 1, [1, 2, 3]);
     expect(violations()).toEqual([]);
