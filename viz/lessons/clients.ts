@@ -266,9 +266,7 @@ export const leaseExpiry: Lesson = {
         claim: 'The transaction of c2 found no key and created it, and c1’s last renewal got no response.',
         holds: ({ run, shown }) => {
           const transaction = operationOf(run, shown);
-          const silent = returns(
-            (operation) => operation.method === 'leaseKeepAlive' && operation.status === Status.unknown,
-          )(run, -1);
+          const silent = begins(({ method }) => method === 'leaseKeepAlive')(run, lastRenewal(run, shown));
           return transaction?.response['succeeded'] === true && silent >= 0 && silent < shown;
         },
       },

@@ -1,6 +1,6 @@
 // The workload `steadyWrites` with etcd's official client. It runs one client for each endpoint that is given
 // as an argument, until its input ends. Each write prints the client's number, its start and its end in Unix
-// microseconds, and whether it succeeded. The flags -holders and -watch select the clients of streams.go instead.
+// microseconds, and whether it succeeded. -holders and -watch select the clients of streams.go instead.
 package main
 
 import (
