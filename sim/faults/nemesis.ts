@@ -488,6 +488,8 @@ export class Nemesis implements VerbHost {
    */
   get internals(): Pick<
     NemesisHost,
+    | 'lanes'
+    | 'nowNs'
     | 'machine'
     | 'network'
     | 'tcp'
