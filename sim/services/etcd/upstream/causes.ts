@@ -183,11 +183,20 @@ export const expiryDuringRenewal = ofRenewal((lease, { callNs, returnNs }, run) 
  * The leader had not applied the grant when it was asked to renew the lease. The entries up to the grant must
  * also have exceeded one batch, because the leader waits for that much.
  */
-export const unappliedGrant: Matcher = (violation, run) => {
-  const { evidence } = run;
-  const call = violation.id === 'lease/no-early-expiry' ? callOf(violation.operations[1], run) : undefined;
-  if (call?.request.kind !== 'lease_keep_alive') return false;
-  const grant = grantOf(leaseOf(violation), evidence);
+export const unappliedGrant: Matcher = ({ id, operations }, run) => {
+  // If the response comes after the TTL, the lease may have expired. Only its later use then contradicts it.
+  const suspects =
+    id === 'history/linearizability' ? operations : id === 'lease/no-early-expiry' ? [operations[1]] : [];
+  const calls = suspects.flatMap((operation) => callOf(operation, run) ?? []);
+  const call = calls.find((each) => isEarlyRenewal(each, run.evidence));
+  return call !== undefined && forgetOutcome(call);
+};
+
+function isEarlyRenewal(call: RecordedCall, evidence: Evidence): boolean {
+  if (call.request.kind !== 'lease_keep_alive') return false;
+  const response = call.outcome?.status === 'ok' ? call.outcome.response : null;
+  if (response?.kind !== 'lease_keep_alive' || response.lease_keep_alive.TTL > 0) return false;
+  const grant = grantOf(call.request.lease_keep_alive.ID, evidence);
   const isBehind = (leader: ProcessEvidence): boolean => {
     if (grant === undefined || !isPending(leader, grant.index, call.callNs)) return false;
     const backlog = [...evidence.entries.values()].filter(
@@ -195,8 +204,8 @@ export const unappliedGrant: Matcher = (violation, run) => {
     );
     return backlog.length > 1 && entriesBytes(backlog) > evidence.batchBytesMax;
   };
-  return evidence.leadersWithin(call.callNs, call.returnNs).some(isBehind) && forgetOutcome(call);
-};
+  return evidence.leadersWithin(call.callNs, call.returnNs).some(isBehind);
+}
 
 /** Raft dropped the revocation of this lease, and the retry was not overdue. */
 export const droppedRevoke: Matcher = (violation, { evidence, timing }) => {
