@@ -20,8 +20,15 @@ import {
 import type { NodeIdTable } from '../../../../core/base/ids.ts';
 import { ProtobufReader } from '../../../../core/base/protobuf.ts';
 import { type Entry, EntryType } from '../../../../core/raft/entry.ts';
+import { ConfChangeType } from '../../../../core/raft/membership.ts';
 import { decodeConfChange } from '../../../../core/raft/wire.ts';
-import { applyV3, checkPermission, entryRequests } from '../../../../core/server/apply.ts';
+import {
+  applyV3,
+  checkPermission,
+  entryRequests,
+  growthBytes,
+  isBlockedByNoSpace,
+} from '../../../../core/server/apply.ts';
 import type { MemberConfig } from '../../../../core/server/config.ts';
 import { clusterVersionName, type MemberState, Membership } from '../../../../core/server/state.ts';
 import type { Backend } from '../../../../core/storage/backend/backend.ts';
@@ -124,6 +131,8 @@ function requestOf(entry: Entry): InternalRaftRequest | null {
 function applyRequest(state: MemberState, { header, request }: InternalRaftRequest, index: number): boolean {
   // Since 3.5, this raises no alarm.
   if (request.kind === 'alarm' && (request.alarm.alarm ?? 'NONE') === 'NONE') return true;
+  // Only newer releases count the puts of nested txns when they enforce this alarm.
+  if (state.alarms.has('NOSPACE') && growthBytes(request) > 0 && !isBlockedByNoSpace(request)) return false;
   // etcd-16380: only upstream accepts such a txn.
   if (request.kind === 'txn' && writesTwice([request])) return false;
   // etcd-repeated-grant: upstream neither orders nor finds permissions that have the same key.
@@ -146,9 +155,10 @@ function applyRequest(state: MemberState, { header, request }: InternalRaftReque
 function applyChange(membership: Membership, entry: Entry, { ids, learnersMax }: MemberConfig): void {
   const change = decodeConfChange(entry.data, ids);
   const refused = membership.check(change);
-  // Upstream's entries do not carry the limit on learners.
-  const hasRoom = membership.list().filter(({ isLearner }) => isLearner).length < learnersMax;
-  if (refused === null || (refused === 'tooManyLearners' && hasRoom)) membership.apply(change, []);
+  // Upstream's entries do not carry the limit on learners, so `check` takes the default.
+  const learners = membership.list().filter(({ isLearner }) => isLearner).length;
+  if (change.type === ConfChangeType.addLearnerNode && learners >= learnersMax) return;
+  if (refused === null || refused === 'tooManyLearners') membership.apply(change, []);
 }
 
 function readMembership(backend: Backend, ids: NodeIdTable): Membership {

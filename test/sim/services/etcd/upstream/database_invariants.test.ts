@@ -1,5 +1,6 @@
 /** The member here is scripted. It makes its database files with detcd's state machine, and may edit them. */
 import { describe, expect, it } from 'vitest';
+import type { RequestOp } from '../../../../../core/api/kv.ts';
 import { encodeRaftRequest, type RaftRequest } from '../../../../../core/api/raft_request.ts';
 import { bigEndian64, type ByteString, toBytes } from '../../../../../core/base/bytes.ts';
 import { noBugs } from '../../../../../core/bugs.ts';
@@ -168,6 +169,20 @@ describe('the state at a commit', () => {
     commit();
     expect([violations(), counts.stateMachineSafety]).toEqual([[], 0]);
     apply(put('b'));
+    commit();
+    expect([violations(), counts.stateMachineSafety]).toEqual([[], 1]);
+  });
+
+  it('may lack a txn with a nested put under NOSPACE, which only newer releases reject', () => {
+    const { apply, skip, commit, violations, counts } = scriptedMember();
+    const txn = (operation: RaftRequest): RaftRequest => ({
+      kind: 'txn',
+      txn: { compare: [], success: [operation as RequestOp], failure: [] },
+    });
+    apply({ kind: 'alarm', alarm: { action: 'ACTIVATE', alarm: 'NOSPACE', memberID: 1n } });
+    skip(txn(txn(put('a'))));
+    commit();
+    skip(txn(put('a')));
     commit();
     expect([violations(), counts.stateMachineSafety]).toEqual([[], 1]);
   });
