@@ -9,7 +9,12 @@
  * It compares the changes of keys, the compacted revision, leases, users, roles, alarms and members.
  */
 import type { InternalRaftRequest } from '../../../../core/api/raft_request.ts';
-import { type ClientRequest, isAuthRequest, isRequestOp } from '../../../../core/api/rpcs.ts';
+import {
+  type ClientRequest,
+  isAuthRequest,
+  isRequestOp,
+  validateRequest,
+} from '../../../../core/api/rpcs.ts';
 import {
   type ByteString,
   emptyByteString,
@@ -37,7 +42,6 @@ import { readCompactRevision, scheduledCompactKey } from '../../../../core/store
 import { decodeKey, decodeKeyValue, parseRevisionKey } from '../../../../core/store/mvcc/revision.ts';
 import { parseRaftAttributes } from '../../../../core/store/v2/membership_keys.ts';
 import { formatRecord } from '../../../base/format_values.ts';
-import { writesTwice } from '../checkers/api/rejections.ts';
 import { loadState } from '../cluster/offline.ts';
 import { type Inventory, storedIn } from '../invariants/backend_invariants.ts';
 
@@ -133,8 +137,10 @@ function applyRequest(state: MemberState, { header, request }: InternalRaftReque
   if (request.kind === 'alarm' && (request.alarm.alarm ?? 'NONE') === 'NONE') return true;
   // Only newer releases count the puts of nested txns when they enforce this alarm.
   if (state.alarms.has('NOSPACE') && growthBytes(request) > 0 && !isBlockedByNoSpace(request)) return false;
-  // etcd-16380: only upstream accepts such a txn.
-  if (request.kind === 'txn' && writesTwice([request])) return false;
+  // detcd's state machine relies on a validation before the proposal. Upstream rejects some such requests
+  // only when it applies them, such as an invalid permission, and executes others (etcd-16380).
+  const asSent = request as ClientRequest;
+  if (validateRequest(asSent, Infinity) !== null) return false;
   // etcd-repeated-grant: upstream neither orders nor finds permissions that have the same key.
   if (request.kind === 'role_grant_permission') {
     const { name, perm } = request.role_grant_permission;
@@ -143,7 +149,6 @@ function applyRequest(state: MemberState, { header, request }: InternalRaftReque
     if (new Set([perm?.key, ...others.map(({ key }) => key)]).size <= others.length) return false;
   }
   // `applyV3` checks the permissions that all releases check, and `checkPermission` those that any does.
-  const asSent = request as ClientRequest;
   const { username, auth_revision: revision = 0 } = header;
   const mayBeDenied =
     (isRequestOp(request) || isAuthRequest(asSent) || request.kind === 'lease_revoke') &&

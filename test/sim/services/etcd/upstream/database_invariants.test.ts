@@ -187,6 +187,24 @@ describe('the state at a commit', () => {
     expect([violations(), counts.stateMachineSafety]).toEqual([[], 1]);
   });
 
+  it('may lack an invalid permission, which upstream rejects only when it applies the entry', () => {
+    const { apply, skip, commit, violations, counts } = scriptedMember();
+    const granting = (end: string): RaftRequest => ({
+      kind: 'role_grant_permission',
+      role_grant_permission: {
+        name: bytes('r'),
+        perm: { permType: 'READ', key: bytes('b'), range_end: bytes(end) },
+      },
+    });
+    apply({ kind: 'role_add', role_add: { name: bytes('r') } });
+    skip(granting('a'));
+    commit();
+    expect([violations(), counts.stateMachineSafety]).toEqual([[], 0]);
+    skip(granting('c'));
+    commit();
+    expect(violations()).toMatchObject([{ invariant: 'stateMachineSafety' }]);
+  });
+
   it('is also compared after a defragmentation, and after a snapshot', () => {
     const { skip, replace, install, violations } = scriptedMember();
     skip(grant);
