@@ -67,8 +67,8 @@ export class AuthStore {
   }
 
   /**
-   * Switches to the backend of an installed snapshot. Invalidates all simple tokens, because the skipped
-   * entries may have changed passwords. Throws ProtobufError on corrupt records.
+   * Switches to the backend of an installed snapshot. As after a restart, no simple token stays valid.
+   * Throws ProtobufError on corrupt records.
    */
   recover(backend: Backend): void {
     this.backend = backend;

@@ -61,7 +61,7 @@ export const knownIssues: readonly KnownIssue[] = [
   {
     id: 'etcd-orphan-snapshot',
     title: 'A member cannot start after it has purged its last valid snapshot in favour of orphaned ones',
-    releases: everywhere,
+    releases: { 5: unfixed, 6: unfixed },
     matches: causes.purgedForOrphans,
   },
   {

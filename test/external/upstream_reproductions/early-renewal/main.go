@@ -5,8 +5,7 @@
 //
 // The URLs are the client URLs of a disposable cluster of three. The program
 // puts large values, while it grants and renews leases through a follower.
-// A slow disk on the leader helps. To imitate one, build etcd with failpoints,
-// set GOFAIL_HTTP, and run: curl -XPUT LEADER_GOFAIL/raftBeforeSave -d 'sleep(50)'
+// It is rare unless the leader has a slow disk, which repro.sh imitates.
 // Exits with 1 if the bug shows, 0 if not, and 2 on errors.
 package main
 
@@ -34,7 +33,7 @@ func must[T any](v T, err error) T {
 
 func main() {
 	size := flag.Int("size", 600_000, "bytes per value")
-	puts := flag.Int64("puts", 160, "number of puts")
+	puts := flag.Int64("puts", 300, "the most puts")
 	flag.Parse()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
@@ -51,9 +50,8 @@ func main() {
 	if leader == nil || follower == nil {
 		panic("need the URLs of the leader and a follower")
 	}
-	term := must(leader.Get(ctx, "k")).Header.RaftTerm
 
-	var started, grants, missed atomic.Int64
+	var started, grants atomic.Int64
 	var wg sync.WaitGroup
 	value := strings.Repeat("x", *size)
 	for range 16 {
@@ -73,18 +71,14 @@ func main() {
 					must(0, err)
 					continue
 				}
-				missed.Add(1)
 				must(leader.Get(ctx, "other")) // lets the leader catch up
 				ttl := must(follower.KeepAliveOnce(ctx, id)).TTL
 				fmt.Printf("lease %x: granted, then not found, then renewed with TTL %d\n", id, ttl)
+				os.Exit(1)
 			}
 		})
 	}
 	wg.Wait()
 
-	fmt.Printf("%d of %d new leases were not found (term %d before, %d after)\n",
-		missed.Load(), grants.Load(), term, must(leader.Get(ctx, "other")).Header.RaftTerm)
-	if missed.Load() > 0 {
-		os.Exit(1)
-	}
+	fmt.Printf("all %d new leases were found\n", grants.Load())
 }

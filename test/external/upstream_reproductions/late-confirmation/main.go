@@ -44,7 +44,7 @@ func watch(c pb.WatchClient) (header, event int64) {
 }
 
 func main() {
-	watches := flag.Int64("watches", 20_000, "number of watches")
+	watches := flag.Int64("watches", 100_000, "the most watches to create")
 	flag.Parse()
 	c := must(clientv3.New(clientv3.Config{Endpoints: flag.Args()}))
 	for range 32 {
@@ -55,26 +55,19 @@ func main() {
 		}()
 	}
 
-	var started, at, before atomic.Int64
+	var started atomic.Int64
 	var wg sync.WaitGroup
 	for range 32 {
 		wg.Go(func() {
 			for started.Add(1) <= *watches {
-				switch header, event := watch(pb.NewWatchClient(c.ActiveConnection())); {
-				case event == header:
-					at.Add(1)
-				case event < header:
-					before.Add(1)
-					fmt.Printf("created at revision %d, first event at %d\n", header, event)
+				if header, event := watch(pb.NewWatchClient(c.ActiveConnection())); event <= header {
+					fmt.Printf("after %d watches: one was created at revision %d, with a first event at %d\n",
+						started.Load(), header, event)
+					os.Exit(1)
 				}
 			}
 		})
 	}
 	wg.Wait()
-
-	fmt.Printf("%d watches: first event at the header's revision in %d, before it in %d\n",
-		*watches, at.Load(), before.Load())
-	if at.Load()+before.Load() > 0 {
-		os.Exit(1)
-	}
+	fmt.Printf("%d watches: each first event is after the confirmation\n", *watches)
 }

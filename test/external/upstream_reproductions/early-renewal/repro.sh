@@ -1,0 +1,9 @@
+#!/usr/bin/env bash
+# A leader with a slow disk does not find a lease that a follower has just granted. See main.go.
+source "$(dirname "$0")/../cluster.sh"
+
+needs_failpoints
+flags=(--election-timeout 5000)
+start_cluster 3
+failpoint 1 raftBeforeSave 'sleep(50)'
+run_client "$(client 1)" "$(client 2)" "$(client 3)"

@@ -1,0 +1,8 @@
+#!/usr/bin/env bash
+# The confirmation of a watch has a revision at or after that of its first event. See main.go.
+source "$(dirname "$0")/../cluster.sh"
+
+flags=(--unsafe-no-fsync)
+# More threads than cores make the race likelier.
+GOMAXPROCS=16 start_cluster 1
+run_client "$(client 1)"
