@@ -26,7 +26,7 @@ export interface SeedPlan {
   readonly attacks?: 'any group' | 'programs';
   /** Set if its last fault may land at a rare moment (rare_moments.ts). */
   readonly endsAtRareMoment?: true;
-  /** Set if its recovery starts with a bare majority. That would cure what a fault at a rare moment causes. */
+  /** Set if its recovery starts with a bare majority. That would cure the harm of a last fault. */
   readonly checksMajority?: true;
 }
 
