@@ -34,8 +34,7 @@ cd raft-lab && npx detcd lab test elections  # fails`,
   'docs/reference/scenarios.md': `
 npx detcd run power-failure --seed 1 --members 3 --clients 2 --duration 5s --bug respond-before-fsync --history h.jsonl  # either
 npx detcd check h.jsonl  # either
-npx detcd run ./zone-loss.ts --verbose
-npx detcd run ./objective.mjs`,
+npx detcd run ./zone-loss.ts --verbose`,
   'docs/how-to/serve.md': `
 npx detcd etcd serve --help
 npx detcd etcd ctl endpoint hashkv --cluster
