@@ -35,6 +35,8 @@ interface Store {
   write(key: string): Script<boolean>;
   /** Returns whether the key exists, or null if there was no response. */
   read(key: string): Script<boolean | null>;
+  /** Makes the next request look up its server again, in a system whose clients otherwise keep theirs. */
+  forgetServer?(): void;
 }
 
 interface AnyClient {
@@ -107,6 +109,7 @@ class Tally {
       yield* client.sleep(50);
     }
     yield* client.sleep(settledMs);
+    store.forgetServer?.();
     this.acknowledged += own.length;
     for (const key of own) {
       let found = yield* store.read(key);
@@ -216,6 +219,9 @@ function redisStore(client: Client, value = 'x'): Store {
     *read(key) {
       const found = yield* command(['get', key]);
       return found === undefined ? null : found === value;
+    },
+    forgetServer() {
+      primary = 0;
     },
   };
 }

@@ -19,3 +19,7 @@ it(
     ]);
   },
 );
+
+it("the final reads ask Redis's sentinels again, so their recovery is checked", { tags: 'slow' }, () => {
+  expect(run('failover-redis', { seed: 1 }).warnings).toEqual([]);
+});
