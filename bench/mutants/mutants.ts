@@ -2,7 +2,7 @@
  * Generates mutants and builds the programs that contain them.
  *
  * Stryker lists the possible mutations, such as an always-true condition, `<` for `<=`, or an empty block. A
- * sample is compiled into one program, each behind a runtime switch (switch.ts). Hand-written mutants are
+ * sample is compiled into one program, each behind a runtime switch (switch.ts). Directed mutants are
  * text replacements, each built into its own program.
  */
 import { readdirSync, readFileSync } from 'node:fs';
@@ -45,9 +45,9 @@ export interface SampledMutant extends Mutant {
 
 export const sourceOf = (file: string): string => readFileSync(join(root, file), 'utf8');
 
-export function byHand(checkout = root): readonly Mutant[] {
+export function directedMutants(checkout = root): readonly Mutant[] {
   return JSON.parse(
-    readFileSync(join(directoryIn(checkout, 'bench/mutants'), 'by_hand.json'), 'utf8'),
+    readFileSync(join(directoryIn(checkout, 'bench/mutants'), 'directed.json'), 'utf8'),
   ) as Mutant[];
 }
 

@@ -49,19 +49,11 @@ import { rows } from '../bugs/scoreboard/rows.mjs';
 /** @typedef {(string | number)[][]} Table The first row has the headings. */
 /** @typedef {(report: BugReport) => (Table | string)[]} ReportView Returns tables and paragraphs. */
 
-/** @type {ReportView} */
-export const firstFailures = ({ sets }) => [
-  [
-    ['Set', 'Bugs', 'Budget in CPU seconds', 'Found', 'Median CPU seconds'],
-    ...sets.map(({ name, cases, cpu, found, medianCpuSeconds }) => [
-      name,
-      cases.length,
-      cpu ?? 'none',
-      found,
-      medianCpuSeconds?.toFixed(1) ?? 'missed',
-    ]),
-  ],
-];
+/** Matches the programs whose bugs were written to test detcd. The others have a bug of released software. */
+const inventedProgram = /^(?:classic\/|systems\/|unseen\/|libraries\/(?:framing$|kill-in-))/;
+
+/** @param {string} name */
+const originOf = (name) => (inventedProgram.test(name) ? 'Invented' : 'Real');
 
 /**
  * Returns each bug's expected CPU time to a failure. A search that has missed it adds time, but no find.
@@ -79,9 +71,10 @@ export function timesOf(cases) {
 /** @type {ReportView} */
 export const timesByCase = ({ sets }) =>
   sets.map(({ cases }) => [
-    ['Case', 'Searches that found it', 'CPU seconds for each find'],
+    ['Case', 'Bug', 'Searches that found it', 'CPU seconds for each find'],
     ...timesOf(cases).map(({ name, found, searches, cpuSeconds }) => [
       name,
+      originOf(name),
       `${found} of ${searches}`,
       cpuSeconds?.toFixed(0) ?? 'MISSED',
     ]),
@@ -111,33 +104,35 @@ export function ratesOf(cases) {
 }
 
 /** @type {ReportView} */
-export const ratesByCase = ({ sets }) =>
-  sets.map(({ cases }) => [
-    ['Case', 'Hits', 'Runs', 'Hits per CPU minute'],
-    ...ratesOf(cases).map(({ name, hits, runs, perMinute }) => [name, hits, runs, perMinute.toFixed(0)]),
-  ]);
-
-/** @type {ReportView} */
-export const seedsByCase = ({ sets }) =>
-  sets.flatMap(({ cases, found, seeds }) => [
-    [
-      ['Case', 'Runs to the first failure'],
-      ...cases.map(({ name, outcome, runs }) => [name, outcome === 'found' ? runs : 'MISSED']),
-    ],
-    `The search found ${found} of ${cases.length} within ${seeds} seeds, which follow the single faults.`,
-  ]);
-
-/** @type {ReportView} */
-export function mutantScores({ sets }) {
-  const all = sets.flatMap(({ cases }) => cases);
-  const outcomes = ['Found', 'Unseen', 'No difference', 'Never reached'];
-  const directories = all.map(({ name }) => name.slice(0, name.lastIndexOf('/', name.indexOf(':'))));
-  const scores = [...new Set(directories.toSorted()), 'all'].map((directory) => {
-    const own = all.filter((_, at) => directory === 'all' || directories[at] === directory);
-    const counts = outcomes.map((each) => own.filter(({ outcome }) => outcome === each.toLowerCase()).length);
-    return [directory, ...counts, `${Math.round((100 * (counts[0] ?? 0)) / own.length)} %`];
+export const hitTotals = ({ sets }) =>
+  sets.map(({ cases }) => {
+    const rates = ratesOf(cases);
+    const all = rates.pop();
+    const found = rates.filter(({ hits }) => hits > 0).length;
+    return `The search finds ${found} of these ${rates.length} bugs. Of its ${all?.runs} runs, ${all?.hits} show one.`;
   });
-  return [[['Directory', ...outcomes, 'Score'], ...scores]];
+
+/** @type {ReportView} */
+export const runsByOrigin = ({ sets }) =>
+  sets.map(({ cases, seeds }) => [
+    ['Bugs', `Found within ${seeds} seeds`, 'Median runs to a find', 'Most runs'],
+    ...['Real', 'Invented'].map((origin) => {
+      const own = cases.filter(({ name }) => originOf(name) === origin);
+      const runs = own
+        .flatMap((each) => (each.outcome === 'found' ? each.runs : []))
+        .toSorted((a, b) => a - b);
+      return [origin, `${runs.length} of ${own.length}`, runs[runs.length >> 1] ?? '-', runs.at(-1) ?? '-'];
+    }),
+  ]);
+
+/** @type {ReportView} */
+export function mutantTotals({ sets }) {
+  const all = sets.flatMap(({ cases }) => cases);
+  /** @param {SearchResult['outcome']} wanted */
+  const count = (wanted) => all.filter(({ outcome }) => outcome === wanted).length;
+  return [
+    `The checks find ${count('found')} of ${all.length} mutants. Another ${count('unseen')} change a run, but fail no check.`,
+  ];
 }
 
 /** @type {ReportView} */
@@ -149,51 +144,24 @@ export function scoreboard({ sets }) {
       if (result.error !== undefined) throw new Error(`${result.name} did not run: ${result.error}`);
       return row === undefined ? [] : { ...row, ...result, issue: Number.parseInt(row.name, 10) };
     });
-  const table = recorded.map(({ issue, failure, fixed, twinRuns, falsePositives, ...row }) => [
-    `[#${issue}](https://github.com/etcd-io/etcd/issues/${issue}) ${row.title}`,
-    row.revert === undefined ? row.affected : `None: ${row.affected} with the fix reverted`,
+  /** @param {CaseResult} result */
+  const isReproduced = ({ failure, falsePositives }) =>
+    failure !== null && !falsePositives.some(({ seed, isSymptom }) => isSymptom && seed === failure.seed);
+  const table = recorded.map((row) => [
+    `[#${row.issue}](https://github.com/etcd-io/etcd/issues/${row.issue}) ${row.title}`,
+    row.revert === undefined ? row.affected : `${row.affected}, with the fix reverted`,
     `\`${row.scenario}\``,
     row.isTargeted ? 'Yes' : 'No',
-    failure === null ? `Not in ${row.runs} seeds` : `Seed ${failure.seed}`,
-    `${Math.round(row.cpuSeconds)} s`,
-    fixed === null
+    isReproduced(row) ? `${Math.round(row.cpuSeconds)} s` : row.failure === null ? 'Missed' : 'Not counted',
+    row.fixed === null
       ? 'No fix yet'
-      : `${fixed}: ${falsePositives.filter(({ isSymptom }) => isSymptom).length} of ${twinRuns}`,
+      : `${row.fixed}: ${row.falsePositives.filter(({ isSymptom }) => isSymptom).length} of ${row.twinRuns}`,
   ]);
-  const reproduced = recorded.filter(
-    ({ failure, falsePositives }) =>
-      failure !== null && !falsePositives.some(({ seed, isSymptom }) => isSymptom && seed === failure.seed),
-  );
-  const evidence = recorded.flatMap(({ issue, failure }) => {
-    const shortened = failure?.message.replace(/(?<=^.{100}).{20,}(?=.{140}$)/, ' ... ');
-    return failure === null ? [] : `- **#${issue}**, \`${failure.id}\`: \`${shortened}\``;
-  });
-  const others = recorded.flatMap(({ fixed, scenario, twinRuns, falsePositives }) => {
-    const properties = [...new Set(falsePositives.map(({ id }) => id))].map((id) => {
-      const seeds = falsePositives.filter((run) => run.id === id).map(({ seed }) => seed);
-      return `\`${id}\` (${seeds.length > 1 ? 'seeds' : 'seed'} ${seeds.toSorted((a, b) => a - b).join(', ')})`;
-    });
-    return falsePositives.length === 0
-      ? []
-      : `- \`${scenario}\` on ${fixed}, ${falsePositives.length} of ${twinRuns}: ${properties.join(', ')}`;
-  });
   return [
-    `detcd reproduces ${reproduced.length} of the ${rows.length} bugs. ${rows.filter(({ isTargeted }) => isTargeted).length} of the rows have a targeted scenario.`,
+    `detcd reproduces ${recorded.filter(isReproduced).length} of the ${rows.length} bugs.`,
     [
-      [
-        'Issue',
-        'Last affected release',
-        'Scenario',
-        'Targeted',
-        'Symptom',
-        'CPU time',
-        'Symptom with the fix',
-      ],
+      ['Issue', 'Release', 'Scenario', 'Targeted', 'CPU time', 'Seeds with the symptom after the fix'],
       ...table,
     ],
-    '## Evidence',
-    evidence.join('\n'),
-    '## Runs that do not pass with the fix',
-    others.join('\n') || 'None.',
   ];
 }

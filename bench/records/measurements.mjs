@@ -1,13 +1,6 @@
 // The measurements that the docs publish. A page shows one between the lines `<!-- record: NAME -->` and
 // `<!-- end of record -->`. `npm run record -- NAME` measures it again.
-import {
-  firstFailures,
-  mutantScores,
-  ratesByCase,
-  scoreboard,
-  seedsByCase,
-  timesByCase,
-} from './bug_report.mjs';
+import { hitTotals, mutantTotals, runsByOrigin, scoreboard, timesByCase } from './bug_report.mjs';
 import { huntedPath, huntedSource } from './hunted.mjs';
 
 /**
@@ -52,10 +45,6 @@ function aligned(...columns) {
 
 /** @type {Record<string, Measurement>} */
 export const measurements = {
-  'first-failure': {
-    command: 'npm run bench -- bugs programs known --cpu 20 --twins 0 --jobs 2 --json',
-    view: firstFailures,
-  },
   'passing-tests': {
     command: 'npm run bench -- verdict pass',
     table: {
@@ -80,13 +69,6 @@ export const measurements = {
     },
     lines: [/^.+ natively, and .+$/gm],
     usesGo: true,
-  },
-  turmoil: {
-    command: 'npm run bench -- verdict ring',
-    table: {
-      columns: ['Simulator and tick', 'Seeds', 'Messages per seed', 'Seeds per CPU second'],
-      row: /^ring\/(\S+) +(\d+) +(\S+) +(\S+)$/gm,
-    },
   },
   porcupine: {
     command: 'npm run bench -- porcupine',
@@ -123,13 +105,12 @@ export const measurements = {
     lines: [/^etcd and clientv3 .*/gm],
     usesGo: true,
   },
-  simulator: {
+  'trace-size': {
     command: 'npm run bench -- sim',
-    table: { columns: ['Benchmark', 'Result'], row: /^sim +(.+?) {2,}(\d.*?)(?: {2}\(at .*)?$/gm },
-  },
-  viewer: {
-    command: 'npm run bench -- page',
-    table: { columns: ['Measure', 'Best round'], row: /^(?:ok|MISS) +(.+?) +([\d.]+ \S+) {2}target/gm },
+    table: {
+      columns: ['Size of', 'Bytes per event'],
+      row: /^sim +(trace file.*?) {2,}(\S+) bytes per event/gm,
+    },
   },
   serve: {
     command: 'npm run bench -- real',
@@ -146,7 +127,7 @@ export const measurements = {
     command: 'npm run bench -- fleet',
     lines: [/^\d+ workers: \S+ ms a batch/gm, /^waiting for .*/gm, /^\d+ bytes .*/gm],
   },
-  programs: { command: 'npm run bench -- bugs programs --warm --json', view: seedsByCase },
+  programs: { command: 'npm run bench -- bugs programs --warm --json', view: runsByOrigin },
   'hard-bugs': {
     command: 'npm run bench -- bugs hard --cpu 60 --twins 0 --warm --json',
     view: timesByCase,
@@ -156,7 +137,7 @@ export const measurements = {
   },
   replicated: {
     command: 'npm run bench -- bugs replicated --cpu 3 --rate --warm --json',
-    view: ratesByCase,
+    view: hitTotals,
   },
   'known-bugs': {
     command: 'npm run bench -- bugs known --warm --jobs 2 --json',
@@ -171,7 +152,7 @@ export const measurements = {
   },
   'random-mutants': {
     command: 'npm run bench -- bugs random-mutants --sample-seed 7 --jobs 2 --json',
-    view: mutantScores,
+    view: mutantTotals,
   },
   soak: {
     command: 'npm run soak -- --time 2h',

@@ -14,7 +14,7 @@ const searchPath = 'docs/search.json';
 
 /**
  * The factor on a page's score in a search, by its path (default 1). The first match applies, and 0 leaves
- * the page out. A reader who describes a problem wants a hand-written page, and the search finds an
+ * the page out. A reader who describes a problem wants a guide, and the search finds an
  * identifier's entry whatever its weight.
  */
 const searchWeights: readonly (readonly [path: RegExp, weight: number])[] = [

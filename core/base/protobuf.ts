@@ -3,7 +3,7 @@ import { type ByteString, copyBytes, fromBytes, writeByteString } from './bytes.
 
 /**
  * The protocol buffers wire format: tag = field << 3 | type, type 0 varint, 1 fixed64, 2 length-delimited, 5
- * fixed32. Message codecs are written by hand on top, in field order, so that the bytes equal those of etcd's
+ * fixed32. Message codecs are built on top, in field order, so that the bytes equal those of etcd's
  * generated Go code.
  */
 export class ProtobufError extends Error {

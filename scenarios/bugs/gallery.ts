@@ -56,7 +56,7 @@ function runCount(count: number): StructuredMessage {
     : msg('gallery/runs', '{count} runs', { count: grouped(count) });
 }
 
-/** Summarizes the gallery and its search. The blind trial is in docs/reference/upstream-scoreboard.md. */
+/** Summarizes the gallery and its search. */
 export function galleryTotals(entries: readonly GalleryEntry[]): StructuredMessage {
   const listed = entries.filter(({ bug }) => bug.code !== null).length;
   const findings = entries.flatMap(({ finding }) => finding ?? []);
@@ -79,17 +79,13 @@ export function galleryTotals(entries: readonly GalleryEntry[]): StructuredMessa
       : msg('gallery/not-injectable', '; {count} more cannot be injected', { count: missingBugs.length });
   return msg(
     'gallery/totals',
-    '{count} injectable bugs, {listed} of them real ones; {hunt}{missing}. {firstTry}',
+    '{count} injectable bugs, {listed} of them real ones; {hunt}{missing}. {tuned}',
     {
       count: entries.length,
       listed,
       hunt,
       missing,
-      firstTry: msg(
-        'gallery/first-try',
-        'The search was tuned on these bugs. In a blind trial on upstream etcd, it found {found} of {searched} others at the first try.',
-        { found: 10, searched: 16 },
-      ),
+      tuned: msg('gallery/tuned', 'The search is tuned on these bugs, so expect it to find fewer of others.'),
     },
   );
 }

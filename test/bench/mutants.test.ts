@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { byHand, sourceOf, withSwitches } from '../../bench/mutants/mutants.ts';
+import { directedMutants, sourceOf, withSwitches } from '../../bench/mutants/mutants.ts';
 
-it('each hand-written mutant matches exactly one place in the current code', () => {
-  const lost = byHand().filter(({ file, original }) => sourceOf(file).split(original).length !== 2);
+it('each directed mutant matches exactly one place in the current code', () => {
+  const lost = directedMutants().filter(({ file, original }) => sourceOf(file).split(original).length !== 2);
   expect(lost.map(({ name }) => name)).toEqual([]);
 });
 

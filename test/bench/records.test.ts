@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { basename, join, relative } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { hunted } from '../../scenarios/bugs/hunted.ts';
-import { scoreboard } from '../../bench/records/bug_report.mjs';
+import { hitTotals, mutantTotals, runsByOrigin, scoreboard } from '../../bench/records/bug_report.mjs';
 import { measuredCommit } from '../../bench/records/commit.mjs';
 import {
   formatRecord,
@@ -93,13 +93,48 @@ it.each([
   [{ seed: 3 }, 1, '0 of 10'],
 ])('a scoreboard counts a bug unless its seed has the symptom with the fix too: %j', (run, count, cell) => {
   const failure = { seed: 3, id: 'etcd/hash-kv', message: '' };
-  const cases = [{ name: '13766', failure, twinRuns: 10, falsePositives: [{ ...failure, ...run }] }];
+  const cases = [
+    { name: '13766', cpuSeconds: 7, failure, twinRuns: 10, falsePositives: [{ ...failure, ...run }] },
+  ];
   const [total, table] = scoreboard({ sets: [{ cases }] } as never);
   expect(total).toContain(`reproduces ${count} of`);
-  expect(table?.[1]?.at(-1)).toBe(`v3.5.3: ${cell}`);
+  expect(table?.[1]?.slice(-2)).toEqual([count === 1 ? '7 s' : 'Not counted', `v3.5.3: ${cell}`]);
 });
 
 it('rejects a scoreboard with a row that did not run', () => {
   const cases = [{ name: '13766', outcome: 'error', error: 'no Go' }];
   expect(() => scoreboard({ sets: [{ cases }] } as never)).toThrow('13766 did not run: no Go');
+});
+
+it('counts real and invented bugs apart, and takes the runs of the finds only', () => {
+  const cases = [
+    ['reported/undici', 'found', 30],
+    ['libraries/qos2', 'found', 2],
+    ['libraries/redlock', 'found', 9],
+    ['libraries/etcd-watch', 'missed', 62],
+    ['libraries/framing', 'found', 4],
+    ['classic/half-open', 'missed', 62],
+  ].map(([name, outcome, runs]) => ({ name, outcome, runs }));
+  expect(runsByOrigin({ sets: [{ cases, seeds: 50 }] } as never)[0]?.slice(1)).toEqual([
+    ['Real', '3 of 4', 9, 30],
+    ['Invented', '1 of 2', 4, 4],
+  ]);
+});
+
+it('counts a bug once over all its first seeds', () => {
+  const cases = [
+    ['a', 0],
+    ['a', 3],
+    ['b', 0],
+  ].map(([name, failingRuns]) => ({ name, rate: { runs: 10, failingRuns, cpuSeconds: 1 } }));
+  expect(hitTotals({ sets: [{ cases }] } as never)).toEqual([
+    'The search finds 1 of these 2 bugs. Of its 30 runs, 3 show one.',
+  ]);
+});
+
+it('counts the mutants that no run reached in the total', () => {
+  const cases = ['found', 'found', 'unseen', 'never reached'].map((outcome) => ({ outcome }));
+  expect(mutantTotals({ sets: [{ cases }] } as never)).toEqual([
+    'The checks find 2 of 4 mutants. Another 1 change a run, but fail no check.',
+  ]);
 });

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { root } from '../tidy/sources.ts';
 
 const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' });
@@ -25,32 +25,23 @@ it.each([
   });
 });
 
-/** Runs the benchmark, and returns its output and the figures of each row. */
+/** Runs the benchmark, and returns the figures of each row. */
 function runBenchmark(...args: string[]) {
   const folder = mkdtempSync(join(tmpdir(), 'detcd-verdict-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const out = join(folder, 'results.json');
-  const { stdout } = node('bench/speed/verdict/main.mjs', ...args, '--out', out);
+  node('bench/speed/verdict/main.mjs', ...args, '--out', out);
   const { results } = JSON.parse(readFileSync(out, 'utf8'));
-  return { stdout, rows: results.map(({ now }: { now: unknown }) => now) };
+  return results.map(({ now }: { now: unknown }) => now);
 }
 
-it('turmoil is skipped without cargo', { tags: 'slow' }, () => {
-  onTestFinished(() => void vi.unstubAllEnvs());
-  vi.stubEnv('PATH', '');
-  expect(runBenchmark('ring/turmoil-1ms')).toEqual({
-    stdout: expect.stringContaining('skipped: turmoil needs `cargo`'),
-    rows: [null],
-  });
-});
-
 it('a passing test is measured', { tags: 'long' }, () => {
-  const [row] = runBenchmark('pass/etcd', '--seeds=2').rows;
+  const [row] = runBenchmark('pass/etcd', '--seeds=2');
   expect([row.seeds, row['CPU s'] > 0]).toEqual([2, true]);
 });
 
 it('a failing test is timed at its notice and at its end', { tags: 'long' }, () => {
-  const [row] = runBenchmark('failure/etcd').rows;
+  const [row] = runBenchmark('failure/etcd');
   expect(row['to notice']).toBeGreaterThan(0);
   expect(row['CPU s']).toBeGreaterThan(row['to notice']);
 });

@@ -69,7 +69,7 @@ it.each([
 });
 
 it.each(['workload', 'shrink', 'replay', 'seeds'])(
-  'ranks a hand-written page first for the word "%s"',
+  'ranks a guide above the generated reference for the word "%s"',
   (query) => {
     expect(pagesFor(query)[0]).not.toContain('/api/');
   },

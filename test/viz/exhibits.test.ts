@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { injectedBugs } from '../../scenarios/bugs/registry.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
@@ -18,14 +17,8 @@ describe('the gallery', () => {
     expect(exhibits.filter((exhibit) => !letters.includes(familyOf(exhibit)))).toEqual([]);
   });
 
-  it('gives the first-try rate of the blind trial beside the tuned rate', () => {
-    const page = readFileSync(
-      new URL('../../docs/reference/upstream-scoreboard.md', import.meta.url),
-      'utf8',
-    );
-    const found = page.match(/`, seed \d+ +\|/g)?.length ?? 0;
-    const rate = `${found} of ${found + (page.match(/\| Missed /g)?.length ?? 0)}`;
-    expect(totals.message).toContain(rate);
+  it('says that its rate is tuned', () => {
+    expect(totals.message).toContain('tuned on these bugs');
   });
 
   it('has a runnable script for each real bug', () => {

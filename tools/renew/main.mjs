@@ -22,7 +22,7 @@ NAME limits a part, as in seeds:figure-8, docs:README, pins:corpus or work:etcd.
 
   --reason TEXT  the reason to store in the work record. Default: the subject of the last commit
 
-It changes no verdict. It exits with 1 if something needs a repair by hand. The logs are in runs/renew.`;
+It changes no verdict. It exits with 1 if something needs a manual repair. The logs are in runs/renew.`;
 
 const logs = join(root, 'runs/renew');
 const print = (line = '') => process.stdout.write(`${line}\n`);

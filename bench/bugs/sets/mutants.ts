@@ -5,7 +5,7 @@ import { newPath } from '../../speed/verdict/measure.mjs';
 import type { MutantRun } from '../../mutants/library.ts';
 import {
   buildProgram,
-  byHand,
+  directedMutants,
   draw,
   mutatedDirectories,
   type SampledMutant,
@@ -34,15 +34,15 @@ function scenarioNames(prefix?: string): string[] {
 const buildUnmutated = shared(({ checkout }) => buildProgram(newPath(), (_, source) => source, { checkout }));
 
 export const mutants: BugSet = {
-  description: 'the hand-written mutants of core and of the models, in a swarm',
+  description: 'the directed mutants of core and of the models, in a swarm',
   seeds: 300,
   cases: () =>
-    byHand().map(({ name, file }) => ({
+    directedMutants().map(({ name, file }) => ({
       name: `${file}:${name}`,
       async prepare(context) {
         const { checkout, from, simulate } = context;
-        const mutant = byHand(checkout).find((each) => each.name === name);
-        if (mutant === undefined) throw new Error(`bench/mutants/by_hand.json has no mutant "${name}".`);
+        const mutant = directedMutants(checkout).find((each) => each.name === name);
+        if (mutant === undefined) throw new Error(`bench/mutants/directed.json has no mutant "${name}".`);
         const mutate = (path: string, source: string): string =>
           path === mutant.file ? source.replace(mutant.original, () => mutant.mutated) : source;
         return {

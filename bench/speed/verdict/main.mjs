@@ -6,7 +6,6 @@ import { parseArgs } from 'node:util';
 import { fail, root } from '../../../tools/setup.mjs';
 import { alternate, checkoutOf } from './checkouts.mjs';
 import { measureSwarm, SkippedError } from './measure.mjs';
-import { measureDetcdRing, measureTurmoilRing } from './ring.mjs';
 import { measureFailure, measurePass, subjects } from './whole_tests.mjs';
 
 const usage = `usage: npm run bench -- verdict [PART | PART/ROW]... [OPTIONS]
@@ -15,7 +14,6 @@ Measures how long a verdict takes. The parts (default: all), with their default 
 
   pass        CPU seconds of a whole passing simTest (its budget)
   failure     CPU seconds of a failing one: to the notice of its failure, and in all (at most 50)
-  ring        a small system in detcd and in turmoil, which needs cargo (200)
   catalogue   seeds per CPU second, and false positives, in a swarm of the whole catalogue (200)
   scaling     seeds per second in a minute, for each number of jobs
 
@@ -42,9 +40,6 @@ for (const [name, subject] of Object.entries(subjects))
   addRow(`pass/${name}`, (checkout, seeds) => measurePass(checkout, subject, seeds));
 for (const [name, subject] of Object.entries(subjects))
   addRow(`failure/${name}`, (checkout, seeds) => measureFailure(checkout, subject, seeds));
-addRow('ring/detcd', measureDetcdRing);
-for (const tickMs of [1, 10])
-  addRow(`ring/turmoil-${tickMs}ms`, (_, seeds) => measureTurmoilRing(tickMs, seeds));
 addRow('catalogue', measureCatalogue);
 for (let jobs = 1; jobs <= availableParallelism(); jobs *= 2)
   addRow(`scaling/${jobs}`, (checkout) => measureJobs(checkout, jobs));

@@ -121,7 +121,7 @@ export function requestOp(bounds: Bounds, depth = 2): fc.Arbitrary<RequestOp> {
 }
 
 /**
- * Returns the bytes of a Raft entry with a put nested in `levels` txns. The bytes are built by hand, from the
+ * Returns the bytes of a Raft entry with a put nested in `levels` txns. They are built directly, from the
  * innermost message outwards, because the normal encoder is recursive and would overflow the stack.
  */
 export function deepTxn(levels: number): Uint8Array {

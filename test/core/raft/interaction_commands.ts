@@ -120,7 +120,7 @@ function proposeConfChange(env: InteractionEnv, args: readonly Argument[], input
     if (change === undefined || changes.length > 1 || (transition ?? 'auto') !== 'auto') {
       throw new CommandError('v1 conf change can only have one operation and no transition');
     }
-    // Encode by hand to omit the id field, as etcd's transcripts do. Size limits count these bytes.
+    // Encode directly to omit the id field, as etcd's transcripts do. Size limits count these bytes.
     const data = new Uint8Array([16, change.type, 24, change.nodeId]);
     const entry = makeEntry(0, 0, EntryType.confChange, data);
     return check(raw.step(makeProp(raw.id, raw.id, [entry])));

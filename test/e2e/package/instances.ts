@@ -82,7 +82,6 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'node bench/bugs/programs/empty_retry.mjs': 'test/external/oracle/real_bugs.oracle.test.ts runs it',
   'npm run engines -- valkey': 'takes minutes, like `npm run engines`',
   'detcd swarm --etcd ../etcd --stop-on-failure': 'needs a checkout of etcd',
-  'npx detcd swarm --etcd DIR --stop-on-failure --jobs 1': 'needs a checkout of etcd',
   'detcd swarm ./tests/integration --seeds 200 -- -run TestLease': 'needs a checkout of etcd',
   'detcd swarm snapshot-storm --seeds 40 --etcd ../etcd': 'needs a checkout of etcd',
   'detcd view --host': 'test/cli/view.test.ts runs it',

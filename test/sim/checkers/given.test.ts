@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { checkParsedHistory, parseRecorded } from '../../../sim/files/history_file.ts';
 
-/** Regression tests: small histories that once got the wrong verdict. */
+/** Small histories whose verdict is easy to get wrong. */
 it.each([
   ['cas_that_failed_did_not_happen.edn', 'passed'],
   ['set_lost_an_element.edn', 'failed'],

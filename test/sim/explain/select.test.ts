@@ -1,4 +1,4 @@
-/** The selection of actions, on a handwritten run. */
+/** The selection of actions, on a constructed run. */
 import { expect, it } from 'vitest';
 import type { Failure } from '../../../sim/explain/failure.ts';
 import { selectSafety } from '../../../sim/explain/select.ts';

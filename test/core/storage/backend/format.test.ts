@@ -27,7 +27,7 @@ function joined(...pages: readonly Uint8Array[]): Uint8Array {
   return new Uint8Array(Buffer.concat(pages));
 }
 
-/** A leaf page with these pairs, laid out by hand. */
+/** A leaf page with these pairs, laid out byte by byte. */
 function leafPage(id: number, pairs: readonly (readonly [string, string])[], pageBytes = 4096): Uint8Array {
   const page = Buffer.alloc(pageBytes);
   page.writeUInt32LE(id, 0);
@@ -127,7 +127,7 @@ describe('the meta page', () => {
   });
 });
 
-describe('a file laid out by hand', () => {
+describe('a file laid out byte by byte', () => {
   it('is read: leaf, inline bucket, stored freelist', () => {
     const inline = leafPage(0, [['a', '1']], 16 + 16 + 2);
     const header = new Uint8Array(16);

@@ -18,7 +18,7 @@ const saved = [
   [state(2, 2, 2), [entry(4, 2)]],
 ] as const;
 
-/** A record's type and data, for building a WAL by hand. */
+/** A record's type and data, for building a WAL directly. */
 type MadeRecord = readonly [RecordType, Uint8Array | null];
 
 function framesOf(...records: readonly MadeRecord[]): Uint8Array {

@@ -304,6 +304,6 @@ it('the long fork check scales linearly with the number of reads', { tags: 'long
   const lines = Array.from({ length: 60_000 }, () => inTurn(['read', '[[:r 0 nil] [:r 1 nil]]'])).flat();
   const start = process.cpuUsage();
   expect(check(lines).verdict).toBe('passed');
-  // Performance regression test: this once took 30 s, because each read copied all earlier reads.
+  // The time would be quadratic if each read copied all earlier reads.
   expect(process.cpuUsage(start).user).toBeLessThan(6e6);
 });

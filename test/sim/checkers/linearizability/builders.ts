@@ -2,7 +2,7 @@ import { nsPerMs } from '../../../../core/limits.ts';
 import type { Expected, KvInput, KvOperation, KvOutput } from '../../../../sim/checkers/history/registers.ts';
 
 /**
- * Builds a history by hand. For example, `put(1, 'x', '4', 250, 286)` adds a put of x = 4 by process 1, from
+ * Builds a history directly. For example, `put(1, 'x', '4', 250, 286)` adds a put of x = 4 by process 1, from
  * 250 ms to 286 ms. Operation ids and sequence numbers are assigned in the order of the method calls.
  */
 export class HistoryWriter {

@@ -124,7 +124,7 @@ describe('detcd fork', () => {
   });
 });
 
-describe('a hand-written fault schedule', () => {
+describe('a fault schedule that no run recorded', () => {
   it('is rejected if it names a member that does not exist', () => {
     const { info, trace } = read(join(folder, 'failing.detcd'));
     const faultSchedule = [{ atNs: 5, kind: 'pause', member: 9 } as const, ...info.faultSchedule];

@@ -1,4 +1,4 @@
-/** Truncations and reads of the WAL, in handwritten traces: no injected bug makes these mistakes. */
+/** Truncations and reads of the WAL, in constructed traces: no injected bug makes these mistakes. */
 import { expect, it } from 'vitest';
 import type { Entry } from '../../../../../core/raft/entry.ts';
 import { messageTypeNames } from '../../../../../core/raft/message_names.ts';

@@ -1,5 +1,5 @@
 /**
- * The harness for regression tests of runs that once failed, as a false positive or because of a bug. Each
+ * The harness for regression tests of rare conditions, which risk a false positive or expose a bug. Each
  * case steers a cluster into its condition step by step. A stored fault schedule cannot do that: it misses
  * the condition as soon as the members' timing changes, and the run then passes without the fix.
  */
@@ -30,7 +30,7 @@ import { authSetup, text } from '../../../../core/server/requests.ts';
 import { earlyEtcd } from '../early_etcd.ts';
 
 interface Regression {
-  /** The condition in which a run used to fail. */
+  /** The condition that the run must reach, and pass in. */
   readonly condition: string;
   readonly etcd?: EtcdOptions;
   /** The default has one idle client. */

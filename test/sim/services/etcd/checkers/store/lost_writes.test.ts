@@ -1,5 +1,5 @@
 /**
- * Regression tests for legal histories that were once rejected. Several writes get no response, and only
+ * Legal histories that a checker could wrongly reject. Several writes get no response, and only
  * some take effect. The search must find out which from indirect evidence, whichever it tries first.
  */
 import { describe, expect, it } from 'vitest';
