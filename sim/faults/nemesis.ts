@@ -122,6 +122,8 @@ export interface BoundaryFilter {
 export interface BaselineCounts {
   /** Whether the run has seldom passed this variant of a boundary. */
   isRareVariant(variant: string): boolean;
+  /** The same for a text or a step of a protocol, in whichever turn. */
+  isRareDetail(detail: string): boolean;
   /** Whether one of these members has seldom sent to another. */
   hasQuietLink(members: readonly number[]): boolean;
 }

@@ -8,6 +8,9 @@
  *
  * So boundaries are told apart more finely than sites (see `siteOf`): by their whole text, by the step of
  * their protocol, and by the first boundary of their turn.
+ *
+ * The first sign is the surest, because a delay alone can cause the others. A boundary is novel if the baseline
+ * has seldom passed its text or step, however often this run has.
  */
 import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerMs } from '../../../core/limits.ts';
@@ -38,10 +41,21 @@ const pairOf = (machine: number, peer: number): number => machine * 0x1_0000 + p
 interface Variant {
   /** It is the same in every run. */
   readonly name: string;
+  /** The name and the count that it shares with the variants that differ only in their turns. */
+  readonly detail: string;
+  readonly ofDetail: Count;
   /** The count of the whole group, because the members' roles differ from run to run. */
   readonly ofGroup: Count;
   /** By `pairOf` the machine and its peer. */
   readonly ofMachines: Map<number, Count>;
+}
+
+/** A boundary that is rare, novel or both. */
+export interface UnusualBoundary {
+  readonly variant: string;
+  /** Whether its variant is rare in this run and in the baseline. */
+  readonly isRare: boolean;
+  readonly isNovel: boolean;
 }
 
 /** A site as the machines of a group share it. */
@@ -57,6 +71,7 @@ export class BoundaryCounts implements BaselineCounts {
   private readonly places = new Map<string, Place>();
   private readonly placesBySite = new Map<string, Place>();
   private readonly variants = new Map<string, Variant>();
+  private readonly ofDetails = new Map<string, Count>();
   /** The messages between two members of a group, by `pairOf` the sender and the receiver. */
   private readonly ofLinks = new Map<number, Count>();
   /** The latest turn of each machine. */
@@ -65,8 +80,8 @@ export class BoundaryCounts implements BaselineCounts {
   private lanesByName: ReadonlyMap<string, number> | undefined;
   private lastNs = 0;
 
-  /** Counts a boundary, and returns its variant if it is rare in this run and in the `baseline`. */
-  add(nemesis: Nemesis, boundary: PassedBoundary, baseline?: BaselineCounts): string | undefined {
+  /** Counts a boundary, and describes it if it is unusual. Without a `baseline`, this run stands in. */
+  add(nemesis: Nemesis, boundary: PassedBoundary, baseline?: BaselineCounts): UnusualBoundary | undefined {
     const { machine, kind, target } = boundary;
     const { lanes, groups, nowNs } = nemesis.internals;
     const group = lanes[machine]?.group;
@@ -76,16 +91,23 @@ export class BoundaryCounts implements BaselineCounts {
     const other = this.lanesByName.get(target) ?? 0;
     const peer = lanes[other]?.group === group ? other : 0;
     const pair = pairOf(machine, peer);
+    let endsSilence = false;
     if (peer !== 0 && kind === 'send') {
+      endsSilence = nowNs - (this.ofLinks.get(pair)?.lastNs ?? -Infinity) > rareIntervalMs * nsPerMs;
       this.count(this.ofLinks, pair);
       if (this.recentSenders.push(machine) > recentSendersMax) this.recentSenders.shift();
     }
-    const { name, ofGroup, ofMachines } = this.variantOf(nemesis, boundary, group);
+    const { name, detail, ofDetail, ofGroup, ofMachines } = this.variantOf(nemesis, boundary, group);
+    this.countTurn(ofDetail);
     this.countTurn(ofGroup);
-    if (!this.isRare(this.count(ofMachines, pair))) return undefined;
-    if (baseline === undefined || baseline.isRareVariant(name)) return name;
-    // Which link is quiet depends on the leader, so only this run can tell.
-    return peer !== 0 && baseline.hasQuietLink(groups.get(group)?.members ?? []) ? name : undefined;
+    const isNovel = (baseline ?? this).isRareDetail(detail);
+    const isRare =
+      this.isRare(this.count(ofMachines, pair)) &&
+      (baseline === undefined ||
+        baseline.isRareVariant(name) ||
+        // Which link is quiet depends on the leader, so only this run can tell.
+        (endsSilence && baseline.hasQuietLink(groups.get(group)?.members ?? [])));
+    return isRare || isNovel ? { variant: name, isRare, isNovel } : undefined;
   }
 
   /** Returns the one of these machines that has lately sent the most messages within its group, if any. */
@@ -108,8 +130,8 @@ export class BoundaryCounts implements BaselineCounts {
         : (internals.tcp.atBoundary?.step.name ?? '');
     const known = place.variants.get(detail)?.get(first);
     if (known !== undefined) return known;
-    if (place.variantCount === variantsMax) return this.variantNamed(place.name);
-    const variant = this.variantNamed(`${place.name} ${detail} ${first?.name ?? ''}`);
+    if (place.variantCount === variantsMax) return this.variantNamed(place.name, undefined);
+    const variant = this.variantNamed(`${place.name} ${detail}`, first);
     place.variantCount++;
     getOrInsert(place.variants, detail, () => new Map<Place | undefined, Variant>()).set(first, variant);
     return variant;
@@ -126,12 +148,12 @@ export class BoundaryCounts implements BaselineCounts {
     return place;
   }
 
-  private variantNamed(name: string): Variant {
-    return getOrInsert(this.variants, name, (): Variant => ({
-      name,
-      ofGroup: newCount(),
-      ofMachines: new Map(),
-    }));
+  private variantNamed(detail: string, first: Place | undefined): Variant {
+    const name = `${detail} ${first?.name ?? ''}`;
+    return getOrInsert(this.variants, name, (): Variant => {
+      const ofDetail = getOrInsert(this.ofDetails, detail, newCount);
+      return { name, detail, ofDetail, ofGroup: newCount(), ofMachines: new Map() };
+    });
   }
 
   private count(counts: Map<number, Count>, pair: number): Count {
@@ -151,6 +173,10 @@ export class BoundaryCounts implements BaselineCounts {
 
   isRareVariant(variant: string): boolean {
     return this.isRare(this.variants.get(variant)?.ofGroup);
+  }
+
+  isRareDetail(detail: string): boolean {
+    return this.isRare(this.ofDetails.get(detail));
   }
 
   hasQuietLink(members: readonly number[]): boolean {

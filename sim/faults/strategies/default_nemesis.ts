@@ -125,17 +125,17 @@ export function* playStrategies(nemesis: Nemesis, options: NemesisOptions, isWho
   if (options.faults?.length === 0) return;
   const outages = new LongOutages(nemesis, disruptor, mayDelayClients(options));
   const hasLongOutage = plan.hasLongOutage && strategies.isSelected(longOutage);
-  const mayEndAtRareMoment = plan.endsAtRareMoment === true && isWholeRun;
+  const lastSteps = isWholeRun ? (plan.lastSteps ?? 0) : 0;
   const deadlineNs = (): number => {
     if (hasLongOutage && outages.wouldMatter) return outages.dueNs;
-    return mayEndAtRareMoment ? rareMoments.lastStepNs : Infinity;
+    return lastSteps > 0 ? rareMoments.lastStepsNs(lastSteps) : Infinity;
   };
   const turns: Turns = new Turns(nemesis, rows, plan, (ms) => disruptor.triggers.sleep(ms), deadlineNs);
   yield* withDeadline(disruptor.triggers.sleep(quietStartMs), () => deadlineNs() - nemesis.nowNs);
   yield* turns.awaitFirstChoice();
   for (;;) {
     yield* turns.play();
-    if (mayEndAtRareMoment) return yield* strategies.play(rareMoment, rareMoments.endPhase());
+    if (lastSteps > 0) return yield* strategies.play(rareMoment, rareMoments.endPhase(lastSteps));
     yield* strategies.play(longOutage, outages.run());
   }
 }

@@ -9,13 +9,15 @@
  * The second fault causes a reaction too, and so does each repair, so a turn is a chain of such steps.
  *
  * A later fault often cures what such a fault has caused: the next election brings a stuck member back. So
- * some seeds end their fault phase with one step.
+ * some seeds end their fault phase with single steps, and take the next one only once the system is calm:
+ *
+ *     step  . . calm . .  step  . . calm . .  step  still passes novel boundaries, so no fault follows
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import type { PassedBoundary } from '../../world/boundaries.ts';
 import type { RandomStream } from '../../world/random.ts';
 import type { Script } from '../../world/script.ts';
-import { BoundaryCounts } from './boundary_counts.ts';
+import { BoundaryCounts, type UnusualBoundary } from './boundary_counts.ts';
 import { blocksLinks, type DisruptionRules, type Disruptor } from './disruptor.ts';
 import type { Nemesis } from '../nemesis.ts';
 import type { TurnStrategy } from '../strategy.ts';
@@ -44,16 +46,16 @@ export class RareMoments {
   readonly row: TurnStrategy;
   private readonly nemesis: Nemesis;
   private readonly disruptor: Disruptor;
-  /** Programs without replicas get the last step in only a few seeds. */
-  private readonly hasLastStep: () => boolean;
+  /** Limits the planned number of last steps. Programs without replicas get one, in only a few seeds. */
+  private readonly limitSteps: (planned: number) => number;
   private readonly random: RandomStream;
   private readonly counts = new BoundaryCounts();
   /** The share of faults that end a process. A restart wipes out what has gone wrong in memory. */
   private readonly restartPercent: number;
   /** The number of faults that each variant of a rare boundary has drawn. */
   private readonly hits = new Map<string, number>();
-  /** The variant of the boundary that is being passed, if that is rare. */
-  private rare: string | undefined;
+  /** The boundary that is being passed, if that is unusual. */
+  private unusual: UnusualBoundary | undefined;
 
   /** It watches the boundaries of `targets`. `isChosen` is set if the user lists strategies. */
   constructor(nemesis: Nemesis, disruptor: Disruptor, targets: readonly number[], isChosen: boolean) {
@@ -70,34 +72,48 @@ export class RareMoments {
     this.random = random;
     this.restartPercent = random.pick([10, 50, 50, 80]);
     this.row = { ...rareMoment, weight: 48, applies, run: () => this.chain() };
-    let hasLastStep = false;
-    this.hasLastStep = () => (hasLastStep ||= (isSampled || isSuitable()) && this.interruptions().length > 0);
+    let limit = 0;
+    this.limitSteps = (planned) => {
+      if (limit < Infinity && applies()) limit = Infinity;
+      if (limit === 0 && isSampled && this.interruptions().length > 0) limit = 1;
+      return Math.min(planned, limit);
+    };
     // Counting is costly, and a second server may begin to listen at any time.
     if (!isSelected || (!isSampled && !isChosen && programs.length < 2)) return;
     const baseline = internals.baselineCounts();
     disruptor.triggers.onBoundary = (boundary) => {
-      this.rare = watched.includes(boundary.machine)
+      this.unusual = watched.includes(boundary.machine)
         ? this.counts.add(nemesis, boundary, baseline)
         : undefined;
     };
   }
 
-  /** The time at which the turns must make way for `endPhase`, or Infinity if the run has no use for that. */
-  get lastStepNs(): number {
-    if (!this.hasLastStep()) return Infinity;
+  /** Returns the time at which the turns must make way for `endPhase`, or Infinity if it has no step. */
+  lastStepsNs(planned: number): number {
+    const steps = this.limitSteps(planned);
+    if (steps === 0) return Infinity;
     const { faultsEndNs } = this.nemesis.internals;
-    return faultsEndNs - Math.min(2 * calmMs * nsPerMs, Math.floor(faultsEndNs / 4));
+    return faultsEndNs - Math.min(steps * 2 * calmMs * nsPerMs, Math.floor((faultsEndNs * (steps + 1)) / 8));
   }
 
   /**
-   * Plays one step, and ends the fault phase with its fault. The phase is extended until then, but never
-   * shortened, because a check may expect the work of the whole `durationMs`.
+   * Plays up to `planned` steps, and ends the fault phase with the last one's fault. The phase is extended
+   * until then, but never shortened, because a check may expect the work of the whole `durationMs`.
    */
-  *endPhase(): Script {
-    const { nemesis, random } = this;
+  *endPhase(planned: number): Script {
+    const { nemesis } = this;
+    const steps = this.limitSteps(planned);
+    for (let step = 0; step < steps; step++) {
+      nemesis.extendFaults(5 * reactionMsMax);
+      if (!(yield* this.untilCalm())) break;
+      yield* this.lastStep();
+    }
+    nemesis.extendFaults(restMs);
+  }
+
+  private *lastStep(): Script {
+    const { random } = this;
     const { triggers } = this.disruptor;
-    nemesis.extendFaults(5 * reactionMsMax);
-    yield* this.untilCalm();
     let heal = yield* this.provoke();
     let boundary = random.chance(3, 4) ? yield* this.untilRare(reactionMsMax) : null;
     if (boundary === null) {
@@ -111,17 +127,18 @@ export class RareMoments {
     if (boundary !== null) heal = yield* this.interrupt(boundary, heal, 100);
     yield* triggers.sleep(random.between(1, random.pick([10, 300])));
     heal();
-    nemesis.extendFaults(restMs);
   }
 
-  /** Waits until the system has stopped reacting to earlier faults, or for `reactionMsMax`. */
-  private *untilCalm(): Script {
+  /** Waits until the system has stopped reacting to earlier faults. Returns false after `reactionMsMax`. */
+  private *untilCalm(): Script<boolean> {
     const { nemesis, disruptor } = this;
-    const endNs = nemesis.nowNs + (reactionMsMax - calmMs) * nsPerMs;
+    const endNs = nemesis.nowNs + reactionMsMax * nsPerMs;
     while (nemesis.nowNs < endNs)
-      if ((yield* disruptor.triggers.untilBoundary(() => this.rare !== undefined, calmMs)) === null) return;
+      if ((yield* disruptor.triggers.untilBoundary(() => this.unusual?.isNovel === true, calmMs)) === null)
+        return true;
     // Leave the boundary, so that it does not become the trigger of the next fault.
     yield* disruptor.triggers.sleep(1);
+    return false;
   }
 
   private *chain(): Script {
@@ -163,23 +180,26 @@ export class RareMoments {
     // The immediate effects of a fault would take nearly all draws from the reactions that need a timeout.
     if (random.chance(2, 3)) yield* triggers.sleep(aftermathMs);
     const turnsInOne = random.pick([1, 2, 3]);
+    const needsNovel = random.chance(1, 2);
     let drawnNs = -1;
     const rare = yield* triggers.untilBoundary(() => {
       // Each turn gets one draw, so that a program that logs much is treated like one that logs nothing.
-      if (this.rare === undefined || drawnNs === nemesis.nowNs) return false;
+      if (this.unusual?.isRare !== true || drawnNs === nemesis.nowNs) return false;
+      const { variant, isNovel } = this.unusual;
+      if (needsNovel && !isNovel) return false;
       drawnNs = nemesis.nowNs;
-      const hits = this.hits.get(this.rare) ?? 0;
+      const hits = this.hits.get(variant) ?? 0;
       if (!random.chance(1, turnsInOne + hits)) return false;
-      this.hits.set(this.rare, hits + 1);
+      this.hits.set(variant, hits + 1);
       return true;
     }, timeoutMs);
     if (rare === null) return null;
-    // A decision is saved and announced, and the harm is greatest between the two.
+    // A decision is saved and announced, often in two rounds, and the harm is greatest between the two.
     const [wanted, countMax] = random.pick([
       ['any', 0],
       ['any', 11],
-      ['sync', 1],
-      ['synced', 1],
+      ['sync', 2],
+      ['synced', 2],
       ['send', 3],
     ] as const);
     if (countMax === 0) return rare;

@@ -24,19 +24,19 @@ export interface SeedPlan {
    * With `programs`, that is only a group of the user's programs that is the only target.
    */
   readonly attacks?: 'any group' | 'programs';
-  /** Set if its last fault may land at a rare moment (rare_moments.ts). */
-  readonly endsAtRareMoment?: true;
+  /** The most steps at rare moments with which it ends (rare_moments.ts, default 0). */
+  readonly lastSteps?: number;
   /** Set if its recovery starts with a bare majority. That would cure the harm of a last fault. */
   readonly checksMajority?: true;
 }
 
 /** By the seed's number. */
 const plans: readonly SeedPlan[] = [
-  { strategyCounts: [1, 2], forgetsAtEnd: true, attacks: 'programs', endsAtRareMoment: true },
-  { attacks: 'any group', endsAtRareMoment: true },
+  { strategyCounts: [1, 2], forgetsAtEnd: true, attacks: 'programs', lastSteps: 4 },
+  { attacks: 'any group', lastSteps: 2 },
   { strategyCounts: [2, 3, 4], hasLongOutage: true, attacks: 'programs', checksMajority: true },
   { strategyCounts: [1, 2], prefersRepetition: true, checksMajority: true },
-  { strategyCounts: [1], prefersRepetition: true, attacks: 'any group', endsAtRareMoment: true },
+  { strategyCounts: [1], prefersRepetition: true, attacks: 'any group', lastSteps: 2 },
   { hasLongOutage: true, attacks: 'any group', checksMajority: true },
 ];
 
