@@ -529,6 +529,7 @@ function applyAlarm(state: MemberState, request: AlarmRequest): AlarmMember[] {
   if (typeof action === 'number') return [];
   const member = { memberID, alarm };
   if (action === 'ACTIVATE') {
+    if (alarm === 'NONE') return [];
     alarms.activate(member, backend);
     return [member];
   }

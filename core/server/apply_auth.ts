@@ -269,8 +269,10 @@ export function withHashedPassword(
     return { kind: 'user_add', user_add: { ...rest, ...hashed(password) } };
   }
   if (request.kind === 'user_change_password') {
-    const { password, ...rest } = request.user_change_password;
-    return { kind: 'user_change_password', user_change_password: { ...rest, ...hashed(password) } };
+    const { name, password = emptyByteString } = request.user_change_password;
+    // As in etcd, an empty password is not hashed, so the user can no longer authenticate.
+    const fields = password === emptyByteString ? {} : hashed(password);
+    return { kind: 'user_change_password', user_change_password: { name, ...fields } };
   }
   return request;
 }
@@ -356,14 +358,17 @@ function applyMutation(auth: AuthStore, request: AuthMutation): AuthErrorName | 
 }
 
 /**
- * Returns the password hash to store. An entry proposed by etcd 3.4 holds the plaintext password instead of a
- * hash, so each member hashes it with its own salt.
+ * Returns the password hash to store, or null if its base64 is invalid. An entry proposed by etcd 3.4 holds
+ * the plaintext password instead of a hash, so each member hashes it with its own salt. An entry with neither
+ * yields an empty hash, which matches no password.
  */
-function passwordHash(auth: AuthStore, request: UserAddRequest | UserChangePasswordRequest): ByteString {
-  const { password, hashedPassword } = request;
-  if (hashedPassword === undefined || hashedPassword.length === 0) {
-    return auth.hashPassword(password ?? emptyByteString);
-  }
-  // Invalid base64 becomes an empty hash, which matches no password on any member.
-  return decodeBase64(hashedPassword) ?? emptyByteString;
+function passwordHash(
+  auth: AuthStore,
+  {
+    password = emptyByteString,
+    hashedPassword = emptyByteString,
+  }: UserAddRequest | UserChangePasswordRequest,
+): ByteString | null {
+  if (hashedPassword === emptyByteString && password !== emptyByteString) return auth.hashPassword(password);
+  return decodeBase64(hashedPassword);
 }

@@ -184,12 +184,10 @@ export class Alarms {
       .filter(({ alarm }) => type === 'NONE' || alarm === type);
   }
 
-  /** Raises the alarm unless it is already active. */
+  /** Raises the alarm unless it is already active. Its type must not be NONE. */
   activate(member: AlarmMember, backend: Backend): void {
     const key = keyOf(member);
-    // Ignore an alarm of type NONE for member 0. It encodes to an empty key, which the backend does not
-    // allow. etcd 3.4 members crash on it.
-    if (key === emptyByteString || this.raised.has(key)) return;
+    if (this.raised.has(key)) return;
     this.raised.set(key, member);
     backend.lockForApply().put(Buckets.alarm, key, emptyBytes);
     backend.unlock();

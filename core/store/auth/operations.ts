@@ -36,9 +36,9 @@ export interface UserAdd {
   readonly name: ByteString;
   /**
    * The password hash. It is computed once, before the request is proposed, because its random salt would
-   * otherwise differ between members.
+   * otherwise differ between members. Null if the request's hash cannot be decoded.
    */
-  readonly hashedPassword: ByteString;
+  readonly hashedPassword: ByteString | null;
   /** If true, the user has no password and `hashedPassword` is ignored. */
   readonly no_password: boolean;
 }
@@ -60,6 +60,7 @@ export function addUser(state: AuthState, request: UserAdd): Decision {
   if (name.length === 0) return refuse('userEmpty');
   if (state.users.get(name) !== undefined) return refuse('userAlreadyExist');
   const password = no_password ? emptyByteString : request.hashedPassword;
+  if (password === null) return refuse('noPasswordUser');
   return changeTo({ users: [[name, { name, password, roles: [], options: { no_password } }]] });
 }
 
@@ -70,10 +71,15 @@ export function deleteUser(state: AuthState, name: ByteString): Decision {
   return changeTo({ users: [[name, null]], signsOut: name });
 }
 
-export function changePassword(state: AuthState, name: ByteString, hashedPassword: ByteString): Decision {
+export function changePassword(
+  state: AuthState,
+  name: ByteString,
+  hashedPassword: ByteString | null,
+): Decision {
   const user = state.users.get(name);
   if (user === undefined) return refuse('userNotFound');
   const password = hasNoPassword(user) ? emptyByteString : hashedPassword;
+  if (password === null) return refuse('noPasswordUser');
   return changeTo({ users: [[name, { ...user, password }]], signsOut: name });
 }
 

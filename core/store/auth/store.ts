@@ -112,9 +112,9 @@ export class AuthStore {
 
   /**
    * Sets a user's password hash and invalidates the user's tokens. A user that was created without a password
-   * still has none afterwards.
+   * still has none afterwards. `hashedPassword` is null if the request's hash cannot be decoded.
    */
-  userChangePassword(name: ByteString, hashedPassword: ByteString): AuthErrorName | null {
+  userChangePassword(name: ByteString, hashedPassword: ByteString | null): AuthErrorName | null {
     return this.applyDecision(operations.changePassword(this.state, name, hashedPassword));
   }
 

@@ -183,9 +183,18 @@ export const differences: readonly Difference[] = [
       request.kind === 'member_update' && names.isLearner(request.member_update.ID),
   },
   {
+    name: 'alarms of type NONE',
+    skipsBoth: (request) => isActivation(request) && request.alarm.alarm === 'NONE',
+  },
+  {
+    name: 'changing to an empty password',
+    skipsBoth: (request) =>
+      request.kind === 'user_change_password' && request.user_change_password.password === '',
+  },
+  {
     name: 'auth during an alarm',
     skipsBoth: (request, names) =>
-      (names.authIsOn && isActivation(request) && request.alarm.alarm !== 'NONE') ||
+      (names.authIsOn && isActivation(request)) ||
       (request.kind === 'auth_enable' && (names.hasAlarm('NOSPACE') || names.hasAlarm('CORRUPT'))),
   },
   {

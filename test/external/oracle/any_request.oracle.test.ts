@@ -135,6 +135,8 @@ function comparable({ bytes, read }: GeneratedRequest): Uint8Array | null {
   if (crashesEtcd34(read) || memberSpecificKinds.has(read.kind)) return null;
   if (validateRequest(read) === errors.invalidAuthManagement) return null;
   if (growthBytes(read) > 0 && !isBlockedByNoSpace(read)) return null;
+  if (read.kind === 'alarm' && read.alarm.action === 'ACTIVATE' && (read.alarm.alarm ?? 'NONE') === 'NONE')
+    return null;
   if (read.kind === 'hash_kv' && read.hash_kv.revision !== 0) return null;
   const isRead = read.kind === 'range' || read.kind === 'txn';
   if (isRead && emptyEnd.test(Buffer.from(bytes).toString('hex'))) return null;

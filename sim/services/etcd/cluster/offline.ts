@@ -16,7 +16,7 @@ import { Buckets } from '../../../../core/storage/backend/bucket_names.ts';
 import { SnapDbs } from '../../../../core/storage/snap/snap_db.ts';
 import { Publisher } from '../../../../core/storage/snap/snapshotter.ts';
 import { noSnapshot, openWal, validSnapshots } from '../../../../core/storage/wal/recover.ts';
-import { type PasswordHasher, SimpleTokens, unprotectedHasher } from '../../../../core/store/auth/tokens.ts';
+import { SimpleTokens, unprotectedHasher } from '../../../../core/store/auth/tokens.ts';
 import { minimumTtl } from '../../../../core/store/lease/lease.ts';
 import { scheduledCompactKey } from '../../../../core/store/mvcc/compaction.ts';
 import { encodeRevision, type KeyValue, revisionKey } from '../../../../core/store/mvcc/revision.ts';
@@ -37,11 +37,6 @@ export interface StoreContents {
 
 /** No result depends on its values. */
 const anyRandom = (): RandomStream => new RandomStream('offline');
-/** Since 3.5, an entry has the password's hash. If it has none, upstream stores none. */
-const entryHasher: PasswordHasher = {
-  ...unprotectedHasher,
-  hash: (password) => (password === emptyByteString ? password : unprotectedHasher.hash(password)),
-};
 /** The token of syncs that need not complete. */
 const stepToken = 1;
 
@@ -117,7 +112,7 @@ export function loadState(
   const consistentIndex = new ConsistentIndex();
   loadPosition(consistentIndex, backend);
   const minTtl = minimumTtl(config.electionTicks, config.heartbeatIntervalMs);
-  const security = { tokens: new SimpleTokens(anyRandom()), hasher: entryHasher };
+  const security = { tokens: new SimpleTokens(anyRandom()), hasher: unprotectedHasher };
   return new MemberState(config, { ...security, consistentIndex, backend, snapshot: null, minTtl });
 }
 

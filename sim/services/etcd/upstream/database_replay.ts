@@ -133,8 +133,6 @@ function requestOf(entry: Entry): InternalRaftRequest | null {
 
 /** Returns false if releases differ in the request's effect, or if a known issue changes it. */
 function applyRequest(state: MemberState, { header, request }: InternalRaftRequest, index: number): boolean {
-  // Since 3.5, this raises no alarm.
-  if (request.kind === 'alarm' && (request.alarm.alarm ?? 'NONE') === 'NONE') return true;
   // Only newer releases count the puts of nested txns when they enforce this alarm.
   if (state.alarms.has('NOSPACE') && growthBytes(request) > 0 && !isBlockedByNoSpace(request)) return false;
   // detcd's state machine relies on a validation before the proposal. Upstream rejects some such requests
@@ -150,9 +148,12 @@ function applyRequest(state: MemberState, { header, request }: InternalRaftReque
   }
   // `applyV3` checks the permissions that all releases check, and `checkPermission` those that any does.
   const { username, auth_revision: revision = 0 } = header;
+  const user = username === undefined ? null : { username, revision };
   const mayBeDenied =
     (isRequestOp(request) || isAuthRequest(asSent) || request.kind === 'lease_revoke') &&
-    checkPermission(state, username === undefined ? null : { username, revision }, asSent) !== null;
+    checkPermission(state, user, asSent) !== null;
+  // Only newer releases let root revoke a lease although users or roles have changed since the proposal.
+  if (mayBeDenied && request.kind === 'lease_revoke' && state.auth.checkAdmin(user) === null) return false;
   const response = applyV3(state, header, request, { index, nowNs: 0, isAwaited: false });
   return !mayBeDenied || response.kind === 'error';
 }

@@ -227,7 +227,7 @@ function triggersOf(request: ClientRequest, isUser: boolean): IssueTrigger[] {
     isUser && !request.txn.compare.some((each) => each.key === key && (!end || each.range_end === end));
   // The other members drop only the ranges of the outermost txn.
   const mayFail = outermost.some(
-    (each) => each.kind === 'range' && (mayBeDenied(each.range) || (each.range.revision ?? 0) > 0),
+    (each) => each.kind === 'range' && (mayBeDenied(each.range) || (each.range.revision ?? 0) !== 0),
   );
   return writes && mayFail ? [...ofRanges, 'failingTxnRead'] : ofRanges;
 }

@@ -317,6 +317,19 @@ describe('requests', () => {
     );
   });
 
+  it('a change to an empty password locks the user out, but a user can be added with one', () => {
+    const bench = new AuthBench();
+    const fields = { name: text('a'), password: emptyByteString };
+    const signsInAfter = (request: AuthRequest): boolean => {
+      const proposed = withHashedPassword(bench.auth, request, () => emptyByteString);
+      expect(applyAuthRequest(bench.auth, proposed, 5).kind).toBe(request.kind);
+      if (!bench.auth.enabled) bench.enable();
+      return bench.auth.checkPassword(fields.name, emptyByteString).kind !== 'refused';
+    };
+    expect(signsInAfter({ kind: 'user_add', user_add: fields })).toBe(true);
+    expect(signsInAfter({ kind: 'user_change_password', user_change_password: fields })).toBe(false);
+  });
+
   it('passwords are hashed before proposing, and plaintext ones in the log are hashed at apply time', () => {
     const bench = new AuthBench();
     const add: AuthRequest = { kind: 'user_add', user_add: { name: text('a'), password: text('secret') } };
@@ -349,7 +362,9 @@ describe('requests', () => {
       5,
     );
     const junk = { name: text('d'), hashedPassword: '%' as ByteString };
-    applyAuthRequest(bench.auth, { kind: 'user_add', user_add: junk }, 5);
+    expect(applyAuthRequest(bench.auth, { kind: 'user_add', user_add: junk }, 5)).toMatchObject({
+      message: expect.stringContaining('no password user'),
+    });
     const check = (name: string, password: string): string | null =>
       errorOf(bench.auth.checkPassword(text(name), text(password)));
     expect([check('a', 'secret'), check('b', 'secret'), check('a', 'x')]).toEqual([null, null, 'authFailed']);

@@ -1,7 +1,11 @@
 /** The member here is scripted. It makes its database files with detcd's state machine, and may edit them. */
 import { describe, expect, it } from 'vitest';
 import type { RequestOp } from '../../../../../core/api/kv.ts';
-import { encodeRaftRequest, type RaftRequest } from '../../../../../core/api/raft_request.ts';
+import {
+  encodeRaftRequest,
+  type RaftRequest,
+  type RequestHeader,
+} from '../../../../../core/api/raft_request.ts';
 import { bigEndian64, type ByteString, toBytes } from '../../../../../core/base/bytes.ts';
 import { noBugs } from '../../../../../core/bugs.ts';
 import { bytes } from '../../../../../core/client/keys.ts';
@@ -84,6 +88,11 @@ function scriptedMember() {
       member.skip(...requests);
       for (const request of requests)
         applyV3(state, { ID: 1 }, request, { index, nowNs: 0, isAwaited: false });
+    },
+    /** Logs a request with one header, and applies it with another. */
+    applyAs(logged: RequestHeader, applied: RequestHeader, request: RaftRequest): void {
+      append(encodeRaftRequest({ header: logged, request }));
+      applyV3(state, applied, request, { index, nowNs: 0, isAwaited: false });
     },
     commit(consistentIndex = index, syncsPages = true): void {
       const image = imageAt(consistentIndex);
@@ -203,6 +212,53 @@ describe('the state at a commit', () => {
     skip(granting('c'));
     commit();
     expect(violations()).toMatchObject([{ invariant: 'stateMachineSafety' }]);
+  });
+
+  it.for([
+    ['root', []],
+    ['guest', [{ invariant: 'stateMachineSafety' }]],
+  ] as const)(
+    'may have a revocation from an old auth revision only if it is by root: %s',
+    ([user, found]) => {
+      const member = scriptedMember();
+      const root = bytes('root');
+      member.apply(
+        grant,
+        { kind: 'put', put: { key: bytes('a'), lease: 7n } },
+        { kind: 'user_add', user_add: { name: root, options: { no_password: true } } },
+        { kind: 'user_grant_role', user_grant_role: { user: root, role: root } },
+        { kind: 'auth_enable', auth_enable: {} },
+      );
+      member.commit();
+      member.applyAs(
+        { ID: 1, username: bytes(user), auth_revision: 2 },
+        { ID: 1, username: root, auth_revision: 3 },
+        { kind: 'lease_revoke', lease_revoke: { ID: 7n } },
+      );
+      member.commit();
+      expect(member.violations()).toMatchObject(found);
+    },
+  );
+
+  it.for([
+    ['../0', []],
+    ['constructor', []],
+    ['aGFzaA==', [{ invariant: 'stateMachineSafety' }]],
+  ] as const)('lacks a new password hash only if it is invalid base64: %s', ([hash, found]) => {
+    const { apply, skip, commit, violations, counts } = scriptedMember();
+    const name = bytes('u');
+    apply({ kind: 'user_add', user_add: { name, password: bytes('secret') } });
+    skip({ kind: 'user_change_password', user_change_password: { name, hashedPassword: bytes(hash) } });
+    commit();
+    expect(violations()).toMatchObject(found);
+    expect(counts.stateMachineSafety).toBe(1);
+  });
+
+  it('lacks an alarm of type NONE', () => {
+    const { skip, commit, violations, counts } = scriptedMember();
+    skip({ kind: 'alarm', alarm: { action: 'ACTIVATE', alarm: 'NONE', memberID: 1n } });
+    commit();
+    expect([violations(), counts.stateMachineSafety]).toEqual([[], 1]);
   });
 
   it('is also compared after a defragmentation, and after a snapshot', () => {

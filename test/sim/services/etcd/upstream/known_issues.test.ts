@@ -69,6 +69,9 @@ describe('a known issue', () => {
     expect(requests.map((each) => filter.avoidsRequest(each, false))).toEqual([true, false, false]);
     expect(requests.map((each) => filter.avoidsRequest(each, true))).toEqual([true, false, true]);
     expect(warnings[0]).toMatchObject({ messageId: 'upstream/avoided', fields: { issue: 'etcd-18667' } });
+    expect(filter.avoidsRequest(txnOf(put, { kind: 'range', range: { key, revision: -2 } }), false)).toBe(
+      true,
+    );
     expect(filterOf('3.7.0').filter.avoidsRequest(txnOf(put, pastRead), false)).toBe(false);
   });
 
