@@ -159,6 +159,22 @@ export const checkpointDuringRenewal = ofRenewal((lease, { callNs, returnNs }, {
   ),
 );
 
+/**
+ * The lease had a checkpoint, and the renewal wrote no entry to clear it. The leader was transferring its
+ * leadership, so Raft dropped its proposals. It gives up a transfer after one election timeout of ticks.
+ */
+export const droppedClearing = ofRenewal((lease, { callNs, returnNs }, { evidence, timing }) => {
+  const lastIndexOf = (clears: boolean): number =>
+    checkpointsOf(lease, clears, evidence).findLast(({ writtenNs }) => writtenNs <= returnNs)?.index ?? 0;
+  const transferNs = (timing.electionMs + timing.roundMs) * nsPerMs;
+  return (
+    lastIndexOf(false) > lastIndexOf(true) &&
+    evidence
+      .leadersWithin(callNs, returnNs)
+      .some(({ transfersNs }) => transfersNs.some((ns) => ns <= returnNs && callNs <= ns + transferNs))
+  );
+});
+
 /** The lease ran out while this renewal, or one before it, waited for the clearing of its checkpoint. */
 export const expiryDuringRenewal = ofRenewal((lease, { callNs, returnNs }, run) => {
   const { evidence } = run;

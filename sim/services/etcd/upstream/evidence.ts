@@ -49,6 +49,8 @@ export class ProcessEvidence {
   endNs = Infinity;
   /** The periods in which it was the leader. */
   readonly led: { readonly fromNs: number; toNs: number }[] = [];
+  /** The times at which it began to transfer its leadership. */
+  readonly transfersNs: number[] = [];
   /** By index: the time at which it began to apply the entry. */
   readonly appliedNs = new Map<number, number>();
   /** The index of the last entry that it has begun to apply, or of its snapshot. */

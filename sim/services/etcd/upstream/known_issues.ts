@@ -83,6 +83,12 @@ export const knownIssues: readonly KnownIssue[] = [
     matches: causes.checkpointDuringRenewal,
   },
   {
+    id: 'etcd-transfer-renewal',
+    title: 'A renewal during a leadership transfer lasts only as long as the last checkpoint',
+    releases: everywhere,
+    matches: causes.droppedClearing,
+  },
+  {
     id: 'etcd-revoked-renewal',
     title: 'A renewal succeeds although its lease expired while it cleared a checkpoint',
     releases: everywhere,

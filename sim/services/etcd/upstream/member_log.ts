@@ -183,6 +183,8 @@ export class UpstreamMember implements MemberState {
       for (const id of parseIds(match[2])) membership.advance(id, 'learner');
       if (this.ready) clusterState.onTrigger('change', number);
     } else if (message.includes(' cast MsgVote for ')) clusterState.onTrigger('vote', number);
+    else if (message.includes(' starts to transfer leadership to '))
+      this.evidence.transfersNs.push(clusterState.scheduler.nowNs);
   }
 
   private setRole(role: RoleName, term: number, leader: number): void {

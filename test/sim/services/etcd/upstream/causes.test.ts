@@ -50,6 +50,11 @@ class Sample {
     return this.log(at, 'kvstore restored', { 'current-rev': revision }, machine);
   }
 
+  transfer(at: number, machine = 1): this {
+    this.evidence.processAt(machine, 0)?.transfersNs.push(at * second);
+    return this;
+  }
+
   powerLoss(at: number, before: string[], after: string[], machine = 1): this {
     this.evidence.powerLosses.push({ machine, ns: at * second, before, after });
     return this;
@@ -230,6 +235,17 @@ const cases: Record<string, readonly [() => Sample, Record<string, () => Sample>
       'a later checkpoint': () => cutShort().entry(10, 10, checkpoint(7n, 1)),
       'the clearing of a checkpoint': () => cutShort().entry(8.1, 8.5, checkpoint(7n, 0)),
       'the checkpoint of another lease': () => cutShort().entry(7.9, 8.5, checkpoint(6n, 3)),
+    },
+  ],
+  'etcd-transfer-renewal': [
+    () => cutShort().entry(7, 7.1, checkpoint(7n, 4)).transfer(7.5),
+    {
+      'a transfer that has timed out': () => cutShort().entry(5, 5.1, checkpoint(7n, 6)).transfer(5.5),
+      'a later transfer': () => cutShort().entry(7, 7.1, checkpoint(7n, 4)).transfer(9.5),
+      'the transfer of another member': () => cutShort().entry(7, 7.1, checkpoint(7n, 4)).transfer(7.5, 2),
+      'a lease without a checkpoint': () => cutShort().entry(7, 7.1, checkpoint(6n, 4)).transfer(7.5),
+      'a checkpoint that was cleared': () =>
+        cutShort().entry(7, 7.1, checkpoint(7n, 4)).entry(8.1, 8.2, checkpoint(7n, 0)).transfer(8.5),
     },
   ],
   'etcd-revoked-renewal': [

@@ -84,17 +84,17 @@ function scriptedMember() {
     /** Adds requests to the log, without applying them. */
     skip: (...requests: RaftRequest[]) =>
       requests.forEach((request) => append(encodeRaftRequest({ header: { ID: 1 }, request }))),
-    apply(...requests: RaftRequest[]): void {
+    apply: (...requests: RaftRequest[]): void => {
       member.skip(...requests);
       for (const request of requests)
         applyV3(state, { ID: 1 }, request, { index, nowNs: 0, isAwaited: false });
     },
     /** Logs a request with one header, and applies it with another. */
-    applyAs(logged: RequestHeader, applied: RequestHeader, request: RaftRequest): void {
+    applyAs: (logged: RequestHeader, applied: RequestHeader, request: RaftRequest): void => {
       append(encodeRaftRequest({ header: logged, request }));
       applyV3(state, applied, request, { index, nowNs: 0, isAwaited: false });
     },
-    commit(consistentIndex = index, syncsPages = true): void {
+    commit: (consistentIndex = index, syncsPages = true): void => {
       const image = imageAt(consistentIndex);
       const { txid, pageBytes } = newestMeta(image);
       write(0, image);
@@ -104,7 +104,7 @@ function scriptedMember() {
       sync(dbPath);
     },
     /** Writes the current state to a temporary file, which it renames to each of `paths`. */
-    replace(paths: string[], consistentIndex = index, isSynced = true): void {
+    replace: (paths: string[], consistentIndex = index, isSynced = true): void => {
       let from = 'member/snap/tmp';
       disk.write(from, 0, imageAt(consistentIndex));
       if (isSynced) sync(from);

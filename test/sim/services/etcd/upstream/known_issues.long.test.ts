@@ -70,6 +70,40 @@ describe.runIf(hasGo)('upstream etcd', () => {
     expect(result).toMatchObject(only('etcd-short-renewal'));
   });
 
+  it.for(['3.6', '3.7'])('%s cuts a renewal short during a leadership transfer', (version) => {
+    const endpoint = nodeId(1);
+    const progress = { hasCheckpoint: false };
+    const result = runWith(
+      { version, leaseCheckpoints: true, leaseCheckpointMs: 4000 },
+      {
+        durationMs: 18_000,
+        *workload(client) {
+          yield* client.sleep(1000);
+          const granted = yield* client.etcd.leaseGrant(7);
+          if (granted.status !== 'ok') return;
+          const renewal = {
+            kind: 'lease_keep_alive',
+            lease_keep_alive: { ID: granted.response.ID },
+          } as const;
+          yield* client.sleep(5000);
+          progress.hasCheckpoint = true;
+          yield* client.sleep(300);
+          yield* client.etcd.call(renewal, { endpoint });
+          yield* client.sleep(6000);
+          yield* client.etcd.call(renewal, { endpoint });
+        },
+        *nemesis(nemesis) {
+          yield* nemesis.moveLeader(1);
+          while (!progress.hasCheckpoint) yield* nemesis.sleep(10);
+          nemesis.partition([2], [1, 3]);
+          yield* nemesis.admin('moveLeader', 2, 1);
+          nemesis.heal();
+        },
+      },
+    );
+    expect(result).toMatchObject(only('etcd-transfer-renewal'));
+  });
+
   it('does not find a lease behind a backlog', () => {
     const result = runWith(
       { messageBytesMax: 1 },
