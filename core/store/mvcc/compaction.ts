@@ -14,7 +14,14 @@ import { assert } from '../../base/assert.ts';
 import { type ByteString, emptyByteString, fromBytes, fromText, toBytes } from '../../base/bytes.ts';
 import type { BatchTx, BackendReader } from '../../storage/backend/backend.ts';
 import { Buckets } from '../../storage/backend/bucket_names.ts';
-import { decodeKey, MvccError, notCompacted, parseRevisionKey, revisionKey } from './revision.ts';
+import {
+  decodeKey,
+  MvccError,
+  notCompacted,
+  parseRevisionKey,
+  type Revision,
+  revisionKey,
+} from './revision.ts';
 import type { Compaction, RevisionError, StoreState } from './state.ts';
 import { keeps } from './key_index.ts';
 
@@ -103,6 +110,11 @@ function scan(
   });
   view.end();
   return { scanned, removed };
+}
+
+/** Returns the last change that a compaction has scanned, which is 0.0 before its first batch. */
+export function lastScanned({ next }: Readonly<Compaction>): Revision {
+  return next === null ? { main: 0, sub: 0 } : parseRevisionKey(next.slice(0, -1) as ByteString).revision;
 }
 
 /** Keys in the `meta` bucket for the last scheduled and the last finished compaction. */

@@ -46,6 +46,7 @@ import {
   tombstoneOf,
 } from './revision.ts';
 import {
+  type Compaction,
   checkRevision,
   type CompactionSite,
   type LeaseAttachments,
@@ -191,6 +192,11 @@ export class MvccStore implements ReadView {
    */
   get compacting(): boolean {
     return this.state.compactions.length > 0;
+  }
+
+  /** The compaction that `compactStep` works on, if any. */
+  get currentCompaction(): Readonly<Compaction> | undefined {
+    return this.state.compactions[0];
   }
 
   /**

@@ -179,6 +179,34 @@ it('allows for the batches of a physical compaction, but not for one that stops'
   expect(broken()).toContain('api/responsiveness');
 });
 
+it('allows a compaction any number of batches, as long as it advances', { tags: 'slow' }, () => {
+  let tookNs = 0;
+  const puts = Array.from(
+    { length: 110 },
+    (_, at) => ({ kind: 'put', put: { key: fromText(`k${at}`) } }) as const,
+  );
+  const scenario = withoutFaults({
+    machines: { etcd: earlyEtcd({ members: 1, compactionBatchLimit: 1 }) },
+    clients: 1,
+    durationMs: 42_000,
+    *workload(client) {
+      yield* client.sleep(3000);
+      for (let count = 0; count < 30; count++)
+        yield* client.etcd.txn({ compare: [], success: puts, failure: [] });
+      const startNs = yield* client.etcd.now();
+      const compact = { revision: 31, physical: true };
+      yield* client.etcd.call({ kind: 'compact', compact }, { timeoutMs: 36_000 });
+      tookNs = (yield* client.etcd.now()) - startNs;
+    },
+  });
+  const broken = () =>
+    runScenario({ scenario, seed: '1' }).info.verdict.violations.map(({ messageId }) => messageId);
+  expect(broken()).toEqual([]);
+  expect(tookNs).toBeGreaterThan(32_000 * nsPerMs);
+  vi.spyOn(MvccStore.prototype, 'compactStep').mockReturnValue(true);
+  expect(broken()).toEqual(['liveness/compaction-stalled']);
+});
+
 it('allows for slow links', { tags: 'slow' }, () => {
   const scenario = withoutFaults({
     links: { delayMeanNs: 80 * nsPerMs },
