@@ -202,11 +202,9 @@ export class MajorityCheck {
         ({ failures, failuresMin }) =>
           failures.length >= failuresMin && (failures.at(-1)?.attempt.startNs ?? 0) >= dueNs(),
       );
+    // A short `recoverWithinMs` can end before any operation has counted.
     if (!isDecided() && this.hasWorkload)
-      yield waitAtMost(
-        recovery.defaultMs,
-        () => isDecided() || this.unmet.length === 0 || findMissed() !== undefined,
-      );
+      yield waitAtMost(recovery.defaultMs, () => isDecided() || findMissed() !== undefined);
     if (world.violations.length > 0) return;
     const failure = findMissed()?.failures.at(-1);
     if (failure !== undefined && !missesLeader()) this.reportFailure(failure.kind, failure.attempt);

@@ -126,6 +126,13 @@ describe('the goal', () => {
     expect(checkedWith('down', {}).map((each) => new Set(leftOutOf(each)).size)).toEqual(seeds.map(() => 2));
   });
 
+  it('is checked with a deadline that ends before any operation counts', () => {
+    const short = { recoverWithinMs: 1500 };
+    const infos = checkedWith('down', {}, short);
+    expect([infos.map(statusOf), notesOf(infos)]).toEqual([seeds.map(() => 'passed'), []]);
+    expect(checkedWith('down', { quorum: 3 }, short).map(statusOf)).toEqual(seeds.map(() => 'violated'));
+  });
+
   it('is not met by another kind of operation', () => {
     const workload = through([1, 2, 3], ['write', 'status']);
     expect(idsOf(checkedWith('down', { quorum: 3 }, { workload }))).toEqual([id]);
