@@ -87,7 +87,7 @@ export class ClusterHealth {
       const canRespond = [MessageType.appResp, MessageType.heartbeatResp].some((type) =>
         network.isOpen(voter, number, type),
       );
-      return other.isUp && !other.paused && canRespond;
+      return other.takesMessages && !other.paused && canRespond;
     });
     return reachable.length * 2 <= config.voters.length;
   }
