@@ -6,6 +6,7 @@ import type { Connection, ConnectionEvents } from '../../../../core/client/balan
 import type { Route } from '../../../../core/client/calls.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import { tcpOf } from '../../../run/world/tcp_bridge.ts';
+import type { Exchange } from '../checkers/api/exchanges.ts';
 import { WatchStream } from '../checkers/api/watch_streams.ts';
 import type { ClientActor, ClientTransport } from '../clients/client_actor.ts';
 import type { StreamFrame } from '../builtin/member/streams.ts';
@@ -16,6 +17,16 @@ import { Channel, type LeaseCall, type WatchCall } from './channel.ts';
 import { avoidedResponse, type IssueFilter } from './issue_filter.ts';
 import type { Membership } from './membership.ts';
 import type { Subject } from './subject.ts';
+
+/** An open stream of lease renewals. */
+interface RenewalStream {
+  readonly call: LeaseCall;
+  /** The last renewal, and the last one that had no other ahead of it. */
+  newest?: Exchange;
+  owed?: Exchange;
+}
+
+const isPending = (renewal?: Exchange): boolean => renewal !== undefined && renewal.response === undefined;
 
 /** The channels of all clients. */
 export class GrpcTransport implements ClientTransport {
@@ -35,7 +46,7 @@ export class GrpcTransport implements ClientTransport {
   private readonly subject: Subject;
   private readonly channels = new Map<number, Channel>();
   private readonly streams = new Map<number, WatchCall>();
-  private readonly leaseStreams = new Map<number, LeaseCall>();
+  private readonly leaseStreams = new Map<number, RenewalStream>();
   /** The tokens of the users other than root. While auth is enabled, that includes the lack of a token. */
   private readonly userTokens = new Set<string | undefined>();
   private lastStream = 0;
@@ -77,19 +88,31 @@ export class GrpcTransport implements ClientTransport {
     };
     const options = { ...envelope, deadlineNs, cause };
     if (envelope.stream === undefined) return this.channelOf(client).request(to, request, options, respond);
-    // The member may still be serving an earlier renewal of the stream, from before it was calm.
-    this.clusterState.exchanges.release(exchange);
-    this.leaseStreams.get(envelope.stream)?.renew(request, options, respond);
+    const stream = this.leaseStreams.get(envelope.stream);
+    // A member serves a stream in order, so a renewal has no deadline behind another, which may be stuck.
+    if (stream === undefined || isPending(stream.newest)) this.clusterState.exchanges.release(exchange);
+    else stream.owed = exchange;
+    if (stream === undefined) return;
+    stream.newest = exchange;
+    stream.call.renew(request, options, respond);
   }
 
   private openLeaseStream(client: number, route: Route): number {
     const stream = ++this.lastStream;
     const call = this.channelOf(client).leaseStream(route.to, route, ({ message: reason }) => {
-      if (this.leaseStreams.delete(stream))
+      if (this.forgetLeaseStream(stream) !== undefined)
         this.clientAt(client)?.frame({ stream, frame: { kind: 'closed', reason } });
     });
-    this.leaseStreams.set(stream, call);
+    this.leaseStreams.set(stream, { call });
     return stream;
+  }
+
+  /** Stops requiring a response on a stream that ends. Returns its call, unless it has ended before. */
+  private forgetLeaseStream(id: number): LeaseCall | undefined {
+    const { call, owed } = this.leaseStreams.get(id) ?? {};
+    this.leaseStreams.delete(id);
+    if (owed !== undefined) this.clusterState.exchanges.release(owed);
+    return call;
   }
 
   private channelOf(client: number): Channel {
@@ -143,9 +166,8 @@ export class GrpcTransport implements ClientTransport {
     if (frame.kind === 'request') call?.send(frame.request);
     else if (frame.kind === 'taken') call?.take(frame.count);
     else if (frame.kind === 'closed') {
-      (call ?? this.leaseStreams.get(stream))?.cancel();
+      (call ?? this.forgetLeaseStream(stream))?.cancel();
       this.streams.delete(stream);
-      this.leaseStreams.delete(stream);
     }
   }
 
