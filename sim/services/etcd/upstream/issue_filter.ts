@@ -13,6 +13,7 @@ import { errors } from '../../../../core/api/errors.ts';
 import type { RangeRequest, RangeResponse, RequestOp, ResponseOp } from '../../../../core/api/kv.ts';
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
 import type { ByteString } from '../../../../core/base/bytes.ts';
+import { getOrInsert } from '../../../../core/base/maps.ts';
 import { msg } from '../../../base/message.ts';
 import type { CheckReport } from '../../../run/scenario/service.ts';
 import type { World } from '../../../run/world/world.ts';
@@ -37,6 +38,8 @@ export class IssueFilter {
   private firstAlarmType: string | undefined;
   /** By role and key: the permissions that clients have tried to grant. */
   private readonly grants = new Map<string, { readonly end: string; readonly type: string | number }[]>();
+  /** By peer URL: the members that clients have tried to give it to. A new member has no id yet. */
+  private readonly urlClaims = new Map<ByteString, Set<bigint | 'new'>>();
   /** The issues that some member has, in the order in which they are matched. */
   private readonly present: readonly KnownIssue[];
   private readonly allowed: ReadonlySet<IssueTrigger | undefined>;
@@ -100,7 +103,27 @@ export class IssueFilter {
       this.firstAlarmType ??= type;
       if (type !== this.firstAlarmType && this.avoids('secondAlarmType')) return true;
     }
+    if (request.kind === 'member_add') return this.avoidsClaim('new', request.member_add.peerURLs);
+    if (request.kind === 'member_update')
+      return this.avoidsClaim(request.member_update.ID, request.member_update.peerURLs);
     return triggersOf(request, isUser).some((trigger) => this.avoids(trigger));
+  }
+
+  /**
+   * Whether a client must not request these peer URLs for a member. An update can be rejected if another
+   * member has one of its URLs, or gets one from a later request that overtakes it.
+   */
+  private avoidsClaim(member: bigint | 'new', urls: readonly ByteString[]): boolean {
+    const { evidence, urlClaims } = this;
+    const isContested = urls.some((url) => {
+      // A machine that has run a member keeps its own URL.
+      const owner = evidence.processes.find(({ machine }) => url === `http://n${machine}:2380`)?.machine;
+      if (owner !== undefined) return member !== 'new' && evidence.machineOf(member) !== owner;
+      return [...(urlClaims.get(url) ?? [])].some((other) => other !== member);
+    });
+    if (isContested && this.avoids('contestedPeerUrl')) return true;
+    for (const url of urls) getOrInsert(urlClaims, url, () => new Set()).add(member);
+    return false;
   }
 
   /** Removes what the release gets wrong: the leases in keys-only ranges, and duplicate permissions. */

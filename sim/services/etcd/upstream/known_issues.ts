@@ -22,6 +22,7 @@ export const triggers = {
   missedDuplicate: 'the check for duplicate keys in nested txns and open-ended deletes',
   earlyToken: 'the check that other members accept a new token at once',
   unlistedRole: 'the check that roles from the byte 0xff on are listed',
+  contestedPeerUrl: 'membership changes that could make an update fail on a duplicate peer URL',
 } as const;
 
 /** A key of `triggers`. */
@@ -123,6 +124,12 @@ export const knownIssues: readonly KnownIssue[] = [
     title: 'A grant does not replace a permission if the role has another one with the same key',
     releases: everywhere,
     trigger: 'repeatedGrant',
+  },
+  {
+    id: 'etcd-rejected-update',
+    title: 'A member that restarts applies an update of peer URLs that the cluster has rejected',
+    releases: { 7: unfixed },
+    trigger: 'contestedPeerUrl',
   },
   {
     id: 'etcd-late-confirmation',

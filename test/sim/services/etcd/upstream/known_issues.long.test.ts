@@ -315,6 +315,29 @@ describe.runIf(hasGo)('upstream etcd', () => {
     expect(result).toMatchObject(only('etcd-purge-gap'));
   });
 
+  it('3.7 applies a rejected update of peer URLs when it restarts', () => {
+    const parts: Partial<EtcdScenario> = {
+      durationMs: 4000,
+      *workload(client) {
+        const peerURLs = [bytes('http://n2:2380'), bytes('http://n1:2380')];
+        yield* client.sleep(500);
+        yield* client.etcd.call({ kind: 'member_update', member_update: { ID: 2n, peerURLs } });
+        yield* client.etcd.call(put('a', 'b'));
+      },
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(2500);
+        yield* nemesis.bounce(2, 100);
+      },
+    };
+    const issue = 'etcd-rejected-update';
+    expect(runWith({ version: '3.7' }, parts, [issue]).violated).toContain('raft/state-machine-safety');
+    expect(runWith({ version: '3.7' }, parts)).toMatchObject({
+      violated: [],
+      avoided: expect.arrayContaining([issue]),
+    });
+    expect(runWith({ version: '3.6' }, parts).outcome).toBe('passed');
+  });
+
   it('does not wait for a lost snapshot, unless that issue is enabled', () => {
     const parts: Partial<EtcdScenario> = {
       durationMs: 5000,

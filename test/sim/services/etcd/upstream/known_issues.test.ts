@@ -18,6 +18,7 @@ import { CallHistory, type RecordedCall } from '../../../../../sim/services/etcd
 import { timingOf } from '../../../../../sim/services/etcd/invariants/timing.ts';
 import { findCluster } from '../../../../../sim/services/etcd/service.ts';
 import { StreamProgress } from '../../../../../sim/services/etcd/upstream/client_transport.ts';
+import { ProcessEvidence } from '../../../../../sim/services/etcd/upstream/evidence.ts';
 import { IssueFilter } from '../../../../../sim/services/etcd/upstream/issue_filter.ts';
 import {
   affects,
@@ -93,6 +94,25 @@ describe('a known issue', () => {
       filter.avoidsRequest({ kind: 'alarm', alarm: { action: 'ACTIVATE', alarm } }, false),
     );
     expect(avoided).toEqual([false, false, isAvoided]);
+  });
+
+  it.each([
+    ['3.7.5', true],
+    ['3.6.18', false],
+  ])('avoids an update whose peer URL another member may have on %s: %s', (version, isAvoided) => {
+    const { filter } = filterOf(version);
+    filter.evidence.processes.push(new ProcessEvidence(1, 0), new ProcessEvidence(2, 0));
+    filter.evidence.machineOf = Number;
+    const peerURLs = (machine: number) => [fromText(`http://n${machine}:2380`)];
+    const add = (machine: number): boolean =>
+      filter.avoidsRequest({ kind: 'member_add', member_add: { peerURLs: peerURLs(machine) } }, false);
+    const update = (ID: bigint, machine: number): boolean =>
+      filter.avoidsRequest(
+        { kind: 'member_update', member_update: { ID, peerURLs: peerURLs(machine) } },
+        false,
+      );
+    expect([update(1n, 1), add(1), add(8), add(8), update(1n, 9), update(1n, 9)]).not.toContain(true);
+    expect([update(2n, 1), update(1n, 8), update(2n, 9), add(9)]).toEqual(Array(4).fill(isAvoided));
   });
 
   it.each([
