@@ -9,8 +9,8 @@
  * So boundaries are told apart more finely than sites (see `siteOf`): by their whole text, by the step of
  * their protocol, and by the first boundary of their turn.
  *
- * The first sign is the surest, because a delay alone can cause the others. A boundary is novel if the baseline
- * has seldom passed its text or step, however often this run has.
+ * The first sign is the surest, because a delay alone can cause the others. A boundary is novel if the
+ * baseline has seldom passed its text or step, however often this run has.
  */
 import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerMs } from '../../../core/limits.ts';
