@@ -131,10 +131,12 @@ const liveLease: EtcdScenario = {
     if (granted.status !== 'ok') return;
     const { ID: lease } = granted.response;
     yield* client.etcd.put(bytes('held'), bytes('c2'), { lease });
-    yield* client.etcd.keepAlive(lease, leaseTtlSeconds);
+    // The stream of `keepAlive` would wait for a stalled leader until the lease had expired.
     for (;;) {
-      yield* untilNextSecond(client, 500);
-      yield* client.etcd.get(bytes('held'));
+      const renewal = { kind: 'lease_keep_alive', lease_keep_alive: { ID: lease } } as const;
+      const { status } = yield* client.etcd.call(renewal, { timeoutMs: 400 });
+      if (status === 'ok') yield* untilNextSecond(client, 500);
+      else yield* client.sleep(100);
     }
   },
 };
