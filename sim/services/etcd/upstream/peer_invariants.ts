@@ -15,6 +15,7 @@
  */
 import { bigEndian64, type ByteString, emptyByteString, fromBytes } from '../../../../core/base/bytes.ts';
 import { crc32c } from '../../../../core/base/crc32c.ts';
+import type { NodeId } from '../../../../core/base/ids.ts';
 import { getOrInsert } from '../../../../core/base/maps.ts';
 import {
   type AppMessage,
@@ -47,6 +48,8 @@ interface Leadership {
    * context is the id of a request, from any member.
    */
   readonly rounds: Map<ByteString, ByteString>;
+  /** By member id: the highest index that it has acknowledged. An id moves between machines with its disk. */
+  readonly acknowledged: Map<NodeId, number>;
 }
 
 /** The context of the vote requests in a leadership transfer. */
@@ -108,16 +111,18 @@ export class PeerInvariants {
       this.invariants.onLeader(from, term, () => inSnapshot);
     }
     if (term > (this.leaderships.get(from)?.term ?? 0))
-      this.leaderships.set(from, { term, rounds: new Map() });
+      this.leaderships.set(from, { term, rounds: new Map(), acknowledged: new Map() });
     if (type === MessageType.app) this.onAppend(from, message);
     if (type === MessageType.heartbeat) this.onHeartbeat(from, to, message);
   }
 
-  private onHeartbeat(leader: number, to: number, { term, commit, context }: HeartbeatMessage): void {
+  private onHeartbeat(leader: number, to: number, message: HeartbeatMessage): void {
+    const { term, commit, context } = message;
     const { ordering } = this.invariants;
     const leadership = this.leaderships.get(leader);
     // The message has waited in a queue since an earlier term.
     if (leadership?.term !== term) return;
+    ordering.onAppendResponse(leader, term, to, leadership.acknowledged.get(message.to) ?? 0);
     ordering.onCommitSent(leader, term, to, commit);
     if (context === emptyByteString) return;
     const { rounds } = leadership;
@@ -129,13 +134,13 @@ export class PeerInvariants {
     const { ordering } = this.invariants;
     const leadership = this.leaderships.get(leader);
     if (leadership === undefined) return;
-    const { term, rounds } = leadership;
+    const { term, rounds, acknowledged } = leadership;
     // A forwarded read has no term.
     if (message.type === MessageType.readIndex)
       ordering.onReadRequest(leader, term, from, message.context, this.votersOf(leader));
     if (message.term !== term) return;
     if (message.type === MessageType.appResp && !message.reject)
-      ordering.onAppendResponse(leader, term, from, message.index);
+      acknowledged.set(message.from, Math.max(acknowledged.get(message.from) ?? 0, message.index));
     if (message.type !== MessageType.heartbeatResp) return;
     const round = rounds.get(message.context);
     if (round !== undefined) ordering.onHeartbeatResponse(leader, term, from, round, this.votersOf(leader));

@@ -64,7 +64,7 @@ const voted = (term: number, vote: number): WalRecord => [
   encodeHardState({ term, vote: nodeId(vote), commit: 0 }),
 ];
 const addressed = (from: number, to: number, fields: object): Message =>
-  ({ ...fields, from: idOf(from), to: idOf(to) }) as Message;
+  ({ from: idOf(from), to: idOf(to), ...fields }) as Message;
 
 describe('a peer connection', () => {
   /** Feeds the bytes one at a time, and returns the messages. */
@@ -325,6 +325,17 @@ describe('the ordering invariants', () => {
     send(1, 2, heartbeat(2, 1));
     send(1, 3, heartbeat(2, 1));
     expect(violations()).toMatchObject([{ invariant: 'followerCommit', fields: { to: 'n3' } }]);
+  });
+
+  it('credit an acknowledgement to its member, whose disk may move to another machine', () => {
+    const { save, send, violations } = cluster();
+    send(1, 2, append(2, [0, 0], 0, 2));
+    save(2, logged(2, 1))();
+    send(2, 1, { ...ack(2, 1), from: idOf(3) });
+    send(1, 3, heartbeat(2, 1));
+    expect(violations()).toEqual([]);
+    send(1, 2, heartbeat(2, 1));
+    expect(violations()).toMatchObject([{ invariant: 'followerCommit', fields: { to: 'n2' } }]);
   });
 
   it('require a pre-vote before a campaign, except in a transfer', () => {
