@@ -131,7 +131,7 @@ export class FileSystem {
    * call.
    * @internal
    */
-  onWrite: ((path: string, offsetBytes: number, bytes: Uint8Array) => void) | null = null;
+  onWrite: ((path: string, offsetBytes: number, bytes: Uint8Array, file: VirtualFile) => void) | null = null;
   private readonly owner: FileSystemOwner;
   private readonly disk: VirtualDisk;
   private readonly tree: Tree;
@@ -303,7 +303,7 @@ export class FileSystem {
     const isShort = error === 'ENOSPC' && written.length > 0;
     if (error !== null && !isShort) throw new FileError(error, 'write');
     for (const mapping of node.mappings) mapping.show(written, start);
-    this.onWrite?.(diskPathOf(node), start, written);
+    this.onWrite?.(diskPathOf(node), start, written, node);
     const end = start + written.length;
     if (offset < 0) open.offset = end;
     open.written = [Math.min(start, open.written?.[0] ?? start), Math.max(end, open.written?.[1] ?? end)];

@@ -12,7 +12,6 @@
  * commits, each time against all entries since the last check. A disk that a fault has hit is not checked.
  */
 import { basename } from 'node:path/posix';
-import { equalBytes } from '../../../../core/base/bytes.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import type { Entry } from '../../../../core/raft/entry.ts';
 import { isStorageError } from '../../../../core/server/apply.ts';
@@ -126,17 +125,15 @@ export class DatabaseInvariants {
   }
 
   /** Called after each write of the process to a file. */
-  onWrite(path: string, offsetBytes: number, bytes: Uint8Array): void {
+  onWrite(file: VirtualFile, offsetBytes: number, bytes: Uint8Array): void {
     const { disk, number, name } = this.owner;
-    const file = path === dbPath && disk.faultsHit === 0 ? disk.fileAt(path) : null;
-    if (file === null) return;
+    // A database that a snapshot has replaced commits once more when it is closed, under its old path.
+    if (disk.faultsHit > 0 || file !== disk.fileAt(dbPath)) return;
     const wasUnsynced = this.isUnsynced;
-    this.isUnsynced = disk.isUnsynced(path);
+    this.isUnsynced = disk.isUnsynced(dbPath);
     this.writtenBytes += bytes.length;
     const meta = offsetBytes <= bytes.length ? decodeMeta(bytes, 0) : null;
     if (meta?.pageBytes !== bytes.length) return;
-    // A database that a snapshot has replaced keeps its path, and commits once more when it is closed.
-    if (!equalBytes(file.read(offsetBytes, bytes.length), bytes)) return;
     this.invariants.checkCounts.bootableDisk++;
     if (wasUnsynced) {
       const description = msg(

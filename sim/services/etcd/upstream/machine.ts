@@ -95,9 +95,9 @@ export class UpstreamMachine extends ProcessMachine implements EtcdMachine, Memb
     member.evidence.snapshotFiles = this.disk.list('member/snap').filter((name) => name.endsWith('.snap'));
     this.database.onStart();
     const { onWrite } = host.files;
-    host.files.onWrite = (path, offsetBytes, bytes) => {
-      onWrite?.(path, offsetBytes, bytes);
-      this.database.onWrite(path, offsetBytes, bytes);
+    host.files.onWrite = (path, offsetBytes, bytes, file) => {
+      onWrite?.(path, offsetBytes, bytes, file);
+      this.database.onWrite(file, offsetBytes, bytes);
     };
     host.onEnd((lostPower) => {
       this.failpoints.awakeNs = 0;

@@ -68,7 +68,7 @@ function scriptedMember() {
   };
   const write = (offset: number, data: Uint8Array): void => {
     disk.write(dbPath, offset, data);
-    database.onWrite(dbPath, offset, data);
+    database.onWrite(disk.fileAt(dbPath)!, offset, data);
   };
   const append = (data: Uint8Array, type: EntryType = EntryType.normal) =>
     log.add(makeEntry(2, ++index, type, data));
@@ -102,6 +102,15 @@ function scriptedMember() {
       const at = metaSlot(txid) * pageBytes;
       write(at, image.slice(at, at + pageBytes));
       sync(dbPath);
+    },
+    /** Writes the pages of a commit, and then the same meta page to a file that is no longer the database. */
+    commitToReplaced: (): void => {
+      const image = imageAt(index);
+      const { txid, pageBytes } = newestMeta(image);
+      write(0, image);
+      const at = metaSlot(txid) * pageBytes;
+      disk.write('replaced', 0, image);
+      database.onWrite(disk.fileAt('replaced')!, at, image.slice(at, at + pageBytes));
     },
     /** Writes the current state to a temporary file, which it renames to each of `paths`. */
     replace: (paths: string[], consistentIndex = index, isSynced = true): void => {
@@ -356,4 +365,13 @@ it('pages must be synced before their meta page, and a file before its rename', 
     { messageId: 'storage/commit-before-sync' },
     { messageId: 'storage/rename-before-sync' },
   ]);
+});
+
+it('does not take the last commit of a replaced database for one of its successor', () => {
+  const member = scriptedMember();
+  member.apply(put('a'));
+  member.commitToReplaced();
+  expect(member.violations()).toEqual([]);
+  member.commit(undefined, false);
+  expect(member.violations()).toMatchObject([{ messageId: 'storage/commit-before-sync' }]);
 });
