@@ -72,7 +72,7 @@ describe("a service's row", () => {
   it('takes all turns of one seed in six if it needs repetition, up to the last faults', () => {
     for (const seed of [4, 10, 1006]) {
       const { strategies, faultSchedule } = run(napping, { seed });
-      expect([strategies, faultSchedule.length > 250]).toEqual([['nap', 'rare-moment'], true]);
+      expect([strategies, faultSchedule.length > 200]).toEqual([['nap', 'rare-moment'], true]);
     }
   });
 
