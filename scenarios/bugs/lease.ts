@@ -67,7 +67,7 @@ const deposedLeaderRevokes: InjectedBug = {
         'another member became the leader': atEnd(({ services }) => services.etcd.facts.leaderTerms > 1),
       },
     },
-    seed: '1',
+    seed: '3',
     hunt: ['hung-leader'],
   },
 };
