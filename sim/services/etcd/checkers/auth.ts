@@ -119,6 +119,8 @@ export const authModel: Model<AuthState, AuthInput, AuthOutput> = {
     const denial = refusal(state, user, request);
     // Either error is right for a malformed request that the caller may not make.
     if (output === denial) return state;
+    // Upstream looks the caller up when it applies the request, and the user may be deleted by then.
+    if (output === 'userNotFound' && denial !== null && user !== null && !state.users.has(user)) return state;
     // Since etcd 3.7, any caller may ask whether auth is enabled.
     const required = request.kind === 'auth_status' ? null : denial;
     const found = malformed(request) ?? required ?? applyRequest(state, request);

@@ -158,3 +158,18 @@ it('lets any caller ask whether auth is enabled, as 3.7 does, and checks the res
   const statuses = [true, false].map((enabled) => ({ kind: 'auth_status', auth_status: { enabled } }));
   expect([...statuses, 'permissionDenied'].map(isAccepted)).toEqual([true, false, true]);
 });
+
+it('accepts "user name not found" for a caller only if that user does not exist', () => {
+  const base = realHistory(0, 1);
+  const verdictFor = (name: string): string => {
+    const id = base.length;
+    const times = { callNs: 2 * id, callSequence: 2 * id, returnNs: 2 * id + 1, returnSequence: 2 * id + 1 };
+    const input = { user: fromText(name), request: { kind: 'role_list', role_list: {} } };
+    const last = { ...base[0], ...times, id, input, outcome: { status: 'ok', output: 'userNotFound' } };
+    return isInOrder([...base, last as AuthOperation], { stepsMax }).verdict;
+  };
+  expect([verdictFor('deleted') === 'linearizable', verdictFor('root') === 'linearizable']).toEqual([
+    true,
+    false,
+  ]);
+});
