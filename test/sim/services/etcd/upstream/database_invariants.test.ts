@@ -68,7 +68,7 @@ function scriptedMember() {
   };
   const write = (offset: number, data: Uint8Array): void => {
     disk.write(dbPath, offset, data);
-    database.onWrite(disk.fileAt(dbPath)!, offset, data);
+    database.onWrite(disk.fileAt(dbPath) ?? expect.unreachable(), offset, data);
   };
   const append = (data: Uint8Array, type: EntryType = EntryType.normal) =>
     log.add(makeEntry(2, ++index, type, data));
@@ -110,7 +110,7 @@ function scriptedMember() {
       write(0, image);
       const at = metaSlot(txid) * pageBytes;
       disk.write('replaced', 0, image);
-      database.onWrite(disk.fileAt('replaced')!, at, image.slice(at, at + pageBytes));
+      database.onWrite(disk.fileAt('replaced') ?? expect.unreachable(), at, image.slice(at, at + pageBytes));
     },
     /** Writes the current state to a temporary file, which it renames to each of `paths`. */
     replace: (paths: string[], consistentIndex = index, isSynced = true): void => {
