@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { compareStrings } from '../../core/base/bytes.ts';
 import { packageRoot } from '../../core/host/package_root.ts';
 import { RandomStream } from '../../sim/world/random.ts';
-import { directoryIn } from '../speed/verdict/checkouts.mjs';
+import { pathIn } from '../speed/verdict/checkouts.mjs';
 
 export const root = fileURLToPath(packageRoot);
 
@@ -46,9 +46,7 @@ export interface SampledMutant extends Mutant {
 export const sourceOf = (file: string): string => readFileSync(join(root, file), 'utf8');
 
 export function directedMutants(checkout = root): readonly Mutant[] {
-  return JSON.parse(
-    readFileSync(join(directoryIn(checkout, 'bench/mutants'), 'directed.json'), 'utf8'),
-  ) as Mutant[];
+  return JSON.parse(readFileSync(pathIn(checkout, 'bench/mutants/directed.json'), 'utf8')) as Mutant[];
 }
 
 /** The mutators to use. The others change only strings or produce code that would not type-check. */

@@ -50,7 +50,12 @@ import { parseShard, readResults, resultsFileName, ResultsWriter } from '../../s
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
 import { recordPass } from '../../sim/files/passed_runs.ts';
 import { describeNames } from '../../sim/trace/fingerprint.ts';
-import { fingerprintsIn, type ResultsFile, type SessionLine } from '../../sim/search/swarm_results.ts';
+import {
+  fingerprintsIn,
+  type ResultsFile,
+  type SessionLine,
+  type UnstampedSession,
+} from '../../sim/search/swarm_results.ts';
 import { storedFormats } from '../../sim/base/stored_formats.ts';
 import type { RunSettings } from '../../sim/pool/worker_pool.ts';
 import { createExclusively, writeRunFiles } from '../../sim/files/run_files.ts';
@@ -481,7 +486,7 @@ async function runSession(
   return { interrupted: stop.requested, confirmed: [...reported.values()] };
 }
 
-function sessionLine(options: SwarmOptions): SessionLine {
+function sessionLine(options: SwarmOptions): UnstampedSession {
   const { settings, knownFailuresPath, scenarios, goalRuns, plan, timeMs, singleFaults } = options;
   const sources = [...scenarios].flatMap(([name, { scenario, address }]) => {
     const { env } = scenario.origin;
@@ -515,7 +520,10 @@ function sessionLine(options: SwarmOptions): SessionLine {
  * Reads the existing results file, or returns null if there is none. Throws UsageError if it exists without
  * `--resume`, or was written with different settings or code.
  */
-function earlierResults({ file, resume, scenarios }: SwarmOptions, session: SessionLine): ResultsFile | null {
+function earlierResults(
+  { file, resume, scenarios }: SwarmOptions,
+  session: UnstampedSession,
+): ResultsFile | null {
   if (!existsSync(file) || statSync(file).size === 0) return null;
   const found = readResults(file);
   if (!resume) {

@@ -10,7 +10,7 @@ import {
   ResultsError,
   type ResultsFile,
   type RunLine,
-  type SessionLine,
+  type UnstampedSession,
   type ResultsLine,
 } from '../search/swarm_results.ts';
 import { failureReason, writeError } from './errors.ts';
@@ -78,7 +78,7 @@ export class ResultsWriter {
   private readonly fingerprints: Map<string, FingerprintUnion>;
   private readonly checkedBefore = new Map<string, SwarmResult['checked']>();
 
-  constructor(path: string, session: SessionLine, wholeBytes: number) {
+  constructor(path: string, session: UnstampedSession, wholeBytes: number) {
     this.path = path;
     this.fingerprints = fingerprintsIn([{ sessions: [session], results: [] }]);
     try {

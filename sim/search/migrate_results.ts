@@ -42,14 +42,19 @@ export function migrateResult(value: unknown): unknown {
   };
 }
 
-/** Completes the early sessions of a file, which named neither their scenarios nor the code of those. */
+/**
+ * Completes the early sessions of a file, which lack their scenarios, the code and sizes of those, and a
+ * stamp. No directory has the empty stamp.
+ */
 export function migrateSessions<Session extends { readonly sources: object }>(
   sessions: readonly Session[],
   results: readonly { readonly scenario: string; readonly canary: boolean }[],
 ): Session[] {
   const ran = new Set(results.filter(({ canary }) => !canary).map(({ scenario }) => scenario));
   return sessions.map((session) => ({
+    stamp: '',
     fingerprints: {},
+    defaults: {},
     scenarios: [...new Set([...Object.keys(session.sources), ...ran])],
     ...session,
   }));

@@ -37,11 +37,11 @@ export interface SessionLine {
   /** detcd's version, for reports. */
   readonly build: string;
   /** Identifies the directory in which it was written, which a copy does not share (see `stampOf`). */
-  readonly stamp?: string;
+  readonly stamp: string;
   /** By scenario name: the fingerprint that is known before any run. */
   readonly fingerprints: Readonly<Record<string, Fingerprint>>;
   /** By scenario name: its own sizes, which a reproduce command omits. */
-  readonly defaults?: Readonly<Record<string, ScenarioSizes>>;
+  readonly defaults: Readonly<Record<string, ScenarioSizes>>;
   /** Overrides of the scenarios' sizes. */
   readonly members?: number;
   readonly clients?: number;
@@ -69,6 +69,9 @@ export interface SessionLine {
   /** By scenario name: the number of its first seed's single faults. Set if the session tries any. */
   readonly singleFaults?: Readonly<Record<string, number>>;
 }
+
+/** A header before its file is known. */
+export type UnstampedSession = Omit<SessionLine, 'stamp'>;
 
 export interface SessionSource {
   readonly path: string;
@@ -182,7 +185,7 @@ const lineSchema = z.discriminatedUnion('kind', [
  * can tell whether all runs tested the same code. Canaries, which only test the checkers, do not count.
  */
 export function fingerprintsIn(
-  files: readonly Pick<ResultsFile, 'sessions' | 'results'>[],
+  files: readonly { sessions: readonly UnstampedSession[]; results: readonly SwarmResult[] }[],
 ): Map<string, FingerprintUnion> {
   const unions = new Map<string, FingerprintUnion>();
   const add = (name: string, added: Fingerprint | undefined): void => {
@@ -201,7 +204,7 @@ export function fingerprintsIn(
 export function withVariantLabel(file: ResultsFile): ResultsFile {
   const label = file.sessions[0]?.variant?.label;
   if (label === undefined) return file;
-  const renamed = <Value>(byName: Readonly<Record<string, Value>> = {}): Record<string, Value> =>
+  const renamed = <Value>(byName: Readonly<Record<string, Value>>): Record<string, Value> =>
     Object.fromEntries(Object.values(byName).map((value) => [label, value]));
   return {
     ...file,

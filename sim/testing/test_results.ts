@@ -10,7 +10,7 @@ import { UsageError } from '../base/usage_error.ts';
 import type { SwarmResult } from '../search/swarm.ts';
 import type { TestedCode } from '../load/fingerprint.ts';
 import type { Fingerprint } from '../trace/fingerprint.ts';
-import { fingerprintsIn, type SessionLine } from '../search/swarm_results.ts';
+import { fingerprintsIn, type SessionLine, type UnstampedSession } from '../search/swarm_results.ts';
 import { createViolation } from '../trace/violation.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
 import { claimDirectory } from '../files/run_files.ts';
@@ -28,7 +28,7 @@ export interface TestResultsOptions {
   readonly code: TestedCode;
   /** Called with the names of what has changed, if the test cannot resume because of that. */
   readonly onChanged: (names: readonly string[]) => void;
-  readonly session: Omit<SessionLine, 'sources' | 'scenarios' | 'fingerprints'>;
+  readonly session: Omit<UnstampedSession, 'sources' | 'scenarios' | 'fingerprints' | 'defaults'>;
   /** Whether to take over the passes of an earlier run of the same code and shard. */
   readonly resumes: boolean;
 }
@@ -129,7 +129,7 @@ export class TestResults {
   }
 
   /** Takes over the passes in a file if they still apply, and then returns their fingerprint. */
-  private resume(path: string, session: SessionLine, own: Fingerprint): Fingerprint | undefined {
+  private resume(path: string, session: UnstampedSession, own: Fingerprint): Fingerprint | undefined {
     const { scenario, code, onChanged } = this.options;
     const earlier = ignoringErrors(() => readResults(path));
     if (earlier === undefined) return undefined;

@@ -14,9 +14,10 @@ export interface Activity {
   readonly faults: Readonly<Record<string, number>>;
   /** The families whose faults were injected, but all reached nothing. Absent if there are none. */
   readonly idleFaults?: readonly string[];
-  /** The names of the machines, and the number of those faults on each. Absent in files from older builds. */
-  readonly machines?: readonly string[];
-  readonly tries?: readonly FaultTries[];
+  /** The names of the machines. */
+  readonly machines: readonly string[];
+  /** The faults that reached something, by family and machine. */
+  readonly tries: readonly FaultTries[];
   /** Whether the scenario's nemesis is meant to inject faults. */
   readonly expectsFaults: boolean;
   readonly reads: readonly PropertyRead[];

@@ -21,10 +21,11 @@ export interface EarlyActivity {
 }
 
 /** Returns an activity in today's form, not yet validated. One that has this form already is unchanged. */
-export function migrateActivity({ impacts, tests, ...activity }: EarlyActivity): object {
+export function migrateActivity({ impacts = [], tests, ...activity }: EarlyActivity): object {
   return {
+    machines: [],
+    tries: impacts.map((impact) => impact.slice(0, 3)),
     ...activity,
-    ...(impacts && { tries: impacts.map((impact) => impact.slice(0, 3)) }),
     ...(tests && {
       tests: tests.map((file) => ({
         ...file,

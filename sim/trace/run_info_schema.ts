@@ -85,8 +85,8 @@ export const exercisedSchema = z.record(
 export const activitySchema = z.object({
   faults: z.record(name, count),
   idleFaults: z.optional(arrayOf(name)),
-  machines: z.optional(arrayOf(text)),
-  tries: z.optional(arrayOf(z.tuple([name, text.nullable(), count]))),
+  machines: arrayOf(text),
+  tries: arrayOf(z.tuple([name, text.nullable(), count])),
   expectsFaults: flag,
   exercised: exercisedSchema.optional(),
   properties: z.optional(arrayOf(text)),

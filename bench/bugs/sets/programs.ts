@@ -7,7 +7,7 @@ import type { Service } from '../../../sim/run/scenario/service.ts';
 import { hasGo } from '../../../sim/runtimes/go/toolchain.ts';
 import { hasEngine } from '../../../sim/runtimes/posix/engine.ts';
 import { caseNames, deepCaseNames, replicatedCaseNames } from '../programs/cases.mjs';
-import { directoryIn, projectOf } from '../../speed/verdict/checkouts.mjs';
+import { pathIn, projectOf } from '../../speed/verdict/checkouts.mjs';
 import { install, root } from '../../../tools/setup.mjs';
 import { newPath } from '../../speed/verdict/measure.mjs';
 import {
@@ -30,7 +30,7 @@ function prepareServices(services: readonly Service[]): void {
 
 /** Returns the checkout's own directory of programs, with their dependencies installed. */
 function installPrograms({ checkout }: CaseContext): string {
-  const folder = directoryIn(checkout, 'bench/bugs/programs');
+  const folder = pathIn(checkout, 'bench/bugs/programs');
   install(folder);
   return folder;
 }
@@ -60,9 +60,7 @@ function caseOf(name: string, isScripted: boolean, folderOf = installPrograms): 
       };
       // The name determines the random draws, which a replay must keep.
       const twinFile = writeScenario('...bug.variant(true), name: bug.default.name');
-      const hasSingleFaults = existsSync(
-        join(directoryIn(checkout, 'sim/faults/strategies'), 'single_faults.ts'),
-      );
+      const hasSingleFaults = existsSync(join(pathIn(checkout, 'sim/faults/strategies'), 'single_faults.ts'));
       return {
         singleFaults: hasSingleFaults && !isScripted && suitsSingleFaults(buggy) ? singleFaultsDefault : 0,
         buggy: simulate({ file: writeScenario('...bug.variant(false)'), twinFile }),

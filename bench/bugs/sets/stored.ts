@@ -16,7 +16,7 @@ import { baseSeedOf, singleFaultOf } from '../../../sim/base/seed.ts';
 import { failuresPathOf, hasSteps, readFailures } from '../../../sim/testing/failures_file.ts';
 import { caseNames, sets } from '../programs/cases.mjs';
 import { edits } from '../programs/edits.mjs';
-import { directoryIn } from '../../speed/verdict/checkouts.mjs';
+import { pathIn } from '../../speed/verdict/checkouts.mjs';
 import { install, root } from '../../../tools/setup.mjs';
 import { measure, newPath } from '../../speed/verdict/measure.mjs';
 import {
@@ -42,7 +42,7 @@ class Project {
   readonly folder = newPath();
 
   constructor(checkout: string, name: string, options: object, needsSettings = false) {
-    const programs = directoryIn(checkout, 'bench/bugs/programs');
+    const programs = pathIn(checkout, 'bench/bugs/programs');
     install(programs);
     for (const each of [...sets, 'shared.mjs'])
       cpSync(join(programs, each), join(this.folder, each), { recursive: true });

@@ -42,17 +42,17 @@ export function projectOf(checkout) {
 /** The places in which an older commit has what a benchmark reads from it. */
 const olderPaths = {
   'bench/bugs/programs': 'tools/bugs',
-  'bench/mutants': 'test/mutants',
+  'bench/mutants/directed.json': 'test/mutants/by_hand.json',
   'sim/faults/strategies': 'sim/faults',
 };
 
 /**
- * Returns the path of a directory in a checkout of any commit.
+ * Returns the path of a file or directory in a checkout of any commit.
  * @param {string} checkout
- * @param {keyof typeof olderPaths} directory
+ * @param {keyof typeof olderPaths} path
  */
-export const directoryIn = (checkout, directory) =>
-  join(checkout, existsSync(join(checkout, directory)) ? directory : olderPaths[directory]);
+export const pathIn = (checkout, path) =>
+  join(checkout, existsSync(join(checkout, path)) ? path : olderPaths[path]);
 
 /**
  * Measures each checkout in turn. The order depends on `turn`, so that neither always goes first.

@@ -15,7 +15,7 @@ import type { CheckReport } from '../scenario/service.ts';
 import { ScriptClients } from '../workload/clients.ts';
 
 /** Returns the run's faults, reads and operations. `modelReport` is that of the scenario's `model`. */
-export function activityOf(run: RunParts, modelReport: CheckReport): Activity {
+export function activityOf(run: RunParts, modelReport: CheckReport): Omit<Activity, 'machines' | 'tries'> {
   const unexercised = modelReport.checks.find(({ status }) => status === 'not exercised');
   const { world, injector } = run;
   const { scenario } = run.request;

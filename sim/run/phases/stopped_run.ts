@@ -4,7 +4,7 @@ import { fitsMemory, type RunInfo } from '../../trace/run_info.ts';
 import type { CheckResult, Property } from '../../trace/violation.ts';
 import { noSpin } from '../machines/spin.ts';
 import { rootCauseFirst } from '../verdict/root_cause.ts';
-import { activityOf } from './activity.ts';
+import { activityOf, triesOf } from './activity.ts';
 import { describeSoFar } from './description.ts';
 import { describeMemoryUse } from './memory_use.ts';
 import type { RunParts } from './parts.ts';
@@ -64,6 +64,13 @@ function describeKnownSpin(run: RunParts, soFar: RunInfo): RunInfo {
   return {
     ...soFar,
     verdict: { ...soFar.verdict, checks },
-    activity: { faults, expectsFaults, reads: [], operations: [], properties: [noSpin.id] },
+    activity: {
+      faults,
+      ...triesOf(run, soFar),
+      expectsFaults,
+      reads: [],
+      operations: [],
+      properties: [noSpin.id],
+    },
   };
 }

@@ -141,7 +141,7 @@ export function withoutUnsimulated(verdict: Verdict): Verdict {
  */
 export function markVacuousChecks(
   verdict: Verdict,
-  activity: Activity,
+  activity: Pick<Activity, 'operations'>,
   reasons: readonly InconclusiveReason[],
 ): CheckResult[] {
   const emptyReads = findEmptyReads([activity]);

@@ -17,7 +17,15 @@ function runOf(steps: string, mustEnd: StartedItem['mustEnd'] = 'in some run') {
     items.add(item);
     if (step === key) items.end(item);
   }
-  const activity = { faults: {}, expectsFaults: false, reads: [], operations: [], ...items.summarize() };
+  const activity = {
+    faults: {},
+    machines: [],
+    tries: [],
+    expectsFaults: false,
+    reads: [],
+    operations: [],
+    ...items.summarize(),
+  };
   return { scenario: 'a', seed: '1', activity };
 }
 

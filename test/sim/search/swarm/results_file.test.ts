@@ -16,6 +16,8 @@ import { campaignResults } from '../../../../sim/report/results_tally.ts';
 import { resultsIn } from '../../report/saved_page.ts';
 
 const session: SessionLine = {
+  stamp: '',
+  defaults: {},
   kind: 'detcd swarm',
   version: 2,
   build: '0.1.0',
