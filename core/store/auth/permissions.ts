@@ -141,7 +141,8 @@ function intervalOf(range: KeyRange): Interval {
   return { low: range.key, high: `${range.key}\0` as ByteString };
 }
 
-function isEmptyInterval({ low, high }: Interval): boolean {
+/** Whether the interval ends at or before its start, and so has no key. */
+export function isEmptyInterval({ low, high }: Interval): boolean {
   return high !== null && high <= low;
 }
 

@@ -141,7 +141,7 @@ export function withoutUnsimulated(verdict: Verdict): Verdict {
  */
 export function markVacuousChecks(
   verdict: Verdict,
-  activity: Pick<Activity, 'operations'>,
+  activity: Activity,
   reasons: readonly InconclusiveReason[],
 ): CheckResult[] {
   const emptyReads = findEmptyReads([activity]);
@@ -235,7 +235,7 @@ function statusOf(id: string, idsByStatus: NonNullable<VerdictFacts['checks']>):
 /** Adds the kinds of operation that never succeeded to the result of a model that had nothing to check. */
 export function withFailedKinds(
   verdict: Verdict,
-  activity: Activity,
+  activity: Pick<Activity, 'operations'>,
   uncheckedModelIds: readonly string[] = [],
 ): Verdict {
   const causes = findFailedKinds([activity]).map(messageOf);

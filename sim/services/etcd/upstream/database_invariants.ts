@@ -28,7 +28,13 @@ import { openDatabase } from '../cluster/offline.ts';
 import { describeLostCompaction, findMismatch } from '../invariants/backend_invariants.ts';
 import type { InvariantName, Invariants } from '../invariants/invariants.ts';
 import { unreadableIn } from '../invariants/ordering_invariants.ts';
-import { compactRevisionOf, replay, type Step, storedRevisionOf } from './database_replay.ts';
+import {
+  compactRevisionOf,
+  type Comparison,
+  replay,
+  type Step,
+  storedRevisionOf,
+} from './database_replay.ts';
 
 /** The checks read at most this many bytes of a database for each byte that its member writes to it. */
 const readBytesPerWrittenByte = 16;
@@ -75,6 +81,7 @@ export interface DatabaseOwner {
 
 /** The database after one commit. */
 interface CommittedState {
+  readonly bytes: Uint8Array;
   readonly backend: Backend;
   readonly index: number;
   readonly finishedRevision: number;
@@ -216,11 +223,12 @@ export class DatabaseInvariants {
     try {
       // bbolt grows the file ahead of its pages.
       const { highWater, pageBytes } = newestMeta(file.read(0, Math.min(file.size, metasBytesMax)));
-      const backend = openDatabase(file.read(0, Math.min(file.size, highWater * pageBytes)));
+      const bytes = file.read(0, Math.min(file.size, highWater * pageBytes));
+      const backend = openDatabase(bytes);
       const consistentIndex = new ConsistentIndex();
       loadPosition(consistentIndex, backend);
       const finishedRevision = compactRevisionOf(backend, finishedCompactKey);
-      return { backend, index: consistentIndex.position.index, finishedRevision };
+      return { bytes, backend, index: consistentIndex.position.index, finishedRevision };
     } catch (error) {
       if (!isStorageError(error)) throw error;
       return error.message;
@@ -250,26 +258,37 @@ export class DatabaseInvariants {
     const { invariants } = this;
     const { number, name: member, config } = this.owner;
     const step = this.log.stepOf(before.index, index);
-    const comparison = step && replay(before.backend, step, backend, config);
-    if (comparison === null) return;
+    if (step === null) return;
+    const mismatchOf = ({ stored, expected }: Comparison): StructuredMessage | null =>
+      findMismatch(
+        [
+          () => msg('audit/backend-at-entry', "{member}'s backend at entry {index}", { member, index }),
+          stored,
+        ],
+        [
+          () =>
+            msg('audit/replayed-backend', 'the result of applying the log to its state at entry {before}', {
+              before: before.index,
+            }),
+          expected,
+        ],
+      );
+    // The first outcome uses up the backend that is open already.
+    const unused = [before.backend];
+    let reported: { mismatch: StructuredMessage | null; overcompacted: number | null } | undefined;
+    for (const each of replay(() => unused.pop() ?? openDatabase(before.bytes), step, backend, config)) {
+      if (each === null) return;
+      const mismatch = mismatchOf(each);
+      if (reported === undefined || mismatch === null)
+        reported = { mismatch, overcompacted: each.overcompacted };
+      if (mismatch === null) break;
+    }
+    if (reported === undefined) return;
+    const { mismatch, overcompacted } = reported;
     invariants.checkCounts.stateMachineSafety++;
-    const mismatch = findMismatch(
-      [
-        () => msg('audit/backend-at-entry', "{member}'s backend at entry {index}", { member, index }),
-        comparison.stored,
-      ],
-      [
-        () =>
-          msg('audit/replayed-backend', 'the result of applying the log to its state at entry {before}', {
-            before: before.index,
-          }),
-        comparison.expected,
-      ],
-    );
     if (mismatch !== null) invariants.violate('stateMachineSafety', mismatch, [number]);
     const compactRevision = compactRevisionOf(backend, scheduledCompactKey);
     if (compactRevision > 0) invariants.checkCounts.keptRevisions++;
-    const { overcompacted } = comparison;
     if (overcompacted !== null) invariants.local.onReadChanged(number, overcompacted, overcompacted);
   }
 }

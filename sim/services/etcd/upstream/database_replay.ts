@@ -6,15 +6,10 @@
  *     entry 41                revoke lease 7
  *     database at entry 41    lease 7, change 12.0, change 13.0      violation: the lease is still stored
  *
- * It compares the changes of keys, the compacted revision, leases, users, roles, alarms and members.
+ * It compares the changes of keys, the compacted revision, leases, users, roles, alarms and members. If a
+ * correct member may reject an entry (entry_effect.ts), the step has one outcome with its effect and one without.
  */
 import type { InternalRaftRequest } from '../../../../core/api/raft_request.ts';
-import {
-  type ClientRequest,
-  isAuthRequest,
-  isRequestOp,
-  validateRequest,
-} from '../../../../core/api/rpcs.ts';
 import {
   type ByteString,
   emptyByteString,
@@ -27,15 +22,9 @@ import { ProtobufReader } from '../../../../core/base/protobuf.ts';
 import { type Entry, EntryType } from '../../../../core/raft/entry.ts';
 import { ConfChangeType } from '../../../../core/raft/membership.ts';
 import { decodeConfChange } from '../../../../core/raft/wire.ts';
-import {
-  applyV3,
-  checkPermission,
-  entryRequests,
-  growthBytes,
-  isBlockedByNoSpace,
-} from '../../../../core/server/apply.ts';
+import { entryRequests } from '../../../../core/server/apply.ts';
 import type { MemberConfig } from '../../../../core/server/config.ts';
-import { clusterVersionName, type MemberState, Membership } from '../../../../core/server/state.ts';
+import { clusterVersionName, Membership } from '../../../../core/server/state.ts';
 import type { Backend } from '../../../../core/storage/backend/backend.ts';
 import { Buckets } from '../../../../core/storage/backend/bucket_names.ts';
 import { readCompactRevision, scheduledCompactKey } from '../../../../core/store/mvcc/compaction.ts';
@@ -44,11 +33,12 @@ import { parseRaftAttributes } from '../../../../core/store/v2/membership_keys.t
 import { formatRecord } from '../../../base/format_values.ts';
 import { loadState } from '../cluster/offline.ts';
 import { type Inventory, storedIn } from '../invariants/backend_invariants.ts';
+import { applyRequest } from './entry_effect.ts';
 
 /** The records of one bucket, in the order of their keys. */
 type Records = Map<ByteString, Uint8Array>;
 
-/** The result of `replay`. */
+/** The comparison of one outcome of a step. */
 export interface Comparison {
   /** The contents of the second state, without the changes of keys that are as expected. */
   readonly stored: Inventory;
@@ -65,48 +55,75 @@ export interface Step {
   readonly entries: readonly Entry[];
 }
 
+/** The most outcomes of one step that are compared. Each one costs a copy of the database. */
+const outcomesMax = 32;
+
 /**
- * Applies a step to `before`, which it uses up, and compares the result with `after`. Returns null if the log
- * does not decide the result.
+ * Applies a step to the first state, and compares each outcome that the log allows with `after`. `open` returns
+ * a new copy of the first state. It yields null for outcomes that it cannot compute.
  */
-export function replay(before: Backend, step: Step, after: Backend, config: MemberConfig): Comparison | null {
-  const checkpointsPersist = config.persistLeaseCheckpoints || !isOf35(before);
-  const state = loadState(before, {
-    ...config,
-    leaseCheckpoints: true,
-    persistLeaseCheckpoints: checkpointsPersist,
-  });
-  const membership = readMembership(before, config.ids);
-  for (const entry of step.entries) {
-    if (entry.type === EntryType.confChange) applyChange(membership, entry, config);
-    const read = requestOf(entry);
-    if (read !== null && !applyRequest(state, read, entry.index)) return null;
+export function* replay(
+  open: () => Backend,
+  step: Step,
+  after: Backend,
+  config: MemberConfig,
+): Generator<Comparison | null> {
+  /** For each outcome, the ascending indexes of the entries that are rejected in it. */
+  const outcomes: number[][] = [[]];
+  for (const rejected of outcomes) {
+    if (rejected === outcomes[outcomesMax]) return yield null;
+    const before = open();
+    const state = loadState(before, {
+      ...config,
+      leaseCheckpoints: true,
+      persistLeaseCheckpoints: config.persistLeaseCheckpoints || !isOf35(before),
+    });
+    const membership = readMembership(before, config.ids);
+    for (const entry of step.entries) {
+      const { index } = entry;
+      if (entry.type === EntryType.confChange) applyChange(membership, entry, config);
+      const read = rejected.includes(index) ? null : requestOf(entry);
+      const effect = read && applyRequest(state, read, index);
+      if (effect === 'unknown') return yield null;
+      if (effect === 'optional' && index > (rejected.at(-1) ?? 0)) outcomes.push([...rejected, index]);
+    }
+    yield compare(before, membership, step, after, config.ids);
   }
+}
+
+/** Compares the result of a step, which is `replayed` with the members of `membership`, with `after`. */
+function compare(
+  replayed: Backend,
+  membership: Membership,
+  step: Step,
+  after: Backend,
+  ids: NodeIdTable,
+): Comparison {
   // Upstream stores each checkpoint of an entry separately, so a commit can fall between two of them.
   const isSplit = [step.previous, step.entries.at(-1)].some((entry) => {
     const request = entry && requestOf(entry)?.request;
     return request?.kind === 'lease_checkpoint' && request.lease_checkpoint.checkpoints.length > 1;
   });
-  const persistLeaseCheckpoints = !isSplit && isOf35(before) === isOf35(after);
+  const persistLeaseCheckpoints = !isSplit && isOf35(replayed) === isOf35(after);
   const inventoryOf = (backend: Backend, members: Membership): Inventory => [
     `the compacted revision ${compactRevisionOf(backend, scheduledCompactKey)}`,
     ...storedIn(backend, { persistLeaseCheckpoints }),
-    ...members.removed().map((id) => `the removed member ${config.ids.foreign(id).toString(16)}`),
+    ...members.removed().map((id) => `the removed member ${ids.foreign(id).toString(16)}`),
     ...members
       .list()
       .map(
         ({ id, isLearner, peerUrls }) =>
-          `${isLearner ? 'learner' : 'voter'} ${config.ids.foreign(id).toString(16)} (peers: ${peerUrls.join()})`,
+          `${isLearner ? 'learner' : 'voter'} ${ids.foreign(id).toString(16)} (peers: ${peerUrls.join()})`,
       ),
   ];
   const changes = compareChanges(
     recordsOf(after, Buckets.key),
-    recordsOf(before, Buckets.key),
-    compactRevisionOf(before, scheduledCompactKey),
+    recordsOf(replayed, Buckets.key),
+    compactRevisionOf(replayed, scheduledCompactKey),
   );
   return {
-    stored: [...changes.stored, ...inventoryOf(after, readMembership(after, config.ids))],
-    expected: [...changes.expected, ...inventoryOf(before, membership)],
+    stored: [...changes.stored, ...inventoryOf(after, readMembership(after, ids))],
+    expected: [...changes.expected, ...inventoryOf(replayed, membership)],
     overcompacted: changes.overcompacted,
   };
 }
@@ -129,33 +146,6 @@ export function storedRevisionOf(backend: Backend): number {
 function requestOf(entry: Entry): InternalRaftRequest | null {
   const read = entry.type === EntryType.normal && entry.data.length > 0 ? entryRequests.of(entry) : null;
   return read?.kind === 'v3' ? read : null;
-}
-
-/** Returns false if releases differ in the request's effect, or if a known issue changes it. */
-function applyRequest(state: MemberState, { header, request }: InternalRaftRequest, index: number): boolean {
-  // Only newer releases count the puts of nested txns when they enforce this alarm.
-  if (state.alarms.has('NOSPACE') && growthBytes(request) > 0 && !isBlockedByNoSpace(request)) return false;
-  // detcd's state machine relies on a validation before the proposal. Upstream rejects some such requests
-  // only when it applies them, such as an invalid permission, and executes others (etcd-16380).
-  const asSent = request as ClientRequest;
-  if (validateRequest(asSent, Infinity) !== null) return false;
-  // etcd-repeated-grant: upstream neither orders nor finds permissions that have the same key.
-  if (request.kind === 'role_grant_permission') {
-    const { name, perm } = request.role_grant_permission;
-    const granted = state.auth.records.roles.get(name)?.keyPermission ?? [];
-    const others = granted.filter(({ key, range_end: end }) => key !== perm?.key || end !== perm.range_end);
-    if (new Set([perm?.key, ...others.map(({ key }) => key)]).size <= others.length) return false;
-  }
-  // `applyV3` checks the permissions that all releases check, and `checkPermission` those that any does.
-  const { username, auth_revision: revision = 0 } = header;
-  const user = username === undefined ? null : { username, revision };
-  const mayBeDenied =
-    (isRequestOp(request) || isAuthRequest(asSent) || request.kind === 'lease_revoke') &&
-    checkPermission(state, user, asSent) !== null;
-  // Only newer releases let root revoke a lease although users or roles have changed since the proposal.
-  if (mayBeDenied && request.kind === 'lease_revoke' && state.auth.checkAdmin(user) === null) return false;
-  const response = applyV3(state, header, request, { index, nowNs: 0, isAwaited: false });
-  return !mayBeDenied || response.kind === 'error';
 }
 
 function applyChange(membership: Membership, entry: Entry, { ids, learnersMax }: MemberConfig): void {

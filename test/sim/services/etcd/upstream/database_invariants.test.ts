@@ -202,7 +202,60 @@ describe('the state at a commit', () => {
     commit();
     skip(txn(put('a')));
     commit();
-    expect([violations(), counts.stateMachineSafety]).toEqual([[], 1]);
+    expect([violations(), counts.stateMachineSafety]).toEqual([[], 2]);
+  });
+
+  describe('with a user that may access all keys from a', () => {
+    const [root, user] = [bytes('root'), bytes('u')];
+    const header = { ID: 1, username: user, auth_revision: 7 };
+    const txn = (key: string, end: string): RaftRequest => ({
+      kind: 'txn',
+      txn: {
+        compare: [],
+        success: [put(key) as RequestOp],
+        failure: [{ kind: 'range', range: { key: bytes('f'), range_end: bytes(end) } }],
+      },
+    });
+    /** Logs each request, and applies those that are marked. */
+    function check(...requests: [RaftRequest, isApplied: boolean][]) {
+      const member = scriptedMember();
+      const perm = { permType: 'READWRITE', key: bytes('a'), range_end: bytes('\0') } as const;
+      member.apply(
+        { kind: 'role_add', role_add: { name: user } },
+        { kind: 'role_grant_permission', role_grant_permission: { name: user, perm } },
+        ...[root, user].flatMap((name): RaftRequest[] => [
+          { kind: 'user_add', user_add: { name, options: { no_password: true } } },
+          { kind: 'user_grant_role', user_grant_role: { user: name, role: name } },
+        ]),
+        { kind: 'auth_enable', auth_enable: {} },
+      );
+      member.commit();
+      for (const [request, isApplied] of requests)
+        member.applyAs(header, isApplied ? header : { ID: 1 }, request);
+      member.commit();
+      return { violations: member.violations().length, compared: member.counts.stateMachineSafety - 1 };
+    }
+
+    it.for([
+      [true, true],
+      [true, false],
+      [false, true],
+      [false, false],
+    ] as const)('may have or lack each txn with an empty range: %s, %s', ([first, second]) => {
+      expect(check([txn('a', 'b'), first], [txn('b', 'b'), second])).toEqual({ violations: 0, compared: 1 });
+    });
+
+    it('must have any other txn, even in the same commit', () => {
+      expect(check([txn('a', 'g'), true])).toEqual({ violations: 0, compared: 1 });
+      expect(check([txn('a', 'g'), false])).toEqual({ violations: 1, compared: 1 });
+      expect(check([txn('a', 'b'), false], [txn('b', 'g'), false])).toEqual({ violations: 1, compared: 1 });
+    });
+
+    it('is not compared if the commit has too many outcomes', () => {
+      const rejected = Array.from({ length: 6 }, (): [RaftRequest, boolean] => [txn('a', 'b'), false]);
+      expect(check(...rejected.slice(1))).toEqual({ violations: 0, compared: 1 });
+      expect(check(...rejected)).toEqual({ violations: 0, compared: 0 });
+    });
   });
 
   it('may lack an invalid permission, which upstream rejects only when it applies the entry', () => {
