@@ -35,9 +35,6 @@ const mustPause = 2;
 const pending = 0xffff;
 /** The flags of `simClassifyCall` in overlay/points.go. */
 const Caller = { isOwn: 1, isFixed: 2 } as const;
-/** A context's `Err` is an atomic load, on which a loop may spin. */
-const isAtomic = (name: string): boolean =>
-  /^(?:sync\/atomic\.|sync\.\(\*Map\)\.|context\..*\.Err$)/.test(name);
 
 const billion = 1_000_000_000n;
 /** Deadlines this close count as the same. Go adds a little to each (see overlay/clock.go). */
@@ -175,7 +172,7 @@ export class GoScheduler {
       preempt: (sp: number) => this.preempt(sp),
       observe: (sp: number) => this.observe(sp, symbols.siteOnStack(sp)),
       classify_call(sp: number) {
-        const { isOwn, isFixed } = symbols.callerOf(sp, isAtomic);
+        const { isOwn, isFixed } = symbols.callerOfAtomic(sp);
         return (isOwn ? Caller.isOwn : 0) | (isFixed ? Caller.isFixed : 0);
       },
       is_line_on_stack(pc: number, sp: number) {

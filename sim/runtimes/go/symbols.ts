@@ -31,6 +31,8 @@ interface Frame {
   readonly activations: readonly Activation[];
   /** Null if the code is the standard library's, and so is everything that it is inlined into. */
   readonly site: Site | null;
+  /** The innermost of those functions that is not an atomic operation, if any. */
+  readonly nonAtomic: Activation | undefined;
   /** The size in bytes, or -1 for a goroutine's outermost frame. */
   readonly size: number;
 }
@@ -63,6 +65,10 @@ const usualFunctionsMax = 65_536;
 type Frames = (Frame[] | undefined)[];
 
 const framesByBuild = new WeakMap<GoBuild, Frames>();
+
+/** A context's `Err` is an atomic load, on which a loop may spin. */
+const isAtomic = (name: string): boolean =>
+  /^(?:sync\/atomic\.|sync\.\(\*Map\)\.|context\..*\.Err$)/.test(name);
 
 /** Whether a path in a stack trace is Go's own: its library, x/sys, or the `main` that `go test` writes. */
 export function isStandardFile({ standardFolders, ownPackages }: GoBuild, path: string): boolean {
@@ -126,17 +132,16 @@ export class Symbols {
   }
 
   /**
-   * Finds the caller of the operation in a stack's innermost frame, by skipping the functions that `isInside`
-   * accepts. `isFixed` says that the operation's return address alone has decided it.
+   * Finds the caller of the atomic operation in a stack's innermost frame. `isFixed` says that the operation's
+   * return address alone has decided it.
    */
-  callerOf(sp: number, isInside: (name: string) => boolean): { isOwn: boolean; isFixed: boolean } {
-    let depth = 0;
-    for (const { activations } of this.framesOnStack(sp)) {
-      const caller = activations.find(({ name }) => !isInside(name));
-      if (caller !== undefined) return { isOwn: caller.site !== null, isFixed: depth <= 1 };
-      depth++;
+  callerOfAtomic(sp: number): { isOwn: boolean; isFixed: boolean } {
+    for (let depth = 0; ; depth++) {
+      const { nonAtomic, size } = this.frameAt(this.memory.uint64(sp - 8) - 1);
+      if (nonAtomic !== undefined) return { isOwn: nonAtomic.site !== null, isFixed: depth <= 1 };
+      if (size < 0) return { isOwn: false, isFixed: false };
+      sp += size + 8;
     }
-    return { isOwn: false, isFixed: false };
   }
 
   /** Returns the name of the function that owns a stack's innermost frame. */
@@ -179,12 +184,13 @@ export class Symbols {
   private readFrame(pc: number): Frame {
     const { memory } = this;
     const func = this.findFunction(Math.floor(pc / blocksPerFunction) - this.text);
-    if (func === null) return { activations: [], site: null, size: -1 };
+    if (func === null) return { activations: [], site: null, nonAtomic: undefined, size: -1 };
     const block = pc % blocksPerFunction;
     const isTop = (memory.view.getUint8(func + Func.flags) & topFrameFlag) !== 0;
     const activations = this.activationsIn(func, block);
     const site = activations.find((each) => each.site !== null)?.site ?? null;
-    return { activations, site, size: isTop ? -1 : this.valueAt(func + Func.size, block) };
+    const nonAtomic = activations.find(({ name }) => !isAtomic(name));
+    return { activations, site, nonAtomic, size: isTop ? -1 : this.valueAt(func + Func.size, block) };
   }
 
   private activationsIn(func: number, block: number): Activation[] {
