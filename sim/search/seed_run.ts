@@ -40,10 +40,12 @@ export function runSeed<Request extends RunRequest>(full: Request): { request: R
 
 /**
  * Whether single faults come before a scenario's seeds by default. They do not if the user has written a
- * script, or has chosen the strategies.
+ * script or has chosen the strategies, or if every group is declared to survive the loss of a member.
  */
 export function suitsSingleFaults(scenario: RunRequest['scenario']): boolean {
-  const { nemesis = {} } = scenario;
+  const { nemesis = {}, machines, failover } = scenario;
+  const groups = Object.keys(machines);
+  if (groups.length > 0 && groups.every((name) => failover?.[name] === true)) return false;
   return typeof nemesis !== 'function' && injectsFaults(scenario) && !choosesStrategies(nemesis);
 }
 

@@ -36,7 +36,8 @@ const plans: readonly SeedPlan[] = [
   { attacks: 'any group', lastSteps: 2 },
   { strategyCounts: [2, 3, 4], hasLongOutage: true, attacks: 'programs', checksMajority: true },
   { strategyCounts: [1, 2], prefersRepetition: true, checksMajority: true },
-  { strategyCounts: [1], prefersRepetition: true, attacks: 'any group', lastSteps: 2 },
+  // Neither last steps nor a majority check follow, because both would cure what the last attack has done.
+  { strategyCounts: [1], prefersRepetition: true, attacks: 'any group' },
   { hasLongOutage: true, attacks: 'any group', checksMajority: true },
 ];
 
