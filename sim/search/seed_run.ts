@@ -15,8 +15,8 @@ import type { RunFile } from '../trace/codec.ts';
 import { violationKey } from '../trace/violation.ts';
 import { mayBeLackOfProgress } from './kept_parts.ts';
 
-/** The single faults that a test tries by default. */
-export const singleFaultsDefault = 12;
+/** The most single faults that a test tries by default. */
+export const defaultSingleFaultsMax = 12;
 
 /** The time that the workload gets after the fault, to see what it has done. */
 const workAfterMs = 1000;
@@ -39,14 +39,16 @@ export function runSeed<Request extends RunRequest>(full: Request): { request: R
 }
 
 /**
- * Whether single faults come before a scenario's seeds by default. They do not if the user has written a
- * script or has chosen the strategies, or if every group is declared to survive the loss of a member.
+ * Returns the number of single faults that come before a scenario's seeds by default. There are none if the
+ * user has written a script, or has chosen the strategies. A group that is declared in `failover` is built to
+ * survive one fault, so a system of such groups gets little more than its graceful restarts.
  */
-export function suitsSingleFaults(scenario: RunRequest['scenario']): boolean {
+export function defaultSingleFaults(scenario: RunRequest['scenario']): number {
   const { nemesis = {}, machines, failover } = scenario;
+  if (typeof nemesis === 'function' || !injectsFaults(scenario) || choosesStrategies(nemesis)) return 0;
   const groups = Object.keys(machines);
-  if (groups.length > 0 && groups.every((name) => failover?.[name] === true)) return false;
-  return typeof nemesis !== 'function' && injectsFaults(scenario) && !choosesStrategies(nemesis);
+  const isReplicated = groups.length > 0 && groups.every((name) => failover?.[name] === true);
+  return isReplicated ? 2 : defaultSingleFaultsMax;
 }
 
 /** Returns the number of the seed's single faults, which takes its run without faults. */

@@ -8,7 +8,7 @@
 import { basename, join, relative } from 'node:path';
 import { singleFaultOf, singleFaultSeed } from '../base/seed.ts';
 import { defaultBudget } from '../search/budget.ts';
-import { countSingleFaults, singleFaultsDefault, suitsSingleFaults } from '../search/seed_run.ts';
+import { countSingleFaults, defaultSingleFaults } from '../search/seed_run.ts';
 import { printable } from '../../core/base/bytes.ts';
 import { shellQuote, withVariable, printOut } from '../../core/host/printing.ts';
 import { UsageError } from '../base/usage_error.ts';
@@ -261,8 +261,7 @@ class RunningTest {
   private planSingleFaults(): string[] {
     const { scenario, settings } = this;
     const { from = 1, seeds = Infinity } = this.options;
-    const byDefault = suitsSingleFaults(scenario) ? Math.min(seeds, singleFaultsDefault) : 0;
-    const { singleFaults = byDefault } = this.options;
+    const { singleFaults = Math.min(seeds, defaultSingleFaults(scenario)) } = this.options;
     if (singleFaults === 0) return [];
     this.progress.startStep('the run without faults');
     try {

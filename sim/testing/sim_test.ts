@@ -4,7 +4,7 @@
 import { resolve, sep } from 'node:path';
 import { framesOf } from '../run/world/location.ts';
 import { optionsSchema, optionsWithScenarioSchema, type SimTestOptions } from './options.ts';
-import { singleFaultsDefault } from '../search/seed_run.ts';
+import { defaultSingleFaultsMax } from '../search/seed_run.ts';
 import {
   failedLines,
   increment,
@@ -187,7 +187,7 @@ function setStack(error: Error, test: ReturnType<typeof callerOf>, runner: Runne
 
 function timeoutMsOf(
   name: string,
-  { timeoutMs, timeMs, seeds, singleFaults = Math.min(seeds ?? 0, singleFaultsDefault) }: SimTestOptions,
+  { timeoutMs, timeMs, seeds, singleFaults = Math.min(seeds ?? 0, defaultSingleFaultsMax) }: SimTestOptions,
   testPath: string,
 ): number {
   if (timeoutMs !== undefined) return timeoutMs;

@@ -2,7 +2,7 @@
 import { cpSync, existsSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { singleFaultsDefault, suitsSingleFaults } from '../../../sim/search/seed_run.ts';
+import { defaultSingleFaults } from '../../../sim/search/seed_run.ts';
 import type { Service } from '../../../sim/run/scenario/service.ts';
 import { hasGo } from '../../../sim/runtimes/go/toolchain.ts';
 import { hasEngine } from '../../../sim/runtimes/posix/engine.ts';
@@ -62,7 +62,7 @@ function caseOf(name: string, isScripted: boolean, folderOf = installPrograms): 
       const twinFile = writeScenario('...bug.variant(true), name: bug.default.name');
       const hasSingleFaults = existsSync(join(pathIn(checkout, 'sim/faults/strategies'), 'single_faults.ts'));
       return {
-        singleFaults: hasSingleFaults && !isScripted && suitsSingleFaults(buggy) ? singleFaultsDefault : 0,
+        singleFaults: hasSingleFaults && !isScripted ? defaultSingleFaults(buggy) : 0,
         buggy: simulate({ file: writeScenario('...bug.variant(false)'), twinFile }),
         fixed: simulate({ file: writeScenario('...bug.variant(true)') }),
         isExpected: (failure, { result }) => isViolation(failure) && isExpected(failure, result),
