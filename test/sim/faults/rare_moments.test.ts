@@ -53,7 +53,7 @@ describe('`rare-moment`', () => {
 
   it('ends the fault phase with its last fault, never before `durationMs`, and replays', () => {
     const scenario = scenarioOf({ machines: { group: follower(({ log }) => log('timeout')) }, nemesis });
-    for (const seed of ['1', '4', '6', '7']) {
+    for (const seed of ['1', '6', '7', '12']) {
       const { faultSchedule, digest } = runScenario({ scenario, seed }).info;
       const endNs = faultsEndNsOf(8000, faultSchedule);
       const [repair, last] = faultSchedule.slice(-2);

@@ -16,6 +16,7 @@ import {
 } from '../../../sim/api/library.ts';
 import { compareSeeds } from '../../../sim/base/seed.ts';
 import { describeTried } from '../../../sim/report/pass_summary.ts';
+import { defaultSingleFaults } from '../../../sim/search/seed_run.ts';
 import type { SwarmResult } from '../../../sim/search/swarm.ts';
 import { runSimTest } from '../../../sim/testing/running_test.ts';
 import type { RunInfo } from '../../../sim/trace/run_info.ts';
@@ -236,6 +237,21 @@ describe('simTest', { tags: 'slow' }, () => {
     [{ seeds: 0, singleFaults: Infinity }, { durationMs: 1000 }, /^all \d+ single faults/],
   ])('with %j and %j says what it tried', async (options, fields, summary) => {
     expect(await summaryOf(options, ticking(fields))).toMatch(summary);
+  });
+
+  it('tries few single faults only if every group is declared to fail over', () => {
+    const app = callback(
+      ({ log, after }: Machine) => {
+        const tick = (): unknown => (log('tick'), after(100, tick));
+        tick();
+        return {};
+      },
+      { count: 3 },
+    );
+    const countOf = (fields: Scenario) => defaultSingleFaults(loader.loadObject(ticking(fields), testPath));
+    expect(countOf({ machines: { app }, failover: { app: true } })).toBe(2);
+    expect(countOf({ machines: { app }, failover: { app: false } })).toBe(12);
+    expect(countOf({ machines: { app, other: app }, failover: { app: true } })).toBe(12);
   });
 
   it('tries the single faults first', async () => {
