@@ -174,7 +174,7 @@ async function withAuth(detcd: InProcessDetcd): Promise<void> {
   await post('user/grant', { user: 'root', role: 'root' });
   await post('enable', {});
   expect(await post('authenticate', { name: 'root', password: 's3cret-wrong' })).toMatchObject({ code: 3 });
-  expect(await post('user/list', {}, 'tok3n.1')).toMatchObject({ error: 'etcdserver: invalid auth token' });
+  expect(await post('user/list', {}, 'tok3n.1')).toMatchObject({ message: 'etcdserver: invalid auth token' });
   const { token } = await post('authenticate', { name: 'root', password: 's3cret' });
   expect(detcd.lines.join('')).not.toContain(token);
   await post('disable', {}, token);

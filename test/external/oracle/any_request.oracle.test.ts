@@ -133,7 +133,8 @@ const emptyEnd = /1200|820400/;
 function comparable({ bytes, read }: GeneratedRequest): Uint8Array | null {
   if (read === null) return bytes;
   if (crashesEtcd34(read) || memberSpecificKinds.has(read.kind)) return null;
-  if (validateRequest(read) === errors.invalidAuthManagement) return null;
+  const refused = validateRequest(read);
+  if (refused === errors.invalidAuthManagement || refused === errors.passwordTooLong) return null;
   if (growthBytes(read) > 0 && !isBlockedByNoSpace(read)) return null;
   if (read.kind === 'alarm' && read.alarm.action === 'ACTIVATE' && (read.alarm.alarm ?? 'NONE') === 'NONE')
     return null;

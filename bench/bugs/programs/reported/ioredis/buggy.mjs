@@ -10,6 +10,8 @@ export default variant(false);
 
 /** The client rejects its pending commands at every 21st disconnect in a row. */
 export function* script(nemesis) {
+  // The fixed client waits up to 5 s before it reconnects.
+  nemesis.extendFaults(120_000);
   yield* nemesis.sleep(2000);
   for (let disconnects = 1; disconnects < 21; disconnects++) {
     nemesis.resetConnections('app', 'redis');
@@ -17,4 +19,5 @@ export function* script(nemesis) {
     yield* nemesis.untilBoundary({ machine: 'app', kind: 'send' });
   }
   nemesis.resetConnections('app', 'redis');
+  nemesis.extendFaults(0);
 }
