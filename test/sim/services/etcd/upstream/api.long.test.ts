@@ -48,7 +48,7 @@ describe.runIf(hasGo)('the API of upstream etcd', () => {
       ['member_add', { peerURLs: ['http://n100:2380'], isLearner: true }],
       ['member_update', { ID: 100n, peerURLs: ['http://n100:2381'] }],
     ];
-    expect(violated(steps, { etcd: 'v3.6.1' })).toEqual(['api/membership']);
+    expect(violated(steps, { etcd: 'v3.6.1' })).toEqual(['raft/state-machine-safety', 'api/membership']);
     expect([...violated(steps, { etcd: '3.6' }), ...violated(steps, {})]).toEqual([]);
   });
 

@@ -239,7 +239,8 @@ describe.runIf(hasGo)(`the built-in etcd and ${release}`, () => {
   });
 
   it('differ in whether a stop waits for a watch', () => {
-    expect(exitMs('watch', null)).toBeLessThan(electionMs / 2);
+    // Closing the connections to its peers takes one second.
+    expect(exitMs('watch', null)).toBeLessThan(1000 + electionMs / 2);
     expect(exitMs('watch', release)).toBeGreaterThan(requestTimeoutMs);
   });
 
