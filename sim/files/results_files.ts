@@ -88,7 +88,9 @@ export class ResultsWriter {
     } catch (error) {
       throw writeError(`--out: can't write ${path}`, error);
     }
-    this.write({ ...session, stamp: stampOf(dirname(path)) });
+    // The viewer recognizes the file by its first bytes.
+    const { kind, ...fields } = session;
+    this.write({ kind, ...fields, stamp: stampOf(dirname(path)) });
   }
 
   /** Whether this session's results are of several versions of the code. */

@@ -132,8 +132,8 @@ export class Symbols {
   }
 
   /**
-   * Finds the caller of the atomic operation in a stack's innermost frame. `isFixed` says that the operation's
-   * return address alone has decided it.
+   * Finds the caller of the atomic operation in a stack's innermost frame. `isFixed` says that the
+   * operation's return address alone has decided it.
    */
   callerOfAtomic(sp: number): { isOwn: boolean; isFixed: boolean } {
     for (let depth = 0; ; depth++) {

@@ -3,10 +3,10 @@ import type { SwarmResult } from '../../../sim/search/swarm.ts';
 import { verbatim } from '../../../sim/base/message.ts';
 
 const session: SessionLine = {
-  stamp: '',
-  defaults: {},
   kind: 'detcd swarm',
   version: 2,
+  stamp: '',
+  defaults: {},
   build: 'test',
   bugs: [],
   sources: {},

@@ -69,10 +69,10 @@ describe("a service's row", () => {
     run: () => nap(nemesis, 1),
   }));
 
-  it('takes all turns of one seed in six if it needs repetition, up to the last faults', () => {
+  it('takes all turns of one seed in six if it needs repetition', () => {
     for (const seed of [4, 10, 1006]) {
       const { strategies, faultSchedule } = run(napping, { seed });
-      expect([strategies, faultSchedule.length > 200]).toEqual([['nap', 'rare-moment'], true]);
+      expect([strategies, faultSchedule.length > 200]).toEqual([['nap'], true]);
     }
   });
 

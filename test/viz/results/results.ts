@@ -3,10 +3,10 @@ import type { SwarmResult } from '../../../sim/search/swarm.ts';
 import { verbatim } from '../../../sim/base/message.ts';
 
 export const session: SessionLine = {
-  stamp: '',
-  defaults: {},
   kind: 'detcd swarm',
   version: 2,
+  stamp: '',
+  defaults: {},
   build: '0.1.0',
   bugs: [],
   sources: {},

@@ -7,7 +7,8 @@
  *     database at entry 41    lease 7, change 12.0, change 13.0      violation: the lease is still stored
  *
  * It compares the changes of keys, the compacted revision, leases, users, roles, alarms and members. If a
- * correct member may reject an entry (entry_effect.ts), the step has one outcome with its effect and one without.
+ * correct member may reject an entry (entry_effect.ts), the step has one outcome with its effect and one
+ * without.
  */
 import type { InternalRaftRequest } from '../../../../core/api/raft_request.ts';
 import {
@@ -59,8 +60,8 @@ export interface Step {
 const outcomesMax = 32;
 
 /**
- * Applies a step to the first state, and compares each outcome that the log allows with `after`. `open` returns
- * a new copy of the first state. It yields null for outcomes that it cannot compute.
+ * Applies a step to the first state, and compares each outcome that the log allows with `after`. `open`
+ * returns a new copy of the first state. It yields null for outcomes that it cannot compute.
  */
 export function* replay(
   open: () => Backend,

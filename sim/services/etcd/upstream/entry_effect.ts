@@ -59,8 +59,8 @@ function hasEmptyRange(txn: TxnRequest): boolean {
 }
 
 function mayTriggerKnownIssue({ auth }: MemberState, request: RaftRequest): boolean {
-  // etcd-16380: upstream executes some invalid requests, and rejects others only when it applies them. detcd's
-  // state machine relies on a validation before the proposal.
+  // etcd-16380: upstream executes some invalid requests, and rejects others only when it applies them.
+  // detcd's state machine relies on a validation before the proposal.
   if (validateRequest(request as ClientRequest, Infinity) !== null) return true;
   if (request.kind !== 'role_grant_permission') return false;
   // etcd-repeated-grant: upstream neither orders nor finds permissions that have the same key.
