@@ -137,31 +137,26 @@ export class RaftLoop {
     const { host, bugs } = this.parts;
     const { entries, committedEntries } = ready;
     if (committedEntries.length === 0) return;
-    if (bugs.has('ack-before-conf-change')) {
-      if (which === 'on disk') this.applyLate(ready);
-      return;
-    }
     const firstNew = entries[0]?.index ?? Infinity;
-    if ((committedEntries.at(-1) as Entry).index < firstNew) {
-      if (which === 'on disk') host.applier.apply(committedEntries);
-      return;
-    }
     const split = committedEntries.findIndex(({ index }) => index >= firstNew);
-    const chosen = which === 'on disk' ? committedEntries.slice(0, split) : committedEntries.slice(split);
-    if (chosen.length > 0) host.applier.apply(chosen);
+    const end = split < 0 ? committedEntries.length : split;
+    const chosen = which === 'on disk' ? committedEntries.slice(0, end) : committedEntries.slice(end);
+    if (chosen.length === 0) return;
+    if (bugs.has('ack-before-conf-change')) this.applyLate(ready, chosen);
+    else host.applier.apply(chosen);
   }
 
   /**
    * Injected bug: a follower acknowledges entries before applying a committed conf change. It applies the
    * change only when the next committed entries arrive.
    */
-  private applyLate({ committedEntries, messagesAfterAppend }: Ready): void {
+  private applyLate({ committedEntries, messagesAfterAppend }: Ready, durable: readonly Entry[]): void {
     const { host, node } = this.parts;
     const acknowledges = node.role !== 'leader' && messagesAfterAppend.length > 0;
-    const change = committedEntries.findIndex(({ type }) => type !== EntryType.normal);
-    const end = acknowledges && change >= 0 ? change : committedEntries.length;
-    host.applier.apply([...this.late.splice(0), ...committedEntries.slice(0, end)]);
-    this.late.push(...committedEntries.slice(end));
+    const change = committedEntries.find(({ type }) => type !== EntryType.normal);
+    this.late.push(...durable);
+    const held = acknowledges && change !== undefined ? this.late.indexOf(change) : -1;
+    host.applier.apply(this.late.splice(0, held < 0 ? this.late.length : held));
   }
 
   private saveLog(ready: Ready): void {
