@@ -314,7 +314,7 @@ async function huntAll(targets: readonly HuntTarget[], options: HuntOptions): Pr
 }
 
 /**
- * Searches for one injected bug, in a campaign that stops when the check that should catch it fails. Other
+ * Searches for one injected bug, in a campaign that stops when a check that should catch it fails. Other
  * violations, and runs that throw, do not count.
  */
 async function hunt(

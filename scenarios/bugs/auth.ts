@@ -198,6 +198,7 @@ const tokensOffAfterSnapshot: InjectedBug = {
     'With auth enabled, the leader revokes expired leases as the root user, with an auth token that it issues to itself. The component that issues tokens was enabled in only two places: at startup, and when auth was turned on. A member that installed a snapshot restored the users and the “auth enabled” flag, but left that component disabled. When this member became the leader, it could not issue the token, so it never revoked a lease.',
   guarantee: 'A lease that is not renewed expires within its TTL plus a short grace period (etcd Lease API).',
   check: 'lease/holder-sees-expiry',
+  otherChecks: ['api/permissions'],
   missed:
     'Authenticated clients keep reading and writing through the other members and see no error. The only symptom is that locks tied to leases are never released.',
   lesson: 'Applying changes, restarting and installing a snapshot must all produce the same state.',

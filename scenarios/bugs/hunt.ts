@@ -36,9 +36,12 @@ export function huntPlan(script: Pick<BugScript, 'hunt'>, runs: number): SwarmPl
   };
 }
 
-/** Returns whether the check that should catch `bug` is among the checks that a run failed. */
-export function isCaught(bug: Pick<InjectedBug, 'check'>, brokenChecks: readonly string[]): boolean {
-  return brokenChecks.includes(bug.check);
+/** Returns whether one of the checks that should catch a bug is among the checks that a run failed. */
+export function isCaught(
+  { check, otherChecks = [] }: Pick<InjectedBug, 'check' | 'otherChecks'>,
+  brokenChecks: readonly string[],
+): boolean {
+  return brokenChecks.some((id) => id === check || otherChecks.includes(id));
 }
 
 /** Returns the median number of runs over the bugs that were found, or NaN if none was found. */

@@ -27,6 +27,8 @@ export interface InjectedBug {
   readonly guarantee: string;
   /** The id of the check that catches the bug. */
   readonly check: string;
+  /** The checks of the bug's other symptoms, which can end a run before `check` fails. */
+  readonly otherChecks?: readonly string[];
   /** The reason why the bug goes unnoticed without that check. */
   readonly missed: string;
   /** The general lesson, in one sentence. */

@@ -143,6 +143,7 @@ const renewsDeadLease: InjectedBug = {
     'The leader can record a lease’s remaining TTL in the log, which is called a checkpoint. To renew such a lease, the leader first proposes an entry that clears the checkpoint, and waits until that entry is applied. During the wait the lease can expire, so that a revoke becomes the next entry in the log. The renewal did not notice this: it used the lease object that it had looked up before the wait, and returned a full TTL. The revoke was applied right afterwards. The fix looks the lease up again after the wait and checks whether it has expired.',
   guarantee: 'After a successful renewal, the lease exists for at least the returned TTL (etcd Lease API).',
   check: 'lease/renewal-holds',
+  otherChecks: ['lease/accurate-expiry'],
   missed:
     'The members agree, and the lease really did expire. Only the response to the renewal is wrong, but the client now relies on a lease that is gone.',
   lesson: 'After any wait, revalidate the state that you read before the wait.',

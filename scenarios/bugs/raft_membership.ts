@@ -221,6 +221,7 @@ const ackBeforeConfChange: InjectedBug = {
     'The raft library considers a committed membership change applied as soon as it hands the change to the state machine, although the state machine may process it later. A follower must therefore delay its acknowledgements until the change has really been processed. With this bug it does not wait, so the leader proceeds to the next change. The follower is now two changes behind without knowing it. It can win an election with a majority of the old voters that does not overlap a majority of the current voters.',
   guarantee: 'An entry committed in a term is in the log of every later leader (Raft thesis 4.1).',
   check: 'raft/leader-completeness',
+  otherChecks: ['raft/candidate-membership'],
   missed:
     'The bug never shows if all members apply entries quickly. A member must be slow exactly between two membership changes.',
   lesson: 'An acknowledgement signals readiness for the next step, so send it only when ready.',

@@ -38,6 +38,12 @@ describe('a hunt', () => {
     expect(isCaught({ check: 'watch/ordered' }, ['history/linearizability', 'watch/ordered'])).toBe(true);
   });
 
+  it('counts another symptom only if the bug lists its check', () => {
+    const bug = { check: 'lease/renewal-holds', otherChecks: ['lease/accurate-expiry'] };
+    expect(isCaught(bug, ['lease/accurate-expiry'])).toBe(true);
+    expect(isCaught(bug, ['storage/write-ahead'])).toBe(false);
+  });
+
   it('computes the median over the bugs that were found', () => {
     expect(medianRuns([finding(9), finding(1), finding(2000, false), finding(4)])).toBe(4);
     expect(medianRuns([finding(2), finding(4)])).toBe(3);
