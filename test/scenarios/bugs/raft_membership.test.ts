@@ -7,6 +7,8 @@ it('ack-before-conf-change still applies only durable entries, such as those of 
   const { verdict } = runScenario({
     scenario: {
       name: 'start',
+      description: 'A new cluster elects a leader.',
+      clients: 2,
       machines: { etcd: etcd({ members: 3 }) },
       workload: registers(mixedRegisters),
       durationMs: 1000,
