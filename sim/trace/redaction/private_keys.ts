@@ -1,13 +1,17 @@
 /** Finds the parts of a private key that is spread over several texts, such as log lines. */
+import { beginPattern, endPattern, MarkerReader } from './key_markers.ts';
 
-const label = String.raw`(?:[ +]|%20)[A-Z\d +%]{0,40}PRIVATE(?:[ +]|%20)KEY(?: BLOCK)? ?----`;
-const begin = `----[- ]BEGIN${label}-?`;
-const end = `----[- ]END${label}-?`;
-const markers = new RegExp(`(${begin})|${end}`, 'g');
 const base64Runs = /[A-Za-z\d+/]+={0,2}/g;
+/** The private members of a JSON web key, in JSON or in the output of `util.inspect`. */
+const webKeyMembers = /\b(?:[dkpq]|d[pq]|qi)\\*["']?: ?\\*["']([\w-]{20,})/g;
+/** `-----BEGIN`, and then `PRIVATE` at one of the three alignments, as in a Kubernetes secret. */
+const inBase64 = String.raw`LS0tLS1CRUdJTi\w{0,20}?(?:UFJJVkFU|BSSVZBVE|QUklWQVRF)[\w+/=-]*`;
 
 /** Matches a key in one text. The key may be cut off. */
-export const privateKeyPattern = `${begin}[^]*?(?:${end}|$)`;
+export const privateKeyPattern = `${beginPattern}[^]*?(?:${endPattern}|$)|${inBase64}`;
+
+/** Rules out most texts with one search. It is true for at least one text of a key that has parts. */
+export const mayHaveKey = (text: string): boolean => /PRIV|VATE|kty/.test(text);
 
 /** The parts of the keys in a sequence of texts. */
 export interface KeyParts {
@@ -27,24 +31,32 @@ export function findKeyParts(texts: readonly string[]): KeyParts {
   /** The texts since the last marker. */
   let pending: string[] = [];
   const flush = (isKey: boolean): void => {
+    let followsLong = false;
     for (const text of pending) {
       if (isKey && text.trim() !== '') parts.lines.push(text);
-      for (const run of text.match(base64Runs) ?? [])
-        if (isKey ? isEncoded(run) : isLongEncoded(run)) parts.fragments.push(run);
+      const runs = text.match(base64Runs) ?? [];
+      // A key's last line is shorter than the others.
+      for (const run of runs)
+        if (isKey || followsLong ? isEncoded(run) : isLongEncoded(run)) parts.fragments.push(run);
+      followsLong = runs.some(isLongEncoded);
     }
     pending = [];
   };
+  const markers = new MarkerReader();
   for (const text of texts) {
+    if (text.includes('kty'))
+      for (const [, value = ''] of text.matchAll(webKeyMembers)) parts.fragments.push(value);
     if (openKeys > 0) pending.push(text);
-    if (!text.includes('PRIVATE')) continue;
-    let start = 0;
-    for (const { 1: isBegin, index } of text.matchAll(markers)) {
-      if (isBegin !== undefined) [openKeys, start] = [openKeys + 1, index + isBegin.length];
+    let start = -1;
+    for (const { isBegin, end } of markers.read(text)) {
+      if (isBegin) [openKeys, start] = [openKeys + 1, end];
       else if (openKeys === 0) continue;
       else openKeys--;
-      flush(isBegin === undefined);
+      flush(!isBegin);
+      // No pattern finds the key in a text that has only the tail of its BEGIN.
+      if (isBegin && end === 0) parts.lines.push(text);
     }
-    if (start === 0) continue;
+    if (start < 0) continue;
     // In JSON, the lines of a key may be separate values of one text.
     pending.push(text.slice(start));
     flush(false);
@@ -64,11 +76,13 @@ const isLongEncoded = (run: string): boolean => run.length >= 32 && /[a-z]/.test
  */
 export function keyFilter(placeholder: string): (text: string) => string {
   const wholeKeys = new RegExp(privateKeyPattern, 'g');
+  const markers = new MarkerReader();
   let isInKey = false;
   const filter = (line: string): string => {
-    const last = [...line.matchAll(markers)].at(-1);
-    const shown = isInKey ? placeholder : line.replace(wholeKeys, placeholder);
-    if (last !== undefined) isInKey = last[1] !== undefined;
+    const found = markers.read(line);
+    const shown = isInKey || found[0]?.end === 0 ? placeholder : line.replace(wholeKeys, placeholder);
+    const last = found.at(-1);
+    if (last !== undefined) isInKey = last.isBegin;
     // Blank lines and the headers of an encrypted key precede its base64.
     else isInKey &&= /[A-Za-z\d+/]{16}|^\s*$|\b(?:Proc-Type|DEK-Info|Version|Comment):/.test(line);
     return shown;

@@ -19,7 +19,7 @@ import type { ScheduledFault } from '../../faults/schedule.ts';
 import type { RunFile } from '../codec.ts';
 import { argument, Kind } from '../kinds.ts';
 import { KnownSecrets, secretLengthMin } from './known_secrets.ts';
-import { findKeyParts, privateKeyPattern } from './private_keys.ts';
+import { findKeyParts, mayHaveKey, privateKeyPattern } from './private_keys.ts';
 import { isLogLine } from '../replay_match.ts';
 import type { RunInfo } from '../run_info.ts';
 import { replaceLiterals } from './sql_literals.ts';
@@ -43,7 +43,7 @@ const descriptiveName =
   /(?:user|name|login|mail|id|type|kind|host|url|uri|path|scope|role|owner|holder|region|at)s?$/i;
 /** Rules out most strings with one search. Every pattern needs one of these parts. */
 const mayHaveSecret = new RegExp(
-  String.raw`pass|pwd|secret|token|${keyNames}|----|cred|auth|cookie|session|sig|setuser|bearer|basic|crypt|jwt|hmac|otp|csrf|assertion|identified|@|eyJ|k_|gh._|_pat_|xox|AKIA|AIza|hooks[./]|sk-|/bot|^[\w+/]{64}$`,
+  String.raw`pass|pwd|secret|token|${keyNames}|----|cred|auth|cookie|session|sig|setuser|bearer|basic|crypt|jwt|hmac|otp|csrf|assertion|identified|@|eyJ|LS0t|k_|gh._|_pat_|xox|AKIA|AIza|hooks[./]|sk-|/bot|^[\w+/]{64}$`,
   'i',
 );
 
@@ -220,7 +220,7 @@ export class Redactor {
   }
 
   private learnKeys(texts: readonly string[]): void {
-    if (!texts.some((text) => text.includes('PRIVATE'))) return;
+    if (!texts.some(mayHaveKey)) return;
     const { lines, fragments } = findKeyParts(texts);
     for (const line of lines) this.keyLines.add(line);
     for (const fragment of fragments) if (fragment.length >= secretLengthMin) this.known.add(fragment);
@@ -330,7 +330,7 @@ export class Redactor {
 
 /** Returns the log lines of each lane, in order. Returns none if no string has a private key. */
 function linesByLane(trace: Trace): Iterable<string[]> {
-  if (!trace.strings.some((text) => text.includes('PRIVATE'))) return [];
+  if (!trace.strings.some(mayHaveKey)) return [];
   const lanes = new Map<number | undefined, string[]>();
   for (let event = 0; event < trace.length; event++) {
     const kind = trace.kinds[event];

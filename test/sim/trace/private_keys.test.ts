@@ -1,5 +1,8 @@
+import { generateKeyPairSync } from 'node:crypto';
+import { inspect } from 'node:util';
 import { expect, it } from 'vitest';
 import { Kind } from '../../../sim/trace/kinds.ts';
+import { keyFilter } from '../../../sim/trace/redaction/private_keys.ts';
 import { Redactor, redactRun, redactText } from '../../../sim/trace/redaction/redact.ts';
 import type { RunInfo } from '../../../sim/trace/run_info.ts';
 import { Trace } from '../../../sim/trace/trace.ts';
@@ -25,12 +28,50 @@ it.for<[string, string[]]>([
   ['in chunks', [keyOf().slice(0, 2).join('\n'), keyOf().slice(2).join('\n')]],
   ['in a URL', [encodeURIComponent(keyOf().join('\n'))]],
   ['twice at once', keyOf().flatMap((line) => [`a ${line}`, `b ${line}`])],
-  ['in part', keyOf().slice(0, 3)],
+  ['word by word', keyOf('RSA PRIVATE KEY').join(' ').split(' ')],
+  ['in part', keyOf().slice(0, 4)],
 ])('redacts a key that is logged %s, and keeps the other lines', ([, key]) => {
   const around = ['before', ...key, 'after'].flatMap((text) => [[1, text] as const, [2, 'other'] as const]);
   const { lines } = saved(around);
   expect(lines.join('\n')).not.toMatch(leak);
   expect(lines.filter((line) => /^(?:before|after|other)$/.test(line))).toHaveLength(key.length + 4);
+});
+
+/** Returns the runs of eight characters of `secret` that `output` has. */
+const leaksOf = (secret: string, output: string) =>
+  Array.from(secret.slice(7), (_, at) => secret.slice(at, at + 8)).filter((run) => output.includes(run));
+
+it.for(['', 'EC ', 'OPENSSH '])('redacts a %sPRIVATE KEY that is cut at any place', (kind) => {
+  const pem = keyOf(`${kind}PRIVATE KEY`).join('\n');
+  const secret = pem.replaceAll(/-----.*|\n/g, '');
+  for (const width of [12, 20, 33, 80, 150])
+    for (let shift = 0; shift < width; shift++) {
+      const chunks = (' '.repeat(shift) + pem).match(new RegExp(`[^]{1,${width}}`, 'g')) ?? [];
+      const texts = [...chunks.map((chunk) => `INFO ${JSON.stringify(chunk)}`), 'after'];
+      const { lines } = saved(texts.map((text) => [1, text]));
+      expect([leaksOf(secret, lines.join('\n')), lines.at(-1)], texts.join('\n')).toEqual([[], 'after']);
+    }
+});
+
+it('redacts a wrapped key in output that is printed at once', () => {
+  const wrapped = `${'.'.repeat(65)} ${keyOf().join(' ')}`.match(/.{1,80}/g) ?? [];
+  const shown = [...wrapped, 'after'].map(keyFilter('[redacted]'));
+  expect(shown.join()).not.toMatch(leak);
+  expect(shown.at(-1)).toBe('after');
+});
+
+it('redacts a key in base64, and the private member of a JSON web key', () => {
+  for (const label of ['PRIVATE KEY', 'RSA PRIVATE KEY', 'OPENSSH PRIVATE KEY', 'EC PRIVATE KEY'])
+    expect(redactText(`tls ${btoa(keyOf(label).join('\n'))} loaded`)).toBe('tls [redacted] loaded');
+  const key = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ format: 'jwk' });
+  for (const text of [JSON.stringify(key), `signing with ${inspect(key)}`])
+    expect(redactText(text)).toBe(text.replace(key.d as string, '[redacted]'));
+});
+
+it('keeps the lines between banners and in a wrapped certificate', () => {
+  const texts = ['-----BEGIN', 'CERTIFICATE-----', 'wRv8Yh1s', '-----END', 'CERTIFICATE-----'];
+  texts.push('-----BEGIN TEST', 'case 3a', '-----END TEST', ...keyOf('PUBLIC KEY').slice(-3));
+  expect(saved(texts.map((text) => [1, text])).lines).toEqual(texts);
 });
 
 it('keeps the lines after a mention of a key', () => {
