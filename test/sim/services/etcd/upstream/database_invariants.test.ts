@@ -140,7 +140,7 @@ function scriptedMember() {
 }
 
 describe('the state at a commit', () => {
-  const requests: [string, RaftRequest][] = [
+  const effects: [string, RaftRequest][] = [
     ['change 3.0', put('a')],
     ['change 3.0 (delete first)', remove('first')],
     ['lease 7', grant],
@@ -150,7 +150,7 @@ describe('the state at a commit', () => {
     ['compacted revision', compact(2)],
   ];
 
-  it.for(requests)('must have the effect of each entry: %s', ([, request]) => {
+  it.for(effects)('must have the effect of each entry: %s', ([, request]) => {
     const [correct, wrong] = [scriptedMember(), scriptedMember()];
     correct.apply(request);
     wrong.skip(request);
@@ -159,7 +159,7 @@ describe('the state at a commit', () => {
     expect(wrong.violations()).toMatchObject([{ invariant: 'stateMachineSafety' }]);
   });
 
-  it.for(requests)('must not have the effect of a later entry: %s', ([item, request]) => {
+  it.for(effects)('must not have the effect of a later entry: %s', ([item, request]) => {
     const member = scriptedMember();
     member.apply(request);
     member.commit(1);
