@@ -17,6 +17,8 @@ interface HostModules {
 
 interface HostProcess {
   readonly versions: { readonly node: string };
+  readonly execArgv: readonly string[];
+  readonly env: Readonly<Record<string, string | undefined>>;
   readonly memoryUsage: { rss(): number };
   constrainedMemory(): number | undefined;
   getBuiltinModule<Name extends keyof HostModules>(name: Name): HostModules[Name];
@@ -35,24 +37,77 @@ const hostShareMax = 0.8;
 /** The growth between two measurements, as a share of the limit. Each may take a full GC. */
 const stepShare = 0.05;
 
+const { process: hostProcess } = globalThis as { readonly process?: Partial<HostProcess> };
+
+/** Returns the size of a thread's young generation, which V8's flag overrides for the whole process. */
+export function youngBytesOf(ownMebibytes: number): number {
+  const { env, execArgv } = hostProcess as HostProcess;
+  const flags = [env['NODE_OPTIONS'], ...execArgv].join(' ');
+  const semiSpace = /.*--max[-_]semi[-_]space[-_]size=(\d+)/.exec(flags)?.[1];
+  return (semiSpace === undefined ? ownMebibytes : 3 * Number(semiSpace)) * mebibyte;
+}
+
+/** Measures one thread's heap. It keeps Node's own functions, so it also works where they are replaced later. */
+export class HeapGauge {
+  readonly limitBytes: number;
+  private readonly v8: HostModules['node:v8'];
+  private readonly vm: HostModules['node:vm'];
+  /** The size of the old generation, with its garbage, at which the live data is measured next. */
+  private nextBytes = 0;
+  private collectGarbage: (() => void) | undefined;
+
+  /** Node reports only the limit of the whole heap. `youngBytes` is at least that of its young generation. */
+  constructor(youngBytes: number) {
+    const host = hostProcess as HostProcess;
+    this.v8 = { ...host.getBuiltinModule('node:v8') };
+    this.vm = { ...host.getBuiltinModule('node:vm') };
+    const { heap_size_limit: allBytes } = this.v8.getHeapStatistics();
+    this.limitBytes = Math.max(allBytes - youngBytes, allBytes / 4);
+  }
+
+  /** Whether the live data is near the limit. `usedBytes` includes the garbage. */
+  isFull(usedBytes = this.v8.getHeapStatistics().used_heap_size): boolean {
+    const budgetBytes = heapShareMax * this.limitBytes;
+    const nextBytes = Math.max(budgetBytes, this.nextBytes);
+    if (usedBytes < nextBytes || this.oldBytes() < nextBytes) return false;
+    // Much of it may be the garbage of earlier runs.
+    this.collect();
+    const liveBytes = this.v8.getHeapStatistics().used_heap_size;
+    if (liveBytes >= budgetBytes) return true;
+    this.nextBytes = liveBytes + stepShare * this.limitBytes;
+    return false;
+  }
+
+  collect(): void {
+    if (this.collectGarbage === undefined) {
+      // V8 offers its GC only to the contexts that are created while this flag is set.
+      this.v8.setFlagsFromString('--expose-gc');
+      this.collectGarbage = this.vm.runInNewContext('gc') as () => void;
+      this.v8.setFlagsFromString('--no-expose-gc');
+    }
+    this.collectGarbage();
+  }
+
+  private oldBytes(): number {
+    const spaces = this.v8
+      .getHeapSpaceStatistics()
+      .filter(({ space_name: name }) => !name.startsWith('new_'));
+    return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
+  }
+}
+
 class MemoryGauge {
   private readonly host: HostProcess;
   private readonly v8: HostModules['node:v8'];
-  private readonly heapLimitBytes: number;
+  private readonly heap: HeapGauge;
   private readonly hostLimitBytes: number;
-  /** The size of the old generation, with its garbage, at which the live data is measured next. */
-  private nextHeapBytes = 0;
   /** The least memory that this thread has had since the size of the process was read. */
   private leastBytes = 0;
-  private collectGarbage: (() => void) | undefined;
 
   constructor(host: HostProcess) {
     this.host = host;
     this.v8 = host.getBuiltinModule('node:v8');
-    // Node reports only the limit of the whole heap. This is an upper bound on its young generation.
-    const youngBytes = (Number.parseInt(host.versions.node, 10) >= 23 ? 192 : 48) * mebibyte;
-    const { heap_size_limit: allBytes } = this.v8.getHeapStatistics();
-    this.heapLimitBytes = Math.max(allBytes - youngBytes, allBytes / 4);
+    this.heap = new HeapGauge(youngBytesOf(Number.parseInt(host.versions.node, 10) >= 23 ? 192 : 48));
     this.hostLimitBytes = Math.min(
       host.constrainedMemory() || Infinity,
       host.getBuiltinModule('node:os').totalmem(),
@@ -61,22 +116,10 @@ class MemoryGauge {
 
   findShortage(): MemoryShortage | undefined {
     const { used_heap_size: heapBytes, external_memory: externalBytes } = this.v8.getHeapStatistics();
-    if (this.isHeapFull(heapBytes)) return { kind: 'heap', limitBytes: this.heapLimitBytes };
+    if (this.heap.isFull(heapBytes)) return { kind: 'heap', limitBytes: this.heap.limitBytes };
     return this.isHostFull(heapBytes + externalBytes)
       ? { kind: 'host', limitBytes: this.hostLimitBytes }
       : undefined;
-  }
-
-  private isHeapFull(usedBytes: number): boolean {
-    const budgetBytes = heapShareMax * this.heapLimitBytes;
-    const nextBytes = Math.max(budgetBytes, this.nextHeapBytes);
-    if (usedBytes < nextBytes || this.oldBytes() < nextBytes) return false;
-    // Much of it may be the garbage of earlier runs.
-    this.collect();
-    const liveBytes = this.v8.getHeapStatistics().used_heap_size;
-    if (liveBytes >= budgetBytes) return true;
-    this.nextHeapBytes = liveBytes + stepShare * this.heapLimitBytes;
-    return false;
   }
 
   /** Disks, WebAssembly and other threads are outside the heap, so this goes by the size of the process. */
@@ -87,30 +130,12 @@ class MemoryGauge {
     const isFull = (): boolean => this.host.memoryUsage.rss() >= hostShareMax * this.hostLimitBytes;
     if (!isFull()) return false;
     // V8 frees the buffers that one GC has found in the background, and the next GC waits for that.
-    this.collect();
-    this.collect();
+    this.heap.collect();
+    this.heap.collect();
     return isFull();
-  }
-
-  private oldBytes(): number {
-    const spaces = this.v8
-      .getHeapSpaceStatistics()
-      .filter(({ space_name: name }) => !name.startsWith('new_'));
-    return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
-  }
-
-  private collect(): void {
-    if (this.collectGarbage === undefined) {
-      // V8 offers its GC only to the contexts that are created while this flag is set.
-      this.v8.setFlagsFromString('--expose-gc');
-      this.collectGarbage = this.host.getBuiltinModule('node:vm').runInNewContext('gc') as () => void;
-      this.v8.setFlagsFromString('--no-expose-gc');
-    }
-    this.collectGarbage();
   }
 }
 
-const { process: hostProcess } = globalThis as { readonly process?: Partial<HostProcess> };
 let gauge: MemoryGauge | undefined;
 
 /** Returns the limit that this thread has nearly reached, if any. It is cheap until then. */

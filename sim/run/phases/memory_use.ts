@@ -20,19 +20,10 @@ const inMebibytes = (bytes: number): number => Math.ceil(bytes / mebibyte);
 
 /** Returns the reason why the run is inconclusive. */
 export function describeMemoryUse(run: RunParts, summary: RunSummary, limit: MemoryLimit): StructuredMessage {
-  const parts = [...logsOf(run), ...historyOf(run, summary), ...(limit.kind === 'text' ? [] : disksOf(run))];
-  const [largest] = parts.sort((a, b) => b.bytes - a.bytes);
-  const holder =
-    largest !== undefined && largest.bytes >= shareMin * limit.limitBytes
-      ? largest.description
-      : msg(
-          'memory/other',
-          'Its logs, history and disks are small, so look at the variables of its programs and scripts',
-        );
   const fields = {
     atNs: run.world.scheduler.nowNs,
     mebibytes: Math.round(limit.limitBytes / mebibyte),
-    holder,
+    holder: describeHolder(run, summary, limit),
   };
   if (limit.kind === 'text')
     return msg(
@@ -40,7 +31,7 @@ export function describeMemoryUse(run: RunParts, summary: RunSummary, limit: Mem
       'the run ran out of memory at {atNs}: a trace holds at most {mebibytes} MiB of text. {holder}',
       fields,
     );
-  return limit.kind === 'heap'
+  return limit.kind !== 'host'
     ? msg(
         'memory/heap',
         "the run ran out of memory at {atNs}, near the heap's limit of {mebibytes} MiB. {holder}. NODE_OPTIONS=--max-old-space-size=MIB raises the limit",
@@ -50,6 +41,23 @@ export function describeMemoryUse(run: RunParts, summary: RunSummary, limit: Mem
         'memory/host',
         "the run ran out of memory at {atNs}, near this computer's {mebibytes} MiB. {holder}. Fewer jobs leave more for each run",
         fields,
+      );
+}
+
+function describeHolder(run: RunParts, summary: RunSummary, limit: MemoryLimit): StructuredMessage {
+  if (limit.kind === 'programs')
+    return msg(
+      'memory/programs',
+      'The variables of its Node programs fill it: look for a leak, first in {machine}, which ran last',
+      { machine: limit.machine },
+    );
+  const parts = [...logsOf(run), ...historyOf(run, summary), ...(limit.kind === 'text' ? [] : disksOf(run))];
+  const [largest] = parts.sort((a, b) => b.bytes - a.bytes);
+  return largest !== undefined && largest.bytes >= shareMin * limit.limitBytes
+    ? largest.description
+    : msg(
+        'memory/other',
+        'Its logs, history and disks are small, so look at the variables of its programs and scripts',
       );
 }
 

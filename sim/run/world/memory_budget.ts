@@ -11,7 +11,11 @@ const eventsPerCheck = 256;
 const textPerCheck = mebibyte;
 
 /** The limit at which a run has stopped. */
-export type MemoryLimit = MemoryShortage | { readonly kind: 'text'; readonly limitBytes: number };
+export type MemoryLimit =
+  | MemoryShortage
+  | { readonly kind: 'text'; readonly limitBytes: number }
+  /** The heap of the thread that the Node programs share. `machine` had the last turn in it. */
+  | { readonly kind: 'programs'; readonly limitBytes: number; readonly machine: string };
 
 /** Decides when one run has used up its memory. */
 export class MemoryBudget {

@@ -1,5 +1,6 @@
 /** Turns a Go process's standard output and error into logged lines, and reads the report of a panic. */
 import type { LogLevel } from '../../../core/ports.ts';
+import { LineSplitter } from '../../run/machines/line_splitter.ts';
 import type { SourceLine, SourceLocation } from '../../trace/violation.ts';
 import type { GoBuild } from './build.ts';
 import { type Descriptor, FileTypes } from './kernel.ts';
@@ -11,13 +12,12 @@ export class StandardStream implements Descriptor {
   readonly type = FileTypes.device;
   readonly isPollable = false;
   private readonly memory: Memory;
-  private readonly onLine: (text: string) => void;
+  private readonly lines: LineSplitter;
   private readonly decoder = new TextDecoder();
-  private unfinished = '';
 
   constructor(memory: Memory, onLine: (text: string) => void) {
     this.memory = memory;
-    this.onLine = onLine;
+    this.lines = new LineSplitter(onLine);
   }
 
   read(_into: Uint8Array, countAt: number): number {
@@ -25,17 +25,13 @@ export class StandardStream implements Descriptor {
   }
 
   write(bytes: Uint8Array, countAt: number): number {
-    const lines = (this.unfinished + this.decoder.decode(bytes, { stream: true })).split('\n');
-    this.unfinished = lines.pop() ?? '';
-    for (const line of lines) this.onLine(line);
+    this.lines.write(this.decoder.decode(bytes, { stream: true }));
     return this.memory.setUint32(countAt, bytes.length);
   }
 
   /** Logs a last line that has no line break. */
   close(): void {
-    const { unfinished } = this;
-    this.unfinished = '';
-    if (unfinished !== '') this.onLine(unfinished);
+    this.lines.flush();
   }
 }
 

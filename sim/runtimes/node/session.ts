@@ -16,6 +16,7 @@ import type { World } from '../../run/world/world.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 import { watchForLoops } from '../../watchdog/watchdog.ts';
 import { claimCallState, sharedCallTable } from '../../watchdog/watchdog_table.ts';
+import { youngBytesOf } from '../../world/host_memory.ts';
 import { CallField, openCall } from '../../world/open_call.ts';
 import { Channel } from './channel.ts';
 import { type Coverage, currentCoverage } from './code_coverage/counts.ts';
@@ -29,10 +30,12 @@ const startupMsMax = 120_000;
 const leavingMsMax = 10_000;
 /** The CPU time that a turn may have used when it polls. */
 const pollingSecondsMax = 1;
+/** With a smaller young generation, GC would promote the short-lived objects of pending calls to the old one. */
+const youngMebibytes = 192;
 
 /** A turn did not end, and its worker thread is gone. */
 export class EndlessTurn extends UsageError {
-  /** The line of the loop and its callers. Empty if the thread has run out of memory. */
+  /** The line of the loop and its callers. Empty if the turn has used up the thread's memory. */
   readonly lines: readonly SourceLine[];
 
   constructor(lines: readonly SourceLine[]) {
@@ -71,7 +74,7 @@ class WorkerThread {
     this.lifeline = lifeline.port1;
     watchForLoops();
     this.worker = startThread('program', {
-      workerData: { port: port2, shared, lifeline: lifeline.port2 },
+      workerData: { port: port2, shared, lifeline: lifeline.port2, youngBytes: youngBytesOf(youngMebibytes) },
       transferList: [port2, lifeline.port2],
       // Node's own report would have the offsets of transformed code, and the runs that are not counted. Its
       // debug output would go to the stderr of the program that is running.
@@ -84,9 +87,7 @@ class WorkerThread {
       },
       // See internals.ts.
       execArgv: ['--expose-internals'],
-      // Use a large young generation. Otherwise GC would promote the short-lived objects of pending calls to
-      // the old generation.
-      resourceLimits: { maxYoungGenerationSizeMb: 192 },
+      resourceLimits: { maxYoungGenerationSizeMb: youngMebibytes },
     });
     // Ignore 'error' events. This thread is blocked during calls and would not receive them, so it detects
     // the worker's death by `lifeline`.

@@ -6,6 +6,7 @@ import { partitionPoint } from '../../../core/base/binary_search.ts';
 import { getOrInsert } from '../../../core/base/maps.ts';
 import type { LogLevel } from '../../../core/ports.ts';
 import { reportObstacle } from '../../run/machines/obstacles.ts';
+import { LineSplitter } from '../../run/machines/line_splitter.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import type { Obstacle } from '../../trace/obstacle.ts';
 import { Kind, logLevelNames } from '../../trace/kinds.ts';
@@ -109,6 +110,10 @@ export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log'
     addHit: (hit: RawHit): boolean =>
       hitCollectors.get(host.world)?.addHit(host.machine.number, hit) === true,
     mount: (path: string, folder: string): void => mounts.add(path, folder),
+    reportFullHeap(limitBytes: number): void {
+      if (!host.world.isOver)
+        host.world.memory.reached ??= { kind: 'programs', limitBytes, machine: host.name };
+    },
     /** Adds a warning to the run. Equal warnings are listed once. */
     warn: (message: StructuredMessage, where: Located = {}): void => host.world.warn(message, where),
     reportObstacle: (obstacle: Omit<Obstacle, 'machine'>, where: Located = {}): void =>
@@ -220,34 +225,22 @@ function fileCalls(process: RemoteProcess) {
 }
 
 function logCalls(host: ProcessHost, log: ProcessHost['log']) {
-  const unfinished = new Map<LogLevel, string>();
+  const streams = new Map<LogLevel, LineSplitter>();
   const decoders = new Map<LogLevel, StringDecoder>();
   const decode = (level: LogLevel, bytes: Uint8Array): string => {
     const decoder = getOrInsert(decoders, level, () => new StringDecoder());
     return decoder.write(bytes);
   };
-  const logLines = (level: LogLevel, text: string): void => {
-    // A fault may land at any line. The write has happened by then, so the process's end logs the rest.
-    let start = 0;
-    for (let end = text.indexOf('\n'); end >= 0; end = text.indexOf('\n', start)) {
-      const line = text.slice(start, end);
-      start = end + 1;
-      unfinished.set(level, text.slice(start));
-      log(line, { level });
-    }
-    unfinished.set(level, text.slice(start));
-  };
-  host.onEnd(() =>
-    unfinished.forEach((text, level) => text !== '' && logLines(level, text.replace(/(?<!\n)$/, '\n'))),
-  );
+  // A frame is recognized by the line break before it, so it is removed before the split into lines.
+  const streamOf = (level: LogLevel): LineSplitter =>
+    getOrInsert(streams, level, () => new LineSplitter((line) => log(line, { level }), withoutForeignFrames));
+  host.onEnd(() => streams.forEach((stream) => stream.flush()));
   return {
     /** Logs a line. `fields` is the JSON of an object that was logged with it. */
     log: (level: LogLevel, text: string, fields?: string): void => log(text, { level, fields }),
     /** Writes to stdout or stderr, which are logged line by line. */
     print(level: LogLevel, data: string | Uint8Array): void {
-      const text = typeof data === 'string' ? data : decode(level, data);
-      // A frame is recognized by the line break before it, so this must precede the split into lines.
-      logLines(level, withoutForeignFrames(`${unfinished.get(level) ?? ''}${text}`));
+      streamOf(level).write(typeof data === 'string' ? data : decode(level, data));
     },
   };
 }

@@ -85,6 +85,32 @@ it("does not blame the logs for a program's variables", () => {
   expect(run(folder, 96)).toMatchObject(stoppedAt('memory/heap', 'memory/other'));
 });
 
+const nodeProjectOf = (tick: string): string =>
+  project({
+    'app.cjs': `const kept = []; setInterval(() => { ${tick} }, 10);`,
+    'scenario.mjs': `import { node } from 'detcd';
+      export default { machines: { app: node('app.cjs') }, durationMs: 10_000, nemesis: { faults: ['pause'] }, check: () => true };`,
+  });
+
+it("stops at a Node program's leak, but fails a turn that fills the heap", () => {
+  const grow = 'kept.push(new Array(100_000).fill(0.5))';
+  expect(run(nodeProjectOf(grow), 256)).toMatchObject(
+    stoppedAt('memory/heap', 'memory/programs', { machine: 'app' }),
+  );
+  expect(run(nodeProjectOf(`for (;;) ${grow}`), 256)).toMatchObject({
+    status: 1,
+    violations: [{ id: 'process/no-spin' }],
+  });
+  expect(run(nodeProjectOf(`${grow}; kept.splice(0, kept.length - 50)`), 256).status).toBe(0);
+});
+
+it('counts output that has no line break', () => {
+  const folder = nodeProjectOf(
+    `for (let i = 0; i < 100; i++) process.stdout.write(String(kept.push(0)).padEnd(10_000, '.'))`,
+  );
+  expect(run(folder, 256)).toMatchObject(stoppedAt('memory/heap', 'memory/logs', { machine: 'app' }));
+});
+
 it('limits the text of a trace under a large heap', () => {
   const { status, stdout } = detcd(projectOf(logs(100)), 2048, [
     'run',

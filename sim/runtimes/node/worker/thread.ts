@@ -35,6 +35,7 @@ import { installBetterSqlite3 } from '../sqlite/better_sqlite3.ts';
 import { installNodeSqlite } from '../sqlite/node_sqlite.ts';
 import { installNodeTest, startTestFile } from '../test_runners/main.ts';
 import { trackWaits, waitTrackerOf } from '../waits.ts';
+import { watchHeap } from './heap_watch.ts';
 import { installOperationCalls } from './operation_calls.ts';
 import { watchTurns } from './turn_watch.ts';
 import { startWorkload } from './workload_client.ts';
@@ -58,6 +59,7 @@ type Served = {
 function createCalls(
   channel: Channel<WorldCalls>,
   heartbeat: () => void,
+  checkHeap: (process: NodeProcess) => void,
   { builtIn }: WorkerExtensions,
 ): Served {
   const processes = new Map<number, NodeProcess>();
@@ -100,6 +102,7 @@ function createCalls(
       switchTo(process);
       if (process.nowNs !== clocks[0]) process.errors.onTimePassed();
       [process.nowNs, process.wallMs] = clocks;
+      checkHeap(process);
       return takeTurns(
         runOrExit(process, event[0] === 'start', () => handle(process, event, builtIn)),
         heartbeat,
@@ -220,6 +223,7 @@ function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtension
 export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   const channel = new Channel<WorldCalls>(workerData);
   const heartbeat = watchTurns(channel);
+  const checkHeap = watchHeap((workerData as { youngBytes: number }).youngBytes);
   // Any earlier, Node would parse detcd's own maps, and the code cache would be off.
   thread.setSourceMapsEnabled(true);
   installDeterministicApis();
@@ -232,7 +236,7 @@ export function serveTurns(extensions: WorkerExtensions): Promise<never> {
   installChildProcesses();
   installWorkerThreads();
   installAtomics(() => suspendTurn(channel));
-  channel.served = createCalls(channel, heartbeat, extensions);
+  channel.served = createCalls(channel, heartbeat, checkHeap, extensions);
   installInstrumentation();
   installHostAccess();
   installNodeTest();

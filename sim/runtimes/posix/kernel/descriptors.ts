@@ -4,6 +4,8 @@
  *
  * Its methods never block. They return -EAGAIN, and the system call then waits for the file's `events`.
  */
+import { getOrInsert } from '../../../../core/base/maps.ts';
+import { LineSplitter } from '../../../run/machines/line_splitter.ts';
 import type { FileSystem } from '../../../world/disk/filesystem.ts';
 import { OpenFlag } from '../../../world/disk/open_flags.ts';
 import { Errno, hasFlag, Poll, SystemError } from './abi.ts';
@@ -132,8 +134,8 @@ export class PipeEnd extends OpenFile {
 export class LineOutput extends OpenFile {
   private readonly writer: () => number;
   private readonly onLine: (line: string, pid: number) => void;
-  /** The bytes of each process's unfinished line, as Latin-1. */
-  private readonly unfinished = new Map<number, string>();
+  /** The output of each process, as Latin-1. */
+  private readonly streams = new Map<number, LineSplitter>();
 
   /** `writer` returns the pid of the running process. */
   constructor(writer: () => number, onLine: (line: string, pid: number) => void) {
@@ -144,16 +146,13 @@ export class LineOutput extends OpenFile {
 
   override write(bytes: Uint8Array): number {
     const pid = this.writer();
-    const lines = ((this.unfinished.get(pid) ?? '') + Buffer.from(bytes).toString('latin1')).split('\n');
-    const rest = lines.pop() ?? '';
-    if (rest === '') this.unfinished.delete(pid);
-    else this.unfinished.set(pid, rest);
-    for (const line of lines) this.emit(line, pid);
+    const stream = getOrInsert(this.streams, pid, () => new LineSplitter((line) => this.emit(line, pid)));
+    stream.write(Buffer.from(bytes).toString('latin1'));
     return bytes.length;
   }
 
   override close(): void {
-    for (const [pid, line] of this.unfinished) this.emit(line, pid);
+    for (const stream of this.streams.values()) stream.flush();
   }
 
   private emit(line: string, pid: number): void {
