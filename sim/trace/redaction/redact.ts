@@ -206,12 +206,15 @@ export class Redactor {
     );
   }
 
-  /** Redacts the keys and values of a store. Each part of a key's path is a name for its value. */
+  /** Redacts the keys and values of a store. Each part of a key's path is a name for what follows it. */
   pairs(pairs: readonly (readonly [key: string, value: string])[]): [key: string, value: string][] {
     const redact = (): [string, string][] =>
       pairs.map(([key, value]) => {
         const parts = key.split(/[/:.]/);
-        const under = parts.find((part) => secretName.test(part));
+        const at = parts.findIndex((part) => secretName.test(part));
+        const [under, next = ''] = at < 0 ? [] : parts.slice(at);
+        // `tokens/ann` names an owner, and `tokens/f3Xk91LmQa7z` is itself the credential.
+        if (under !== undefined && /^(?=.*\d[a-z])[\w+=-]{12,}$/i.test(next)) this.secret(under, next);
         const place = { name: parts.at(-1) ?? '', under, isOwn: false, depth: 0 };
         return [this.text(key), this.value(value, place) as string];
       });

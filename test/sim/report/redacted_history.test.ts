@@ -52,6 +52,15 @@ it.for([
   );
 });
 
+it('hides a token that is part of its key', () => {
+  const key = 'tokens/f3SECRET91Lm';
+  expectVerdicts(
+    [put(key, 'ann'), put(key, 'bob')],
+    range({ key }, [key, 'bob']),
+    range({ key }, [key, 'ann']),
+  );
+});
+
 it('keeps the order of keys, and the keys in a range', () => {
   const keys = ['s/A', 's/SECRET-k7', 's/SECRET-m3', 's/T', 's/a'];
   const pairs = keys.map((key): [string, string] => [key, '1']);
