@@ -47,7 +47,7 @@ export function youngBytesOf(ownMebibytes: number): number {
   return (semiSpace === undefined ? ownMebibytes : 3 * Number(semiSpace)) * mebibyte;
 }
 
-/** Measures one thread's heap. It keeps Node's own functions, so it also works where they are replaced later. */
+/** Measures one thread's heap. It keeps Node's own functions, because a program's thread replaces them. */
 export class HeapGauge {
   readonly limitBytes: number;
   private readonly v8: HostModules['node:v8'];

@@ -30,7 +30,7 @@ const startupMsMax = 120_000;
 const leavingMsMax = 10_000;
 /** The CPU time that a turn may have used when it polls. */
 const pollingSecondsMax = 1;
-/** With a smaller young generation, GC would promote the short-lived objects of pending calls to the old one. */
+/** With a smaller young generation, GC would promote the short-lived objects of pending calls. */
 const youngMebibytes = 192;
 
 /** A turn did not end, and its worker thread is gone. */

@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
-import { readResults } from '../../../sim/files/results_files.ts';
+import { readResults, ResultsWriter } from '../../../sim/files/results_files.ts';
 import { isResults } from '../../../viz/model/run_source.ts';
 import { translatedMessage } from '../../../viz/model/text.ts';
 import { campaignResults } from '../../../sim/report/results_tally.ts';
@@ -136,5 +136,14 @@ describe('the report of a swarm', () => {
     expect(await isResults(new Blob([resultsText()]))).toBe(true);
     expect(await isResults(new Blob(['{"kind":"boot"}\n']))).toBe(false);
     expect(await isResults(new Blob([]))).toBe(false);
+  });
+
+  it('recognizes results whose header was read and written again', async ({ onTestFinished }) => {
+    const folder = mkdtempSync(join(tmpdir(), 'detcd-results-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const path = join(folder, 'again.jsonl');
+    for (const header of parseResults('r.jsonl', resultsText()).sessions)
+      new ResultsWriter(path, header, 0).close();
+    expect(await isResults(new Blob([readFileSync(path)]))).toBe(true);
   });
 });

@@ -13,7 +13,6 @@ import { project } from '../../runtimes/node/project.ts';
 import { failing, result } from './results.ts';
 import { writeResultsPage } from '../../../../sim/report/results_page.ts';
 import { campaignResults } from '../../../../sim/report/results_tally.ts';
-import { isResults } from '../../../../viz/model/run_source.ts';
 import { resultsIn } from '../../report/saved_page.ts';
 
 const session: SessionLine = {
@@ -57,11 +56,6 @@ describe('a results file', () => {
     expect(both.sessions).toHaveLength(2);
     expect(both.results).toHaveLength(3);
     expect(both.elapsedMs).toBe(40 + 500);
-  });
-
-  it('is recognized by the viewer after its header was read and written again', async () => {
-    const [header] = readResults(written('read.jsonl', [])).sessions;
-    expect(await isResults(new Blob([readFileSync(written('again.jsonl', [], header))]))).toBe(true);
   });
 
   it('has each part of a fingerprint once', () => {
