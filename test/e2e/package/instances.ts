@@ -99,6 +99,7 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'npm run engines -- postgres --pack .': '`npm run release` packs both engines',
   'npm run engines -- valkey --pack .': '`npm run release` packs both engines',
   'npm install --save-dev git+URL': 'git_install.test.ts runs it',
+  'npm install --save-dev vitest@4 etcd3': 'installed.ts installs both, with others',
   'npm pack': 'installed.ts runs it',
   'npm pack --workspace fleet': 'installed.ts packs all workspaces',
   'npm install @vitest/coverage-v8@4': 'installed.ts installs it, with others',
