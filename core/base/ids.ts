@@ -36,18 +36,19 @@ export function requestId(value: number): RequestId {
 
 // --- 64-bit ids
 
-const localMax = Number.MAX_SAFE_INTEGER;
+/** The largest number that a saved trace can hold. */
+const localMax = 2 ** 51;
 /**
  * Ids below this map to themselves. Higher ones could collide with the local ids allocated downward from
  * `localMax`.
  */
-const keptBelow = 2 ** 52;
+const keptBelow = 2 ** 50;
 const keptBelowBig = BigInt(keptBelow);
 
 /**
  * Maps 64-bit node ids on disk and on the wire ("foreign") to numbers below 2^53 ("local") and back.
  *
- * Ids below 2^52 map to themselves. etcd derives its ids from a hash, so most are larger, and each gets the
+ * Ids below 2^50 map to themselves. etcd derives its ids from a hash, so most are larger, and each gets the
  * highest unused local id. Local ids are valid only for one table: a member must use a single table for all
  * reads and writes, and a local id must never leave the process.
  */

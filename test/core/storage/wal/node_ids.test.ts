@@ -4,6 +4,7 @@ import { nodeId, NodeIdTable } from '../../../../core/base/ids.ts';
 import { ProtobufReader, ProtobufWriter } from '../../../../core/base/protobuf.ts';
 import { FrameWriter, RecordType } from '../../../../core/storage/wal/record.ts';
 import { noSnapshot, openWal } from '../../../../core/storage/wal/recover.ts';
+import { argumentMax } from '../../../../sim/trace/codec.ts';
 import { directory, metadata, state, stepToken, walWith } from './support.ts';
 
 it('maps each 64-bit id to a distinct number and back to the same bytes', () => {
@@ -26,13 +27,14 @@ it('maps each 64-bit id to a distinct number and back to the same bytes', () => 
   );
 });
 
-it('keeps ids below 2^52 and lists the remapped ones', () => {
+it('keeps ids below 2^50 and lists the remapped ones', () => {
   const ids = new NodeIdTable();
-  expect([ids.local(0n), ids.local(3n), ids.local(2n ** 52n - 1n)]).toEqual([0, 3, 2 ** 52 - 1]);
+  expect([ids.local(0n), ids.local(3n), ids.local(2n ** 50n - 1n)]).toEqual([0, 3, 2 ** 50 - 1]);
   expect(ids.entries()).toEqual([]);
   const local = ids.local(0x8e9e05c52164694dn);
   expect(ids.entries()).toEqual([{ local, foreign: 0x8e9e05c52164694dn }]);
-  expect(() => ids.foreign(nodeId(2 ** 52))).toThrow('the 64-bit id of node');
+  expect(local).toBeLessThanOrEqual(argumentMax);
+  expect(() => ids.foreign(nodeId(2 ** 50))).toThrow('the 64-bit id of node');
 });
 
 it('reads and appends to a WAL whose vote is a 64-bit id', () => {
