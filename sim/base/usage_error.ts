@@ -6,6 +6,8 @@
 /** The keys and indexes that lead to a field. */
 export type FieldPath = readonly PropertyKey[];
 
+const framesMax = 40;
+
 /**
  * Invalid input. The message names the field, the problem and the fix, and is shown without a stack trace.
  */
@@ -16,7 +18,11 @@ export class UsageError extends Error {
   readonly path: FieldPath;
 
   constructor(message: string, path: FieldPath = []) {
+    // The stack must reach the user's line through detcd's own calls. The lab locks the limit.
+    const limit: unknown = Reflect.get(Error, 'stackTraceLimit');
+    Reflect.set(Error, 'stackTraceLimit', framesMax);
     super(message);
+    Reflect.set(Error, 'stackTraceLimit', limit);
     this.path = path;
   }
 }
