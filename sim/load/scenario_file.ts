@@ -11,6 +11,7 @@ import type { CompleteScenario, Scenario } from '../run/scenario/scenario.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { programOf } from '../runtimes/callback/callback.ts';
 import { findChanged, type HostInput } from '../host/inputs.ts';
+import { decodeText } from '../host/text_file.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { failureReason } from '../files/errors.ts';
 import { applyParameters, parametersOf, splitParameters } from './parameters.ts';
@@ -79,13 +80,15 @@ export function evaluateBundledFile(address: string, bundle: string): ScenarioFi
   return scenarioFileOf(address, [], bundledExports(splitParameters(address).file, bundle), () => bundle);
 }
 
-/** Throws UsageError if a scenario's or a test's file cannot be read. */
+/** Throws UsageError if a scenario's or a test's file cannot be read, or is not UTF-8. */
 export function checkReadable(path: string): void {
+  let bytes: Uint8Array;
   try {
-    readFileSync(path);
+    bytes = readFileSync(path);
   } catch (error) {
     throw new UsageError(`${path}: can't read it: ${failureReason(error)}`);
   }
+  decodeText(bytes, path);
 }
 
 interface Exports {

@@ -46,3 +46,12 @@ it('an error in a scenario is reported with its line and column, and without a s
   );
   expect(errorOf('spin', 'for (;;) yield* nemesis.sleep(0);')).toMatch(/a script was resumed 100000 times/);
 });
+
+it.for(['latin1', 'utf16le'] as const)('a scenario that is saved as %s is refused', (encoding) => {
+  const path = join(folder, `${encoding}.mjs`);
+  writeFileSync(path, "export default { name: 'Müller', clients: 1 };", encoding);
+  expect(detcdHere('run', path, '--no-out')).toMatchObject({
+    code: 2,
+    err: `${path}: the file is not UTF-8. Save it with the encoding UTF-8.\n`,
+  });
+});
