@@ -59,8 +59,7 @@ describe('a clean stop', () => {
       const lost = examined(imageOf(run, 2));
       if ((lost.appliedIndex ?? 0) < appliedIndex) behind++;
       expect(terminateMember(run, 2)).toBe(true);
-      expect(member.stopped).toBe(true);
-      expect(process.isUp).toBe(false);
+      expect([member.stopped, process.member]).toEqual([true, null]);
       expect(process.disk.hasUnsynced()).toBe(false);
       const image = imageOf(run, 2);
       const { faults, wal, snaps, appliedIndex: saved } = examined(image);
@@ -153,7 +152,8 @@ describe('a clean stop', () => {
     expect(terminateMember(run, 1)).toBe(false);
     expect(processOf(run, 1).isUp).toBe(true);
     run.injector.apply({ kind: 'diskRelease', member: 1 });
-    run.world.run(run.nowNs + 1000 * nsPerMs, () => false);
+    // The process outlives its member by a second, in which it closes the connections of its peers.
+    run.world.run(run.nowNs + 2000 * nsPerMs, () => false);
     expect(processOf(run, 1).isUp).toBe(false);
     expect(terminateMember(run, 1)).toBe(false);
   });

@@ -130,7 +130,7 @@ describe('detcd swarm', () => {
   });
 
   it('leaves goals to `detcd show` when it is sharded', () => {
-    writeJavaScript(folder, 'hopeless', 'yield* nemesis.sleep(1);');
+    writeJavaScript(folder, 'hopeless');
     const file = join(folder, 'hopeless.mjs');
     writeFileSync(file, readFileSync(file, 'utf8').replace('facts.leaderTerms > 0', 'false'));
     const part = (number: number): CliResult => {

@@ -121,7 +121,8 @@ describe('an untrusted file', () => {
           let holder = info;
           for (const name of path.slice(0, -1)) holder = holder[name] as Record<string, unknown>;
           holder[path.at(-1) as string] = value;
-          const file = { info: info as unknown as typeof run.info, trace: run.trace };
+          // The encoder reads a valid header, and writes the invalid one.
+          const file = { info: { ...run.info, toJSON: () => info }, trace: run.trace };
           writeFileSync(at('x.detcd'), encodeRunFile(file));
           expectSafeOutput(() => detcdHere('replay', at('whole.detcd'), '--diff', at('x.detcd')));
         }),
