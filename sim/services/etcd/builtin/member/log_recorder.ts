@@ -196,12 +196,21 @@ export class LogRecorder {
     const at = syncs.findIndex((each) => each.id === id);
     if (at < 0) return;
     const covers = syncs.splice(at, 1)[0]?.covers ?? 0;
-    if (failed) return;
+    if (failed) return this.onSyncFailed(event);
     if (path.endsWith('.wal')) this.synced = Math.max(synced, covers);
     if (!isLie && this.syncsInDoubt !== null) this.verify(++this.syncsInDoubt);
     else if (!isLie && this.unsyncedDirectory === null) this.durable = Math.max(durable ?? 0, this.synced);
     if (this.durable === this.log.lastIndex) this.hasStaleTail = false;
     if (this.synced !== synced || this.durable !== durable) this.traceSynced(event);
+  }
+
+  /** A sync that fails may have persisted the first sectors, with whole entries in them. */
+  private onSyncFailed(event: number): void {
+    if (this.durable === null || this.durable === this.log.lastIndex) return;
+    const durable = commonPrefix(this.readDurable() ?? emptyLog, this.log);
+    if (durable <= this.durable) return;
+    this.durable = durable;
+    this.traceSynced(event);
   }
 
   /**
