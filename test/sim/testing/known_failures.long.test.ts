@@ -149,6 +149,6 @@ it("vitest's JSON and JUnit reports have the seed, the violation and the report"
     );
   expect(existsSync(join(folder, 'runs/app.test.mjs/starts-1/report.html'))).toBe(true);
   expect(out.match(/report\.html/g)).toHaveLength(1);
-  // The program's frames are part of the message. Only the line that threw gets a code frame.
-  expect(out.match(/❯ .*:\d+:\d+/g)).toEqual([expect.stringContaining('app.cjs:4')]);
+  // The program's frames are part of the message. The stack has the line that threw, and then the test.
+  expect(out.match(/❯ .*:\d+:\d+/g)).toEqual(['❯ app.cjs:4:1', '❯ app.test.mjs:3:1']);
 });

@@ -4,13 +4,13 @@ import { detcdIn } from '../../../cli/run_here.ts';
 import { exampleStore } from './example.ts';
 
 // The command must exit even if several of its worker threads are stuck in the infinite loop.
-it.each(['run', 'swarm --jobs 6'])(
+it.each(['run', 'swarm --jobs 6 --seeds 6'])(
   'detcd %s reports the line of a callback that never returns',
   (command) => {
     const { folder, file } = exampleStore('lastSeen.set(from, machine.nowMs());', 'while (true);');
-    const { code, err } = detcdIn(folder, ...command.split(' '), file);
-    expect(err).toMatch(/^my-store\.ts:\d+: a callback has not returned for 5 s\..*\n$/);
-    expect(code).toBe(2);
+    const { code, out } = detcdIn(folder, ...command.split(' '), file);
+    expect(out).toMatch(/spins: [^]*process\/no-spin[^]*my-store\.ts:\d+/);
+    expect(code).toBe(1);
   },
 );
 

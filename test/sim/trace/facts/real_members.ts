@@ -128,12 +128,14 @@ export function expectRealFacts(request: RunRequest): { facts: TraceFacts; paths
       const real = entries.get(`${entry.term}/${entry.index}`);
       // A member fills in the id of a lease, and a restore reuses terms and indexes.
       if (real === undefined || sent.kind === 'lease_grant' || cluster.restores.length > 0) continue;
-      expect(real.request, at).toMatchObject({ kind: sent.kind });
+      // A renewal has an entry only if it clears the lease's checkpoint.
+      const kind = sent.kind === 'lease_keep_alive' ? 'lease_checkpoint' : sent.kind;
+      expect(real.request, at).toMatchObject({ kind });
       if (sent.kind === 'put') expect(real.request, at).toMatchObject({ put: { key: sent.put.key } });
       if (sent.kind === 'put' && sent.put.value)
         expect(real.request, at).toMatchObject({ put: { value: sent.put.value } });
       const lanes = path?.steps
-        .filter(({ kind }) => kind === 'apply' || kind === 'gain')
+        .filter((step) => step.kind === 'apply' || step.kind === 'gain')
         .map(({ lane }) => lane);
       expect(lanes, at).toEqual(expect.arrayContaining([...real.appliedBy]));
     }
