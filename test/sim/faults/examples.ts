@@ -114,7 +114,8 @@ export const examples: Record<FaultAction['kind'], Example> & Record<RuntimeKind
   },
   preempt: {
     inject: (n) => n.preempt(2),
-    onProgram: (n) => n.preempt('app-1', { oneIn: 2, stallMs: 50 }),
+    // A stall that ends before the program's next tick would change none of its lines.
+    onProgram: (n) => n.preempt('app-1', { oneIn: 2, stallMs: 300 }),
     onEtcd: 'error',
     // Only Go has goroutines. test/sim/runtimes/go/scheduling.long.test.ts covers the effect in detail.
     onRuntimes(probe, nemesis, name) {
@@ -337,7 +338,7 @@ export const examples: Record<FaultAction['kind'], Example> & Record<RuntimeKind
   },
   checkMajority: {
     inject: (n) => n.checkMajority([...n.internals.groups.keys()][0] as string, 'paused'),
-    onProgram: (n) => n.checkMajority([...n.internals.groups.keys()][0] as string, 'paused'),
+    onProgram: (n) => n.checkMajority('app', 'paused'),
     onEtcd: 'recorded',
     // It acts only in the recovery phase, which test/sim/run/phases/majority.test.ts covers.
     onRuntimes({ run }, nemesis) {

@@ -10,8 +10,8 @@ it.skipIf(process.platform === 'win32').each([
   ['a test', ['node_modules/vitest/vitest.mjs', 'run']],
 ])('%s prints progress while Go blocks it', (_, args) => {
   const cwd = project({
-    // This toolchain hangs until it has seen a line of progress.
-    'bin/go': '#!/bin/sh\nfor i in $(seq 60); do grep -q "(3 s)" stderr.txt && exit 1; sleep 1; done',
+    // This toolchain hangs until it has seen a line of progress. It runs in the program's folder.
+    'bin/go': '#!/bin/sh\nfor i in $(seq 60); do grep -q "(3 s)" ../stderr.txt && exit 1; sleep 1; done',
     'app/main.go': '',
     'app.mjs': `import { go } from 'detcd';\nexport default { machines: { app: go('./app') } };`,
     'app.test.mjs': `import { simTest } from 'detcd/vitest';

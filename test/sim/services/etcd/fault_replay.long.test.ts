@@ -128,6 +128,7 @@ const programs = {
   'server.cjs': `require('net').createServer((socket) =>
     socket.on('error', () => {}).on('data', () => socket.write('version ' + process.argv[2]))).listen(7);`,
   'app.cjs': `let socket;
+    if (process.argv[2]) console.log('consensus-state', { role: 'leader', term: Number(require('os').hostname().at(-1)) });
     setInterval(() => {
       require('dns').lookup('server', () => console.log('resolved'));
       socket ??= require('net').connect(7, 'server').on('data', (text) => console.log(String(text)))
@@ -150,7 +151,7 @@ describe.each(kinds.filter(([, { onProgram }]) => onProgram))('%s', (kind, { onP
               { v1: program('server.cjs', { args: ['1'] }), v2: program('server.cjs', { args: ['2'] }) },
               { rollout: 'script' },
             ),
-            app: program('app.cjs'),
+            app: program('app.cjs', kind === 'checkMajority' ? { count: 3, args: ['leads'] } : {}),
           },
       durationMs: 1800,
       recoveryMs: 500,
