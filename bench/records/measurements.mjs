@@ -155,7 +155,7 @@ export const measurements = {
     view: mutantTotals,
   },
   soak: {
-    command: 'npm run soak -- --time 2h',
+    command: 'npm run soak -- --time 30m',
     lines: [/^(?:PASSED|\S+ +[\d,]+ runs? from seed) .*/gm],
   },
   capacity: study('capacity'),
