@@ -206,20 +206,22 @@ export class Redactor {
     );
   }
 
-  /** Redacts the keys and values of a store. Each part of a key's path is a name for what follows it. */
+  /** Redacts the keys and values of a store. */
   pairs(pairs: readonly (readonly [key: string, value: string])[]): [key: string, value: string][] {
     const redact = (): [string, string][] =>
-      pairs.map(([key, value]) => {
-        const parts = key.split(/[/:.]/);
-        const at = parts.findIndex((part) => secretName.test(part));
-        const [under, next = ''] = at < 0 ? [] : parts.slice(at);
-        // `tokens/ann` names an owner, and `tokens/f3Xk91LmQa7z` is itself the credential.
-        if (under !== undefined && /^(?=.*\d[a-z])[\w+=-]{12,}$/i.test(next)) this.secret(under, next);
-        const place = { name: parts.at(-1) ?? '', under, isOwn: false, depth: 0 };
-        return [this.text(key), this.value(value, place) as string];
-      });
+      pairs.map(([key, value]) => [this.text(key), this.value(value, this.placeOfKey(key, 0)) as string]);
     this.learn(redact);
     return redact();
+  }
+
+  /** Returns the place of a store's value. Each part of its key's path is a name for what follows it. */
+  private placeOfKey(key: string, depth: number): Place {
+    const parts = key.split(/[/:.]/);
+    const at = parts.findIndex((part) => secretName.test(part));
+    const [under, next = ''] = at < 0 ? [] : parts.slice(at);
+    // `tokens/ann` names an owner, and `tokens/f3Xk91LmQa7z` is itself the credential.
+    if (under !== undefined && /^(?=.*\d[a-z])[\w+=-]{12,}$/i.test(next)) this.secret(under, next);
+    return { name: parts.at(-1) ?? '', under, isOwn: false, depth };
   }
 
   private learnKeys(texts: readonly string[]): void {
@@ -284,13 +286,19 @@ export class Redactor {
       return items.every((each, at) => Object.is(each, value[at])) ? value : items;
     }
     const isOwnMessage = isMessage(value);
+    const { key: storeKey } = value as { readonly key?: unknown };
+    const ofKey = typeof storeKey === 'string' ? this.placeOfKey(storeKey, depth + 1) : undefined;
     let isChanged = false;
     const entries = Object.entries(value).map(([key, each]: [string, unknown]) => {
       // The fields of a message may have a user's names. But `token` is a fencing token or an id there.
       const isOwnKey = isOwnMessage || (isOwn && (name !== 'fields' || key === 'token'));
       if (isOwnKey && identifiers.has(key)) return [key, each];
       const shownKey = isOwnKey || this.isLearning ? key : this.known.replaceIn(key, placeholder);
-      const redacted = this.value(each, { name: key, under, isOwn: isOwnKey, depth: depth + 1 });
+      const isStored = key === 'value' && ofKey?.under !== undefined;
+      const redacted = this.value(
+        each,
+        isStored ? ofKey : { name: key, under, isOwn: isOwnKey, depth: depth + 1 },
+      );
       isChanged ||= shownKey !== key || !Object.is(redacted, each);
       return [shownKey, redacted];
     });

@@ -6,6 +6,10 @@ import { createViolation } from '../../../sim/trace/violation.ts';
 
 it.for([
   ['{"secret":{"a":["SECRET",{"b":"SECRET"}]},"n":"kept"}', 'kept'],
+  ['{"kind":"put","key":"kept/bob/pass","value":"SECRET"}', 'kept'],
+  ['{"key":"/registry/secrets/default/kept","value":"SECRET"}', 'kept'],
+  ['{"kind":"get","key":"tokens/f3SECRET91Lm","n":"kept"}', 'kept'],
+  ['{"key":"passengers/1","value":"kept","token":"SECRET"}', 'kept'],
   ['[{"tokens":["SECRET"]},"kept"]', 'kept'],
   ['{"messageId":"kept","password":"SECRET"}', 'kept'],
   ['body {"n":"kept","credentials":{"a":"x}","b":["SECRET', 'kept'],
