@@ -69,7 +69,8 @@ describe('search', () => {
   });
 
   it.each([
-    ['投票请求', [vote, vote + 1]],
+    ['链路已切断', [lost, drop]],
+    ['RequestVote', [vote, vote + 1]],
     ['type：投票，快照', [vote, vote + 1]],
     ['kind:丢弃', [drop]],
     ['类型：丢弃', [drop]],

@@ -182,7 +182,7 @@ describePage('live runs and forks', (stage) => {
 
   it('search for the nearest passing run when a failing one is compared', async () => {
     const { page, errors } = await stage.browser.open(
-      `${stage.home}#scenario=bug-deposed-leader-revokes&seed=1&bugs=deposed-leader-revokes`,
+      `${stage.home}#scenario=bug-deposed-leader-revokes&seed=3&bugs=deposed-leader-revokes`,
     );
     await page.waitForSelector('.verdict.failed');
     await page.keyboard.press('d');
