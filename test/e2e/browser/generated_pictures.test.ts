@@ -150,8 +150,9 @@ describePage('the generated picture', (stage) => {
   async function pageShot(url: string, { shows, endsWith, only }: DocPicture): Promise<Buffer> {
     const page = await open(url);
     await page.waitForFunction(`document.querySelector('#app:empty, .loading') === null`);
+    for (const pattern of shows)
+      await expect.poll(() => page.locator('body').innerText(), { timeout: 60_000 }).toMatch(pattern);
     await drawn(page);
-    for (const pattern of shows) expect(await page.locator('body').innerText()).toMatch(pattern);
     if (only !== undefined) {
       await page.setViewportSize({ ...windowSize, width: 900 });
       return page.locator(only).screenshot();
