@@ -254,7 +254,7 @@ class ApiChecker {
   private waitsUntilNs(at: Exchange, overdue: Overdue): number {
     const { request, callNs } = at;
     if (request.kind === 'lease_keep_alive')
-      return this.leases.blockedUntilNs(request.lease_keep_alive.ID, overdue.dueNs);
+      return this.leases.blockedUntilNs(request.lease_keep_alive.ID, overdue.dueNs, overdue.calmNs);
     if (request.kind !== 'compact' || request.compact.physical !== true) return callNs;
     this.compactions ??= new CompactionQueue(this.all, this.settings);
     return this.compactions.finishedNs(at, overdue);

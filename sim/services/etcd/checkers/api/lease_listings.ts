@@ -109,20 +109,39 @@ export class LeasesModel implements ApiModel {
     return first !== undefined && isUndisturbed(first.by, at) && at.end < this.restartedAt;
   }
 
+  /** Returns a time before which a lease cannot have expired, by the requests up to `untilNs`. */
+  private earliestExpiryNs(id: bigint, untilNs: number): number {
+    const grants = this.grants.get(id);
+    if (grants === undefined) return 0;
+    // During a disturbance, a deposed leader may have served the renewal.
+    const renewal = this.holds
+      .get(id)
+      ?.findLast(
+        ({ callNs, isCalm, response }) =>
+          callNs <= untilNs &&
+          isCalm &&
+          response?.kind === 'lease_keep_alive' &&
+          response.lease_keep_alive.TTL > 0,
+      );
+    const ttlNs = Math.min(...grants.map(({ ttl }) => ttl)) * nsPerSecond;
+    return ((renewal ?? grants[0]?.by)?.callNs ?? 0) + ttlNs / (1 + this.settings.fastPpm / 1e6);
+  }
+
   /**
-   * Returns the time until which the CORRUPT alarms up to `untilNs` can delay the revocation of a lease, and
-   * so a renewal that waits for it. An alarm rejects the revocation, and the leader retries after a request
-   * timeout.
+   * Returns the time until which failures up to `untilNs` can delay the revocation of a lease, and so a renewal
+   * that waits for it. A CORRUPT alarm rejects the revocation, and a disturbance, which was over by `calmNs`,
+   * can drop it. The leader retries after a request timeout.
    */
-  blockedUntilNs(id: bigint, untilNs: number): number {
+  blockedUntilNs(id: bigint, untilNs: number, calmNs?: number): number {
     const { electionMs, requestTimeoutMs } = this.settings;
     const retryNs = Math.max(requestTimeoutMs, requestTimeoutMsOf(electionMs)) * nsPerMs;
     const grantedNs = this.grants.get(id)?.[0]?.by.callNs ?? 0;
-    return this.corruptPeriods.reduce(
+    const failedNs = this.corruptPeriods.reduce(
       (lastNs, { fromNs, toNs }) =>
-        fromNs <= untilNs && toNs >= grantedNs ? Math.max(lastNs, toNs + retryNs) : lastNs,
-      -Infinity,
+        fromNs <= untilNs && toNs >= grantedNs ? Math.max(lastNs, toNs) : lastNs,
+      calmNs !== undefined && this.earliestExpiryNs(id, untilNs) <= calmNs ? calmNs : -Infinity,
     );
+    return failedNs + retryNs;
   }
 
   /**

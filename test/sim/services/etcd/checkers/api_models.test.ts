@@ -122,6 +122,7 @@ const ask =
   ({ log }) =>
     log.begin({ member: 1, token: undefined, operation: 1, ...route }, tagged(kind, body) as ApiRequest);
 const askPut = (route?: Partial<Route>): Step => ask('put', { key: 'a' }, route);
+const askRenewal = ask('lease_keep_alive', { ID: 3n });
 const tolerate = (issue: string): Step => configure({ tolerates: (each) => each === issue });
 const configure =
   (changes: Partial<typeof settings>): Step =>
@@ -589,15 +590,41 @@ const cases: Record<string, Record<string, readonly (Step | readonly [Step, Step
     ],
     'a renewal can wait during a CORRUPT alarm': [
       [alarm('ACTIVATE', corrupt), alarm('ACTIVATE', noSpace)],
-      ask('lease_keep_alive', { ID: 3n }),
+      askRenewal,
       wait(20),
     ],
     'a renewal waits for one retry after the alarm': [
       grant,
       alarm('ACTIVATE', corrupt),
       alarm('DEACTIVATE', corrupt),
-      ask('lease_keep_alive', { ID: 3n }),
+      askRenewal,
       [wait(8), wait(9)],
+    ],
+    'a renewal waits for one retry after a disturbance': [
+      grant,
+      wait(10),
+      fault,
+      wait(2),
+      askRenewal,
+      [wait(7), wait(8)],
+    ],
+    'a disturbance drops no revocation before the expiry': [
+      grant,
+      [wait(10), wait(8)],
+      fault,
+      wait(2),
+      askRenewal,
+      wait(2),
+    ],
+    'a renewal postpones the expiry': [
+      grant,
+      wait(5),
+      [nothing, call('lease_keep_alive', { ID: 3n }, { ID: 3n, TTL: 10 })],
+      wait(5),
+      fault,
+      wait(2),
+      askRenewal,
+      wait(2),
     ],
     'a transfer starts an election, if every voter is calm': [
       observe({ voters: 2 }),
