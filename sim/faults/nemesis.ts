@@ -223,6 +223,7 @@ export interface Nemesis extends FaultMethods {}
  * A method takes a machine's name or number, and a fault also takes a group or a zone. Times are virtual
  * milliseconds.
  */
+// oxlint-disable-next-line typescript/no-unsafe-declaration-merging
 export class Nemesis implements VerbHost {
   /** The script's random stream. Draw every random choice from it. */
   readonly random: RandomStream;

@@ -138,6 +138,7 @@ describe('the npm client etcd3', () => {
     await client.put('to').value('0');
     // etcd3's other isolation levels conflict with themselves, even against a real etcd.
     const transfer = (): Promise<unknown> =>
+      // oxlint-disable-next-line typescript/no-unsafe-enum-assignment -- A const enum cannot be imported.
       client.stm({ retries: 100, isolation: serializable }).transact(async (tx) => {
         const [from, to] = [Number(await tx.get('from')), Number(await tx.get('to'))];
         await tx.put('from').value(String(from - 1));

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { API, type Checker, SymbolFlags, type Type, TypeFlags } from 'typescript/unstable/sync';
+import { API, type Checker, SymbolFlags, type Type, TypeFlags } from 'typescript/sync';
 import { root, sources } from '../../tidy/sources.ts';
 
 const productFiles = /^(?:core|sim|fleet|viz)\/.*\.ts$/;
@@ -22,7 +22,7 @@ export class ProductTypes {
       config,
       JSON.stringify({ extends: join(root, 'tsconfig.base.json'), compilerOptions, files }),
     );
-    const [project] = this.api.updateSnapshot({ openProjects: [config] }).getProjects();
+    const [project] = this.api.createSnapshot({ openProjects: [config] }).getProjects();
     if (project === undefined) throw new Error('TypeScript did not open the project');
     this.checker = project.checker;
   }
