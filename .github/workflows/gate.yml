@@ -13,7 +13,7 @@ jobs:
     timeout-minutes: 40
     runs-on: ubuntu-latest
     container:
-      image: node:20-bookworm # Debian 12 packages etcd 3.4 and Chromium
+      image: node:26-bookworm # Debian 12 packages etcd 3.4 and Chromium
       options: --init --shm-size=2g
     steps:
       - uses: actions/checkout@v4
@@ -23,7 +23,7 @@ jobs:
           url: ${{ vars.DETCD_CONFORMANCE_URL }}
       - uses: actions/setup-go@v5
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           cache: false
       - run: bash .ci/run
   platforms:
@@ -37,6 +37,6 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
       - run: npm start
       - run: npm test

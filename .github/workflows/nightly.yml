@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: 60
     runs-on: ubuntu-latest
     container:
-      image: node:20-bookworm # Debian 12 packages etcd 3.4 and Chromium
+      image: node:26-bookworm # Debian 12 packages etcd 3.4 and Chromium
       options: --init --shm-size=2g
     outputs:
       suites: ${{ steps.list.outputs.suites }}
@@ -35,7 +35,7 @@ jobs:
     timeout-minutes: 120
     runs-on: ubuntu-latest
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --shm-size=2g
     steps:
       - uses: actions/checkout@v4
@@ -45,7 +45,7 @@ jobs:
           url: ${{ vars.DETCD_CONFORMANCE_URL }}
       - uses: actions/setup-go@v5
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           cache: false
       - run: bash .ci/install-oracles
       - if: matrix.name == 'node-suite'
@@ -88,7 +88,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
       - uses: actions/setup-go@v5
         with:
           go-version: ${{ matrix.go }}
@@ -97,11 +97,11 @@ jobs:
       - run: npm run test:long -- test/sim/runtimes/go test/sim/services/etcd/upstream/etcd.long.test.ts
         env:
           DETCD_REQUIRE_ORACLES: 1
-  latest-node:
+  older-node:
     strategy:
       fail-fast: false
       matrix:
-        node: [22, 24, 26]
+        node: [20, 22, 24]
     timeout-minutes: 40
     runs-on: ubuntu-latest
     steps:
@@ -119,7 +119,7 @@ jobs:
     timeout-minutes: 120
     runs-on: ubuntu-latest
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v4

@@ -1,6 +1,6 @@
 module example/memberlist
 
-go 1.26
+go 1.27
 
 require github.com/hashicorp/memberlist v0.7.0
 

@@ -336,9 +336,9 @@ export const suites = {
       },
     ]),
   ),
-  'node-26': {
+  'node-20': {
     cpuMinutes: 12,
-    command: onNode(26, 'npm run test:long --'),
+    command: onNode(20, 'npm run test:long --'),
     tests: ['test/sim/runtimes/node/'],
     repeats: true,
     inputs: usual,
@@ -346,7 +346,8 @@ export const suites = {
   },
   'node-suite': {
     cpuMinutes: 35,
-    command: 'npm run node-suite && npm run node-suite -- --separate',
+    // The tests are those of Node 20.
+    command: ['', ' -- --separate'].map((options) => onNode(20, `npm run node-suite${options}`)).join(' && '),
     inputs: ['node', 'test/external/node_suite/'],
   },
   compatibility: {

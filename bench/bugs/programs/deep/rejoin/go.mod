@@ -1,6 +1,6 @@
 module example.com/rejoin
 
-go 1.26
+go 1.27
 
 require github.com/hashicorp/memberlist v0.7.0
 
