@@ -3,7 +3,7 @@
  * counts by how rare it is and by how well the passage matches it. An identifier or a flag leads to its
  * entry in the reference.
  */
-import MiniSearch from 'minisearch';
+import MiniSearch, { type Query } from 'minisearch';
 import { stemOf, stemsOf, synonymsOf, vagueStems, wordPattern, wordsOf } from './words.ts';
 
 /** An item of docs/search.json, which cli/docs/site.ts writes. */
@@ -89,6 +89,15 @@ const codePattern = /[a-z][A-Z]|_|^--|\(|\w\.\w|^(?:npx )?detcd /;
 /** Returns the name that a piece of code refers to, in lower case. */
 const nameIn = (code: string): string => code.replaceAll(/`|^npx |^\w+\.(?=\w)|[(=?:,].*/g, '').toLowerCase();
 
+const inAllFields = (term: string): Query => ({
+  queries: [
+    // The reference's many short entries make a guide's passage look long, so length counts for little.
+    { queries: [term], fields: ['context', 'heading', 'text', 'code'], bm25: { k: 1.2, b: 0.25, d: 0 } },
+    // Most passages have no keywords, so any list of them is far longer than the average.
+    { queries: [term], fields: ['keywords'], bm25: { k: 1.2, b: 0, d: 0 } },
+  ],
+});
+
 export class DocsSearch {
   private readonly passages: IndexedPassage[] = [];
   private readonly index = new MiniSearch<IndexedPassage>({
@@ -100,8 +109,6 @@ export class DocsSearch {
     searchOptions: {
       processTerm: (stem) => stem,
       boost: { context: 0.7, heading: 2, keywords: 1.5, code: 0.3 },
-      // The reference's many short entries make a guide's passage look long, so length counts for little.
-      bm25: { k: 1.2, b: 0.25, d: 0 },
     },
   });
 
@@ -149,10 +156,13 @@ export class DocsSearch {
   private matchesOf(stems: readonly string[]): Match[] {
     const matches = this.passages.map((passage): Match => ({ passage, terms: [], score: 0 }));
     for (const stem of new Set(stems)) {
-      const found = [stem, ...synonymsOf(stem)].map((term) => this.index.search(term));
+      const found = [stem, ...synonymsOf(stem)].map((term) => this.index.search(inAllFields(term)));
       // An unknown word may have a typo, or the reader may still be typing it.
       if (found.flat().length === 0)
-        found[0] = this.index.search(stem, { prefix: stem === stems.at(-1), fuzzy: stem.length > 4 && 1 });
+        found[0] = this.index.search(inAllFields(stem), {
+          prefix: stem === stems.at(-1),
+          fuzzy: stem.length > 4 && 1,
+        });
       const rarities = found.map(({ length }) => Math.log(1 + this.passages.length / (length + 1)));
       const best = new Map<Match, number>();
       for (const [at, rarity] of rarities.entries()) {
