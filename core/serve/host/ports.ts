@@ -123,7 +123,7 @@ export class LineLog implements Log {
         [String(local), String(foreign)],
       ]),
     );
-    return text.replace(/[0-9a-f]{14,16}/g, (number) => names.get(number) ?? number);
+    return text.replace(/[0-9a-f]{13,16}/g, (number) => names.get(number) ?? number);
   }
 }
 

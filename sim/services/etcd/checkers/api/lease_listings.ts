@@ -128,9 +128,9 @@ export class LeasesModel implements ApiModel {
   }
 
   /**
-   * Returns the time until which failures up to `untilNs` can delay the revocation of a lease, and so a renewal
-   * that waits for it. A CORRUPT alarm rejects the revocation, and a disturbance, which was over by `calmNs`,
-   * can drop it. The leader retries after a request timeout.
+   * Returns the time until which failures up to `untilNs` can delay the revocation of a lease, and so a
+   * renewal that waits for it. A CORRUPT alarm rejects the revocation, and a disturbance, which was over by
+   * `calmNs`, can drop it. The leader retries after a request timeout.
    */
   blockedUntilNs(id: bigint, untilNs: number, calmNs?: number): number {
     const { electionMs, requestTimeoutMs } = this.settings;
