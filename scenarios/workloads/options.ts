@@ -3,7 +3,7 @@
  * throws a UsageError that names the invalid field.
  */
 import * as z from 'zod';
-import { plainFunction, wholeNumber } from '../../sim/base/input.ts';
+import { plainFunction, typeBy, wholeNumber } from '../../sim/base/input.ts';
 import { aDuration } from '../../sim/faults/fields.ts';
 
 const aCount = wholeNumber(0);
@@ -122,7 +122,7 @@ export const watchReadersSchema = z
 
 export const compactorSchema = z.strictObject({ intervalMs: aDuration, beyond: z.int() }).partial();
 
-const aWorkload = z.custom((value) => typeof value === 'function', 'a workload');
+const aWorkload = typeBy((value) => typeof value === 'function', 'a workload');
 
 export const rolesSchema = z.object({
   roles: z.array(z.strictObject({ clients: aCount, workload: aWorkload })),

@@ -11,7 +11,7 @@ import { saveCodeCache } from '../host/code_cache.ts';
 import { withUpstream } from '../services/etcd/upstream/service.ts';
 export { SimTestError } from '../testing/running_test.ts';
 export type { SimTestOptions } from '../testing/options.ts';
-import { checkInput, UsageError, wholeNumber } from '../base/input.ts';
+import { checkInput, typeBy, UsageError, wholeNumber } from '../base/input.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import { asRecorded, withVacuityCheck } from '../run/verdict/verdict.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
@@ -108,7 +108,7 @@ const loader = new ScenarioLoader({ builtIn: builtInScenarios, extendService: wi
 const isSingleFault = (seed: unknown): boolean =>
   typeof seed === 'string' && seedPattern.test(seed) && singleFaultOf(seed) > 0;
 const runOptionsSchema = overridesSchema.extend({
-  seed: z.union([wholeNumber(0), z.custom<string>(isSingleFault)], expectedSeed).optional(),
+  seed: z.union([wholeNumber(0), typeBy<string>(isSingleFault, expectedSeed)], expectedSeed).optional(),
 });
 const shrinkOptionsSchema = z
   .strictObject({ attempts: wholeNumber(0).or(z.literal(Infinity)), scenario: z.unknown() })

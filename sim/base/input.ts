@@ -172,6 +172,19 @@ function tagOf(value: unknown): string {
   return Object.prototype.toString.call(value).slice('[object '.length, -1);
 }
 
+/**
+ * Returns a schema for the values that `isOfType` accepts. With `z.custom`, a union would take a rejected
+ * value to be of this alternative, and hide the problem with a field of the one that the user meant.
+ */
+export function typeBy<Type = unknown>(
+  isOfType: (value: unknown) => unknown,
+  expected: string,
+): z.ZodType<Type> {
+  return z.custom<Type>().check(({ value, issues }) => {
+    if (!isOfType(value)) issues.push({ code: 'custom', input: value, message: expected });
+  });
+}
+
 /** A whole number in a range, both ends included. */
 export function wholeNumber(min: number, max = Number.MAX_SAFE_INTEGER): z.ZodNumber {
   const expected = `a whole number from ${min}${max === Number.MAX_SAFE_INTEGER ? '' : ` to ${max}`}`;
@@ -192,7 +205,7 @@ export function arrayOf(item: z.ZodType): z.ZodType {
  * A schema for a plain function or a generator function. Async functions are rejected, because the simulator
  * never waits for a Promise.
  */
-export const syncFunction: z.ZodType = z.custom(
+export const syncFunction: z.ZodType = typeBy(
   (value) => typeof value === 'function' && !tagOf(value).includes('Async'),
   'a function that is not async',
 );
@@ -201,7 +214,7 @@ export const syncFunction: z.ZodType = z.custom(
  * A schema for a function that is neither async nor a generator. Checks must be plain functions: calling a
  * generator function does not run its body, so such a check could never fail.
  */
-export const plainFunction: z.ZodType = z.custom(
+export const plainFunction: z.ZodType = typeBy(
   (value) => tagOf(value) === 'Function',
   'a plain function, neither async nor function*',
 );

@@ -1,6 +1,6 @@
 /** Lets a user's service define its own fault types. */
 import * as z from 'zod';
-import { checkInput, syncFunction } from '../base/input.ts';
+import { checkInput, syncFunction, typeBy } from '../base/input.ts';
 import { type StructuredMessage, verbatim } from '../base/message.ts';
 import type { AnyAction, AnyFaultType, DrawOptions, NameOf } from './fault.ts';
 import type { Fields, ValuesOf } from './fields.ts';
@@ -59,7 +59,7 @@ export interface CustomFault<Kind extends string = string, Of extends Fields = F
   readonly fields: Of;
 }
 
-const fieldType = z.custom(
+const fieldType = typeBy(
   (value) => 'safeParse' in Object(value) || 'target' in Object(value),
   'a field type such as field.machine, or a zod schema',
 );

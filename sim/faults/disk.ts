@@ -5,7 +5,7 @@
  */
 import * as z from 'zod';
 import { nsPerMs, nsPerSecond, sectorBytes } from '../../core/limits.ts';
-import { checkInput, wholeNumber } from '../base/input.ts';
+import { checkInput, typeBy, wholeNumber } from '../base/input.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import {
   type DamageKind,
@@ -54,7 +54,7 @@ function corruptionKind(place: string, policy: DiskPolicy): DamageKind {
 const losesSyncedData = 'They lose or corrupt synced data. Only some systems guarantee to survive that.';
 
 /** A relative, normalized folder path. Any other spelling would match no file on the disk. */
-const aFolder = z.custom<string>(
+const aFolder = typeBy<string>(
   (value) => typeof value === 'string' && value.split('/').every((part) => !['', '.', '..'].includes(part)),
   'a folder such as "data/log"',
 );

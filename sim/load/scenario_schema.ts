@@ -1,7 +1,7 @@
 /** The schema and the defaults of a user's scenario. */
 import * as z from 'zod';
 import { clientsMax, durationMsMax, machinesMax } from '../../core/limits.ts';
-import { plainFunction, syncFunction, wholeNumber } from '../base/input.ts';
+import { plainFunction, syncFunction, typeBy, wholeNumber } from '../base/input.ts';
 import { nemesisOptionsSchema } from '../faults/strategies/default_nemesis.ts';
 import type { CompleteScenario, HistoryModel, Machines, Scenario } from '../run/scenario/scenario.ts';
 import type { Service } from '../run/scenario/service.ts';
@@ -15,26 +15,23 @@ export type ShapeOf<Type> = Record<keyof Type, z.ZodType>;
 
 const milliseconds = wholeNumber(0, durationMsMax);
 const per10k = wholeNumber(0, 10_000).exactOptional();
-const script = z.custom(
-  (value) => syncFunction.safeParse(value).success,
-  'a function* that waits with yield*',
-);
+const script = typeBy((value) => syncFunction.safeParse(value).success, 'a function* that waits with yield*');
 
-const scriptOrProgram = z.custom(
+const scriptOrProgram = typeBy(
   (value) => script.safeParse(value).success || ('runtime' in Object(value) && 'create' in Object(value)),
   "a function* that waits with yield*, or nodeWorkload('./clients.ts') for a module whose default export is an async function",
 );
-const phaseScript = z.custom(
+const phaseScript = typeBy(
   (value) => script.safeParse(value).success,
   "a function* that waits with yield* (export an async one from the module of nodeWorkload('./clients.ts'))",
 );
-const arbitrary = z.custom(
+const arbitrary = typeBy(
   (value) => ['generate', 'shrink'].every((name) => typeof Reflect.get(Object(value), name) === 'function'),
   'a fast-check arbitrary, such as fc.array(fc.nat())',
 );
 const goals = z.record(
   z.string(),
-  z.custom(
+  typeBy(
     (value) => value === 'reported' || plainFunction.safeParse(value).success,
     "a plain function, or 'reported'",
   ),

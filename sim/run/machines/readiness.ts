@@ -10,7 +10,7 @@
  */
 import * as z from 'zod';
 import { durationMsMax, nsPerMs } from '../../../core/limits.ts';
-import { wholeNumber } from '../../base/input.ts';
+import { typeBy, wholeNumber } from '../../base/input.ts';
 import { msg } from '../../base/message.ts';
 import { withoutColours } from '../../trace/log_formats.ts';
 import type { Property } from '../../trace/violation.ts';
@@ -48,16 +48,16 @@ export type ReadyCondition = (
 /** Validates a `ReadyCondition`. */
 export const readyConditionSchema: z.ZodType = z
   .strictObject({
-    port: z.custom(
+    port: typeBy(
       (port) => port === true || wholeNumber(1, 65_535).safeParse(port).success,
       'a number from 1 to 65535, or true for any port',
     ),
-    url: z.custom(
+    url: typeBy(
       (url) => typeof url === 'string' && parseHttpUrl(url) !== null,
       'a URL such as http://localhost:3000/health',
     ),
     // Not `instanceof`, because a test runner may have its own `RegExp`.
-    log: z.custom(
+    log: typeBy(
       (log) =>
         typeof log === 'string' ? log !== '' : Object.prototype.toString.call(log) === '[object RegExp]',
       'a string or a RegExp',

@@ -7,7 +7,7 @@
  *     it held, but an outage never ended    undecided, because that outage could have any length
  */
 import * as z from 'zod';
-import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
+import { checkInput, typeBy, UsageError, wholeNumber } from '../../base/input.ts';
 import { literal } from '../../base/literal.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { hintFor, nearName } from '../../base/near_name.ts';
@@ -40,7 +40,7 @@ interface FigureRead extends MeasuredOperations {
 const aTime = z.number().min(0);
 const metricsSchema = z.record(
   z.string().regex(/^[a-z]\w*$/i, 'a name such as lostWrites'),
-  z.custom((value) => typeof value === 'number', 'a number'),
+  typeBy((value) => typeof value === 'number', 'a number'),
   'numbers by name, such as { lostWrites: 2 }',
 );
 

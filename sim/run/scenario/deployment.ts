@@ -8,7 +8,7 @@
  */
 import * as z from 'zod';
 import { machinesMax, nsPerMs } from '../../../core/limits.ts';
-import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
+import { checkInput, typeBy, UsageError, wholeNumber } from '../../base/input.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { Script } from '../../world/script.ts';
 import type { SpawnedProcess } from '../machines/process_machine.ts';
@@ -46,7 +46,7 @@ const versionsSchema = processesSchema.extend({
 });
 const partsSchema = z.record(
   z.string(),
-  z.custom((value) => 'create' in Object(value), "a service, such as node('./main.ts')"),
+  typeBy((value) => 'create' in Object(value), "a service, such as node('./main.ts')"),
 );
 
 /**

@@ -11,7 +11,14 @@
  */
 import * as z from 'zod';
 import { membersMax, nsPerMs } from '../../../core/limits.ts';
-import { checkInput, describeValue, syncFunction, UsageError, wholeNumber } from '../../base/input.ts';
+import {
+  checkInput,
+  describeValue,
+  syncFunction,
+  typeBy,
+  UsageError,
+  wholeNumber,
+} from '../../base/input.ts';
 import { nearName } from '../../base/near_name.ts';
 import { ProgramError } from '../../run/machines/datagrams.ts';
 import {
@@ -332,7 +339,7 @@ function withSourceLines(machine: Machine, { world: { recorder } }: ProcessHost)
   return { ...machine, send: located(send), log: located(log), disk: Object.fromEntries(methods) as Files };
 }
 
-const aHandler = z.custom((value) => typeof value === 'function', 'a function').optional();
+const aHandler = typeBy((value) => typeof value === 'function', 'a function').optional();
 const handlersSchema = z.object({ onMessage: aHandler, onRequest: aHandler, inspect: aHandler });
 
 /**

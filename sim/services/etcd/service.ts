@@ -8,7 +8,7 @@ import { emptyByteString } from '../../../core/base/bytes.ts';
 import { bugIds, isBugId } from '../../../core/bugs.ts';
 import type { ClientSettings } from '../../../core/client/balancer.ts';
 import { durationMsMax, keepAliveMsMin, memberLimits, membersMax, nsPerMs } from '../../../core/limits.ts';
-import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
+import { checkInput, typeBy, UsageError, wholeNumber } from '../../base/input.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { Run } from '../../run/run.ts';
 import type { CompleteScenario } from '../../run/scenario/scenario.ts';
@@ -113,8 +113,8 @@ export type EtcdScenario = CompleteScenario<{ readonly etcd: EtcdService }>;
 /** The nemesis of a scenario that has etcd. */
 export type EtcdNemesis = Nemesis & EtcdNemesisMethods;
 
-const amount = z.custom((value) => typeof value === 'number' && value >= 0, 'a non-negative number');
-const limit = z.custom(
+const amount = typeBy((value) => typeof value === 'number' && value >= 0, 'a non-negative number');
+const limit = typeBy(
   (value) => value === Infinity || (Number.isInteger(value) && Number(value) >= 0),
   'a whole number from 0',
 );

@@ -9,7 +9,7 @@
  */
 import * as z from 'zod';
 import { nsPerSecond } from '../../../core/limits.ts';
-import { checkInput, UsageError } from '../../base/input.ts';
+import { checkInput, typeBy, UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/machines/process.ts';
 import { BlockingConnection, captureImage, FileImage } from '../../runtimes/posix/posix.ts';
 import { Kind } from '../../trace/kinds.ts';
@@ -61,7 +61,7 @@ interface Target {
 
 const argumentsSchema = z.object({
   sql: z.string().min(1),
-  parameters: z.array(z.custom((value) => value !== undefined, 'a value or null')),
+  parameters: z.array(typeBy((value) => value !== undefined, 'a value or null')),
   options: z.strictObject({ machine: z.string(), database: z.string() }).partial(),
 });
 const fileChanges = new Set([Kind.write, Kind.truncate, Kind.rename, Kind.remove, Kind.crash, Kind.boot]);

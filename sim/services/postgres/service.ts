@@ -9,7 +9,7 @@
  */
 import * as z from 'zod';
 import { membersMax } from '../../../core/limits.ts';
-import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
+import { checkInput, typeBy, UsageError, wholeNumber } from '../../base/input.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { findProgram } from '../../host/host_paths.ts';
 import type { Service } from '../../run/scenario/service.ts';
@@ -62,7 +62,7 @@ export interface PostgresOptions {
 const stepSchema = z.union([
   z.string().min(1),
   z.strictObject({ sql: z.string() }),
-  z.custom((value) => 'create' in Object(value), "a program, such as node('./migrate.ts')"),
+  typeBy((value) => 'create' in Object(value), "a program, such as node('./migrate.ts')"),
 ]);
 const optionsSchema = z
   .strictObject({

@@ -1,6 +1,6 @@
 /** `httpWorkload()`: a workload for an HTTP service that needs no knowledge of the application. */
 import * as z from 'zod';
-import { checkInput, UsageError } from '../../base/input.ts';
+import { checkInput, typeBy, UsageError } from '../../base/input.ts';
 import { hintFor } from '../../base/near_name.ts';
 import { findProgram } from '../../host/host_paths.ts';
 import { type HttpTarget, parseHttpUrl } from '../../run/machines/http_exchange.ts';
@@ -28,7 +28,7 @@ export interface HttpWorkloadOptions {
 }
 
 const baseUrlSchema = z.object({
-  baseUrl: z.custom(
+  baseUrl: typeBy(
     (url) => typeof url === 'string' && parseHttpUrl(url) !== null && !/[?#]/.test(url),
     'a URL such as http://api:3000, whose host is a name in `machines`',
   ),

@@ -11,7 +11,7 @@
  * A misbehaving client must not affect what the other clients observe.
  */
 import * as z from 'zod';
-import { checkInput, wholeNumber } from '../../../base/input.ts';
+import { checkInput, typeBy, wholeNumber } from '../../../base/input.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import { faultLabel, type NameOf, type VerbHost } from '../../../faults/fault.ts';
 import {
@@ -99,7 +99,7 @@ const slowClient = etcdFault('slowClient', { client: aClient, takeEveryMs: whole
 const halfCharacter = /\p{Surrogate}/u;
 
 function stringOfLength(low: number, high: number): z.ZodType<string> {
-  return z.custom<string>(
+  return typeBy<string>(
     (value) =>
       typeof value === 'string' && value.length >= low && value.length <= high && !halfCharacter.test(value),
     `a string of ${low} to ${high} characters`,

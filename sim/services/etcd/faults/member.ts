@@ -5,7 +5,7 @@
 import * as z from 'zod';
 import { isBugId } from '../../../../core/bugs.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
-import { wholeNumber } from '../../../base/input.ts';
+import { typeBy, wholeNumber } from '../../../base/input.ts';
 import { type MessageField, msg, type StructuredMessage } from '../../../base/message.ts';
 import {
   faultLabel,
@@ -274,7 +274,7 @@ const flood = etcdFault('flood', { member: aMember, count: wholeNumber(1, floodM
   },
 });
 
-const bug = z.custom<string>(
+const bug = typeBy<string>(
   (value) => typeof value === 'string' && isBugId(value),
   'the id of an injected bug',
 );
