@@ -124,7 +124,7 @@ type ListedTarget = Target & {
 };
 
 /** Increase it when a change in this file or in linux_files.ts changes the module. */
-const recipeVersion = 5;
+const recipeVersion = 6;
 const buildFlags = ['-trimpath', '-buildvcs=false'];
 /**
  * How much a function must run before V8 optimizes it, about 100 times its default. Go's code is large and
@@ -539,7 +539,10 @@ function writeOverlay(
       paths.set(join(dirname(manifest), copy, 'go.mod'), GoMod);
       replacements.add(`-replace=${Path}@${Version}=./${copy}`);
     } else for (const name of hidden) paths.set(join(Dir, name), '');
-    for (const [name, source] of added) contents.set(join(folder, name), source);
+    // The compiler would resolve a relative name in `scratch`, which -trimpath does not remove.
+    const inFolder = (_: string, name: string): string => `//line ${resolve(folder, name)}`;
+    for (const [name, source] of added)
+      contents.set(join(folder, name), source.replace(/^\/\/line (.+)(?=:1:1\n)/, inFolder));
   }
   if (replacements.size > 0) {
     const command = manifest === workspace ? 'work' : 'mod';

@@ -61,7 +61,7 @@ export interface PackageChanges {
   /** The names of the files that are compiled as they are. */
   readonly kept: readonly string[];
   readonly hidden: readonly string[];
-  /** The sources of new files, by name. */
+  /** The sources of new files, by name. A renamed file starts with `//line NAME:1:1`, for its old name. */
   readonly added: ReadonlyMap<string, string>;
 }
 
@@ -215,18 +215,13 @@ export class LinuxFiles {
 
 /** `native` is the package as the compiler would see it without changes. */
 function changesOf({ package: chosen, variant }: Choice, native: GoPackage): PackageChanges {
-  const { ImportPath, Name, GoFiles = [], SFiles = [], EmbedFiles = [], Module } = chosen;
+  const { ImportPath, Name, GoFiles = [], SFiles = [], EmbedFiles = [] } = chosen;
   const isUnix = ImportPath === unixPackage;
   const hasStubs = variants[variant]?.kind === 'stubs';
   const edit = (source: string): string => {
     if (hasStubs) return withBodies(source, (name) => `panic(detcdAssembly("${ImportPath}.${name}"))`);
     return isUnix ? withMappingsKeyedByStart(withoutUnixAssembly(source)) : source;
   };
-  // The path that -trimpath gives the directory.
-  const folder =
-    Module?.Version === undefined
-      ? ImportPath
-      : `${Module.Path}@${Module.Version}${ImportPath.slice(Module.Path.length)}`;
   const added = new Map<string, string>();
   const kept = [...EmbedFiles];
   for (const name of GoFiles) {
@@ -235,7 +230,7 @@ function changesOf({ package: chosen, variant }: Choice, native: GoPackage): Pac
     else {
       const source = withoutConstraint(edit(read(chosen, name)));
       // A constraint in a name ends at its first dot. A test must keep its suffix.
-      added.set(name.replace(/_test\.go$|\./, '_detcd$&'), `//line ${folder}/${name}:1:1\n${source}`);
+      added.set(name.replace(/_test\.go$|\./, '_detcd$&'), `//line ${name}:1:1\n${source}`);
     }
   }
   if (isUnix) added.set('detcd.go', overlayFile('unix.go'));
