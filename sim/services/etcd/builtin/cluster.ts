@@ -37,7 +37,7 @@ export class Cluster extends BaseCluster<MemberProcess> implements Endpoint {
     nextNs: Infinity,
     check: () => undefined,
   };
-  private readonly transport: Transport;
+  readonly transport: Transport;
 
   constructor(world: World, injector: FaultInjector, options: ClusterStateOptions) {
     const clusterState = new ClusterState(world, options);

@@ -74,6 +74,7 @@ export class WatchTransport {
   private readonly streams = new Map<number, Stream>();
   /** The members that have streams that require a leader, and are polled for one. */
   private readonly polled = new Set<number>();
+  private readonly silent = new Set<number>();
   private nextStream = 1;
 
   constructor(clusterState: ClusterState) {
@@ -105,6 +106,11 @@ export class WatchTransport {
   /** Whether the member still serves a stream. */
   isOpen(id: number): boolean {
     return this.streams.has(id);
+  }
+
+  /** Whether a stream is broken, and its client cannot learn that because the machine does not answer. */
+  isSilent(id: number): boolean {
+    return this.silent.has(id);
   }
 
   private add(client: number, { to, requiresLeader }: Route, carries: Stream['carries']): number {
@@ -190,9 +196,13 @@ export class WatchTransport {
     const atNs = scheduler.nowNs + streamTimeoutNs;
     this.deliverToMember(Math.max(atNs, stream.lastToMemberNs), id, stream, frame);
     const notify = (): void => {
-      if (isReachable(this.clusterState, stream.client, stream.member))
+      if (isReachable(this.clusterState, stream.client, stream.member)) {
+        this.silent.delete(id);
         this.schedule(scheduler.nowNs, stream.client, id, frame);
-      else this.clusterState.world.after(streamTimeoutNs / 8, notify);
+      } else {
+        this.silent.add(id);
+        this.clusterState.world.after(streamTimeoutNs / 8, notify);
+      }
     };
     this.clusterState.world.after(Math.max(atNs, stream.lastToClientNs) - scheduler.nowNs, notify);
   }

@@ -171,4 +171,21 @@ testRegressions([
       return watcher?.startRevision === store.currentRevision + 1 && watchSilenceMs(run) > 8000;
     },
   },
+  {
+    condition: 'a watch stays on the machine of a member that lost power and was removed',
+    etcd: { members: 3, knobs: { watchProgressIntervalMs: 500 } },
+    reach(run) {
+      run.electFirst();
+      run.sleep(6000);
+      run.perform(({ etcd }) => etcd.watch({ key: text('a'), progress_notify: true }));
+      run.sleep(1000);
+      const lost = [1, 2, 3].find((each) => [...run.state(each).watches.watchers()].length > 0) ?? 0;
+      const other = (lost % 3) + 1;
+      run.nemesis.crash(lost);
+      run.sleep(8000);
+      run.perform(() => run.nemesis.admin('removeMember', lost, other));
+      run.sleep(12_000);
+      return !run.cluster.members.includes(lost) && watchSilenceMs(run) > 16_000;
+    },
+  },
 ]);
