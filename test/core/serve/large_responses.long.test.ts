@@ -81,7 +81,8 @@ async function read(body: AsyncIterable<Uint8Array>, bytesMax = Infinity): Promi
 
 async function http(path: string, body?: string): Promise<AsyncIterable<Uint8Array>> {
   const response = await fetch(detcd.url + path, body === undefined ? {} : { method: 'POST', body });
-  return response.body as AsyncIterable<Uint8Array>;
+  // The iterator locks the body. Node cancels an unlocked one when it collects the response.
+  return (response.body as ReadableStream<Uint8Array>).values();
 }
 
 function framed(message: Uint8Array): Buffer {
