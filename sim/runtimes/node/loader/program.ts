@@ -17,7 +17,7 @@ import { defineGlobal } from '../globals.ts';
 import { closeProcessRoutes } from '../host_access.ts';
 import { HostCache } from '../../../host/inputs.ts';
 import { internalBinding } from '../internals.ts';
-import { installIsolation, reachLanguageCore } from '../isolation.ts';
+import { installIsolation, outsideProcesses, reachLanguageCore } from '../isolation.ts';
 import { envFileFlags, isTypeScriptHook, loaderFlags, nodeFlagsOf, requireFlags } from '../launch/flags.ts';
 import { compileModule } from './compile.ts';
 import { importExtensions, Loader, parseSpecifier } from './loader.ts';
@@ -100,7 +100,7 @@ export function startProgram(
   populateProcessApi(
     process,
     { ...start, ...(launch && withHostName(start, process.name)), program: entry },
-    launch?.cwd ?? placeOfPackage(packageOf(program)).home,
+    launch?.cwd ?? outsideProcesses(() => placeOfPackage(packageOf(program))).home,
   );
   closeProcessRoutes(process, (filename) => loader.addOns.load(filename));
   applyFlags(loader, flags);

@@ -37,3 +37,15 @@ it.each(['{}', '{ "workspaces": ["*"] }', '{ "workspaces": ["packages/*", "!pack
     expect(outputIn({ 'package.json': manifest }, '.')).toEqual(['/app /app false given']);
   },
 );
+
+it('starts a worker thread', () => {
+  const folder = project({
+    'package.json': '{ "workspaces": ["packages/*"] }',
+    'packages/api/package.json': '{}',
+    'packages/api/main.js': `const { isMainThread, Worker } = require('worker_threads');
+      if (isMainThread) new Worker(__filename);
+      else console.log(process.cwd());`,
+  });
+  const api = node(join(folder, 'packages/api/main.js'));
+  expect(simulated({}, { machines: { api }, durationMs: 1000 }).lines).toEqual(['/app/packages/api']);
+});
