@@ -107,7 +107,8 @@ class MemoryGauge {
   constructor(host: HostProcess) {
     this.host = host;
     this.v8 = host.getBuiltinModule('node:v8');
-    this.heap = new HeapGauge(youngBytesOf(Number.parseInt(host.versions.node, 10) >= 23 ? 192 : 48));
+    const major = Number.parseInt(host.versions.node, 10);
+    this.heap = new HeapGauge(youngBytesOf(major >= 26 ? 96 : major >= 23 ? 192 : 48));
     this.hostLimitBytes = Math.min(
       host.constrainedMemory() || Infinity,
       host.getBuiltinModule('node:os').totalmem(),
