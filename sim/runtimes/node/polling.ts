@@ -8,8 +8,11 @@
  */
 import type { NamedCall } from './protocol.ts';
 
-/** A turn polls once it has repeated one call this often without progress. */
-export const repeatsMax = 30_000;
+/**
+ * A turn polls once it has repeated one call this often without progress. An endless recursion overflows the
+ * stack sooner.
+ */
+export const repeatsMax = 100_000;
 /** The first calls of a turn are not examined, so that an ordinary turn costs nothing. */
 const freeCalls = 1000;
 
