@@ -156,7 +156,8 @@ export const measurements = {
   },
   soak: {
     command: 'npm run soak -- --time 30m',
-    lines: [/^(?:PASSED|\S+ +[\d,]+ runs? from seed) .*/gm],
+    lines: [/^(?:PASSED|FAILED|INCONCLUSIVE|\S+ +[\d,]+ runs? from seed) .*/gm],
+    showsFailures: true,
   },
   capacity: study('capacity'),
   detection: study('detection'),
