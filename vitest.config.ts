@@ -17,7 +17,7 @@ const execArgv = process.versions.node.startsWith('20.') ? ['--interrupt-budget=
 export default withCompiled({
   test: {
     include: ['test/**/*.test.ts'],
-    exclude: [...separateSuites, 'test/**/*.long.test.ts'],
+    exclude: ['**/node_modules', ...separateSuites, 'test/**/*.long.test.ts'],
     tags: tiers.map((tier) => ({ ...tier, ...(tier.name === 'long' && { skip: true }) })),
     reporters: [new TierReporter()],
     setupFiles: ['test/support/seed.ts', 'test/support/quiet.ts'],

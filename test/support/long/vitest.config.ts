@@ -8,7 +8,7 @@ export default withCompiled({
   root: fileURLToPath(new URL('../../..', import.meta.url)),
   test: {
     include: ['test/**/*.test.ts'],
-    exclude: separateSuites,
+    exclude: ['**/node_modules', ...separateSuites],
     tags: tiers,
     env: { DETCD_THOROUGH: '1' },
     setupFiles: ['test/support/seed.ts'],
