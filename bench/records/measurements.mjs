@@ -85,7 +85,10 @@ export const measurements = {
   },
   scaling: {
     command: 'npm run bench -- verdict scaling',
-    table: aligned('Jobs', 'Seeds/s', 'Seeds per CPU second', 'Virtual seconds per seed', 'Peak MB'),
+    table: {
+      columns: ['Jobs', 'Seeds/s', 'Seeds per CPU second', 'Virtual seconds per seed', 'Peak MB'],
+      row: /^scaling\/(\d+) +(\S+) +(\S+) +(\S+) +(\S+)$/gm,
+    },
   },
   cluster: {
     command: 'npm run bench -- cluster',
