@@ -7,8 +7,8 @@ import { fileURLToPath } from 'node:url';
 const at = (path) => new URL(`../${path}`, import.meta.url);
 // A clone builds itself on first use. The published package is already built, and has no tools.
 const isBuilt = ['dist/stamps/quick-program', 'dist/program/main.js'].every((path) => existsSync(at(path)));
-if (!isBuilt && existsSync(at('tools/build_targets.mjs'))) {
-  const { buildTargets } = await import('../tools/build_targets.mjs');
+if (!isBuilt && existsSync(at('tools/build_targets.ts'))) {
+  const { buildTargets } = await import('../tools/build_targets.ts');
   // `npm ci` would delete the packages that are there.
   await buildTargets(['quick-program'], { installs: !existsSync(at('node_modules/.package-lock.json')) });
 }

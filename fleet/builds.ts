@@ -53,7 +53,7 @@ const manifestIn = async (folder: string): Promise<Manifest> =>
 /** An installed detcd is complete, and lacks the build script that its `prepack` runs in a clone. */
 async function isInstalledDetcd(folder: string): Promise<boolean> {
   const { name }: Manifest = await manifestIn(folder).catch(() => ({}));
-  return name === 'detcd' && !existsSync(join(folder, 'tools/build.mjs'));
+  return name === 'detcd' && !existsSync(join(folder, 'tools/build.ts'));
 }
 
 /** Runs a command and returns its stdout. Removes the database and webhook variables from its environment. */

@@ -12,8 +12,8 @@ import { fileURLToPath } from 'node:url';
 import MessageFormat from '@messageformat/core';
 import compileModule from '@messageformat/core/lib/compile-module.js';
 import { defineConfig, type Plugin, type UserConfig } from 'vite';
-import { licenseTexts } from '../tools/license_texts.mjs';
-import { recordPackages } from '../tools/sbom.mjs';
+import { licenseTexts } from '../tools/license_texts.ts';
+import { recordPackages } from '../tools/sbom.ts';
 
 type Texts = Record<string, string>;
 
@@ -146,7 +146,7 @@ function check(html: string): void {
 
 const common = { root: fileURLToPath(new URL('.', import.meta.url)), base: './' };
 
-// All builds write to one directory, so none may empty it. tools/build_targets.mjs removes their old
+// All builds write to one directory, so none may empty it. tools/build_targets.ts removes their old
 // files.
 const output = { outDir: '../dist/viz', emptyOutDir: false, target: 'es2023' };
 

@@ -23,7 +23,7 @@ jobs:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - id: list
-        run: echo "suites=$(node tools/suites/main.mjs --no-cache --json)" >>"$GITHUB_OUTPUT"
+        run: echo "suites=$(node tools/suites/main.ts --no-cache --json)" >>"$GITHUB_OUTPUT"
       - uses: ./.github/actions/engines
   full:
     needs: prepare

@@ -31,6 +31,6 @@ jobs:
         with:
           name: packages
           path: runs
-      - run: node tools/release/publish.mjs
+      - run: node tools/release/publish.ts
         env:
           NPM_TOKEN: ${{ secrets.NPM_TOKEN }}

@@ -3,7 +3,7 @@
  */
 import type { RunOverrides } from '../../sim/load/run_overrides.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
-import type { MissOutcome, RunFailure, RunId, ShrunkFailure } from '../records/bug_report.mjs';
+import type { MissOutcome, RunFailure, RunId, ShrunkFailure } from '../records/bug_report.ts';
 
 export interface BugSet {
   /** The set's line in the help. */

@@ -4,7 +4,7 @@
  */
 import { pathToFileURL } from 'node:url';
 import type * as Library from '../../sim/api/library.ts';
-import type { ShrunkFailure } from '../records/bug_report.mjs';
+import type { ShrunkFailure } from '../records/bug_report.ts';
 import type { Inspection, PlannedRun, Simulation } from './case.ts';
 
 export type ChildRequest =

@@ -7,9 +7,9 @@ import { integer } from '../../cli/shared/flags.ts';
 import { printError } from '../../core/host/printing.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { RandomStream } from '../../sim/world/random.ts';
-import type { BugReport, CaseResult, SetResult } from '../records/bug_report.mjs';
-import { fail, root } from '../../tools/setup.mjs';
-import { alternate, checkoutOf } from '../speed/verdict/checkouts.mjs';
+import type { BugReport, CaseResult, SetResult } from '../records/bug_report.ts';
+import { fail, root } from '../../tools/setup.ts';
+import { alternate, checkoutOf } from '../speed/verdict/checkouts.ts';
 import { type BugCase, type BugSet, type CaseSelection, type Inspection, MissingToolError } from './case.ts';
 import {
   formatCase,

@@ -6,7 +6,7 @@ import {
   type SetResult,
   type ShrunkFailure,
   timesOf,
-} from '../records/bug_report.mjs';
+} from '../records/bug_report.ts';
 
 const isFound = ({ outcome }: CaseResult): boolean => outcome === 'found';
 const countSearched = (cases: readonly CaseResult[]): number =>

@@ -1,7 +1,7 @@
 /** Runs the built `npm run bench -- bugs`, for tests. */
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process';
-import type { BugReport } from '../records/bug_report.mjs';
-import { root } from '../../tools/setup.mjs';
+import type { BugReport } from '../records/bug_report.ts';
+import { root } from '../../tools/setup.ts';
 
 export function runDriver(...args: string[]): SpawnSyncReturns<string> {
   return spawnSync(process.execPath, ['dist/bench/bugs/main.js', ...args], {

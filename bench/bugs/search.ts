@@ -1,5 +1,5 @@
 /** The search for one bug, and the check of its twin. */
-import type { FailedRun, RunFailure, SearchResult } from '../records/bug_report.mjs';
+import type { FailedRun, RunFailure, SearchResult } from '../records/bug_report.ts';
 import type { Bug, Inspection, PlannedRun } from './case.ts';
 
 /** The help in main.ts describes the options. A null budget is unlimited. */

@@ -2,8 +2,8 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setActiveTimeout } from '../../sim/pool/worker_pool.ts';
-import { root } from '../../tools/setup.mjs';
-import { endingAtExit } from '../speed/verdict/measure.mjs';
+import { root } from '../../tools/setup.ts';
+import { endingAtExit } from '../speed/verdict/measure.ts';
 import type { Inspection, RunOutcome, Simulation, Variant } from './case.ts';
 import type { ChildRequest, ChildResponse } from './child.ts';
 

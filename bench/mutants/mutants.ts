@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { compareStrings } from '../../core/base/bytes.ts';
 import { packageRoot } from '../../core/host/package_root.ts';
 import { RandomStream } from '../../sim/world/random.ts';
-import { pathIn } from '../speed/verdict/checkouts.mjs';
+import { pathIn } from '../speed/verdict/checkouts.ts';
 
 export const root = fileURLToPath(packageRoot);
 

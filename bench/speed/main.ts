@@ -18,7 +18,7 @@ const suites: Benches = {
 
 /**
  * The benchmarks that can be named on the command line. `elle` is a part of `checkers` that can also
- * be run on their own. tools/bench.mjs lists each of them.
+ * be run on their own. tools/bench.ts lists each of them.
  */
 const benches: Benches = { ...suites, elle: benchTransactions };
 

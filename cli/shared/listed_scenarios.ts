@@ -18,7 +18,7 @@ interface ListedScenario {
 }
 
 /**
- * The built-in scenarios as `detcd list` shows them. `tools/program.vite.config.mjs` evaluates this module at
+ * The built-in scenarios as `detcd list` shows them. `tools/program.vite.config.ts` evaluates this module at
  * build time and bundles only the data, because importing the scenarios would load the simulator.
  */
 export const listedScenarios: readonly ListedScenario[] = bySubject([

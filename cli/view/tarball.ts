@@ -24,7 +24,7 @@ export function readTarball(): Promise<Buffer> {
 async function pack(): Promise<Buffer> {
   const folder = await mkdtemp(join(tmpdir(), 'detcd-pack-'));
   // An installed package is complete, and lacks the build script that `prepack` runs.
-  const isInstalled = !existsSync(new URL('tools/build.mjs', packageRoot));
+  const isInstalled = !existsSync(new URL('tools/build.ts', packageRoot));
   try {
     await promisify(exec)(`npm pack --loglevel=error --ignore-scripts=${isInstalled}`, {
       cwd: packageRoot,

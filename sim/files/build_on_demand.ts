@@ -9,7 +9,7 @@ import { withHeartbeat } from '../../core/host/heartbeat.ts';
 import { packageRoot } from '../../core/host/package_root.ts';
 import { UsageError } from '../base/usage_error.ts';
 
-/** One output of each target of tools/build_targets.mjs that is built on demand. */
+/** One output of each target of tools/build_targets.ts that is built on demand. */
 const outputs = {
   report: 'dist/viz/standalone.html',
   viewer: 'dist/viz/index.html',
@@ -31,10 +31,10 @@ export function buildIfMissing(target: keyof typeof outputs): void {
   const at = (path: string): string => fileURLToPath(new URL(path, packageRoot));
   const isBuilt =
     available.has(target) || [`dist/stamps/${target}`, outputs[target]].map(at).every(existsSync);
-  if (!isBuilt && existsSync(at('tools/build.mjs'))) {
+  if (!isBuilt && existsSync(at('tools/build.ts'))) {
     // `npm ci` would delete the packages that this process is using.
     const { status } = withHeartbeat(`building the ${target}`, () =>
-      spawnSync(process.execPath, [at('tools/build.mjs'), '--no-install', target], {
+      spawnSync(process.execPath, [at('tools/build.ts'), '--no-install', target], {
         stdio: ['ignore', 2, 2],
       }),
     );

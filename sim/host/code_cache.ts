@@ -1,7 +1,7 @@
 /**
  * V8's code cache for detcd's own bundle. Node's compile cache is missing in Node 20, and a library cannot
  * turn it on for its own modules alone. So the build turns each large chunk into a function in a script
- * (tools/cached_chunks.mjs), which this module compiles with the cached bytecode.
+ * (tools/cached_chunks.ts), which this module compiles with the cached bytecode.
  *
  * The cache is taken after a thread's first run, so it also has the functions that V8 compiles on first use.
  * V8 does not check the data against the source or for damage. The entry's name and checksum do that.

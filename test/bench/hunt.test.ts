@@ -2,9 +2,9 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { hunted } from '../../scenarios/bugs/hunted.ts';
-import type { BugReport } from '../../bench/records/bug_report.mjs';
-import { formatted } from '../../bench/records/documents.mjs';
-import { huntedPath, huntedSource } from '../../bench/records/hunted.mjs';
+import type { BugReport } from '../../bench/records/bug_report.ts';
+import { formatted } from '../../bench/records/documents.ts';
+import { huntedPath, huntedSource } from '../../bench/records/hunted.ts';
 import { root } from '../tidy/sources.ts';
 
 const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' });

@@ -5,16 +5,16 @@ import { tmpdir } from 'node:os';
 import { basename, join, relative } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { hunted } from '../../scenarios/bugs/hunted.ts';
-import { hitTotals, mutantTotals, runsByOrigin, scoreboard } from '../../bench/records/bug_report.mjs';
-import { measuredCommit } from '../../bench/records/commit.mjs';
+import { hitTotals, mutantTotals, runsByOrigin, scoreboard } from '../../bench/records/bug_report.ts';
+import { measuredCommit } from '../../bench/records/commit.ts';
 import {
   formatRecord,
   pagesWithRecords,
   readRecord,
   recordBlock,
   withRecords,
-} from '../../bench/records/documents.mjs';
-import { measurements } from '../../bench/records/measurements.mjs';
+} from '../../bench/records/documents.ts';
+import { measurements } from '../../bench/records/measurements.ts';
 import { root } from '../tidy/sources.ts';
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');

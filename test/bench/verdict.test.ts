@@ -8,7 +8,7 @@ import { root } from '../tidy/sources.ts';
 const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' });
 
 it('a measured process has its exit code, its CPU time and its memory', () => {
-  const script = `const { measure } = await import('./bench/speed/verdict/measure.mjs');
+  const script = `const { measure } = await import('./bench/speed/verdict/measure.ts');
 console.log(JSON.stringify(await measure('.', ['-e', 'process.exit(3)'])));`;
   const { code, cpuSeconds, peakMegabytes } = JSON.parse(node('--input-type=module', '-e', script).stdout);
   expect([code, cpuSeconds > 0, peakMegabytes > 0]).toEqual([3, true, true]);
@@ -19,7 +19,7 @@ it.each([
   [['pass/bill'], 'there is no part or row "pass/bill"'],
   [['--against', 'no-such-commit'], '--against no-such-commit: expected a commit'],
 ])('the verdict benchmark refuses %j', { tags: 'slow' }, (args, problem) => {
-  expect(node('bench/speed/verdict/main.mjs', ...args)).toMatchObject({
+  expect(node('bench/speed/verdict/main.ts', ...args)).toMatchObject({
     status: 2,
     stderr: expect.stringContaining(problem),
   });
@@ -30,7 +30,7 @@ function runBenchmark(...args: string[]) {
   const folder = mkdtempSync(join(tmpdir(), 'detcd-verdict-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const out = join(folder, 'results.json');
-  node('bench/speed/verdict/main.mjs', ...args, '--out', out);
+  node('bench/speed/verdict/main.ts', ...args, '--out', out);
   const { results } = JSON.parse(readFileSync(out, 'utf8'));
   return results.map(({ now }: { now: unknown }) => now);
 }

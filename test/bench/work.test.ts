@@ -3,9 +3,9 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { differences, recordOf } from '../../bench/speed/work_count/compare.mjs';
-import { type Count, countWork, type Work } from '../../bench/speed/work_count/count.mjs';
-import { fixedRuns } from '../../bench/speed/work_count/runs.mjs';
+import { differences, recordOf } from '../../bench/speed/work_count/compare.ts';
+import { type Count, countWork, type Work } from '../../bench/speed/work_count/count.ts';
+import { fixedRuns } from '../../bench/speed/work_count/runs.ts';
 import { root } from '../tidy/sources.ts';
 
 function countOf(byFile: Record<string, number>): Count {
@@ -52,7 +52,7 @@ function countEdited(name: string, opening = '', inserted = ''): Work {
       const path = join(program, file);
       writeFileSync(path, readFileSync(path, 'utf8').replace(opening, opening + inserted));
     }
-  return countWork([join(root, 'bench/speed/work_count/simulate.mjs'), program, name], program);
+  return countWork([join(root, 'bench/speed/work_count/simulate.ts'), program, name], program);
 }
 
 describe('the work of a real run', () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { DocsSite } from '../../cli/docs/site.ts';
 import { readViewerFile } from '../../cli/shared/viewer_files.ts';
-import { deadLinks } from '../../tools/site/dead_links.mjs';
+import { deadLinks } from '../../tools/site/dead_links.ts';
 import { root } from '../tidy/sources.ts';
 
 const site = await DocsSite.read();

@@ -228,7 +228,7 @@ describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
     const folder = project({});
     const { db, submitted, worker } = await fleetOf('mutants', folder);
     execFileSync(process.execPath, [
-      join(root, 'tools/run.mjs'),
+      join(root, 'tools/run.ts'),
       'bench/mutants/pack.ts',
       '--only=storage/wal',
       '--sample=4',

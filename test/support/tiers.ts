@@ -27,7 +27,7 @@ export class TierReporter extends MinimalReporter {
   }
 
   private inTier<Task extends RunnerTask>(tasks: readonly Task[]): Task[] {
-    // tools/test.mjs and `npm run test:slow` pass only filters of the forms TAG and !TAG.
+    // tools/test.ts and `npm run test:slow` pass only filters of the forms TAG and !TAG.
     const filters = ['!long', ...(this.ctx.config.tagsFilter ?? [])];
     return tasks.flatMap((task) => {
       const hasRun = task.result?.state === 'fail' || task.result?.state === 'pass';

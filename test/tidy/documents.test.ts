@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { suites } from '../../tools/suites/suites.mjs';
+import { suites } from '../../tools/suites/suites.ts';
 import {
   blocksOf,
   commandsOf,

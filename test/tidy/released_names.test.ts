@@ -1,4 +1,4 @@
-/** A documented name of the last release goes only with an upgrade step. See tools/reference/names.mjs. */
+/** A documented name of the last release goes only with an upgrade step. See tools/reference/names.ts. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -8,7 +8,7 @@ import {
   parseReference,
   readPages,
   readReleasedNames,
-} from '../../tools/reference/names.mjs';
+} from '../../tools/reference/names.ts';
 import { root } from './sources.ts';
 
 it('every released name is in the reference, or has an upgrade step', () => {

@@ -12,8 +12,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { changesBetween, inputsOf, testsOf, type Tree, workingTree } from '../../tools/suites/inputs.mjs';
-import { probes, subjects, suites } from '../../tools/suites/suites.mjs';
+import { changesBetween, inputsOf, testsOf, type Tree, workingTree } from '../../tools/suites/inputs.ts';
+import { probes, subjects, suites } from '../../tools/suites/suites.ts';
 import { write } from '../e2e/package/installed.ts';
 import { root } from './sources.ts';
 
@@ -101,7 +101,7 @@ describe.runIf(canRun)('npm run test:full', { tags: 'slow' }, () => {
 
   beforeEach(() => {
     cwd = mkdtempSync(join(tmpdir(), 'detcd-suites-'));
-    for (const path of ['tools/suites', 'tools/setup.mjs', '.gitignore'])
+    for (const path of ['tools/suites', 'tools/setup.ts', '.gitignore'])
       cpSync(join(root, path), join(cwd, path), { recursive: true });
     write(cwd, {
       'runs/empty': '',
@@ -122,7 +122,7 @@ describe.runIf(canRun)('npm run test:full', { tags: 'slow' }, () => {
   /** Runs the suites `lab` and `go` with a fake `npm`, which evaluates the variable NPM. */
   function testFull(args: readonly string[] = [], variables = {}) {
     const env = { PATH: `${cwd}/runs:${process.env['PATH']}`, DETCD_CACHE_DIR: `${cwd}/runs`, ...variables };
-    const result = spawnSync(process.execPath, ['tools/suites/main.mjs', 'lab', 'go', ...args], {
+    const result = spawnSync(process.execPath, ['tools/suites/main.ts', 'lab', 'go', ...args], {
       cwd,
       env,
       encoding: 'utf8',
@@ -174,7 +174,7 @@ describe.runIf(canRun)('npm run test:full', { tags: 'slow' }, () => {
   });
 
   it('refuses `--plan` if npm has taken it', () => {
-    write(cwd, { 'package.json': '{ "scripts": { "full": "node tools/suites/main.mjs lab" } }' });
+    write(cwd, { 'package.json': '{ "scripts": { "full": "node tools/suites/main.ts lab" } }' });
     const { stderr } = spawnSync('npm', ['run', 'full', '--plan'], { cwd, encoding: 'utf8' });
     expect(stderr).toContain('npm run test:full -- --plan');
   });

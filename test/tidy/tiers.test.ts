@@ -62,6 +62,6 @@ it.each([
   [{ GITHUB_REF_NAME: 'v99.0.0', NPM_TOKEN: 'x' }, 'expected the tag'],
 ])('nothing is published with the environment %j', (env, problem) => {
   expect(
-    spawnSync(process.execPath, ['tools/release/publish.mjs'], { cwd: root, env, encoding: 'utf8' }),
+    spawnSync(process.execPath, ['tools/release/publish.ts'], { cwd: root, env, encoding: 'utf8' }),
   ).toMatchObject({ status: 2, stderr: expect.stringContaining(problem) });
 });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { variables } from '../../tools/reference/variables.mjs';
+import { variables } from '../../tools/reference/variables.ts';
 import { sources } from './sources.ts';
 
 /** detcd sets these for its own child processes. */

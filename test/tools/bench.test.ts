@@ -12,7 +12,7 @@ for (const name of readdirSync(join(root, 'tools')).filter((each) => each.endsWi
 afterAll(() => rmSync(copy, { recursive: true }));
 
 function bench(...args: string[]) {
-  const result = spawnSync(process.execPath, ['tools/bench.mjs', ...args], { cwd: copy, encoding: 'utf8' });
+  const result = spawnSync(process.execPath, ['tools/bench.ts', ...args], { cwd: copy, encoding: 'utf8' });
   expect(readdirSync(copy)).toEqual(['tools']);
   return result;
 }

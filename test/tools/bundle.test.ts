@@ -1,4 +1,4 @@
-/** The rewrites that tools/program.vite.config.mjs applies to the bundled code. */
+/** The rewrites that tools/program.vite.config.ts applies to the bundled code. */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
 import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
-import { splitChunk } from '../../tools/cached_chunks.mjs';
+import { splitChunk } from '../../tools/cached_chunks.ts';
 
 it("a chunk's script replaces `import.meta` in code, and keeps it in strings", () => {
   const chunk = [

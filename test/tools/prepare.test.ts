@@ -14,7 +14,7 @@ it.for([
 ] as const)('`prepare` builds only what %s lacks', { tags: 'slow' }, ([, prefix, files, built]) => {
   const folder = project({
     'detcd/tools/prepare.mjs': readFileSync(join(root, 'tools/prepare.mjs'), 'utf8'),
-    'detcd/tools/build_targets.mjs':
+    'detcd/tools/build_targets.ts':
       'export const buildTargets = (names) => process.stdout.write(names.join());',
     [`${prefix}/package.json`]: '{}',
     ...files,

@@ -6,8 +6,8 @@ import { pathToFileURL } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { injectedBugs } from '../../scenarios/bugs/registry.ts';
 import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
-import { reviewChanges, takeSnapshot } from '../../tools/renew/changes.mjs';
-import { findUpdaters } from '../../tools/renew/updaters.mjs';
+import { reviewChanges, takeSnapshot } from '../../tools/renew/changes.ts';
+import { findUpdaters } from '../../tools/renew/updaters.ts';
 import { checkScript } from '../scenarios/bugs/check_script.ts';
 import { renewQuote } from '../e2e/package/renew_quote.ts';
 import { candidatesOf, renewSeeds, VerdictError } from '../support/seeded_items.ts';
@@ -173,7 +173,7 @@ it('the tests that update a file are found through the functions that they impor
 
 it('`npm run renew` rejects an unknown part', { tags: 'slow' }, () => {
   expect(
-    spawnSync(process.execPath, ['tools/renew/main.mjs', 'sedes'], { cwd: root, encoding: 'utf8' }),
+    spawnSync(process.execPath, ['tools/renew/main.ts', 'sedes'], { cwd: root, encoding: 'utf8' }),
   ).toMatchObject({
     status: 2,
     stderr: expect.stringContaining('there is no part "sedes"'),

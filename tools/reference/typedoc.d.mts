@@ -50,7 +50,7 @@ export interface DeclarationReflection {
   children?: DeclarationReflection[];
   signatures?: DeclarationReflection[];
   getSignature?: DeclarationReflection;
-  /** Its declarations as they are written. declarations.mjs adds them. */
+  /** Its declarations as they are written. declarations.ts adds them. */
   nodes: SyntaxNode[];
   parameters?: DeclarationReflection[];
   typeParameters?: { name: string; type?: Type; default?: Type }[];

@@ -6,9 +6,9 @@ import { injectedBugs } from '../../../scenarios/bugs/registry.ts';
 import type * as Library from '../../../sim/api/library.ts';
 import { hasGo } from '../../../sim/runtimes/go/toolchain.ts';
 import { knownIssues } from '../../../sim/services/etcd/upstream/known_issues.ts';
-import { writeCheckout } from '../scoreboard/checkout.mjs';
-import { rows } from '../scoreboard/rows.mjs';
-import { newPath } from '../../speed/verdict/measure.mjs';
+import { writeCheckout } from '../scoreboard/checkout.ts';
+import { rows } from '../scoreboard/rows.ts';
+import { newPath } from '../../speed/verdict/measure.ts';
 import { type BugCase, type BugSet, inTurn, isViolation, MissingToolError } from '../case.ts';
 
 export const known: BugSet = {

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { transformSync } from 'rolldown/utils';
 import { membersOfSeed } from '../../../scenarios/lab/stages.ts';
-import { projectOf } from '../../speed/verdict/checkouts.mjs';
+import { projectOf } from '../../speed/verdict/checkouts.ts';
 import { mutants } from '../../../test/scenarios/lab/mutants.ts';
 import { edited, referenceSource } from '../../../test/scenarios/lab/reference.ts';
 import { type BugSet, isViolation } from '../case.ts';

@@ -1,7 +1,7 @@
 /** Mutation testing of the simulator. Any failure finds a mutant, even a crash or an endless loop. */
 import { allScenarios, catalogue } from '../../../scenarios/catalogue.ts';
-import { root } from '../../../tools/setup.mjs';
-import { newPath } from '../../speed/verdict/measure.mjs';
+import { root } from '../../../tools/setup.ts';
+import { newPath } from '../../speed/verdict/measure.ts';
 import type { MutantRun } from '../../mutants/library.ts';
 import {
   buildProgram,

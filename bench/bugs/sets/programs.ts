@@ -6,10 +6,10 @@ import { defaultSingleFaults } from '../../../sim/search/seed_run.ts';
 import type { Service } from '../../../sim/run/scenario/service.ts';
 import { hasGo } from '../../../sim/runtimes/go/toolchain.ts';
 import { hasEngine } from '../../../sim/runtimes/posix/engine.ts';
-import { caseNames, deepCaseNames, replicatedCaseNames } from '../programs/cases.mjs';
-import { pathIn, projectOf } from '../../speed/verdict/checkouts.mjs';
-import { install, root } from '../../../tools/setup.mjs';
-import { newPath } from '../../speed/verdict/measure.mjs';
+import { caseNames, deepCaseNames, replicatedCaseNames } from '../programs/cases.ts';
+import { pathIn, projectOf } from '../../speed/verdict/checkouts.ts';
+import { install, root } from '../../../tools/setup.ts';
+import { newPath } from '../../speed/verdict/measure.ts';
 import {
   type BugCase,
   type BugSet,

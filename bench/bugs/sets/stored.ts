@@ -14,11 +14,11 @@ import {
 import { join } from 'node:path';
 import { baseSeedOf, singleFaultOf } from '../../../sim/base/seed.ts';
 import { failuresPathOf, hasSteps, readFailures } from '../../../sim/testing/failures_file.ts';
-import { caseNames, sets } from '../programs/cases.mjs';
-import { edits } from '../programs/edits.mjs';
-import { pathIn } from '../../speed/verdict/checkouts.mjs';
-import { install, root } from '../../../tools/setup.mjs';
-import { measure, newPath } from '../../speed/verdict/measure.mjs';
+import { caseNames, sets } from '../programs/cases.ts';
+import { edits } from '../programs/edits.ts';
+import { pathIn } from '../../speed/verdict/checkouts.ts';
+import { install, root } from '../../../tools/setup.ts';
+import { measure, newPath } from '../../speed/verdict/measure.ts';
 import {
   type Bug,
   type BugCase,

@@ -11,5 +11,5 @@ export const parserDirectory = fileURLToPath(new URL('dist/program/babel_parser'
  * its export names.
  */
 export function babelParser(load: (path: string) => unknown = createRequire(import.meta.url)): typeof Babel {
-  return load(`${parserDirectory}/index.cjs`) as typeof Babel;
+  return load(`${parserDirectory}/index.js`) as typeof Babel;
 }

@@ -1,6 +1,6 @@
 /** Checks the cases in bench/bugs/programs/deep under their scripts. A search for them is a measurement, not a test. */
 import { expect, it } from 'vitest';
-import { deepCaseNames } from '../../../bench/bugs/programs/cases.mjs';
+import { deepCaseNames } from '../../../bench/bugs/programs/cases.ts';
 import { reportOf } from '../../../bench/bugs/run_driver.ts';
 
 it.for(deepCaseNames)('the script of %s shows its bug, and its twin passes', (name, { skip }) => {

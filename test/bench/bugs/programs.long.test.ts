@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readRunFile } from '../../../sim/files/run_files.ts';
-import { caseNames } from '../../../bench/bugs/programs/cases.mjs';
-import type { CaseResult } from '../../../bench/records/bug_report.mjs';
+import { caseNames } from '../../../bench/bugs/programs/cases.ts';
+import type { CaseResult } from '../../../bench/records/bug_report.ts';
 import { reportOf } from '../../../bench/bugs/run_driver.ts';
 import { falseStatements } from '../../sim/explain/false_statements.ts';
 

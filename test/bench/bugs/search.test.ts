@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Variant } from '../../../bench/bugs/case.ts';
 import { formatTotals, lostBugs, summarize } from '../../../bench/bugs/report.ts';
-import { ratesOf } from '../../../bench/records/bug_report.mjs';
+import { ratesOf } from '../../../bench/records/bug_report.ts';
 import { emptyResult, search, type SearchOptions } from '../../../bench/bugs/search.ts';
 import { SimulatorProcess } from '../../../bench/bugs/simulator_process.ts';
 

@@ -25,13 +25,13 @@ describe.skipIf(process.platform === 'win32')('npm run engines', () => {
   ])('explains the problem with %j', { tags: 'slow' }, (args, problem) => {
     const folder = project({ 'other.tar.gz': 'x' });
     for (const tool of ['conda', 'tar', 'gzip']) writeFileSync(join(folder, tool), '', { mode: 0o755 });
-    const { status, stderr } = node(folder, join(root, 'tools/engines/main.mjs'), ...args);
+    const { status, stderr } = node(folder, join(root, 'tools/engines/main.ts'), ...args);
     expect([status, stderr]).toEqual([2, expect.stringContaining(problem)]);
     expect(stderr).not.toMatch(/^\s+at /m);
   });
 
   it('repeats a stage only if it failed or its inputs changed', { tags: 'slow' }, () => {
-    const script = `import { stage } from '${pathToFileURL(join(root, 'tools/engines/stage.mjs')).href}';
+    const script = `import { stage } from '${pathToFileURL(join(root, 'tools/engines/stage.ts')).href}';
       const build = (inputs, work) => stage({ name: 'a', title: 'A', inputs }, async () => work()).catch(() => {});
       await build(1, () => { console.error('failed'); throw new Error(); });
       for (const inputs of [1, 1, 2]) await build(inputs, () => console.error(inputs));`;
@@ -40,7 +40,7 @@ describe.skipIf(process.platform === 'win32')('npm run engines', () => {
 
   it('keeps the current and the previous version of a stage, and one in progress', { tags: 'slow' }, () => {
     const script = `import * as fs from 'node:fs';
-      import * as stages from '${pathToFileURL(join(root, 'tools/engines/stage.mjs')).href}';
+      import * as stages from '${pathToFileURL(join(root, 'tools/engines/stage.ts')).href}';
       const build = (inputs) => stages.stage({ name: 'a', title: 'A', inputs }, async () => {});
       const versions = await Promise.all([0, 1, 2, 3, 4].map(build));
       const others = ['a-b-0123456789ab', 'a-mine'].map((name) => stages.stagesDirectory + '/' + name);

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { loadEngine } from '../../../sim/runtimes/posix/engine.ts';
-import { sources } from '../../../tools/engines/sources.mjs';
+import { sources } from '../../../tools/engines/sources.ts';
 import { canUseEngine } from '../../support/engines.ts';
 import { root } from '../../tidy/sources.ts';
 

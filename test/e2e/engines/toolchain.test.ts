@@ -24,7 +24,7 @@ function machineWith(tools: Record<string, string>) {
   const home = project({
     ...files,
     calls: '',
-    'main.mjs': `import * as toolchain from '${pathToFileURL(join(root, 'tools/engines/toolchain.mjs')).href}';
+    'main.mjs': `import * as toolchain from '${pathToFileURL(join(root, 'tools/engines/toolchain.ts')).href}';
       toolchain.requireTools([]);
       console.error((await toolchain.setUpEmscripten()).root);`,
   });
@@ -71,7 +71,7 @@ describe.skipIf(process.platform === 'win32')('Emscripten', () => {
     ['conda', { 'bin/conda': conda }, false],
   ])('with %s, all missing tools are named before any work', { tags: 'slow' }, (_, tools, isMissing) => {
     const { home, run } = machineWith(tools);
-    const { status, stderr } = run({}, join(root, 'tools/engines/main.mjs'));
+    const { status, stderr } = run({}, join(root, 'tools/engines/main.ts'));
     expect(stderr).toMatch(/apt-get install tar gzip make perl bison flex .*bzip2 xz-utils/);
     expect([status, stderr.includes('Emscripten 4.0.9')]).toEqual([2, isMissing]);
     expect(existsSync(join(home, '.cache'))).toBe(false);

@@ -10,7 +10,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, sep } from 'node:path';
 import { expect } from 'vitest';
-import { recordBlock } from '../../../bench/records/documents.mjs';
+import { recordBlock } from '../../../bench/records/documents.ts';
 import { root } from '../../tidy/sources.ts';
 import { home, Job, sh, write } from './installed.ts';
 

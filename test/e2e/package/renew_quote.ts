@@ -1,5 +1,5 @@
 /** Rewrites the lines that a document quotes from a command's output, so that they match today's output. */
-import { lostVerdict } from '../../../tools/renew/verdicts.mjs';
+import { lostVerdict } from '../../../tools/renew/verdicts.ts';
 
 /** A number, a hash, or the number in a machine's name. */
 const number = String.raw`(?:\b[\da-f]{16}\b|\d+f\d+|\d+(?:[,.]\d+)*)`;

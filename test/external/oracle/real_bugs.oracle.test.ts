@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
-import { install } from '../../../tools/setup.mjs';
+import { install } from '../../../tools/setup.ts';
 import { hasEtcd } from '../../support/etcd_process.ts';
 import { root } from '../../tidy/sources.ts';
 

@@ -1,4 +1,4 @@
-/** V8's code cache for the bundle: sim/host/code_cache.ts and tools/cached_chunks.mjs. */
+/** V8's code cache for the bundle: sim/host/code_cache.ts and tools/cached_chunks.ts. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -101,7 +101,7 @@ describe("a user's scenario", () => {
         },
       ).stdout;
     // The other tests need no declarations, so the tier does not build them.
-    expect(spawnSync(process.execPath, [join(root, 'tools/build.mjs'), 'types']).status).toBe(0);
+    expect(spawnSync(process.execPath, [join(root, 'tools/build.ts'), 'types']).status).toBe(0);
     expect(tsc(sound)).toBe('');
     expect(tsc(wrong)).toMatch(/mistyped\.ts.*Property 'explode' does not exist on type 'Nemesis/);
   });

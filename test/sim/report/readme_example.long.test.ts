@@ -36,7 +36,7 @@ function runExample(files: Readonly<Record<string, string>>) {
   const directory = project({ 'package.json': '{ "type": "module" }', ...files });
   const { status, stdout, stderr } = spawnSync(
     process.execPath,
-    [join(root, 'tools/example.mjs'), directory],
+    [join(root, 'tools/example.ts'), directory],
     {
       encoding: 'utf8',
       env: { ...process.env, NO_COLOR: '1' },

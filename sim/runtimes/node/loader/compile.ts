@@ -251,7 +251,6 @@ function transformEsm(filename: string, text: string): ModuleRecord {
       sourceType: 'module',
       attachComment: false,
       createParenthesizedExpressions: true,
-      plugins: ['deprecatedImportAssert', 'explicitResourceManagement'],
     });
     return new EsmTransform(text).run(program);
   } catch (error) {

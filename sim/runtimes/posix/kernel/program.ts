@@ -1,5 +1,5 @@
 /**
- * Programs and their instances. A program is a WebAssembly module that tools/engines/shim/link.mjs has built.
+ * Programs and their instances. A program is a WebAssembly module that tools/engines/shim/link.ts has built.
  * Each `exec` takes an instance, which the process then shares with everything that it forks.
  *
  * A thread compiles a program once, and reuses its instances. V8 frees a WebAssembly memory only in a major

@@ -7,7 +7,7 @@ import { WebSocket } from 'undici';
 import { expect, it, onTestFinished } from 'vitest';
 import { runSimTest } from '../../../../sim/testing/running_test.ts';
 import { node } from '../../../../sim/runtimes/node/node.ts';
-import { binaryOf, engines } from '../../../../tools/js_engines.mjs';
+import { binaryOf, engines } from '../../../../tools/js_engines.ts';
 import { detcdIn } from '../../../cli/run_here.ts';
 import { root } from '../../../tidy/sources.ts';
 import { testMsMax } from '../../../support/timeouts.ts';

@@ -6,13 +6,13 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { runPrograms } from './support.ts';
 
-const linkModule = new URL('../../../../tools/engines/shim/link.mjs', import.meta.url).href;
+const linkModule = new URL('../../../../tools/engines/shim/link.ts', import.meta.url).href;
 const { linkCommands, systemLibraries, targetFlags, threadLocalFlags } = (await import(linkModule)) as {
   linkCommands: (options: object) => string[][];
 } & Record<'systemLibraries' | 'targetFlags' | 'threadLocalFlags', string[]>;
 
 type Emscripten = Record<'root' | 'llvm' | 'binaryen' | 'sysroot', string> & { env: NodeJS.ProcessEnv };
-const toolchainModule = new URL('../../../../tools/engines/toolchain.mjs', import.meta.url).href;
+const toolchainModule = new URL('../../../../tools/engines/toolchain.ts', import.meta.url).href;
 const { findEmscripten } = (await import(toolchainModule)) as {
   findEmscripten: () => Emscripten | undefined;
 };

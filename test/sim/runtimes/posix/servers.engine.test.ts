@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { postgres, run } from '../../../../sim/api/library.ts';
-import { binaryOf, engines as javaScriptEngines } from '../../../../tools/js_engines.mjs';
+import { binaryOf, engines as javaScriptEngines } from '../../../../tools/js_engines.ts';
 import { canUseEngine } from '../../../support/engines.ts';
 import { hasOracle } from '../../../support/oracle.ts';
 

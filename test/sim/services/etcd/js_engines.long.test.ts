@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { binaryOf, differences, digestsWith, engines, pinnedDigests } from '../../../../tools/js_engines.mjs';
+import { binaryOf, differences, digestsWith, engines, pinnedDigests } from '../../../../tools/js_engines.ts';
 import { hasOracle } from '../../../support/oracle.ts';
 
 const compiled = new URL('../../../../dist/scenarios/catalogue.js', import.meta.url);

@@ -1,7 +1,7 @@
 /** Bugs in a checkout of upstream etcd that only its files show. Each test compiles etcd. */
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { writeCheckout } from '../../../../../bench/bugs/scoreboard/checkout.mjs';
+import { writeCheckout } from '../../../../../bench/bugs/scoreboard/checkout.ts';
 import { hasGo } from '../../../runtimes/go/support.ts';
 import { project } from '../../../runtimes/node/project.ts';
 import { type Runbook, runRunbook } from '../runbook_scenarios.ts';

@@ -12,7 +12,7 @@ import type { EtcdScenario } from '../../../../../sim/services/etcd/service.ts';
 import { sumKnownFailures } from '../../../../../sim/trace/known_failure.ts';
 import type { RunInfo } from '../../../../../sim/trace/run_info.ts';
 import type { Violation } from '../../../../../sim/trace/violation.ts';
-import { writeCheckout } from '../../../../../bench/bugs/scoreboard/checkout.mjs';
+import { writeCheckout } from '../../../../../bench/bugs/scoreboard/checkout.ts';
 import { detcdIn } from '../../../../cli/run_here.ts';
 import { hasGo } from '../../../runtimes/go/support.ts';
 import { project, simulated } from '../../../runtimes/node/project.ts';

@@ -29,7 +29,7 @@ import {
 import { testedReleases } from '../../../../../sim/services/etcd/upstream/releases.ts';
 import { knownFailuresSchema } from '../../../../../sim/trace/known_failure.ts';
 import { createViolation, type Violation } from '../../../../../sim/trace/violation.ts';
-import { rows } from '../../../../../bench/bugs/scoreboard/rows.mjs';
+import { rows } from '../../../../../bench/bugs/scoreboard/rows.ts';
 import { root } from '../../../../tidy/sources.ts';
 
 const releaseOf = (version: string) => {

@@ -1,0 +1,176 @@
+// The measurements that the docs publish. A page shows one between the lines `<!-- record: NAME -->` and
+// `<!-- end of record -->`. `npm run record -- NAME` measures it again.
+import { hitTotals, mutantTotals, runsByOrigin, scoreboard, timesByCase } from './bug_report.ts';
+import { huntedPath, huntedSource } from './hunted.ts';
+
+/**
+ * @typedef {object} Measurement
+ * @property {string} command A shell command, which runs in the repository's root.
+ * @property {{ columns: string[], row: RegExp }} [table] Each match in the output is a row, with a cell for
+ * each
+ *   group.
+ * @property {RegExp[]} [lines] The matches in the output are shown as they are, after the table. Each pattern
+ * must
+ *   match.
+ * @property {import('./bug_report.ts').ReportView} [view] Shows the JSON of a command that ends in `--json`.
+ * @property {true} [showsFailures] Whether exit code 1 is recorded too, because its view lists the failures.
+ * @property {true} [usesGo] Whether the record names the version of Go.
+ * @property {{ path: string, source: typeof huntedSource }} [module] For a record that is a source file, and has
+ *   no block in the docs.
+ */
+
+/**
+ * Shows the table of a built-in comparison.
+ * @param {string} name
+ */
+function study(name) {
+  return {
+    command: `npx detcd compare ${name} --seeds 12`,
+    lines: [/^ +(?:runs +)?median .*(?:\n(?! {2}report ).+)+/gm],
+  };
+}
+
+/**
+ * Returns a table of the lines that have exactly these columns, separated by two or more spaces, and a number
+ * in one of them.
+ * @param {string[]} columns
+ */
+function aligned(...columns) {
+  const cells = columns.map(() => String.raw`(\S+(?: \S+)*)`).join(' {2,}');
+  return {
+    columns,
+    row: new RegExp(String.raw`^(?=.*  \d[\d,./]*(?: (?:%|s|of \d+))?(?:  |$))${cells}$`, 'gm'),
+  };
+}
+
+/** @type {Record<string, Measurement>} */
+export const measurements = {
+  'passing-tests': {
+    command: 'npm run bench -- verdict pass',
+    table: {
+      columns: ['Test', 'Seeds', 'CPU seconds', 'Peak MB'],
+      row: /^pass\/(\w+) +(\d+) +(\S+) +(\S+)$/gm,
+    },
+    usesGo: true,
+  },
+  'failing-tests': {
+    command: 'npm run bench -- verdict failure',
+    table: {
+      columns: ['Test', 'CPU seconds to the first notice', 'To the end'],
+      row: /^failure\/(\w+) +(\S+) +(\S+)$/gm,
+    },
+    usesGo: true,
+  },
+  'go-tests': {
+    command: 'npm run bench -- go-tests',
+    table: {
+      columns: ['Suite', 'Tests', 'Same result', 'Native CPU seconds', 'Simulated'],
+      row: /^suite {2}(.+?) {2}(\d+) {2}(\d+) {2}(\S+) {2}(\S+)$/gm,
+    },
+    lines: [/^.+ natively, and .+$/gm],
+    usesGo: true,
+  },
+  porcupine: {
+    command: 'npm run bench -- porcupine',
+    table: aligned(
+      'History',
+      'Checker',
+      'Verdict',
+      'Wall seconds',
+      'CPU seconds',
+      'Checking alone',
+      'Peak MB',
+    ),
+    usesGo: true,
+  },
+  scaling: {
+    command: 'npm run bench -- verdict scaling',
+    table: {
+      columns: ['Jobs', 'Seeds/s', 'Seeds per CPU second', 'Virtual seconds per seed', 'Peak MB'],
+      row: /^scaling\/(\d+) +(\S+) +(\S+) +(\S+) +(\S+)$/gm,
+    },
+  },
+  cluster: {
+    command: 'npm run bench -- cluster',
+    table: aligned('Run', 'Wall seconds', 'CPU seconds', 'Operations', 'Pauses', 'Wall ratio', 'CPU ratio'),
+  },
+  outages: {
+    command: 'npm run bench -- outages',
+    table: aligned(
+      'Experiment',
+      'Failed: native',
+      'upstream',
+      "detcd's",
+      'Time: native',
+      'upstream',
+      "detcd's",
+    ),
+    lines: [/^etcd and clientv3 .*/gm],
+    usesGo: true,
+  },
+  'trace-size': {
+    command: 'npm run bench -- sim',
+    table: {
+      columns: ['Size of', 'Bytes per event'],
+      row: /^sim +(trace file.*?) {2,}(\S+) bytes per event/gm,
+    },
+  },
+  serve: {
+    command: 'npm run bench -- real',
+    table: {
+      columns: ['Workload', 'etcd, requests/s', 'detcd, requests/s', 'Ratio'],
+      row: /^(.+)\n {2}etcd +(\d+) .*\n {2}detcd +(\d+) .*\n {2}throughput (\S+)/gm,
+    },
+  },
+  blocking: {
+    command: 'node tools/run.ts test/core/serve/blocking.ts',
+    table: { columns: ['Operation', 'Longest delay'], row: /^(.+?) +longest +(\d+ ms)/gm },
+  },
+  fleet: {
+    command: 'npm run bench -- fleet',
+    lines: [/^\d+ workers: \S+ ms a batch/gm, /^waiting for .*/gm, /^\d+ bytes .*/gm],
+  },
+  programs: { command: 'npm run bench -- bugs programs --warm --json', view: runsByOrigin },
+  'hard-bugs': {
+    command: 'npm run bench -- bugs hard --cpu 60 --twins 0 --warm --json',
+    view: timesByCase,
+    // A twin of a replicated system has other bugs.
+    showsFailures: true,
+    usesGo: true,
+  },
+  replicated: {
+    command: 'npm run bench -- bugs replicated --cpu 3 --rate --warm --json',
+    view: hitTotals,
+  },
+  'known-bugs': {
+    command: 'npm run bench -- bugs known --warm --jobs 2 --json',
+    module: { path: huntedPath, source: huntedSource },
+  },
+  scoreboard: {
+    command: 'npm run bench -- bugs upstream --cpu 600 --twins 10 --json',
+    view: scoreboard,
+    // A release with one fix has other bugs.
+    showsFailures: true,
+    usesGo: true,
+  },
+  'random-mutants': {
+    command: 'npm run bench -- bugs random-mutants --sample-seed 7 --jobs 2 --json',
+    view: mutantTotals,
+  },
+  soak: {
+    command: 'npm run soak -- --time 30m',
+    lines: [/^(?:PASSED|FAILED|INCONCLUSIVE|\S+ +[\d,]+ runs? from seed) .*/gm],
+    showsFailures: true,
+  },
+  capacity: study('capacity'),
+  detection: study('detection'),
+  failover: study('failover'),
+  memberlist: {
+    command: 'cd examples/memberlist && node detection.js',
+    lines: [/^first detection .*/gm, /^false positives, .*/gm],
+  },
+  'node-suite': {
+    command: 'npm run node-suite',
+    table: { columns: ['Module', 'Passing'], row: /^(\w+) +(\d+ of \d+)/gm },
+  },
+};

@@ -1,0 +1,71 @@
+// The option `--against` of the benchmarks.
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, realpathSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { fail, root, run } from '../../../tools/setup.ts';
+import { newPath } from './measure.ts';
+
+/**
+ * Returns the directory of a built checkout of `ref`, which may already be one.
+ * @param {string} ref
+ */
+export function checkoutOf(ref) {
+  const isDirectory = existsSync(join(ref, 'package.json'));
+  const folder = isDirectory ? realpathSync(ref) : newPath();
+  if (!isDirectory) {
+    try {
+      const commit = execFileSync('git', ['rev-parse', '--verify', `${ref}^{commit}`], {
+        cwd: root,
+        stdio: 'pipe',
+      });
+      execFileSync('git', ['clone', '--quiet', '--shared', '--no-checkout', root, folder]);
+      execFileSync('git', ['checkout', '--quiet', '--detach', String(commit).trim()], { cwd: folder });
+    } catch {
+      fail(`--against ${ref}: expected a commit of this repository, or the directory of a checkout.`);
+    }
+  }
+  run(process.execPath, ['tools/build.ts', 'program', 'report'], { cwd: folder, stdio: ['ignore', 2, 2] });
+  return folder;
+}
+
+/**
+ * Returns a new directory in which `detcd` is the checkout.
+ * @param {string} checkout
+ */
+export function projectOf(checkout) {
+  const folder = newPath();
+  mkdirSync(join(folder, 'node_modules'), { recursive: true });
+  symlinkSync(checkout, join(folder, 'node_modules/detcd'), 'junction');
+  return folder;
+}
+
+/** The places in which an older commit has what a benchmark reads from it. */
+const olderPaths = {
+  'bench/bugs/programs': 'tools/bugs',
+  'bench/mutants/directed.json': 'test/mutants/by_hand.json',
+  'sim/faults/strategies': 'sim/faults',
+};
+
+/**
+ * Returns the path of a file or directory in a checkout of any commit.
+ * @param {string} checkout
+ * @param {keyof typeof olderPaths} path
+ */
+export const pathIn = (checkout, path) =>
+  join(checkout, existsSync(join(checkout, path)) ? path : olderPaths[path]);
+
+/**
+ * Measures each checkout in turn. The order depends on `turn`, so that neither always goes first.
+ * @template T
+ * @param {string[]} checkouts
+ * @param {number} turn
+ * @param {(checkout: string, index: number) => Promise<T>} work
+ */
+export async function alternate(checkouts, turn, work) {
+  /** @type {T[]} */
+  const results = [];
+  const order = [...checkouts.entries()];
+  for (const [index, checkout] of turn % 2 === 0 ? order : order.reverse())
+    results[index] = await work(checkout, index);
+  return results;
+}

@@ -1,0 +1,153 @@
+// `npm run compatibility [-- PATTERN]`: runs each case of cases.ts under detcd, and compares the outcome with
+// results.json, which has the outcomes for each major version of Node. With DETCD_UPDATE=1 it records them
+// instead, and regenerates docs/reference/compatibility.md. A failing run is saved in runs/compatibility.
+// Once detcd is built, you can run this file directly.
+import { spawnSync } from 'node:child_process';
+import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { measuredCommit } from '../../../bench/records/commit.ts';
+import { fail, install, root } from '../../../tools/setup.ts';
+
+/** @import { Client, HttpResponse, Scenario } from 'detcd' */
+/** @import { App, Case } from './cases.ts' */
+/** @import { Result, Results } from './document.ts' */
+
+const here = dirname(fileURLToPath(import.meta.url));
+install(here);
+const { node } = await import('detcd');
+const { satisfies } = await import('semver');
+const { groups } = await import('./cases.ts');
+const { formatDocument } = await import('./document.ts');
+const { outcomeOf, print } = await import('../case_outcome.ts');
+
+/** @param {string} path */
+const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
+/** @type {(name: string) => { version: string, engines?: { node?: string } }} */
+const manifestOf = (name) => readJson(join(here, 'node_modules', name, 'package.json'));
+
+/**
+ * Builds a copy of the app with the real toolchain, unless that is done. Returns its server's path.
+ * @param {App} app
+ * @param {string} version
+ */
+function build({ directory, build: command, server }, version) {
+  const cwd = join(here, 'dist', directory);
+  const stamp = join(cwd, `built-with-${version}`);
+  if (!existsSync(stamp)) {
+    cpSync(join(here, 'apps', directory), cwd, { recursive: true });
+    writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }');
+    const PATH = [join(here, 'node_modules/.bin'), dirname(process.execPath), process.env.PATH].join(
+      delimiter,
+    );
+    const env = {
+      ...process.env,
+      PATH,
+      NEXT_TELEMETRY_DISABLED: '1',
+      ASTRO_TELEMETRY_DISABLED: '1',
+      CHECKPOINT_DISABLE: '1',
+      // Prisma would download this program, which only its migrations need. Any existing file prevents that.
+      PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
+    };
+    const { status, stdout, stderr } = spawnSync(command, { cwd, env, shell: true, encoding: 'utf8' });
+    if (status !== 0) fail(`\`${command}\` failed in ${cwd}:\n${stdout}${stderr}`);
+    writeFileSync(stamp, '');
+  }
+  return join(cwd, server);
+}
+
+/**
+ * @param {Case} each
+ * @returns {Scenario}
+ */
+function scenarioOf({ packages: [name], program, app, machines, env = {}, request, verify = () => true }) {
+  const file =
+    app === undefined
+      ? join(here, 'programs', /** @type {string} */ (program))
+      : build(app, manifestOf(name).version);
+  return {
+    machines: { ...machines?.(), app: node(file, { env, restart: 'never' }) },
+    primary: 'app',
+    nemesis: { faults: [] },
+    durationMs: 8000,
+    // Agents export in batches, after several seconds.
+    recoveryMs: 2000,
+    /** @param {Client} client */
+    *setup(client) {
+      yield* client.sleep(2000);
+      client.log('result', yield* client.fetch('http://app:3000/', { timeoutMs: 5000, ...request }));
+    },
+    check(state) {
+      /** @type {HttpResponse | undefined} */
+      const response = state.logs('result').find(({ machine }) => machine === 'c1')?.response;
+      if (response === undefined) return 'the request got no response';
+      if (response.status !== 200 || !response.body.includes('hello'))
+        return `the response is ${response.status} ${response.body.slice(0, 200)}`;
+      return verify(state) || 'it serves the request, but its output is missing';
+    },
+  };
+}
+
+/**
+ * Returns `{ outcome }`, where the outcome is `works`, `fails` or `unsupported`, and a `reason` unless it
+ * works.
+ * @param {Case} each
+ * @returns {Result}
+ */
+function test(each) {
+  const range = each.packages
+    .map((name) => manifestOf(name).engines?.node ?? '*')
+    .find((wanted) => !satisfies(process.version, wanted));
+  if (range !== undefined) return { outcome: 'unsupported', reason: `the package requires Node ${range}` };
+  return outcomeOf(each.packages[0], scenarioOf(each));
+}
+
+const pattern = new RegExp(process.argv.slice(2).join('|'));
+const cases = Object.values(groups)
+  .flat()
+  .filter(({ packages }) => pattern.test(packages[0]));
+if (cases.length === 0)
+  fail(`no package matches "${pattern.source}": see test/external/compatibility/cases.ts.`);
+
+const updates = process.env.DETCD_UPDATE === '1';
+const commit = updates ? measuredCommit() : '';
+const resultsPath = join(here, 'results.json');
+const documentPath = join(root, 'docs/reference/compatibility.md');
+/** @type {Results} */
+const results = readJson(resultsPath);
+const [major = ''] = process.versions.node.split('.');
+if (!updates && results[major] === undefined)
+  fail(
+    `results.json has no outcomes for Node ${major}: use Node ${Object.keys(results).join(' or ')}, or set DETCD_UPDATE=1.`,
+  );
+const recorded = (results[major] ??= {});
+
+let differences = 0;
+for (const each of cases) {
+  const [name] = each.packages;
+  const result = test(each);
+  const isAsRecorded = recorded[name]?.outcome === result.outcome;
+  if (!isAsRecorded) differences++;
+  const note = isAsRecorded ? '' : `  (recorded: ${recorded[name]?.outcome ?? 'nothing'})`;
+  print(
+    `${name.padEnd(26)}${result.outcome}${result.reason === undefined ? '' : `: ${result.reason}`}${note}`,
+  );
+  if (updates) recorded[name] = { ...result, commit };
+}
+
+const { packages: locked } = readJson(join(here, 'package-lock.json'));
+const document = await formatDocument(
+  groups,
+  results,
+  (name) => locked[`node_modules/${name}`].version,
+  documentPath,
+);
+if (updates) {
+  writeFileSync(resultsPath, `${JSON.stringify(results, null, 2)}\n`);
+  writeFileSync(documentPath, document);
+} else if (differences > 0 || document !== readFileSync(documentPath, 'utf8')) {
+  print(
+    '\ndocs/reference/compatibility.md is out of date. Fix the packages that now fail, or set DETCD_UPDATE=1.',
+  );
+  process.exitCode = 1;
+}

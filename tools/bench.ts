@@ -1,0 +1,101 @@
+// `npm run bench -- NAME [OPTIONS]`: builds what one benchmark needs, and runs it.
+import { join } from 'node:path';
+import { build } from './build_targets.ts';
+import { fail, root, run } from './setup.ts';
+
+/** The suites of bench/speed/main.ts, which are bundled in the same way as the CLI. */
+const suite = { targets: ['bench'], entry: 'dist/speed/main.js', takesName: true };
+const compiled = ['modules', 'program', 'viewer'];
+
+/**
+ * The benchmarks, by name:
+ *
+ *     purpose     its line in the usage text
+ *     targets     the targets of build_targets.ts to build first
+ *     entry       the script that receives the options
+ *     takesName   whether that script also receives the benchmark's name, as its first argument
+ *
+ * @type {Record<string, { purpose: string, targets: string[], entry: string, takesName?: boolean }>}
+ */
+const benchmarks = {
+  sim: { purpose: 'speed and memory of the simulator', ...suite },
+  checkers: { purpose: 'speed of the history checkers, including elle', ...suite },
+  elle: { purpose: 'speed of the transaction checker', ...suite },
+  sizes: { purpose: 'sizes of the package and the viewer', ...suite },
+  suites: { purpose: 'all of the above, or the ones that you name', ...suite, takesName: false },
+  porcupine: {
+    purpose: '`detcd check` against Porcupine on the same files',
+    targets: ['modules', 'program'],
+    entry: 'dist/bench/speed/porcupine/main.js',
+  },
+  real: {
+    purpose: '`detcd etcd serve` against a real etcd',
+    targets: compiled,
+    entry: 'dist/bench/speed/real.js',
+  },
+  cluster: {
+    purpose: 'one simulated scenario against a real five-member etcd under the same load',
+    targets: ['modules', 'program'],
+    entry: 'dist/bench/speed/cluster.js',
+  },
+  outages: {
+    purpose: 'what the same faults cost writes, leases and watches on native and on simulated etcd',
+    targets: ['modules', 'program'],
+    entry: 'dist/bench/speed/outages/main.js',
+  },
+  'go-tests': {
+    purpose: 'the results of public Go suites, natively and simulated, test by test',
+    targets: ['program'],
+    entry: 'test/external/go_compatibility/suites.ts',
+  },
+  page: {
+    purpose: 'loading and frame times of the viewer in a browser',
+    targets: compiled,
+    entry: 'dist/bench/speed/page/bench_page.js',
+  },
+  fleet: {
+    purpose: "cost of the fleet's queue and database",
+    targets: compiled,
+    entry: 'dist/bench/speed/fleet.js',
+  },
+  bugs: {
+    purpose: 'runs and CPU time until a search finds each bug of a set, optionally against another commit',
+    targets: ['program', 'report'],
+    entry: 'dist/bench/bugs/main.js',
+  },
+  findings: {
+    purpose: 'how many seeds of the recorded search for the injected bugs still find their bug',
+    targets: ['modules'],
+    entry: 'dist/bench/bugs/findings.js',
+  },
+  work: {
+    purpose: 'noise-free counts of the work of fixed runs, against their record',
+    targets: ['program', 'report'],
+    entry: 'bench/speed/work_count/main.ts',
+  },
+  verdict: {
+    purpose: 'CPU time to a pass and to an explained failure, optionally against another commit',
+    targets: ['program', 'report'],
+    entry: 'bench/speed/verdict/main.ts',
+  },
+};
+
+const usage = `usage: npm run bench -- NAME [OPTIONS]
+
+${Object.entries(benchmarks)
+  .map(([name, { purpose }]) => `  ${name.padEnd(13)}${purpose}`)
+  .join('\n')}
+
+\`npm run bench -- NAME --help\` lists the options of a benchmark.`;
+
+const [name, ...options] = process.argv.slice(2);
+if (name === '--help') {
+  process.stdout.write(`${usage}\n`);
+  process.exit(0);
+}
+if (name === undefined) fail(usage);
+const benchmark = Object.hasOwn(benchmarks, name) ? benchmarks[name] : undefined;
+if (benchmark === undefined) fail(`there is no benchmark "${name}".\n\n${usage}`);
+await build(...benchmark.targets);
+const args = benchmark.takesName ? [name, ...options] : options;
+run(process.execPath, [join(root, benchmark.entry), ...args], { cwd: process.cwd() });

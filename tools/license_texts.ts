@@ -1,0 +1,34 @@
+// Vite's list of bundled licences has no text for a package without a licence file. This Vite plugin adds it.
+import { readFileSync } from 'node:fs';
+
+/**
+ * The file that has the licence in its first comment, for each such package.
+ * @type {Record<string, string>}
+ */
+const licensedFiles = { omggif: 'omggif.js', seedrandom: 'seedrandom.js' };
+
+/** @param {string} name */
+function licenseOf(name) {
+  const file = licensedFiles[name];
+  const source = file && readFileSync(new URL(`../node_modules/${name}/${file}`, import.meta.url), 'utf8');
+  const text = source?.replaceAll(/^\/\/ ?/gm, '').match(/^(?:Copyright|\(c\)) [^]*?IN THE SOFTWARE\./m)?.[0];
+  if (text === undefined)
+    throw new Error(`${name} is bundled, but has no licence file. Add it to tools/license_texts.ts.`);
+  return text;
+}
+
+/** @type {import('vite').Plugin} */
+export const licenseTexts = {
+  name: 'license-texts',
+  generateBundle: {
+    order: 'post',
+    handler(_, bundle) {
+      for (const file of Object.values(bundle))
+        if (file.type === 'asset' && file.fileName.endsWith('LICENSES.md'))
+          file.source = String(file.source).replaceAll(
+            /(?<=\n)## (\S+) - \d.*\n(?=\n## \S+ - \d|$)/g,
+            (heading, name) => `${heading}\n${licenseOf(name)}\n`,
+          );
+    },
+  },
+};
