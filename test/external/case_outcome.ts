@@ -1,21 +1,13 @@
 /** Decides whether a case works, for both compatibility tables. */
 import { join } from 'node:path';
-import { replay, run } from 'detcd';
+import { replay, run, type Scenario } from 'detcd';
 import { root } from '../../tools/setup.ts';
+import type { Result } from './compatibility/document.ts';
 
-/** @import { Scenario } from 'detcd' */
-/** @import { Result } from './compatibility/document.ts' */
+export const print = (line: string) => process.stdout.write(`${line}\n`);
 
-/** @param {string} line */
-export const print = (line) => process.stdout.write(`${line}\n`);
-
-/**
- * Runs and replays a scenario. A failing run is saved in runs/compatibility, under `name`.
- * @param {string} name
- * @param {Scenario} scenario
- * @returns {Result}
- */
-export function outcomeOf(name, scenario) {
+/** Runs and replays a scenario. A failing run is saved in runs/compatibility, under `name`. */
+export function outcomeOf(name: string, scenario: Scenario): Result {
   const first = run(scenario);
   if (!first.passed) {
     const { violations, checks } = first;

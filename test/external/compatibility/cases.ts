@@ -11,21 +11,35 @@
  */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { etcd, httpStub, node, postgres, redis } from 'detcd';
+import {
+  etcd,
+  httpStub,
+  node,
+  postgres,
+  redis,
+  type FetchOptions,
+  type HttpStubState,
+  type Machines,
+  type RunState,
+  type SetupStep,
+} from 'detcd';
 
-/** @import { FetchOptions, HttpStubState, Machines, RunState, SetupStep } from 'detcd' */
-/** @typedef {{ directory: string, build: string, server: string }} App */
-/**
- * @typedef {object} Case
- * @property {[string, ...string[]]} packages
- * @property {string} does
- * @property {string | undefined} [program]
- * @property {App} [app]
- * @property {() => Machines} [machines]
- * @property {Record<string, string>} [env]
- * @property {FetchOptions} [request]
- * @property {(state: RunState) => boolean | undefined} [verify]
- */
+export interface App {
+  directory: string;
+  build: string;
+  server: string;
+}
+
+export interface Case {
+  packages: [string, ...string[]];
+  does: string;
+  program?: string | undefined;
+  app?: App;
+  machines?: () => Machines;
+  env?: Record<string, string>;
+  request?: FetchOptions;
+  verify?: (state: RunState) => boolean | undefined;
+}
 
 const api = () => ({ 'api.example': httpStub({ handle: () => ({ body: { greeting: 'hello' } }) }) });
 const redisServer = () => ({ redis: redis() });
@@ -36,34 +50,28 @@ const query = {
 };
 const production = { NODE_ENV: 'production', PORT: '3000', HOST: '0.0.0.0', HOSTNAME: '0.0.0.0' };
 
-/** @param {RunState} state */
-const logged = ({ logs }) => logs('greeted').length > 0;
-/** @param {RunState} state */
-const loggedToFile = ({ file }) => file('app', '/data/app.log')?.includes('greeted');
-/** @type {(pathPart: string, bodyPart: string) => (state: RunState) => boolean} */
+const logged = ({ logs }: RunState) => logs('greeted').length > 0;
+const loggedToFile = ({ file }: RunState) => file('app', '/data/app.log')?.includes('greeted');
 const exported =
-  (pathPart, bodyPart) =>
+  (pathPart: string, bodyPart: string): ((state: RunState) => boolean) =>
   ({ services }) =>
-    /** @type {HttpStubState} */ (services['api.example']).requests.some(
+    (services['api.example'] as HttpStubState).requests.some(
       ({ path, body }) => path.includes(pathPart) && body.includes(bodyPart),
     );
 
-/** @type {(name: string, program: string) => Case} */
-const httpClient = (name, program) => ({
+const httpClient = (name: string, program: string): Case => ({
   packages: [name],
   does: 'an HTTPS request',
   program,
   machines: api,
 });
 const database = { DATABASE_URL: 'postgres://shop:secret@db/shop' };
-/**
- * @param {Case['packages']} packages
- * @param {string} does
- * @param {string} [program]
- * @param {SetupStep | SetupStep[]} [setup]
- * @returns {Case}
- */
-const sqlClient = (packages, does, program, setup = []) => ({
+const sqlClient = (
+  packages: Case['packages'],
+  does: string,
+  program?: string,
+  setup: SetupStep | SetupStep[] = [],
+): Case => ({
   packages,
   does,
   program,
@@ -73,16 +81,14 @@ const sqlClient = (packages, does, program, setup = []) => ({
 const knexMigrations = node(fileURLToPath(new URL('programs/knex/migrate.cjs', import.meta.url)), {
   env: database,
 });
-/** @type {(packages: Case['packages'], directory: string, build: string, server: string) => Case} */
-const fullStack = (packages, directory, build, server) => ({
+const fullStack = (packages: Case['packages'], directory: string, build: string, server: string): Case => ({
   packages,
   does: 'the production server renders a page',
   app: { directory, build, server },
   env: production,
 });
 
-/** @type {(name: string) => Case} */
-const betterSqlite3 = (name) => ({
+const betterSqlite3 = (name: string): Case => ({
   packages: [name],
   does: 'its API, compared with the output of the native add-on',
   program: 'better_sqlite3.cjs',
@@ -94,11 +100,8 @@ const betterSqlite3 = (name) => ({
       .join('') === readFileSync(new URL('programs/better_sqlite3.txt', import.meta.url), 'utf8'),
 });
 
-/**
- * The cases, by the heading of their table.
- * @type {Record<string, Case[]>}
- */
-export const groups = {
+/** The cases, by the heading of their table. */
+export const groups: Record<string, Case[]> = {
   'Server frameworks': [
     { packages: ['express'], does: 'a JSON route', program: 'express.cjs' },
     { packages: ['fastify'], does: 'a route with a schema, and its logger', program: 'fastify.mjs' },

@@ -5,15 +5,13 @@
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import type { Client, HttpResponse, Scenario } from 'detcd';
 import { measuredCommit } from '../../../bench/records/commit.ts';
 import { fail, install, root } from '../../../tools/setup.ts';
+import type { App, Case } from './cases.ts';
+import type { Result, Results } from './document.ts';
 
-/** @import { Client, HttpResponse, Scenario } from 'detcd' */
-/** @import { App, Case } from './cases.ts' */
-/** @import { Result, Results } from './document.ts' */
-
-const here = dirname(fileURLToPath(import.meta.url));
+const here = import.meta.dirname;
 install(here);
 const { node } = await import('detcd');
 const { satisfies } = await import('semver');
@@ -21,17 +19,12 @@ const { groups } = await import('./cases.ts');
 const { formatDocument } = await import('./document.ts');
 const { outcomeOf, print } = await import('../case_outcome.ts');
 
-/** @param {string} path */
-const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
-/** @type {(name: string) => { version: string, engines?: { node?: string } }} */
-const manifestOf = (name) => readJson(join(here, 'node_modules', name, 'package.json'));
+const readJson = (path: string) => JSON.parse(readFileSync(path, 'utf8'));
+const manifestOf = (name: string): { version: string; engines?: { node?: string } } =>
+  readJson(join(here, 'node_modules', name, 'package.json'));
 
-/**
- * Builds a copy of the app with the real toolchain, unless that is done. Returns its server's path.
- * @param {App} app
- * @param {string} version
- */
-function build({ directory, build: command, server }, version) {
+/** Builds a copy of the app with the real toolchain, unless that is done. Returns its server's path. */
+function build({ directory, build: command, server }: App, version: string) {
   const cwd = join(here, 'dist', directory);
   const stamp = join(cwd, `built-with-${version}`);
   if (!existsSync(stamp)) {
@@ -56,15 +49,17 @@ function build({ directory, build: command, server }, version) {
   return join(cwd, server);
 }
 
-/**
- * @param {Case} each
- * @returns {Scenario}
- */
-function scenarioOf({ packages: [name], program, app, machines, env = {}, request, verify = () => true }) {
+function scenarioOf({
+  packages: [name],
+  program,
+  app,
+  machines,
+  env = {},
+  request,
+  verify = () => true,
+}: Case): Scenario {
   const file =
-    app === undefined
-      ? join(here, 'programs', /** @type {string} */ (program))
-      : build(app, manifestOf(name).version);
+    app === undefined ? join(here, 'programs', program as string) : build(app, manifestOf(name).version);
   return {
     machines: { ...machines?.(), app: node(file, { env, restart: 'never' }) },
     primary: 'app',
@@ -72,14 +67,14 @@ function scenarioOf({ packages: [name], program, app, machines, env = {}, reques
     durationMs: 8000,
     // Agents export in batches, after several seconds.
     recoveryMs: 2000,
-    /** @param {Client} client */
-    *setup(client) {
+    *setup(client: Client) {
       yield* client.sleep(2000);
       client.log('result', yield* client.fetch('http://app:3000/', { timeoutMs: 5000, ...request }));
     },
     check(state) {
-      /** @type {HttpResponse | undefined} */
-      const response = state.logs('result').find(({ machine }) => machine === 'c1')?.response;
+      const response: HttpResponse | undefined = state
+        .logs('result')
+        .find(({ machine }) => machine === 'c1')?.response;
       if (response === undefined) return 'the request got no response';
       if (response.status !== 200 || !response.body.includes('hello'))
         return `the response is ${response.status} ${response.body.slice(0, 200)}`;
@@ -91,10 +86,8 @@ function scenarioOf({ packages: [name], program, app, machines, env = {}, reques
 /**
  * Returns `{ outcome }`, where the outcome is `works`, `fails` or `unsupported`, and a `reason` unless it
  * works.
- * @param {Case} each
- * @returns {Result}
  */
-function test(each) {
+function test(each: Case): Result {
   const range = each.packages
     .map((name) => manifestOf(name).engines?.node ?? '*')
     .find((wanted) => !satisfies(process.version, wanted));
@@ -113,8 +106,7 @@ const updates = process.env.DETCD_UPDATE === '1';
 const commit = updates ? measuredCommit() : '';
 const resultsPath = join(here, 'results.json');
 const documentPath = join(root, 'docs/reference/compatibility.md');
-/** @type {Results} */
-const results = readJson(resultsPath);
+const results: Results = readJson(resultsPath);
 const [major = ''] = process.versions.node.split('.');
 if (!updates && results[major] === undefined)
   fail(

@@ -6,18 +6,16 @@
  *     count      the number of its machines, which must all log the result. Their names are the arguments
  *     machines   other services, which start first
  */
-import { etcd, postgres, redis } from 'detcd';
+import { etcd, postgres, redis, type Machines } from 'detcd';
 
-/** @import { Machines } from 'detcd' */
-/**
- * @typedef {object} GoCase
- * @property {string} program
- * @property {string[]} modules
- * @property {string} does
- * @property {string} [path]
- * @property {number} [count]
- * @property {() => Machines} [machines]
- */
+export interface GoCase {
+  program: string;
+  modules: string[];
+  does: string;
+  path?: string;
+  count?: number;
+  machines?: () => Machines;
+}
 
 /** The environment of all cases. */
 export const env = { DATABASE_URL: 'postgres://shop:secret@db/shop?sslmode=disable' };
@@ -27,16 +25,18 @@ const withPostgres = {
 };
 const withRedis = { machines: () => ({ redis: redis() }) };
 
-/** @type {(program: string, modules: string, does: string, rest?: Partial<GoCase>) => GoCase} */
-const row = (program, modules, does, rest = {}) => ({ program, modules: modules.split(' '), does, ...rest });
-/** @type {(program: string, module: string) => GoCase} */
-const framework = (program, module) =>
+const row = (program: string, modules: string, does: string, rest: Partial<GoCase> = {}): GoCase => ({
+  program,
+  modules: modules.split(' '),
+  does,
+  ...rest,
+});
+const framework = (program: string, module: string): GoCase =>
   row(program, module, 'a route with a parameter', { path: '/greet/hello' });
-/** @type {(program: string, module: string) => GoCase} */
-const store = (program, module) => row(program, module, 'a synced write, read after reopening');
+const store = (program: string, module: string): GoCase =>
+  row(program, module, 'a synced write, read after reopening');
 
-/** @type {Record<string, GoCase[]>} */
-export const groups = {
+export const groups: Record<string, GoCase[]> = {
   'Web frameworks': [
     framework('gin', 'github.com/gin-gonic/gin'),
     framework('echo', 'github.com/labstack/echo/v4'),

@@ -2,26 +2,17 @@
 // with results.json. With DETCD_UPDATE=1 it records the outcomes instead, and regenerates
 // docs/reference/go-compatibility.md. Once detcd is built, you can run this file directly.
 import { readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { go, UsageError } from 'detcd';
+import { join } from 'node:path';
+import { go, UsageError, type Client, type Scenario } from 'detcd';
 import { measuredCommit } from '../../../bench/records/commit.ts';
 import { fail, root } from '../../../tools/setup.ts';
-import { formatGoDocument } from '../compatibility/document.ts';
-import { env, groups } from './cases.ts';
+import { formatGoDocument, type Result } from '../compatibility/document.ts';
+import { env, groups, type GoCase } from './cases.ts';
 import { outcomeOf, print } from '../case_outcome.ts';
 
-/** @import { Client, Scenario } from 'detcd' */
-/** @import { Result } from '../compatibility/document.ts' */
-/** @import { GoCase } from './cases.ts' */
+const here = import.meta.dirname;
 
-const here = dirname(fileURLToPath(import.meta.url));
-
-/**
- * @param {GoCase} each
- * @returns {Scenario}
- */
-function scenarioOf({ program, path, count = 1, machines }) {
+function scenarioOf({ program, path, count = 1, machines }: GoCase): Scenario {
   const app = go(join(here, 'programs', program), {
     count,
     env,
@@ -34,8 +25,7 @@ function scenarioOf({ program, path, count = 1, machines }) {
     nemesis: { faults: [] },
     durationMs: 8000,
     recoveryMs: 0,
-    /** @param {Client} client */
-    *setup(client) {
+    *setup(client: Client) {
       if (path === undefined) return;
       yield* client.sleep(1000);
       const outcome = yield* client.fetch(`http://app:3000${path}`, { timeoutMs: 5000 });
@@ -49,11 +39,7 @@ function scenarioOf({ program, path, count = 1, machines }) {
   };
 }
 
-/**
- * @param {GoCase} each
- * @returns {Result}
- */
-function test(each) {
+function test(each: GoCase): Result {
   try {
     return outcomeOf(`go-${each.program}`, scenarioOf(each));
   } catch (error) {
@@ -74,8 +60,7 @@ const updates = process.env.DETCD_UPDATE === '1';
 const commit = updates ? measuredCommit() : '';
 const resultsPath = join(here, 'results.json');
 const documentPath = join(root, 'docs/reference/go-compatibility.md');
-/** @type {Record<string, Result>} */
-const results = JSON.parse(readFileSync(resultsPath, 'utf8'));
+const results: Record<string, Result> = JSON.parse(readFileSync(resultsPath, 'utf8'));
 
 let differences = 0;
 for (const each of cases) {

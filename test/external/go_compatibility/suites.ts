@@ -7,10 +7,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { print } from '../case_outcome.ts';
 import { fail, root } from '../../../tools/setup.ts';
-import { causes, suites } from './suite_cases.ts';
+import { causes, suites, type Suite } from './suite_cases.ts';
 
-/** @import { Suite } from './suite_cases.ts' */
-/** @typedef {{ results: Record<string, string>, cpuSeconds: number }} Outcome */
+interface Outcome {
+  results: Record<string, string>;
+  cpuSeconds: number;
+}
+
+/** A test in the report of `detcd run --json`, with how often it ended in each way. */
+interface TestCounts extends Record<'failed' | 'unfinished' | 'skipped' | 'passed', number> {
+  name: string;
+}
 
 const folder = join(tmpdir(), 'detcd-go-tests');
 /** Simulated results are kept until a commit changes the simulator, so that adding a cause repeats nothing. */
@@ -21,11 +28,8 @@ const nativeTries = 3;
 const ordinaryUser = process.getuid?.() === 0 ? { uid: 1000, gid: 1000 } : {};
 const statusOfAction = { pass: 'passed', fail: 'failed', skip: 'skipped' };
 
-/**
- * Copies a module, without the `replace` directives that point into the rest of its repository.
- * @param {string} module
- */
-function checkOut(module) {
+/** Copies a module, without the `replace` directives that point into the rest of its repository. */
+function checkOut(module: string) {
   const directory = join(folder, module.replaceAll('/', '+'));
   if (existsSync(directory)) return directory;
   const { Dir } = JSON.parse(
@@ -42,30 +46,19 @@ function checkOut(module) {
   return directory;
 }
 
-/**
- * Runs a command, and returns its output with the CPU time of all its processes.
- * @param {string[]} words
- * @param {string} cwd
- * @param {{ uid?: number, gid?: number }} [user]
- */
-function timed(words, cwd, user = {}) {
+/** Runs a command, and returns its output with the CPU time of all its processes. */
+function timed(words: string[], cwd: string, user: { uid?: number; gid?: number } = {}) {
   const script = 'TIMEFORMAT="%U %S"; time "$@"';
-  const options = { ...user, cwd, encoding: /** @type {const} */ ('utf8'), maxBuffer: Infinity };
+  const options = { ...user, cwd, encoding: 'utf8' as const, maxBuffer: Infinity };
   const { stdout, stderr } = spawnSync('bash', ['-c', script, '-', ...words], options);
   const times = stderr.trimEnd().split('\n').at(-1)?.split(' ') ?? [];
   return { stdout, stderr, cpuSeconds: Number(times[0]) + Number(times[1]) };
 }
 
-/**
- * @param {string} directory
- * @param {string[]} flags
- * @returns {Outcome}
- */
-function runNatively(directory, flags) {
+function runNatively(directory: string, flags: string[]): Outcome {
   const binary = join(directory, 'native.test');
   execFileSync('go', ['test', '-c', '-vet=off', '-o', binary], { cwd: directory, stdio: 'inherit' });
-  /** @param {string[]} args */
-  const once = (args) => {
+  const once = (args: string[]) => {
     const prefixed = args.map((each) => each.replace(/^-/, '-test.'));
     const { stdout, cpuSeconds } = timed([binary, '-test.v=test2json', ...prefixed], directory, ordinaryUser);
     const json = execFileSync('go', ['tool', 'test2json'], { input: stdout, maxBuffer: Infinity }).toString();
@@ -84,40 +77,28 @@ function runNatively(directory, flags) {
   return { results, cpuSeconds };
 }
 
-/**
- * @param {string} directory
- * @param {string[]} flags
- * @returns {Outcome}
- */
-function simulate(directory, flags) {
+function simulate(directory: string, flags: string[]): Outcome {
   const command = [process.execPath, join(root, 'cli/detcd.mjs'), 'run', '.', '--no-out', '--json', '--'];
   // This builds the tests.
   timed([...command, '-run=^$'], directory);
   const { stdout, stderr, cpuSeconds } = timed([...command, ...flags], directory);
   if (!stdout.startsWith('{')) fail(`${directory}: ${stderr}`);
   writeFileSync(join(directory, 'simulated.json'), stdout);
-  /** @type {Record<string, any>[]} */
-  const tests = JSON.parse(stdout).activity.tests[0].tests;
-  const statuses = ['failed', 'unfinished', 'skipped', 'passed'];
-  const entries = tests.map((test) => [test.name, statuses.find((status) => test[status] > 0)]);
-  return { results: Object.fromEntries(entries.filter(([name]) => !name.includes('/'))), cpuSeconds };
+  const tests: TestCounts[] = JSON.parse(stdout).activity.tests[0].tests;
+  const statuses = ['failed', 'unfinished', 'skipped', 'passed'] as const;
+  const entries = tests
+    .filter(({ name }) => !name.includes('/'))
+    .map((test) => [test.name, statuses.find((status) => test[status] > 0)]);
+  return { results: Object.fromEntries(entries), cpuSeconds };
 }
 
-/**
- * @param {string} path
- * @param {() => Outcome} measure
- * @returns {Outcome}
- */
-function measureOnce(path, measure) {
+function measureOnce(path: string, measure: () => Outcome): Outcome {
   if (!existsSync(path)) writeFileSync(path, JSON.stringify(measure()));
   return JSON.parse(readFileSync(path, 'utf8'));
 }
 
-/**
- * Prints the suite's row and its differences. Returns whether each of those has a known cause.
- * @param {Suite} suite
- */
-function compare({ name, module, path, flags = [] }) {
+/** Prints the suite's row and its differences. Returns whether each of those has a known cause. */
+function compare({ name, module, path, flags = [] }: Suite) {
   const directory = join(checkOut(module), path);
   const native = measureOnce(join(directory, 'native.json'), () => runNatively(directory, flags));
   const simulated = measureOnce(join(directory, `${version}.json`), () => simulate(directory, flags));
