@@ -5,7 +5,7 @@ import { fail, root, run } from './setup.ts';
 
 /** The suites of bench/speed/main.ts, which are bundled in the same way as the CLI. */
 const suite = { targets: ['bench'], entry: 'dist/speed/main.js', takesName: true };
-const compiled = ['modules', 'program', 'viewer'];
+const withViewer = ['program', 'viewer'];
 
 /**
  * The benchmarks, by name:
@@ -25,23 +25,23 @@ const benchmarks = {
   suites: { purpose: 'all of the above, or the ones that you name', ...suite, takesName: false },
   porcupine: {
     purpose: '`detcd check` against Porcupine on the same files',
-    targets: ['modules', 'program'],
-    entry: 'dist/bench/speed/porcupine/main.js',
+    targets: ['program'],
+    entry: 'bench/speed/porcupine/main.ts',
   },
   real: {
     purpose: '`detcd etcd serve` against a real etcd',
-    targets: compiled,
-    entry: 'dist/bench/speed/real.js',
+    targets: withViewer,
+    entry: 'bench/speed/real.ts',
   },
   cluster: {
     purpose: 'one simulated scenario against a real five-member etcd under the same load',
-    targets: ['modules', 'program'],
-    entry: 'dist/bench/speed/cluster.js',
+    targets: ['program'],
+    entry: 'bench/speed/cluster.ts',
   },
   outages: {
     purpose: 'what the same faults cost writes, leases and watches on native and on simulated etcd',
-    targets: ['modules', 'program'],
-    entry: 'dist/bench/speed/outages/main.js',
+    targets: ['program'],
+    entry: 'bench/speed/outages/main.ts',
   },
   'go-tests': {
     purpose: 'the results of public Go suites, natively and simulated, test by test',
@@ -50,23 +50,23 @@ const benchmarks = {
   },
   page: {
     purpose: 'loading and frame times of the viewer in a browser',
-    targets: compiled,
-    entry: 'dist/bench/speed/page/bench_page.js',
+    targets: withViewer,
+    entry: 'bench/speed/page/bench_page.ts',
   },
   fleet: {
     purpose: "cost of the fleet's queue and database",
-    targets: compiled,
-    entry: 'dist/bench/speed/fleet.js',
+    targets: withViewer,
+    entry: 'bench/speed/fleet.ts',
   },
   bugs: {
     purpose: 'runs and CPU time until a search finds each bug of a set, optionally against another commit',
     targets: ['program', 'report'],
-    entry: 'dist/bench/bugs/main.js',
+    entry: 'bench/bugs/main.ts',
   },
   findings: {
     purpose: 'how many seeds of the recorded search for the injected bugs still find their bug',
-    targets: ['modules'],
-    entry: 'dist/bench/bugs/findings.js',
+    targets: [],
+    entry: 'bench/bugs/findings.ts',
   },
   work: {
     purpose: 'noise-free counts of the work of fixed runs, against their record',

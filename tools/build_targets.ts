@@ -16,7 +16,7 @@ const simulator = ['core', 'sim', 'scenarios'];
 const programConfig = 'tools/program.vite.config.ts';
 const licensing = ['tools/license_texts.ts', 'tools/sbom.ts'];
 const program = {
-  sources: [...simulator, 'cli', programConfig, 'tools/cached_chunks.ts', ...licensing],
+  sources: [...simulator, 'cli', programConfig, ...licensing],
   outputs: ['dist/program', 'dist/bundled/program'],
 };
 const viewerConfig = 'viz/vite.config.ts';
@@ -43,7 +43,6 @@ const targets = {
   program: {
     ...program,
     label: 'detcd with source maps',
-    needs: ['modules'],
     replaces: 'quick-program',
     build: () => bundle(programConfig),
   },
@@ -72,12 +71,6 @@ const targets = {
     sources: ['fleet'],
     outputs: ['fleet/dist'],
     build: compileFleet,
-  },
-  modules: {
-    label: 'the modules that tests import',
-    sources: [...simulator, 'cli', 'fleet', 'test', 'bench'],
-    outputs: [...simulator, 'cli', 'fleet', 'test', 'bench'].map((name) => `dist/${name}`),
-    build: compileModules,
   },
   types: {
     label: 'the type declarations',
@@ -127,7 +120,7 @@ export async function buildTargets(names, { installs }) {
   updateScenarioIndex();
   const fingerprints = removeStaleStamps();
   for (const name of new Set(names.flatMap(withNeeds))) {
-    const { label, outputs, replaces, build: buildTarget } = /** @type {Target} */ (targets[name]);
+    const { label, outputs, replaces, build: buildTarget } = /** @type {Target} */ targets[name];
     if (buildTarget === undefined || existsSync(stampOf(name))) continue;
     const done = announce(`building ${label} ...`);
     for (const each of [name, replaces ?? name]) rmSync(stampOf(each), { force: true });
@@ -160,7 +153,7 @@ async function lock() {
       writeFileSync(path, String(process.pid), { flag: 'wx' });
       break;
     } catch (error) {
-      if (/** @type {NodeJS.ErrnoException} */ (error).code !== 'EEXIST') throw error;
+      if (/** @type {NodeJS.ErrnoException} */ error.code !== 'EEXIST') throw error;
     }
     const owner = ownerOf(path);
     if (owner === null) rmSync(path, { force: true });
@@ -190,7 +183,7 @@ function ownerOf(path) {
     // In a container, a new process often gets the id of a killed one.
     return pid !== process.pid && process.kill(pid, 0) ? pid : null;
   } catch (error) {
-    return /** @type {NodeJS.ErrnoException} */ (error).code === 'ESRCH' ? null : 0;
+    return /** @type {NodeJS.ErrnoException} */ error.code === 'ESRCH' ? null : 0;
   }
 }
 
@@ -255,15 +248,13 @@ async function bundle(config, mode = 'production') {
 }
 
 /**
- * Strips the types from each module below `source`, without checking them, and writes it below `outDir`.
- * @param {string} source
- * @param {string} outDir
- * @param {(code: string, directory: string) => string} [rewrite]
+ * Strips the types from the fleet's modules, which Node does not do in node_modules. The fleet is a package of
+ * its own, so it imports detcd by name.
  */
-async function compile(source, outDir, rewrite = (code) => code) {
+async function compileFleet() {
   const { transform } = await import('rolldown/utils');
   const typescript = { onlyRemoveTypeImports: true, rewriteImportExtensions: true };
-  const paths = filesOf(source).filter((path) => /(?<!\.d)\.ts$/.test(path));
+  const paths = filesOf('fleet').filter((path) => /(?<!\.d)\.ts$/.test(path));
   await Promise.all(
     paths.map(async (path) => {
       const text = readFileSync(at(path), 'utf8');
@@ -273,39 +264,22 @@ async function compile(source, outDir, rewrite = (code) => code) {
         sourcemap: true,
       });
       if (errors.length > 0) throw errors[0];
-      const output = at(outDir + path.slice(source.length).replace(/\.ts$/, '.js'));
+      const output = at(path.replace(/^fleet(.*)\.ts$/, 'fleet/dist$1.js'));
       const name = basename(output);
       const sources = [relative(dirname(output), at(path)).replaceAll('\\', '/')];
       mkdirSync(dirname(output), { recursive: true });
-      writeFileSync(output, `${rewrite(code, posix.dirname(path))}//# sourceMappingURL=${name}.map\n`);
+      const module = code.replaceAll('"../cli/internal.js"', '"detcd/internal"');
+      writeFileSync(output, `${module}//# sourceMappingURL=${name}.map\n`);
       writeFileSync(
         `${output}.map`,
         JSON.stringify({
           version: 3,
           sources,
           names: [],
-          mappings: /** @type {{ mappings: string }} */ (map).mappings,
+          mappings: /** @type {{ mappings: string }} */ map.mappings,
         }),
       );
     }),
-  );
-}
-
-async function compileModules() {
-  // Scripts are not compiled, so a module in `dist` imports them from the source tree.
-  /** @type {(code: string, directory: string) => string} */
-  const rewrite = (code, directory) =>
-    code.replaceAll(/(?<=from ")\.[^"]*\.mjs(?=")/g, (script) =>
-      posix.relative(`dist/${directory}`, posix.join(directory, script)),
-    );
-  for (const source of /** @type {Recipe} */ (targets.modules).sources)
-    await compile(source, `dist/${source}`, rewrite);
-}
-
-/** The fleet is a package of its own, so it imports detcd by name. */
-function compileFleet() {
-  return compile('fleet', 'fleet/dist', (code) =>
-    code.replaceAll('"../cli/internal.js"', '"detcd/internal"'),
   );
 }
 

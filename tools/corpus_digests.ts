@@ -1,16 +1,7 @@
-// Runs every built-in scenario briefly with three seeds, using the compiled code, and prints the trace
-// digests as JSON. It imports no Node module, so any JavaScript engine that has a `process` global can run
-// it.
-
-/**
- * The path is computed, so that the type check does not need the compiled code.
- * @param {string} path
- */
-const compiled = (path) => import(`../dist/${path}.js`);
-/** @type {typeof import('../scenarios/catalogue.ts')} */
-const { allScenarios } = await compiled('scenarios/catalogue');
-/** @type {typeof import('../sim/run/run.ts')} */
-const { runScenario } = await compiled('sim/run/run');
+// Runs every built-in scenario briefly with three seeds, and prints the trace digests as JSON. It imports no
+// Node module, so any engine that runs TypeScript and has a `process` global can run it.
+import { allScenarios } from '../scenarios/catalogue.ts';
+import { runScenario } from '../sim/run/run.ts';
 
 /** @param {{ machines: object }} scenario */
 const short = ({ machines }) => ({ members: 3, clients: 3, durationMs: 'etcd' in machines ? 6000 : 15_000 });

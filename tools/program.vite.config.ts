@@ -7,7 +7,6 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { decode, encode } from '@jridgewell/sourcemap-codec';
 import { build, defineConfig, minifySync } from 'vite';
-import { cachedChunks } from './cached_chunks.ts';
 import { licenseTexts } from './license_texts.ts';
 import { recordPackages } from './sbom.ts';
 
@@ -24,7 +23,6 @@ const program = {
   view_thread: at('cli/view/load_thread.ts'),
   view_replay: at('cli/view/replay_main.ts'),
   lab_sandbox: at('cli/lab/sandbox_main.ts'),
-  chunk_loader: at('sim/api/chunk_loader.ts'),
   bundler: at('sim/runtimes/node/bundler_main.ts'),
   hash_thread: at('core/serve/security/hash_thread.ts'),
   etcd: at('scenarios/api.ts'),
@@ -48,7 +46,7 @@ const listedScenarios = {
   async load(id) {
     if (!id.endsWith('/cli/shared/listed_scenarios.ts')) return null;
     const { listedScenarios: listed } = await import(
-      new URL('../dist/cli/shared/listed_scenarios.js', import.meta.url).href
+      new URL('../cli/shared/listed_scenarios.ts', import.meta.url).href
     );
     return `export const listedScenarios = ${JSON.stringify(listed)};`;
   },
@@ -157,7 +155,7 @@ const assets = {
   'babel_parser/index.js': '@babel/parser/lib/index.js',
   'babel_parser/package.json': '@babel/parser/package.json',
   'babel_parser/LICENSE': '@babel/parser/LICENSE',
-  // For sim/runtimes/node/sqlite. The package itself asks for Node 22, but only its JavaScript needs that.
+  // For sim/runtimes/node/sqlite.
   'sqlite3.wasm': '@sqlite.org/sqlite-wasm/dist/sqlite3.wasm',
   'sqlite3.LICENSE.md': '@sqlite.org/sqlite-wasm/dist/LICENSE.md',
 };
@@ -177,23 +175,6 @@ const copiedAssets = {
 };
 
 /**
- * In Node 20, each object that `{ ...a, b }` creates gets a hidden class of its own. That takes ten times as
- * long, and deoptimizes every function that reads the object. V8 takes its ordinary path if something else is
- * spread first, so this plugin inserts `...null`, which adds nothing.
- *
- * Parsing the code would double the time of the build. The pattern relies on the bundler's output format
- * instead, in which an object with several properties has one on each line, indented with tabs.
- * test/tools/bundle.test.ts checks the result with a parser.
- *
- * @type {Plugin}
- */
-const sharedHiddenClasses = {
-  name: 'shared-hidden-classes',
-  // No line moves, so the source map stays usable.
-  renderChunk: (code) => ({ code: code.replaceAll(/\{(?=\n\t+\.\.\.)/g, '{ ...null,'), map: null }),
-};
-
-/**
  * A stack trace needs only files and lines, so the maps lose their columns and names. The sources are emptied and not
  * omitted, because vitest warns about each map whose sources it cannot find if a project links to detcd.
  * @type {Plugin}
@@ -201,8 +182,8 @@ const sharedHiddenClasses = {
 const compactMaps = {
   name: 'compact-maps',
   generateBundle(_, bundle) {
-    for (const file of /** @type {{ source: string }[]} */ (
-      Object.values(bundle).filter(({ fileName }) => fileName.endsWith('.map'))
+    for (const file of /** @type {{ source: string }[]} */ Object.values(bundle).filter(({ fileName }) =>
+      fileName.endsWith('.map'),
     )) {
       const map = JSON.parse(file.source);
       // A segment is [column, source, line in the source, column in the source, name].
@@ -212,7 +193,7 @@ const compactMaps = {
             ([, source, line], index) =>
               source !== segments[index - 1]?.[1] || line !== segments[index - 1]?.[2],
           )
-          .map((segment) => /** @type {typeof segment} */ (segment.slice(0, 4))),
+          .map((segment) => /** @type {typeof segment} */ segment.slice(0, 4)),
       );
       file.source = JSON.stringify({
         ...map,
@@ -261,7 +242,6 @@ function configOf({ input, outDir = 'dist/program', chunks = 'parts', groups, pl
     root,
     publicDir: false,
     plugins: [
-      sharedHiddenClasses,
       hpackBuffers,
       zodWithoutLocales,
       requireOnlyInNode,
@@ -277,7 +257,7 @@ function configOf({ input, outDir = 'dist/program', chunks = 'parts', groups, pl
       outDir: at(outDir),
       // Two bundles share the directory. tools/build_targets.ts empties it.
       emptyOutDir: false,
-      target: 'node20',
+      target: 'node26',
       minify: false,
       sourcemap: mode !== 'quick',
       license: mode !== 'quick' && input === program && { fileName: 'LICENSES.md' },
@@ -332,12 +312,8 @@ const groups = [
 const programThread = (mode) => ({
   name: 'program-thread',
   async closeBundle() {
-    const input = {
-      program_thread: at('sim/api/program_thread.ts'),
-      'program_thread/chunk_loader': program.chunk_loader,
-    };
-    const plugins = [cachedChunks(() => './chunk_loader.js')];
-    const config = configOf({ input, chunks: 'program_thread', groups: [], plugins, mode });
+    const input = { program_thread: at('sim/api/program_thread.ts') };
+    const config = configOf({ input, chunks: 'program_thread', groups: [], mode });
     await build({ ...config, configFile: false, logLevel: 'warn' });
   },
 });
@@ -361,7 +337,7 @@ const librariesOnDemand = {
         ssr: true,
         outDir: at('dist/program/libraries'),
         minify: true,
-        target: 'node20',
+        target: 'node26',
         license: { fileName: 'LICENSES.md' },
         rolldownOptions: {
           input: {
@@ -381,22 +357,13 @@ const librariesOnDemand = {
   },
 };
 
-/** A script cannot call `import()`. The program's thread never does, but other threads load users' files. */
-const mainChunks = cachedChunks((script, code) => (/[^.\w]import\(/.test(code) ? null : `#chunk/${script}`));
-
 export default defineConfig(({ mode }) =>
   mode === 'bench'
     ? configOf({ input: { main: at('bench/speed/main.ts') }, outDir: 'dist/speed', groups, mode })
     : configOf({
         input: program,
         groups,
-        plugins: [
-          copiedAssets,
-          mainChunks,
-          programThread(mode),
-          librariesOnDemand,
-          mode !== 'quick' && listedScenarios,
-        ],
+        plugins: [copiedAssets, programThread(mode), librariesOnDemand, mode !== 'quick' && listedScenarios],
         mode,
       }),
 );

@@ -6,16 +6,17 @@ import { join } from 'node:path';
 import { build } from './build_targets.ts';
 import { root, run } from './setup.ts';
 
-await build('modules', 'program', 'report', 'fleet');
+await build('program', 'report', 'fleet');
 const args = ['run', ...process.argv.slice(2)];
 const { parseCLI } = await import('vitest/node');
 // With `--help`, parsing would print the help a second time.
 const { filter, options } = parseCLI(['vitest', ...args.filter((arg) => !/^(?:-h|--help)$/.test(arg))]);
 // No quick test needs the whole viewer. A named file that does need it builds it on demand.
 if (options.config || options.tagsFilter) await build('viewer');
-else if (filter.length === 0 && !options.testNamePattern) args.push('--tagsFilter=!slow');
-// Make the tests import the compiled code instead of the sources (see test/support/compiled.ts).
-process.env.DETCD_COMPILED = '1';
+// The tier is selected only here: `runIf` would override a tag's `skip`. Several filters must all match.
+if (!options.config) args.push('--tagsFilter=!long');
+if (!options.config && !options.tagsFilter && filter.length === 0 && !options.testNamePattern)
+  args.push('--tagsFilter=!slow');
 // The tests list their missing tools here (see test/support/oracle.ts), so that each is named once, at the end.
 const directory = mkdtempSync(join(tmpdir(), 'detcd-skips-'));
 const notices = (process.env.DETCD_SKIP_NOTICES = join(directory, 'notices'));

@@ -4,7 +4,7 @@ import type { BugReport } from '../records/bug_report.ts';
 import { root } from '../../tools/setup.ts';
 
 export function runDriver(...args: string[]): SpawnSyncReturns<string> {
-  return spawnSync(process.execPath, ['dist/bench/bugs/main.js', ...args], {
+  return spawnSync(process.execPath, ['bench/bugs/main.ts', ...args], {
     cwd: root,
     encoding: 'utf8',
     maxBuffer: Infinity,

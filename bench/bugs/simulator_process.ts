@@ -60,7 +60,7 @@ export class SimulatorProcess {
     const key = `${mutant} ${library}`;
     if (this.current?.key === key && this.current.child.connected) return this.current.child;
     this.stop();
-    const child = fork(join(root, 'dist/bench/bugs/child.js'), [library], {
+    const child = fork(join(root, 'bench/bugs/child.ts'), [library], {
       cwd,
       env: { ...process.env, DETCD_MUTANT: String(mutant ?? -1) },
       execArgv,

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { Command } from 'commander';
 import { buildProgram, draw, mutatedDirectories, withSwitches } from './mutants.ts';
 
-const command = new Command('node tools/run.ts bench/mutants/pack.ts')
+const command = new Command('node bench/mutants/pack.ts')
   .argument('<DIR>', 'the directory to write')
   .option('--only <TEXT>', 'mutate only the directories of core with this in their path', '')
   .option('--sample <N>', 'mutants to draw', '300')

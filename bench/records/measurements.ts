@@ -123,7 +123,7 @@ export const measurements = {
     },
   },
   blocking: {
-    command: 'node tools/run.ts test/core/serve/blocking.ts',
+    command: 'node test/core/serve/blocking.ts',
     table: { columns: ['Operation', 'Longest delay'], row: /^(.+?) +longest +(\d+ ms)/gm },
   },
   fleet: {

@@ -188,7 +188,7 @@ async function main(): Promise<number> {
   if (!hasEtcd) return 0;
   const [durationMs, seedCount] = [Number(values.seconds) * 1000, Number(values.seeds)];
   print(`paused-leader for ${values.seconds} s, Node ${process.versions.node}, ${cpus().length} cores\n`);
-  const script = fileURLToPath(new URL('cluster_simulated.js', import.meta.url));
+  const script = fileURLToPath(new URL('cluster_simulated.ts', import.meta.url));
   const simulate = (seeds: number): Simulated =>
     JSON.parse(execFileSync(process.execPath, [script, `${durationMs}`, `${seeds}`], { encoding: 'utf8' }));
   // The first process after a build also writes the code cache.

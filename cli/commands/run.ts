@@ -26,7 +26,6 @@ import {
 } from '../shared/flags.ts';
 import { prepareRuns, scenarioRequest, withGoArgs } from '../shared/run_selection.ts';
 import { formatRow, seconds, styleFor } from '../../sim/report/format.ts';
-import { saveCodeCache } from '../../sim/host/code_cache.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { formatFooter } from '../../sim/report/summary_text.ts';
 import { formatRunReport, runJson } from '../shared/run_report.ts';
@@ -146,7 +145,6 @@ export function finishRun(seeded: RunRequest, flags: SingleRunFlags, labels: Run
     if (flags.history !== undefined) print(formatRow('history', flags.history));
     for (const line of formatFooter(null, written)) print(line);
   }
-  saveCodeCache();
   return runExitCode(file.info.verdict);
 }
 

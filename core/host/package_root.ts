@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 
 /**
  * The directory that contains detcd's package.json, with a trailing slash. Use it to locate shipped files,
- * whether the code runs from source, compiled or bundled.
+ * whether the code runs from its sources or bundled.
  */
 export const packageRoot: URL = findPackageRoot(new URL('.', import.meta.url));
 

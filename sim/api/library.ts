@@ -7,7 +7,6 @@
 import * as z from 'zod';
 import { builtInScenarios } from '../../scenarios/catalogue.ts';
 import { type LoadedScenario, ScenarioLoader } from '../load/loader.ts';
-import { saveCodeCache } from '../host/code_cache.ts';
 import { withUpstream } from '../services/etcd/upstream/service.ts';
 export { SimTestError } from '../testing/running_test.ts';
 export type { SimTestOptions } from '../testing/options.ts';
@@ -294,7 +293,6 @@ function resultOf<More extends object>(
   more: More,
   explainFile = (): RunFile => explained(request, file),
 ): Run & More {
-  saveCodeCache();
   const {
     verdict,
     faultSchedule,

@@ -5,7 +5,6 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { builtInScenarios } from '../../scenarios/catalogue.ts';
 import { type LoadedScenario, ScenarioLoader, type ScenarioReference } from '../load/loader.ts';
-import { saveCodeCache } from '../host/code_cache.ts';
 import { withUpstream } from '../services/etcd/upstream/service.ts';
 import { candidateResultOf } from '../search/shrink/candidates.ts';
 import { simulate } from '../search/replays.ts';
@@ -78,7 +77,6 @@ function perform(task: SeedTask | CandidateTask): void {
   }
   Atomics.add(completed, 0, 1);
   Atomics.notify(completed, 0);
-  saveCodeCache();
 }
 
 parentPort?.on('message', (task: SeedTask | CandidateTask) => void whenLoaded(() => perform(task)));

@@ -4,7 +4,6 @@
  * The scenario's closures cannot be copied, so state may leak through them from one run to the next. To
  * detect that, the first seed runs twice. To confirm a later failure, both its seed and the first run again.
  */
-import { saveCodeCache } from '../host/code_cache.ts';
 import { type Coverage, withCoverage } from '../runtimes/node/code_coverage/counts.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { verbatim } from '../base/message.ts';
@@ -84,7 +83,6 @@ export class LocalRunner {
       run = this.runChecked({ ...recurrence, scenario }, console);
     }
     if (run.file !== null) onFile?.(run.request, run.file);
-    saveCodeCache();
     const result = this.resultOf(seed, run, { wallMs: Math.round(performance.now() - startMs), endedMs: 0 });
     const hasRecurred = recurrence !== undefined;
     return result.passed ? { result } : { result, failure: { ...run, seed, hasRecurred, result } };

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { hasEtcd } from '../support/etcd_process.ts';
 import { root } from '../tidy/sources.ts';
 
-const args = [join(root, 'dist/bench/speed/cluster.js'), '--seconds', '6', '--seeds', '3'];
+const args = [join(root, 'bench/speed/cluster.ts'), '--seconds', '6', '--seeds', '3'];
 
 it.runIf(hasEtcd)("the real cluster serves the load, and gets the pauses of detcd's first seed", () => {
   const { status, stdout } = spawnSync(process.execPath, args, { encoding: 'utf8' });

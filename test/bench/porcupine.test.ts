@@ -18,7 +18,7 @@ const scratch = mkdtempSync(join(tmpdir(), 'detcd-porcupine-'));
 afterAll(() => rmSync(scratch, { recursive: true }));
 
 const bench = (args: string[], env = {}) =>
-  spawnSync(process.execPath, ['dist/bench/speed/porcupine/main.js', ...args], {
+  spawnSync(process.execPath, ['bench/speed/porcupine/main.ts', ...args], {
     cwd: root,
     env: { ...process.env, ...env },
     encoding: 'utf8',

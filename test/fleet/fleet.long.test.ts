@@ -228,8 +228,7 @@ describe.runIf(hasPostgres)('on Postgres, with one fleet per test', () => {
     const folder = project({});
     const { db, submitted, worker } = await fleetOf('mutants', folder);
     execFileSync(process.execPath, [
-      join(root, 'tools/run.ts'),
-      'bench/mutants/pack.ts',
+      join(root, 'bench/mutants/pack.ts'),
       '--only=storage/wal',
       '--sample=4',
       // One short run finds some of this sample's mutants, but not all.

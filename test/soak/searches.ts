@@ -72,7 +72,7 @@ export function covering(count: number, outcome: SearchOutcome): SearchOutcome {
 
 async function fuzz(seed: number, timeMs: number): Promise<SearchOutcome> {
   const options = `--seed ${seed} ${timeFlag(timeMs)}`;
-  const { code, stdout } = await shell(`node dist/test/soak/fuzz/main.js ${options}`);
+  const { code, stdout } = await shell(`node test/soak/fuzz/main.ts ${options}`);
   const outcome = { ...emptyOutcome, nextSeed: seed + 1, runs: 1 };
   if (code === exitCodes.passed) return outcome;
   process.stderr.write(stdout);

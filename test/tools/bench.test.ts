@@ -7,7 +7,7 @@ import { root } from '../tidy/sources.ts';
 
 // The scripts run in a copy without sources, where any build would fail and leave a `dist` directory.
 const copy = mkdtempSync(join(tmpdir(), 'detcd-bench-'));
-for (const name of readdirSync(join(root, 'tools')).filter((each) => each.endsWith('.mjs')))
+for (const name of readdirSync(join(root, 'tools')).filter((each) => /\.(?:ts|mjs)$/.test(each)))
   cpSync(join(root, 'tools', name), join(copy, 'tools', name));
 afterAll(() => rmSync(copy, { recursive: true }));
 

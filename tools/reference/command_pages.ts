@@ -3,13 +3,13 @@
 /** @import { Command } from 'commander' */
 
 /** @param {string} path */
-const importBuilt = (path) => import(new URL(`../../dist/${path}`, import.meta.url).href);
+const importBuilt = (path) => import(new URL(`../../${path}`, import.meta.url).href);
 
 /** Returns the Markdown of the pages, by their names. */
 export async function commandPages() {
-  const { commands, createProgram, loadDefinitions } = await importBuilt('cli/command_line.js');
+  const { commands, createProgram, loadDefinitions } = await importBuilt('cli/command_line.ts');
   /** @type {{ ctlCommands: { name: string }[], helpOf: (words: string[]) => string }} */
-  const ctl = await importBuilt('cli/ctl/run_ctl.js');
+  const ctl = await importBuilt('cli/ctl/run_ctl.ts');
   const entries = commands.flatMap(
     (/** @type {{ subcommands?: object[] }} */ each) => each.subcommands ?? each,
   );

@@ -18,7 +18,7 @@ import { variables } from './variables.ts';
 
 const { values } = parseArgs({ options: { check: { type: 'boolean' }, release: { type: 'boolean' } } });
 if (values.check && values.release) fail('--check writes nothing, so it cannot be combined with --release.');
-await build('types', 'modules', 'quick-program', 'fleet');
+await build('types', 'quick-program', 'fleet');
 install(import.meta.dirname);
 // This module needs TypeDoc, which `install` has only just installed.
 const { apiPages } = await import('./api_pages.ts');

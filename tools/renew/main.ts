@@ -165,10 +165,10 @@ function renewWork(names) {
 const parts = {
   async seeds(names) {
     // `npm test` would also build the program, which a new seed outdates at once.
-    await build('modules');
+    await build();
     const pattern = `${anyOf(names)}\\S* holds with its seed$`;
     const args = ['node_modules/vitest/vitest.mjs', 'run', ...pathsOf('seeds'), '-t', pattern];
-    return runTests('seeds', args, { DETCD_COMPILED: '1' });
+    return runTests('seeds', args, {});
   },
   reference: () => runLogged('reference', scriptArgs('reference')).problems,
   docs: (names) => runTests('docs', [...scriptArgs('test:package'), ...pathsOf('docs'), '-t', anyOf(names)]),
@@ -193,7 +193,7 @@ function parseOptions() {
     }
     return { ...values, chosen };
   } catch (error) {
-    return fail(`${/** @type {Error} */ (error).message}\n\n${usage}`);
+    return fail(`${/** @type {Error} */ error.message}\n\n${usage}`);
   }
 }
 

@@ -16,7 +16,7 @@ const read = (...path) => readFileSync(join(...path), 'utf8');
 const manifest = JSON.parse(read(root, 'package.json'));
 
 await build('package');
-const { DocsSite } = await import(pathToFileURL(join(root, 'dist/cli/docs/site.js')).href);
+const { DocsSite } = await import(pathToFileURL(join(root, 'cli/docs/site.ts')).href);
 const docs = await DocsSite.read();
 /** @type {Map<string, Buffer>} */
 const files = new Map();

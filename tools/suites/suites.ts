@@ -22,11 +22,8 @@ export const subjects = {
     ...below('core', 'base/ host/ bugs limits ports version raft/message_names'),
     'sim/services/etcd/faults/index',
     ...below('sim/runtimes/node', 'bundler tsconfig'),
-    ...below(
-      'tools',
-      'build cached_chunks license_texts prepare program.vite run. sbom scenario_index setup test.',
-    ),
-    ...below('test/support', 'compiled long/ quiet seed testdata/ tiers timeouts'),
+    ...below('tools', 'build license_texts prepare program.vite sbom scenario_index setup test.'),
+    ...below('test/support', 'compile_cache long/ native_sources quiet seed testdata/ tiers timeouts'),
   ],
 };
 

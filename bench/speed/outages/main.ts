@@ -93,7 +93,7 @@ async function simulate(
   rows: readonly Row[],
   trials: number,
 ): Promise<Record<string, Record<string, Trial[]>>> {
-  const program = fileURLToPath(new URL('simulate_rows.js', import.meta.url));
+  const program = fileURLToPath(new URL('simulate_rows.ts', import.meta.url));
   const count = Math.min(availableParallelism(), rows.length);
   const shares = Array.from({ length: count }, async (_, share) => {
     const names = rows.filter((_row, at) => at % count === share).map(({ name }) => name);

@@ -91,7 +91,7 @@ export function measureDetcd(programs: string, paths: readonly string[], limits:
     return file.verdict;
   });
   if (verdicts.includes('inconclusive')) return { ...whole, verdicts };
-  const alone = node(pathOf('dist/bench/speed/porcupine/check_alone.js'));
+  const alone = node(pathOf('bench/speed/porcupine/check_alone.ts'));
   return { ...whole, ...(outputOf('check_alone.js', alone) as TimedCheck | undefined), verdicts };
 }
 

@@ -33,7 +33,7 @@ The runs are ${Object.keys(fixedRuns).join(', ')}.
 const recordPath = join(root, 'bench/speed/work_count/record.json');
 const program = join(root, 'dist/program');
 const simulate = [join(root, 'bench/speed/work_count/simulate.ts'), program];
-const units = /** @type {const} */ (['tokens', 'bytes', 'buffers']);
+const units = /** @type {const} */ ['tokens', 'bytes', 'buffers'];
 const nodeMajor = Number.parseInt(process.versions.node, 10);
 
 const print = (line = '') => process.stdout.write(`${line}\n`);
@@ -61,7 +61,7 @@ function parseOptions() {
     const names = positionals.length > 0 ? positionals : Object.keys(fixedRuns);
     return { ...values, names, repeat: Number(values.repeat) };
   } catch (error) {
-    return fail(`${/** @type {Error} */ (error).message}\n\n${usage}`);
+    return fail(`${/** @type {Error} */ error.message}\n\n${usage}`);
   }
 }
 
@@ -72,9 +72,9 @@ function parseOptions() {
 async function missingTool(name) {
   const needs = fixedRuns[name]?.needs;
   /** @param {string} path */
-  const load = (path) => import(pathToFileURL(join(root, 'dist/sim/runtimes', path)).href);
-  if (needs === 'go' && !(await load('go/toolchain.js')).hasGo()) return 'it needs Go';
-  if (needs === 'postgres' && !(await load('posix/engine.js')).hasEngine(needs))
+  const load = (path) => import(pathToFileURL(join(root, 'sim/runtimes', path)).href);
+  if (needs === 'go' && !(await load('go/toolchain.ts')).hasGo()) return 'it needs Go';
+  if (needs === 'postgres' && !(await load('posix/engine.ts')).hasEngine(needs))
     return 'it needs the engine from `npm run engines -- postgres`';
   return null;
 }
@@ -90,7 +90,7 @@ const spreadOf = (counts) => `${((100 * Math.max(...counts)) / Math.min(...count
 function measure(name, recorded) {
   execFileSync(process.execPath, [...simulate, name, 'prepare']);
   const all = Array.from({ length: options.repeat }, () => countWork([...simulate, name], program));
-  const work = /** @type {Work} */ (all[0]);
+  const work = /** @type {Work} */ all[0];
   const problems = recorded === undefined ? ['it has no record'] : [];
   const cells = [];
   for (const unit of units) {
@@ -112,7 +112,7 @@ function measure(name, recorded) {
 async function checkRecord() {
   /** @type {Record<string, RecordedWork>} */
   const record = JSON.parse(readFileSync(recordPath, 'utf8'));
-  const [changed, lines] = [/** @type {string[]} */ ([]), /** @type {string[]} */ ([])];
+  const [changed, lines] = [/** @type {string[]} */ [], /** @type {string[]} */ []];
   printRow(
     'RUN',
     units.flatMap((unit) => [unit, 'to record']),

@@ -22,10 +22,10 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
 import { withHeartbeat } from '../../../core/host/heartbeat.ts';
 import { UsageError } from '../../base/input.ts';
 import { withoutWatchdog } from '../../run/machines/process.ts';
-import { setV8Flags } from '../../host/code_cache.ts';
 import { cacheFolder, contentHash, pruneCache, readAndTouch } from '../../host/disk_cache.ts';
 import {
   defineBuilds,
@@ -185,7 +185,7 @@ function load(program: string, patch: GoPatch | undefined): GoBuild {
     const overlay = standardOverlay(toolchain, patch === undefined);
     const local = isReleased(program) ? null : withPackages(program, localTarget(program, scratch));
     const { bytes, notes } = findOrCompile(program, local, { overlay, patch }, toolchain, scratch);
-    setV8Flags(`--wasm-tiering-budget=${tieringBudget}`);
+    setFlagsFromString(`--wasm-tiering-budget=${tieringBudget}`);
     const hash = contentHash(bytes).slice(0, 16);
     return {
       program,

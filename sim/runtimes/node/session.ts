@@ -82,7 +82,7 @@ class WorkerThread {
         NODE_V8_COVERAGE: '',
         NODE_DEBUG: '',
         DETCD_INSPECT: this.inspectPort ?? '',
-        // The thread cannot see that coverage is on, which turns the code cache off (sim/host/code_cache.ts).
+        // The thread cannot see that coverage is on, and exact counts need freshly compiled code.
         ...(process.env['NODE_V8_COVERAGE'] && { NODE_DISABLE_COMPILE_CACHE: '1' }),
       },
       // See internals.ts.

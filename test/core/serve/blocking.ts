@@ -1,5 +1,5 @@
 /**
- * Measures how long each kind of heavy request blocks a member's event loop. Run it with `node tools/run.ts
+ * Measures how long each kind of heavy request blocks a member's event loop. Run it with `node
  * test/core/serve/blocking.ts`.
  */
 import { spawn } from 'node:child_process';

@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url';
-import { withCompiled } from '../../support/compiled.ts';
+import { defineConfig } from 'vitest/config';
+import { nativeSources } from '../../support/native_sources.ts';
 import { chromiumRequired, missingBrowser } from './chromium.ts';
 import { patientExpect, testMsMax } from '../../support/timeouts.ts';
 
@@ -7,9 +8,10 @@ if (missingBrowser !== null && !chromiumRequired) {
   process.stderr.write(`browser tests SKIPPED: ${missingBrowser}\n`);
 }
 
-export default withCompiled({
+export default defineConfig({
   root: fileURLToPath(new URL('../../..', import.meta.url)),
   test: {
+    server: nativeSources,
     include: ['test/e2e/browser/**/*.test.ts'],
     testTimeout: testMsMax,
     hookTimeout: testMsMax,

@@ -1,13 +1,15 @@
 import { fileURLToPath } from 'node:url';
-import { withCompiled } from '../../support/compiled.ts';
+import { defineConfig } from 'vitest/config';
+import { nativeSources } from '../../support/native_sources.ts';
 import { patientExpect } from '../../support/timeouts.ts';
 
 /** The tests that need the database engines (`npm run engines`): `npm run test:engines`. */
-export default withCompiled({
+export default defineConfig({
   root: fileURLToPath(new URL('../../..', import.meta.url)),
   test: {
+    server: nativeSources,
     include: ['test/**/*.engine.test.ts'],
-    setupFiles: ['test/support/seed.ts'],
+    setupFiles: ['test/support/compile_cache.ts', 'test/support/seed.ts'],
     testTimeout: 1_200_000,
     hookTimeout: 1_200_000,
     expect: patientExpect,

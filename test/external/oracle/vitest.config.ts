@@ -1,14 +1,16 @@
 import { fileURLToPath } from 'node:url';
-import { withCompiled } from '../../support/compiled.ts';
+import { defineConfig } from 'vitest/config';
+import { nativeSources } from '../../support/native_sources.ts';
 import '../../support/etcd_process.ts';
 import { patientExpect, testMsMax } from '../../support/timeouts.ts';
 
 /** Slow tests that use a real etcd as the oracle: `npm run test:oracle`. */
-export default withCompiled({
+export default defineConfig({
   root: fileURLToPath(new URL('../../..', import.meta.url)),
   test: {
+    server: nativeSources,
     include: ['test/**/*.oracle.test.ts'],
-    setupFiles: ['test/support/seed.ts'],
+    setupFiles: ['test/support/compile_cache.ts', 'test/support/seed.ts'],
     testTimeout: testMsMax,
     hookTimeout: testMsMax,
     expect: patientExpect,

@@ -115,7 +115,7 @@ describe('an entry', () => {
 
   it('is always one whole result while several processes write it', { tags: 'slow' }, async () => {
     const file = entryIn(project({}));
-    const cache = pathToFileURL(join(root, 'dist/sim/host/disk_cache.js'));
+    const cache = pathToFileURL(join(root, 'sim/host/disk_cache.ts'));
     // Each writer fills its result with its own number, and reads the entry after each write.
     const writer = `import { readEntry, writeEntry } from '${cache.href}';
       const [file, number] = process.argv.slice(1);

@@ -66,7 +66,7 @@ it('replaces an outcome, and drops those of a changed or deleted test file', () 
 });
 
 it('loses no outcome when processes write at the same time', { tags: 'long' }, async () => {
-  const module = pathToFileURL(join(root, 'dist/sim/report/results_page.js')).href;
+  const module = pathToFileURL(join(root, 'sim/report/results_page.ts')).href;
   const folder = project({
     'write.mjs': `import { recordOutcome } from '${module}';
 for (let occurrence = 0; occurrence < 20; occurrence++)

@@ -309,7 +309,7 @@ export class ReaderProcess {
 
   private read(args: readonly string[]): Promise<ReadResult | string> {
     if (this.readCount++ % filesPerReader === 0) this.end();
-    this.child ??= fork(new URL('dist/test/soak/fuzz/reader.js', packageRoot), {
+    this.child ??= fork(new URL('test/soak/fuzz/reader.ts', packageRoot), {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     });
     const { child } = this;

@@ -90,7 +90,7 @@ export class Target {
       rangeEnd: canaryRangeEnd,
       errorStreakMsMax: lostProposalMsMax,
     };
-    this.canary = new Worker(new URL('dist/test/soak/fuzz/canary.js', packageRoot), { workerData: options });
+    this.canary = new Worker(new URL('test/soak/fuzz/canary.ts', packageRoot), { workerData: options });
     this.canary.on('message', (event: CanaryEvent) => this.onCanaryEvent(event));
     this.canary.on('error', (error) => this.fail(`the canary itself: ${error.stack}`));
     this.canaryEnd = new Promise((resolve) =>

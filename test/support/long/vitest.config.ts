@@ -1,17 +1,19 @@
 import { fileURLToPath } from 'node:url';
-import { withCompiled } from '../compiled.ts';
+import { defineConfig } from 'vitest/config';
+import { nativeSources } from '../native_sources.ts';
 import { separateSuites, tiers } from '../tiers.ts';
 import { patientExpect } from '../timeouts.ts';
 
 /** All tiers, with every case of each table and property: `npm run test:long`. */
-export default withCompiled({
+export default defineConfig({
   root: fileURLToPath(new URL('../../..', import.meta.url)),
   test: {
+    server: nativeSources,
     include: ['test/**/*.test.ts'],
     exclude: ['**/node_modules', ...separateSuites],
     tags: tiers,
     env: { DETCD_THOROUGH: '1' },
-    setupFiles: ['test/support/seed.ts'],
+    setupFiles: ['test/support/compile_cache.ts', 'test/support/seed.ts'],
     testTimeout: 1_200_000,
     hookTimeout: 1_200_000,
     expect: patientExpect,

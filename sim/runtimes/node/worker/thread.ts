@@ -17,7 +17,6 @@ import { installAtomics } from '../children/atomics.ts';
 import { installChildProcesses } from '../children/child_process.ts';
 import { installWorkerThreads } from '../children/worker_threads.ts';
 import { Channel } from '../channel.ts';
-import { saveCodeCache } from '../../../host/code_cache.ts';
 import { coverageCollector, startCoverage } from '../loader/coverage_collector.ts';
 import { checkProgram, installModules, startProgram } from '../loader/program.ts';
 import { setTurnBreakpoint } from '../loader/program_breakpoint.ts';
@@ -116,7 +115,6 @@ function createCalls(
         heartbeat,
       );
       restoreSharedObjects();
-      outsideProcesses(saveCodeCache);
       const inputs = [...(logs.get(session) ?? [])];
       logs.delete(session);
       recording.log = null;

@@ -6,7 +6,7 @@
  * GC, so with a new instance for each boot, a swarm would hold the memories of many finished runs.
  */
 import { versions } from 'node:process';
-import { setV8Flags } from '../../../host/code_cache.ts';
+import { setFlagsFromString } from 'node:v8';
 import { type Block, type LinearMemory, Memory } from './memory.ts';
 
 /**
@@ -86,9 +86,9 @@ const [baselineFlags, usualFlags] =
  * other modules are optimized as usual.
  */
 export function compile(bytes: Uint8Array): Instantiate {
-  setV8Flags(baselineFlags);
+  setFlagsFromString(baselineFlags);
   const module = new wasm.Module(bytes);
-  setV8Flags(usualFlags);
+  setFlagsFromString(usualFlags);
   return (resolve) => {
     const imports: Record<string, Record<string, Import>> = {};
     for (const { module: group, name } of wasm.Module.imports(module))

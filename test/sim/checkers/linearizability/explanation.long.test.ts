@@ -9,15 +9,7 @@ import { type HistoryWriter, writeHistory } from './builders.ts';
 import { drawFrom, realHistory } from './histories.ts';
 import { anomalies } from './anomalies.ts';
 
-const file = new URL('./testdata/explanations.txt', sourceUrl());
-
-/**
- * Returns this file's URL in the source tree, where the test data is, even when the test runs compiled from
- * dist/.
- */
-function sourceUrl(): string {
-  return import.meta.url.replace('/dist/test/', '/test/');
-}
+const file = new URL('./testdata/explanations.txt', import.meta.url);
 
 const cases: Readonly<Record<string, HistoryWriter>> = {
   'stale read': writeHistory()

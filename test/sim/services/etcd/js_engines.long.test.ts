@@ -1,9 +1,6 @@
-import { existsSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { binaryOf, differences, digestsWith, engines, pinnedDigests } from '../../../../tools/js_engines.ts';
 import { hasOracle } from '../../../support/oracle.ts';
-
-const compiled = new URL('../../../../dist/scenarios/catalogue.js', import.meta.url);
 
 describe.each(engines)('$name', (engine) => {
   const binary = binaryOf(engine);
@@ -15,7 +12,6 @@ describe.each(engines)('$name', (engine) => {
 
   it.runIf(present)('computes the pinned digests of every scenario', () => {
     expect(binary, `${engine.package} could not be installed`).not.toBeNull();
-    expect(existsSync(compiled), 'run npm run build first: the engines run the compiled code').toBe(true);
     if (binary !== null) expect(differences(digestsWith(binary), pinnedDigests())).toEqual([]);
   });
 });
