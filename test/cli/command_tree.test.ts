@@ -2,7 +2,6 @@
 import type { Command, Option } from 'commander';
 import { expect, it } from 'vitest';
 import { createProgram } from '../../cli/command_line.ts';
-import { groupBy } from '../../sim/base/group_by.ts';
 import { detcdHere, loaded } from './run_here.ts';
 
 const program = createProgram(loaded);
@@ -22,7 +21,7 @@ it('the help lists fourteen commands on one screen', () => {
 });
 
 it('a flag has the same value and meaning in every command, apart from a detail in parentheses', () => {
-  const meanings = [...groupBy(optionsBelow(program), ({ long = '' }) => long).values()].map(
+  const meanings = [...Map.groupBy(optionsBelow(program), ({ long = '' }) => long).values()].map(
     (options) => new Set(options.map(({ flags, description }) => `${flags} ${description.split(' (')[0]}`)),
   );
   expect(meanings.length).toBeGreaterThan(50);

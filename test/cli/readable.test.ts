@@ -27,8 +27,8 @@ describe('bytes as text', () => {
     expect(quoted(bytes('abc'), 3)).toBe('"abc"');
   });
 
-  it('escapes all terminal control characters, reversibly', () => {
-    fc.assert(
+  it('escapes all terminal control characters, reversibly', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (data) => {
         const shown = quoted(data);
         expect(shown).not.toMatch(/[\p{C}\p{Zl}\p{Zp}]/u);
@@ -64,8 +64,8 @@ describe('entry descriptions', () => {
   const describeData = (data: Uint8Array, type: EntryType = EntryType.normal) =>
     describeEntry(makeEntry(1, 1, type, data));
 
-  it('never throws, whatever the bytes', () => {
-    fc.assert(
+  it('never throws, whatever the bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), fc.constantFrom(0, 1, 2), (data, type) => {
         expect(describeData(data, type as EntryType).text).not.toMatch(/[\p{C}\p{Zl}\p{Zp}]/u);
       }),

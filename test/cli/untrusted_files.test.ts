@@ -69,13 +69,13 @@ function expectSafeOutput(work: () => CliResult): CliResult {
 }
 
 describe('an untrusted file', () => {
-  it('that is a damaged trace is read, or rejected in one line', () => {
+  it('that is a damaged trace is read, or rejected in one line', async () => {
     const forms = {
       columns: encodeRunFile(run),
       lines: new TextEncoder().encode([...jsonLines(run)].join('')),
       packed: gzipSync(encodeRunFile(run)),
     };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom('columns', 'lines', 'packed'), damages, (form, damage) => {
         writeFileSync(at('x.detcd'), damaged(forms[form], damage));
         expectSafeOutput(() => detcdHere('export', at('x.detcd'), '--out', at('y.detcd')));
@@ -107,7 +107,7 @@ describe('an untrusted file', () => {
   it(
     'with an invalid header and valid checksums is compared, or rejected in one line',
     { tags: 'slow' },
-    () => {
+    async () => {
       const places: string[][] = [];
       const visit = (value: unknown, path: string[]): void => {
         if (path.length > 0) places.push(path);
@@ -115,7 +115,7 @@ describe('an untrusted file', () => {
           for (const [name, each] of Object.entries(value).slice(0, 12)) visit(each, [...path, name]);
       };
       visit(run.info, []);
-      fc.assert(
+      await fc.assert(
         fc.property(fc.constantFrom(...places), fc.constantFrom(...odd), (path, value) => {
           const info = structuredClone(run.info) as unknown as Record<string, unknown>;
           let holder = info;
@@ -171,9 +171,9 @@ describe('an untrusted file', () => {
     }
   });
 
-  it('in a damaged data directory is reported without a crash', { tags: 'slow' }, () => {
+  it('in a damaged data directory is reported without a crash', { tags: 'slow' }, async () => {
     const image: DiskImage = memberDirectory();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(image.files.length - 1), damages, (which, damage) => {
         const files = image.files.map((file, i) =>
           i === which ? { ...file, bytes: damaged(file.bytes, damage) } : file,

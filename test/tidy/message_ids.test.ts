@@ -54,7 +54,7 @@ it.each([
 
 it.each([
   'templateKey(a) === templateKey(b)',
-  'groupBy(notes, templateKey)',
+  'Map.groupBy(notes, templateKey)',
   "subject?.kind === 'duplicate'",
 ])('accepts %s', (code) => {
   expect(linesThatReadIds(code)).toEqual([]);

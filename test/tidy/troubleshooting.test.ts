@@ -8,9 +8,14 @@ it('each message on the troubleshooting page is in the source', () => {
   const code = sources(/^(?:sim|cli)\/.*\.ts$/)
     .map(({ text }) => text.replaceAll(/^ *(?:\/\/|\/?\*).*/gm, ''))
     .join('\n');
-  const escaped = (part: string): string => part.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&');
   const isInSource = (heading: string): boolean =>
-    new RegExp(heading.replaceAll('"', '').split('...').map(escaped).join('.*')).test(code);
+    new RegExp(
+      heading
+        .replaceAll('"', '')
+        .split('...')
+        .map((part) => RegExp.escape(part))
+        .join('.*'),
+    ).test(code);
   expect(headings).not.toEqual([]);
   expect(headings.filter((heading) => !isInSource(heading))).toEqual([]);
 });

@@ -111,8 +111,8 @@ describe('the causal cone', () => {
     expect(pastOf(builder, empty)).toEqual([empty]);
   });
 
-  it('matches a graph search in both directions', { tags: 'slow' }, () => {
-    fc.assert(
+  it('matches a graph search in both directions', { tags: 'slow' }, async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 1e9 }),
         fc.nat(),

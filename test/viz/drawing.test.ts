@@ -18,10 +18,10 @@ import {
 import { threeMembers } from './trace_builder.ts';
 
 describe('windows', () => {
-  it('stay inside the run and keep the zoom anchor in place', () => {
+  it('stay inside the run and keep the zoom anchor in place', async () => {
     const durationNs = 1_000_000_000;
     const share = fc.double({ min: 0, max: 1, noNaN: true });
-    fc.assert(
+    await fc.assert(
       fc.property(share, share, share, fc.double({ min: 0.1, max: 50, noNaN: true }), (a, b, at, factor) => {
         const window = clampWindow(
           { startNs: Math.min(a, b) * durationNs, endNs: Math.max(a, b) * durationNs },

@@ -35,10 +35,10 @@ function frameOf(flags: readonly Flag[], height: number, violations: readonly un
   return { frame, lane: rows.list[0] as Row, lines };
 }
 
-it('covers every fault in view with one bar, and lets nothing overlap', () => {
+it('covers every fault in view with one bar, and lets nothing overlap', async () => {
   const span = fc.tuple(fc.integer({ min: -300, max: width }), fc.oneof(fc.nat(5), fc.nat(1500)));
   const spans = fc.array(span, { maxLength: 400, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.array(span), spans), fc.constantFrom(200, 600), (drawn, height) => {
       const flags = drawn.toSorted(([a], [b]) => a - b).map(([atNs, lengthNs]) => faultOf(atNs, lengthNs));
       const { frame, lane } = frameOf(flags, height);

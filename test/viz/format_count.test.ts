@@ -3,8 +3,8 @@ import { expect, it } from 'vitest';
 import { formatCount } from '../../viz/model/text.ts';
 import { keyIn } from './page_model.ts';
 
-it('formats counts with English thousands separators', () => {
-  fc.assert(
+it('formats counts with English thousands separators', async () => {
+  await fc.assert(
     fc.property(fc.maxSafeNat(), (count) => {
       expect(formatCount(count)).toBe(count.toLocaleString('en-US'));
     }),
@@ -13,13 +13,13 @@ it('formats counts with English thousands separators', () => {
   expect(formatCount(1_000)).toBe('1,000');
 });
 
-it('extracts the same key from an operation as JSON.parse', () => {
+it('extracts the same key from an operation as JSON.parse', async () => {
   const parsed = (text: string): string | null => {
     const { key } = JSON.parse(text) as { key?: unknown };
     return typeof key === 'string' ? key : null;
   };
   const field = fc.oneof(fc.string(), fc.integer(), fc.constant('"key"'));
-  fc.assert(
+  await fc.assert(
     fc.property(field, field, fc.boolean(), (key, value, first) => {
       const text = JSON.stringify(first ? { key, value } : { value, key });
       expect(keyIn(text)).toBe(parsed(text));

@@ -31,8 +31,8 @@ const rows = fc.array(
 );
 
 describe('an untrusted trace with valid checksums', () => {
-  it('is either loaded or rejected with a format error, in bounded CPU time', { tags: 'slow' }, () => {
-    fc.assert(
+  it('is either loaded or rejected with a format error, in bounded CPU time', { tags: 'slow' }, async () => {
+    await fc.assert(
       fc.property(rows, (list) => {
         const trace = new Trace();
         for (const text of texts) trace.string(text);

@@ -20,9 +20,9 @@ it.each([
   expect(keyLabels(keys)).toEqual(labels);
 });
 
-it('gives different keys different labels', () => {
+it('gives different keys different labels', async () => {
   const key = fc.string({ unit: fc.constantFrom('/registry', '/a', 'a', 'b', '😀'), maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(key, { maxLength: 4 }), (keys) => {
       expect(new Set(keyLabels(keys)).size).toBe(keys.length);
     }),

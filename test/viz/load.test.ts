@@ -23,8 +23,8 @@ function read(bytes: Uint8Array, verify = true): unknown {
 }
 
 describe('reading a trace by columns', () => {
-  it('matches the row-wise decoder', { tags: 'slow' }, () => {
-    fc.assert(
+  it('matches the row-wise decoder', { tags: 'slow' }, async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 1e6 }), fc.integer({ min: 1, max: 3000 }), (seed, events) => {
         const bytes = encodeRunFile(syntheticRun({ seed, events }));
         const slow = decodeRunFile(bytes);
@@ -68,9 +68,9 @@ describe('reading a trace by columns', () => {
     expect(read(bytes, false)).toEqual(inOrder(columnsOfTrace(trace)));
   });
 
-  it('detects any corrupted byte or truncation', () => {
+  it('detects any corrupted byte or truncation', async () => {
     const bytes = encodeRunFile(syntheticRun({ events: 300 }));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.nat(bytes.length - 1),
         fc.integer({ min: 1, max: 255 }),

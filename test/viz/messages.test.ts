@@ -74,9 +74,9 @@ describe('messages', () => {
     expect(messageChip(builder.trace, table, 0)).toBe('op 7');
   });
 
-  it('finds exactly the messages that overlap a time range', { tags: 'slow' }, () => {
+  it('finds exactly the messages that overlap a time range', { tags: 'slow' }, async () => {
     const flights = fc.array(fc.tuple(fc.nat(500), fc.nat(80)), { minLength: 1, maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(flights, fc.nat(500), fc.integer({ min: 1, max: 100 }), (all, startMs, lengthMs) => {
         const builder = new TraceBuilder();
         const events: { at: number; run: () => void }[] = [];

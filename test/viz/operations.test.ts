@@ -74,9 +74,9 @@ describe('operations', () => {
 });
 
 describe('linearization points', () => {
-  it('lie within the operation and never before the predecessor', () => {
+  it('lie within the operation and never before the predecessor', async () => {
     const points = fc.array(fc.tuple(fc.nat(1000), fc.nat(300), fc.nat(300), fc.nat(4)), { maxLength: 30 });
-    fc.assert(
+    await fc.assert(
       fc.property(points, (all) => {
         // Each generated operation takes effect at the time `point`, so sorting by it gives a valid
         // linearization.

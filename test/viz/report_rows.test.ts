@@ -40,8 +40,8 @@ it('draws no later step of the passing run above the fault that it lacks', () =>
   expect(reportRows({ ...explanation, steps }).map(({ passing }) => passing?.atNs)).toEqual([undefined, 2]);
 });
 
-it('keeps the order of both runs, their matched steps together, and one first difference', () => {
-  fc.assert(
+it('keeps the order of both runs, their matched steps together, and one first difference', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.constantFrom('f', 'p', 'b'), { minLength: 1 }), fc.nat(), (letters, number) => {
       const explanation = comparison(letters, number % letters.length);
       const rows = reportRows(explanation);

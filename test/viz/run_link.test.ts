@@ -68,7 +68,7 @@ function addressOf(params: URLSearchParams): URL {
 describe('a link to a run', () => {
   it('round-trips any 50 menu faults in 2,000 characters', { tags: 'long' }, async () => {
     await fc.assert(
-      fc.asyncProperty(anyList, async (faultSchedule) => {
+      fc.property(anyList, async (faultSchedule) => {
         const spec: RunSpec = {
           scenario: 'watch-behind-snapshots',
           seed: '9007199254740991',
@@ -170,8 +170,8 @@ describe('a link to a run', () => {
 });
 
 describe('menu actions', () => {
-  it("are valid faults for the run's members and clients", { tags: 'slow' }, () => {
-    fc.assert(
+  it("are valid faults for the run's members and clients", { tags: 'slow' }, async () => {
+    await fc.assert(
       fc.property(anyAct, ({ actions }) => {
         expect(actions.length).toBeGreaterThan(0);
         builtInFaults.parseSchedule(

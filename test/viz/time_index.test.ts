@@ -20,10 +20,10 @@ function indexOf(times: readonly number[]): TimeIndex {
 const times = fc.array(fc.integer({ min: 0, max: 30_000_000_000 }), { maxLength: 200 });
 
 describe('events by kind and lane', () => {
-  it('are those that a pass over the trace finds, also after the trace has grown', () => {
+  it('are those that a pass over the trace finds, also after the trace has grown', async () => {
     const names: KindName[] = ['send', 'deliver', 'crash', 'role'];
     const events = fc.array(fc.tuple(fc.constantFrom(...names), fc.constantFrom(0, 1, 2, 65_535)));
-    fc.assert(
+    await fc.assert(
       fc.property(events, fc.subarray(names), (all, wanted) => {
         const kinds = Uint8Array.from(all, ([name]) => Kind[name]);
         const trace = { kinds, lanes: Uint16Array.from(all, ([, lane]) => lane) } as TraceView;
@@ -45,10 +45,10 @@ describe('events by kind and lane', () => {
 });
 
 describe('time index', () => {
-  it('finds the first entry at or after a moment, also from nearby', () => {
+  it('finds the first entry at or after a moment, also from nearby', async () => {
     const { timesNs } = indexOf([10, 20, 20, 30]);
     expect([5, 10, 15, 20, 21, 30, 31].map((at) => lowerBound(timesNs, at))).toEqual([0, 0, 1, 1, 3, 3, 4]);
-    fc.assert(
+    await fc.assert(
       fc.property(times, fc.integer({ min: 0, max: 30_000_000_000 }), fc.nat(100), (all, at, from) => {
         const index = indexOf(all).timesNs;
         const exact = lowerBound(index, at);
@@ -57,8 +57,8 @@ describe('time index', () => {
     );
   });
 
-  it('counts every entry of the window in exactly one column', () => {
-    fc.assert(
+  it('counts every entry of the window in exactly one column', async () => {
+    await fc.assert(
       fc.property(times, fc.integer({ min: 1, max: 400 }), (all, columns) => {
         const index = indexOf(all);
         const counts = new Uint32Array(columns);
@@ -69,13 +69,13 @@ describe('time index', () => {
     );
   });
 
-  it('never leaves out a rare event at any zoom', () => {
+  it('never leaves out a rare event at any zoom', async () => {
     const zooms = fc.record({
       startNs: fc.integer({ min: 0, max: 29_000_000_000 }),
       lengthNs: fc.integer({ min: 20_000, max: 30_000_000_000 }),
       columns: fc.integer({ min: 1, max: 1000 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(times, zooms, (all, { startNs, lengthNs, columns }) => {
         const index = indexOf(all);
         const endNs = startNs + lengthNs;

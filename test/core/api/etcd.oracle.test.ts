@@ -56,7 +56,7 @@ describe.runIf(hasEtcd)('compared with a real etcd', () => {
     const store = newStore();
     const leases = new Set([1n, grantedLease]);
     for (const lease of leases) await grantLease(grpc, lease);
-    const requests = fc.sample(requestOp({ revisionMax: 40 }), { numRuns: calls, seed });
+    const requests = await fc.sample(requestOp({ revisionMax: 40 }), { numRuns: calls, seed });
     let succeeded = 0;
     for (const [position, request] of requests.entries()) {
       const refused = validateRequest(request);

@@ -209,8 +209,8 @@ describe('the JSON reader', () => {
     return typeof value === 'bigint' ? Number(value) : value;
   };
 
-  it('reads what JSON.parse reads', () => {
-    fc.assert(
+  it('reads what JSON.parse reads', async () => {
+    await fc.assert(
       fc.property(fc.json({ maxDepth: 4 }), fc.constantFrom(0, 2), (text, indent) => {
         const wanted: unknown = JSON.parse(text);
         const read = plain([...parseJson(JSON.stringify(wanted, null, indent))][0]);
@@ -219,8 +219,8 @@ describe('the JSON reader', () => {
     );
   });
 
-  it('refuses what JSON.parse refuses', { tags: 'slow' }, () => {
-    fc.assert(
+  it('refuses what JSON.parse refuses', { tags: 'slow' }, async () => {
+    await fc.assert(
       fc.property(
         fc.json({ maxDepth: 2 }),
         fc.nat(),
@@ -255,8 +255,8 @@ describe('the JSON reader', () => {
 });
 
 describe('base64', () => {
-  it("encodes and decodes like Node's Buffer", () => {
-    fc.assert(
+  it("encodes and decodes like Node's Buffer", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         const buffer = Buffer.from(bytes);
         const text = buffer.toString('base64');

@@ -113,13 +113,13 @@ describe('raft entries', () => {
     expect(decodeRaftRequest(bytes(wanted))).toEqual({ header, request });
   });
 
-  it('round-trip for every request kind', { tags: 'slow' }, () => {
+  it('round-trip for every request kind', { tags: 'slow' }, async () => {
     const requests = Object.entries(raftFields).map(([kind, { schema }]) =>
       messageOf(schema as unknown as Schema).map(
         (body) => ({ kind, [kind]: body }) as unknown as RaftRequest,
       ),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(...requests), fc.nat(), (request, ID) => {
         expect(decodeRaftRequest(encodeRaftRequest({ header: { ID }, request }))).toEqual({
           header: { ID },

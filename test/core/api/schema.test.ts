@@ -111,8 +111,8 @@ describe('every message', () => {
   it.each(schemas.map((schema) => [schema.name, schema] as const))(
     '%s round-trips through protobuf and JSON',
     { tags: 'slow' },
-    (_name, schema) => {
-      fc.assert(
+    async (_name, schema) => {
+      await fc.assert(
         fc.property(messageOf(schema), (value) => {
           expect(decodeMessage(schema, encodeMessage(schema, value))).toEqual(value);
           expect(messageFromJson(schema, messageToJson(schema, value))).toEqual(value);
@@ -122,7 +122,7 @@ describe('every message', () => {
     },
   );
 
-  it('has the same bytes when it is encoded in chunks of any size', { tags: 'slow' }, () => {
+  it('has the same bytes when it is encoded in chunks of any size', { tags: 'slow' }, async () => {
     for (const schema of schemas) {
       const property = fc.property(messageOf(schema), fc.constantFrom(1, 4, 50, 200), (value, chunkBytes) => {
         expect([...jsonChunks(schema, value, chunkBytes)].join('')).toBe(messageToJson(schema, value));
@@ -133,15 +133,15 @@ describe('every message', () => {
         expect(step.value.length).toBe(expected.length);
         expect(fromBytes(Buffer.concat([...step.value.chunks]))).toBe(expected);
       });
-      fc.assert(property, { numRuns: runs(8, 25) });
+      await fc.assert(property, { numRuns: runs(8, 25) });
     }
   });
 
-  it('throws only ProtobufError on corrupted bytes', () => {
+  it('throws only ProtobufError on corrupted bytes', async () => {
     const schema = fc
       .constantFrom(...schemas)
       .chain((chosen) => fc.tuple(fc.constant(chosen), messageOf(chosen)));
-    fc.assert(
+    await fc.assert(
       fc.property(schema, fc.nat(), fc.integer({ min: 1, max: 255 }), ([of, value], at, flip) => {
         const damaged = encodeMessage(of, value);
         if (damaged.length === 0) return;
@@ -157,8 +157,8 @@ describe('every message', () => {
     );
   });
 
-  it("encodes KeyValue like the backend's separate codec", () => {
-    fc.assert(
+  it("encodes KeyValue like the backend's separate codec", async () => {
+    await fc.assert(
       fc.property(messageOf(keyValue as never), (value) => {
         const writer = new ProtobufWriter();
         encodeKeyValue(writer, value as never);
@@ -210,7 +210,7 @@ describe('the wire', () => {
     });
   });
 
-  it('writes and reads all 64 bits of an integer', () => {
+  it('writes and reads all 64 bits of an integer', async () => {
     const edges = [
       0n,
       127n,
@@ -224,7 +224,7 @@ describe('the wire', () => {
       2n ** 64n - 1n,
     ];
     const any = fc.oneof(fc.constantFrom(...edges), fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }));
-    fc.assert(
+    await fc.assert(
       fc.property(any, (value) => {
         const expected: number[] = [8];
         for (let rest = value; ; rest >>= 7n) {

@@ -94,8 +94,8 @@ describe('raft entries', () => {
 });
 
 describe('requests on the wire', () => {
-  it('decode to what was encoded', () => {
-    fc.assert(
+  it('decode to what was encoded', async () => {
+    await fc.assert(
       fc.property(requestOp(bounds), (request) => {
         expect(decodeRequest(request.kind, encodeRequest(request))).toEqual(request);
         const entry = { header: { ID: 1 }, request };
@@ -120,9 +120,9 @@ describe('requests on the wire', () => {
     expect(hex(encodeRequest({ kind: 'put', put: { key: foo, lease: 0n } }))).toBe('0a03666f6f');
   });
 
-  it('throw only ProtobufError on corrupted bytes', () => {
+  it('throw only ProtobufError on corrupted bytes', async () => {
     const kinds = ['range', 'put', 'delete_range', 'txn'] as const;
-    fc.assert(
+    await fc.assert(
       fc.property(requestOp(bounds), fc.nat(), fc.integer({ min: 1, max: 255 }), (request, at, flip) => {
         const damaged = encodeRequest(request);
         const position = at % damaged.length;
@@ -185,8 +185,8 @@ describe('requests on the wire', () => {
 });
 
 describe('responses on the wire', () => {
-  it('round-trip for any response of the store', () => {
-    fc.assert(
+  it('round-trip for any response of the store', async () => {
+    await fc.assert(
       fc.property(fc.array(requestOp({ revisionMax: 8 }), { maxLength: 12 }), (requests) => {
         const store = newStore();
         for (const request of requests) {

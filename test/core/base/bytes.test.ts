@@ -3,8 +3,8 @@ import { expect, it } from 'vitest';
 import { type ByteString, copyBytes, fromText, sortFew, toText } from '../../../core/base/bytes.ts';
 import { runs } from '../../support/runs.ts';
 
-it('text round-trips through UTF-8, with and without non-ASCII characters', () => {
-  fc.assert(
+it('text round-trips through UTF-8, with and without non-ASCII characters', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: 'grapheme' }), (text) => {
       expect(toText(fromText(text))).toBe(text);
       expect(fromText(text)).toBe(Buffer.from(text, 'utf8').toString('latin1'));
@@ -41,9 +41,9 @@ it('copyBytes copies exactly the requested range, short or long', () => {
   }
 });
 
-it('sortFew is stable and matches Array.sort on short and long lists', () => {
+it('sortFew is stable and matches Array.sort on short and long lists', async () => {
   const byTen = (a: number, b: number): number => Math.floor(a / 10) - Math.floor(b / 10);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.nat(99), { maxLength: 14 }), (list) => {
       expect(sortFew([...list], byTen)).toEqual([...list].sort(byTen));
     }),

@@ -84,8 +84,8 @@ describe('keys', () => {
     expect(bytes('ü').length).toBe(2);
   });
 
-  it('a prefix range contains exactly the keys with that prefix', () => {
-    fc.assert(
+  it('a prefix range contains exactly the keys with that prefix', async () => {
+    await fc.assert(
       fc.property(byteStrings, byteStrings, (prefix, key) => {
         fc.pre(key.length > 0);
         const { key: from, range_end: end } = prefixRange(prefix);

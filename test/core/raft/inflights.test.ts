@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { addInflight, freeUpTo, isFull, makeInflights, resetInflights } from '../../../core/raft/progress.ts';
 
 describe('the window of inflight messages', () => {
-  it('behaves like a list', () => {
+  it('behaves like a list', async () => {
     const steps = fc.array(
       fc.oneof(
         fc.record({ add: fc.integer({ min: 1, max: 4 }), bytes: fc.nat({ max: 30 }) }),
@@ -11,7 +11,7 @@ describe('the window of inflight messages', () => {
       ),
       { maxLength: 120 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 40 }),
         fc.constantFrom(25, 100, Infinity),

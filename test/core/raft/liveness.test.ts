@@ -45,7 +45,7 @@ function turnsToCommit(cluster: RaftCluster): number {
 }
 
 describe('liveness', () => {
-  it('the cluster commits again after faults stop, from any state', () => {
+  it('the cluster commits again after faults stop, from any state', async () => {
     const arbitrary = fc.record({
       async: fc.boolean(),
       messageBytesMax: fc.constantFrom(0, 40, 1_000_000),
@@ -57,7 +57,7 @@ describe('liveness', () => {
       maxLength: 2000,
       size: 'max',
     });
-    fc.assert(
+    await fc.assert(
       fc.property(arbitrary, fc.nat(), decisions, (option, seed, history) => {
         const cluster = new RaftCluster(options(option), seed);
         for (const decision of history) cluster.decide(decision);
@@ -67,7 +67,7 @@ describe('liveness', () => {
     );
   });
 
-  it('a member that rejoins after a partition never deposes a healthy leader', () => {
+  it('a member that rejoins after a partition never deposes a healthy leader', async () => {
     const partitionArbitrary = fc.array(
       fc.record({ member: fc.nat({ max: 2 }), turns: fc.integer({ min: 1, max: 80 }) }),
       {
@@ -75,7 +75,7 @@ describe('liveness', () => {
         maxLength: 5,
       },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), partitionArbitrary, (seed, partitions) => {
         const cluster = new RaftCluster(options({}), seed);
         expect(turnsToCommit(cluster)).toBeLessThanOrEqual(calmTurnsMax);

@@ -41,8 +41,8 @@ function voterDifference(a: readonly NodeId[], b: readonly NodeId[]): number {
 }
 
 describe('a membership', () => {
-  it('changes by one voter at most, or through a joint configuration', () => {
-    fc.assert(
+  it('changes by one voter at most, or through a joint configuration', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 20 }), (steps) => {
         let current = emptyMembership;
         for (const one of steps) {
@@ -76,8 +76,8 @@ describe('a membership', () => {
     );
   });
 
-  it("is restored from a snapshot's conf state", () => {
-    fc.assert(
+  it("is restored from a snapshot's conf state", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 20 }), (steps) => {
         let current = emptyMembership;
         for (const one of steps) {

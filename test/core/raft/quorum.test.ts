@@ -49,8 +49,8 @@ function naiveVote(voters: readonly NodeId[], votes: ReadonlyMap<NodeId, boolean
 }
 
 describe('a quorum', () => {
-  it('commits what a majority has', () => {
-    fc.assert(
+  it('commits what a majority has', async () => {
+    await fc.assert(
       fc.property(ids, acked, (voters, record) => {
         const indexes = matches(record);
         expect(majorityCommittedIndex(voters, indexes)).toBe(naiveCommitted(voters, indexes));
@@ -58,8 +58,8 @@ describe('a quorum', () => {
     );
   });
 
-  it('decides a vote as soon as the missing votes cannot change the result', () => {
-    fc.assert(
+  it('decides a vote as soon as the missing votes cannot change the result', async () => {
+    await fc.assert(
       fc.property(ids, votesCast, (voters, record) => {
         const votes = mapOf(record);
         expect(majorityVoteResult(voters, votes)).toBe(naiveVote(voters, votes));
@@ -67,8 +67,8 @@ describe('a quorum', () => {
     );
   });
 
-  it('needs both halves when it is joint', () => {
-    fc.assert(
+  it('needs both halves when it is joint', async () => {
+    await fc.assert(
       fc.property(ids, ids, acked, votesCast, (voters, outgoing, indexRecord, voteRecord) => {
         const joint = { voters, outgoing };
         const indexes = matches(indexRecord);
@@ -84,8 +84,8 @@ describe('a quorum', () => {
     );
   });
 
-  it('lists the voters of both halves once, ascending', () => {
-    fc.assert(
+  it('lists the voters of both halves once, ascending', async () => {
+    await fc.assert(
       fc.property(ids, ids, (voters, outgoing) => {
         const sorted = [...voters].sort((a, b) => a - b);
         const all = jointIds({ voters: sorted, outgoing });

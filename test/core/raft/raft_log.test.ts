@@ -50,9 +50,9 @@ const ascending = fc
   .map((steps) => steps.reduce<number[]>((terms, step) => [...terms, (terms.at(-1) ?? 1) + step], []));
 
 describe('the raft log', () => {
-  it('reads across stable and unstable entries up to the size limit, but at least one', () => {
+  it('reads across stable and unstable entries up to the size limit, but at least one', async () => {
     const sizes = fc.array(fc.nat({ max: 20 }), { minLength: 12, maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         ascending,
         sizes,
@@ -74,8 +74,8 @@ describe('the raft log', () => {
     );
   });
 
-  it('finds the last index at which a log with a lower term may match', () => {
-    fc.assert(
+  it('finds the last index at which a log with a lower term may match', async () => {
+    await fc.assert(
       fc.property(ascending, fc.nat(), fc.nat({ max: 25 }), (terms, a, term) => {
         const [log] = logOf(terms, terms.length);
         const index = 1 + (a % terms.length);
@@ -86,8 +86,8 @@ describe('the raft log', () => {
     );
   });
 
-  it('keeps the common prefix and replaces conflicting entries', () => {
-    fc.assert(
+  it('keeps the common prefix and replaces conflicting entries', async () => {
+    await fc.assert(
       fc.property(ascending, ascending, fc.nat(), (ours, theirs, stable) => {
         const [log, before] = logOf(ours, stable % (ours.length + 1));
         const entries = theirs.map((term, i) => makeEntry(term, i + 1));

@@ -147,14 +147,14 @@ describe('the raftpb codec', () => {
     expect(decodeHardState(unknown)).toEqual(hardState);
   });
 
-  it('throws only ProtobufError on malformed input', () => {
+  it('throws only ProtobufError on malformed input', async () => {
     expect(() => decodeMessage(new Uint8Array([0x08, 0x63]))).toThrow(ProtobufError);
     expect(() => decodeMessage(new Uint8Array([0x08, 0x0f]))).toThrow(
       'a ReadIndex message to carry one entry',
     );
     expect(() => decodeEntry(new Uint8Array([0x08, 0x09]))).toThrow('unknown enum value');
     const bytes = encodeMessage(everyMessage[8] as Message);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat({ max: bytes.length }), fc.uint8Array({ maxLength: 6 }), (at, noise) => {
         try {
           decodeMessage(new Uint8Array([...bytes.subarray(0, at), ...noise]));

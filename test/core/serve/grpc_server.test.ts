@@ -85,12 +85,12 @@ describe('a gRPC call', () => {
   it('receives its messages intact and in order, however the bytes are split', { tags: 'slow' }, async () => {
     const { open } = await started();
     const texts = fc.array(fc.stringMatching(/^[a-z]{0,9}$/), { maxLength: 5 });
-    const chunkSizes = fc.infiniteStream(fc.integer({ min: 1, max: 12 }));
-    const property = fc.asyncProperty(texts, chunkSizes, async (sent, sizes) => {
+    const chunkSizes = fc.iterator(fc.integer({ min: 1, max: 12 }), { minLength: Infinity });
+    const property = fc.property(texts, chunkSizes, async (sent, sizes) => {
       const stream = open('Echoes');
       const received = outcome(stream);
       for (let rest = Buffer.concat(sent.map((text) => framed(text))); rest.length > 0;) {
-        const size: number = sizes.next().value;
+        const size = sizes.next().value as number;
         await new Promise((resolve) => stream.write(rest.subarray(0, size), resolve));
         rest = rest.subarray(size);
       }

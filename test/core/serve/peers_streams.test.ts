@@ -41,8 +41,8 @@ function arrived(bytes: Uint8Array, pieceBytes: number, kind: 'appends' | 'messa
 describe('64-bit ids', () => {
   const wide = fc.bigInt({ min: 1n, max: 2n ** 64n - 1n });
 
-  it('map to the same numbers, in the same order, in every process', () => {
-    fc.assert(
+  it('map to the same numbers, in the same order, in every process', async () => {
+    await fc.assert(
       fc.property(
         fc.uniqueArray(wide, { maxLength: 8, selector: (id) => (id < 2n ** 52n ? id : id >> 12n) }),
         (foreign) => {

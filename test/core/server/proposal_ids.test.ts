@@ -8,10 +8,10 @@ import { decodeRaftRequest } from '../api/codecs.ts';
 import { runs } from '../../support/runs.ts';
 
 describe('a member’s proposal id prefix', () => {
-  it('is unique if at least one of every two members knows the other', () => {
+  it('is unique if at least one of every two members knows the other', async () => {
     const ports = fc.uniqueArray(fc.nat(), { minLength: 2, maxLength: 7 });
-    fc.assert(
-      fc.property(ports, fc.infiniteStream(fc.boolean()), (all, knows) => {
+    await fc.assert(
+      fc.property(ports, fc.iterator(fc.boolean(), { minLength: Infinity }), (all, knows) => {
         const table = new WideIds();
         const members = all.map((port) => table.local(firstMemberId([`http://m:${port}`], 'token')));
         const known = members.map((member) => new Set([member]));

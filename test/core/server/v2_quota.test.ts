@@ -47,7 +47,7 @@ it('rewriting one large key keeps the event history in a snapshot bounded', { ta
 it(
   'the tracked tree size matches a recount, and no write adds more than its estimate',
   { tags: 'slow' },
-  () => {
+  async () => {
     const paths = fc
       .array(fc.constantFrom('/a', '/"'), { minLength: 1, maxLength: 3 })
       .map((names) => names.join(''));
@@ -57,7 +57,7 @@ it(
       fc.string(),
       fc.record({ prevExist: fc.option(fc.boolean()) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(steps), (all) => {
         const store = new V2Store();
         for (const step of all) {

@@ -32,31 +32,33 @@ export function describeSensitivity<History, Guarantee extends string>(
   what: string,
   { truth, check, mutants, numRuns, sizes: [min, max] = [3, 12] }: Sensitivity<History, Guarantee>,
 ): void {
-  const holds = (body: (size: number, seed: number) => void): void => {
+  const holds = (body: (size: number, seed: number) => void): Promise<void> =>
     fc.assert(fc.property(fc.integer({ min, max }), fc.nat(100_000), body), { numRuns });
-  };
   describe(what, () => {
-    it('is accepted if valid', () => {
-      holds((size, seed) => {
+    it('is accepted if valid', async () => {
+      await holds((size, seed) => {
         expect(check(truth(size, seed))).toEqual([]);
       });
     });
 
-    it.each(Object.keys(mutants) as Guarantee[])('is rejected with one thing changed: %s', (guarantee) => {
-      for (const [at, mutant] of mutants[guarantee].entries()) {
-        let injected = 0;
-        holds((size, seed) => {
-          let history: History | null = null;
-          for (let each = seed; history === null && each < seed + triesMax; each++) {
-            history = mutant(truth(size, each), seed);
-          }
-          if (history === null) return;
-          injected++;
-          expect(check(history), `mutant ${at}`).toContain(guarantee);
-        });
-        expect(injected, `places for mutant ${at}`).toBeGreaterThan(numRuns / 4);
-      }
-    });
+    it.each(Object.keys(mutants) as Guarantee[])(
+      'is rejected with one thing changed: %s',
+      async (guarantee) => {
+        for (const [at, mutant] of mutants[guarantee].entries()) {
+          let injected = 0;
+          await holds((size, seed) => {
+            let history: History | null = null;
+            for (let each = seed; history === null && each < seed + triesMax; each++) {
+              history = mutant(truth(size, each), seed);
+            }
+            if (history === null) return;
+            injected++;
+            expect(check(history), `mutant ${at}`).toContain(guarantee);
+          });
+          expect(injected, `places for mutant ${at}`).toBeGreaterThan(numRuns / 4);
+        }
+      },
+    );
   });
 }
 

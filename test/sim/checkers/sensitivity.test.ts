@@ -50,14 +50,14 @@ describe('leases', () => {
     checkLeases({ operations }, {}).violations.map(({ guarantee }) => guarantee);
   const gaps = fc.array(fc.integer({ min: 100, max: 4900 }), { maxLength: 6 });
 
-  it('live for their TTL, however they were renewed', () => {
+  it('live for their TTL, however they were renewed', async () => {
     const caught = new Set<string>();
     const found = (operations: EtcdOperation[]): string[] => {
       const names = broken(operations);
       for (const name of names) caught.add(name);
       return names;
     };
-    fc.assert(
+    await fc.assert(
       fc.property(
         gaps,
         fc.integer({ min: 20, max: 4980 }),

@@ -119,37 +119,27 @@ describe('the search for a failing seed', () => {
     [{ work: 1, seedsMin: 6 }, 6],
   ])('with the budget %j ends at seed %i, however the workers behave', (budget, last) =>
     fc.assert(
-      fc.asyncProperty(
-        bugs,
-        fc.nat(9),
-        fc.array(behaviour, { minLength: 1 }),
-        async (bad, room, behaviours) => {
-          const { passes, failure } = await search(bad, room, behaviours, { budget });
-          const first = Math.min(last + 1, ...bad);
-          expect([passes, failure]).toEqual([range(first - 1), first > last ? undefined : String(first)]);
-        },
-      ),
+      fc.property(bugs, fc.nat(9), fc.array(behaviour, { minLength: 1 }), async (bad, room, behaviours) => {
+        const { passes, failure } = await search(bad, room, behaviours, { budget });
+        const first = Math.min(last + 1, ...bad);
+        expect([passes, failure]).toEqual([range(first - 1), first > last ? undefined : String(first)]);
+      }),
     ),
   );
 
   it('finds the first one, however the workers behave', { tags: 'slow' }, () => {
     return fc.assert(
-      fc.asyncProperty(
-        bugs,
-        fc.nat(9),
-        fc.array(behaviour, { minLength: 1 }),
-        async (bad, room, behaviours) => {
-          const decided = new Set<string>();
-          const onDecided = (seed: string): void => void decided.add(seed);
-          const { passes, failure, here, reported } = await search(bad, room, behaviours, { onDecided });
-          const first = Math.min(31, ...bad);
-          expect([passes, failure]).toEqual([range(first - 1), first === 31 ? undefined : String(first)]);
-          expect([...decided]).toEqual(range(Math.min(first, 30)));
-          expect(new Set(here).size).toBe(here.length);
-          expect(new Set(reported).size).toBe(reported.length);
-          expect(reported).toEqual(expect.arrayContaining(passes));
-        },
-      ),
+      fc.property(bugs, fc.nat(9), fc.array(behaviour, { minLength: 1 }), async (bad, room, behaviours) => {
+        const decided = new Set<string>();
+        const onDecided = (seed: string): void => void decided.add(seed);
+        const { passes, failure, here, reported } = await search(bad, room, behaviours, { onDecided });
+        const first = Math.min(31, ...bad);
+        expect([passes, failure]).toEqual([range(first - 1), first === 31 ? undefined : String(first)]);
+        expect([...decided]).toEqual(range(Math.min(first, 30)));
+        expect(new Set(here).size).toBe(here.length);
+        expect(new Set(reported).size).toBe(reported.length);
+        expect(reported).toEqual(expect.arrayContaining(passes));
+      }),
       { numRuns: 300 },
     );
   });
@@ -208,9 +198,9 @@ describe('the seeds of a test', () => {
     return [...saved, ...rest];
   }
 
-  it('are divided among the shards, and each runs once', () => {
+  it('are divided among the shards, and each runs once', async () => {
     const saved = fc.uniqueArray(fc.nat(30).map(String), { maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         saved,
         fc.nat(5),

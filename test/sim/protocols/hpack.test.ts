@@ -26,12 +26,12 @@ it('decodes Huffman codes and long values, while the dynamic table fills and evi
   expect(decoder.decode(encoder.encode([['x', text]]))).toEqual([['x', fromText(text)]]);
 });
 
-it('rejects an unknown or evicted index and a truncated string, and never throws', () => {
+it('rejects an unknown or evicted index and a truncated string, and never throws', async () => {
   const added = [0x40, 1, 97, 1, 98];
   expect(new HpackDecoder().decode(Buffer.from([...added, 0xbe]))).toHaveLength(2);
   for (const block of [[0x80], [...added, 0x20, 0xbe], [0x41, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f]])
     expect(new HpackDecoder().decode(Buffer.from(block))).toBeNull();
-  fc.assert(fc.property(fc.uint8Array(), (bytes) => void new HpackDecoder().decode(bytes)));
+  await fc.assert(fc.property(fc.uint8Array(), (bytes) => void new HpackDecoder().decode(bytes)));
 });
 
 it("keeps the headers of a server's promise for later blocks", () => {

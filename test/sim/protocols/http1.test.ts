@@ -58,7 +58,7 @@ describe('requests', () => {
 
   it("are read as Node's server reads them", { tags: 'slow' }, async () => {
     await fc.assert(
-      fc.asyncProperty(requests, async (text) => {
+      fc.property(requests, async (text) => {
         const found: { title: string; headers: string[]; body: string }[] = [];
         for (const part of new HttpDecoder('request').push(bytesOf(text))) {
           const last = found.at(-1);

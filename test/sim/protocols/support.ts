@@ -33,8 +33,8 @@ export function itDecodesIncrementally(create: () => Decoder<object>, valid: fc.
     .tuple(valid, fc.nat(), fc.nat(3), anyBytes)
     .map(([text, at, lost, noise]) => text.slice(0, (at %= text.length + 1)) + noise + text.slice(at + lost));
 
-  it('reads valid input to its end, however it is segmented', () => {
-    fc.assert(
+  it('reads valid input to its end, however it is segmented', async () => {
+    await fc.assert(
       fc.property(valid, sizes, (text, each) => {
         const decoder = create();
         expect(decodeAll(decoder, text, each)).toEqual({ ...decodeAll(create(), text), state: 'incomplete' });
@@ -43,8 +43,8 @@ export function itDecodesIncrementally(create: () => Decoder<object>, valid: fc.
     );
   });
 
-  it('never throws on arbitrary bytes, and gives the same result however they are segmented', () => {
-    fc.assert(
+  it('never throws on arbitrary bytes, and gives the same result however they are segmented', async () => {
+    await fc.assert(
       fc.property(fc.oneof(anyBytes, damaged), sizes, (text, each) => {
         expect(decodeAll(create(), text, each)).toEqual(decodeAll(create(), text));
       }),

@@ -4,12 +4,16 @@
  */
 export function missingLines(expected: readonly string[], output: string): string[] {
   const collapsed = (line: string): string => line.replaceAll(/\s+/g, ' ').trim();
-  const escaped = (part: string): string => part.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&');
   const lines = output.split('\n').map(collapsed);
   let next = 0;
   return expected.filter((line) => {
     if (['', '...'].includes(line.trim())) return false;
-    const pattern = new RegExp(`^${collapsed(line).split('...').map(escaped).join('.*')}$`);
+    const pattern = new RegExp(
+      `^${collapsed(line)
+        .split('...')
+        .map((part) => RegExp.escape(part))
+        .join('.*')}$`,
+    );
     const found = lines.findIndex((each, at) => at >= next && pattern.test(each));
     if (found >= 0) next = found + 1;
     return found < 0;

@@ -156,14 +156,14 @@ describe('under random faults', () => {
   it.each(sample(systems, ([name]) => name.startsWith('callback')))(
     'every statement about %s agrees with the trace',
     { tags: 'slow' },
-    (_, create) => {
+    async (_, create) => {
       const scenario = create();
       const property = fc.property(fc.nat(1_000_000), (seed) => {
         const model = modelOf(runScenario({ scenario, seed: String(seed), durationMs: 5000 }));
         for (const check of [checkMachines, checkOperations, checkPartitions, checkVocabulary, checkChapters])
           check(model);
       });
-      fc.assert(property, { numRuns: 2, endOnFailure: true });
+      await fc.assert(property, { numRuns: 2, endOnFailure: true });
     },
   );
 });

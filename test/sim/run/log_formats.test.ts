@@ -44,11 +44,11 @@ it('a prefix can be part of the topic', () => {
   for (const topic of ['ERROR', '[billing]', '[billing] charged']) expect(logs.find(topic)).toHaveLength(1);
 });
 
-it('reads back what util.inspect prints', () => {
+it('reads back what util.inspect prints', async () => {
   const key = fc.stringMatching(/^[a-z -]{1,5}$/);
   const scalar = fc.oneof(fc.string(), fc.integer(), fc.boolean(), fc.constant(null));
   const value = fc.oneof(scalar, fc.array(scalar), fc.dictionary(key, scalar));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.dictionary(key, value), (object) => {
       expect(parseLiteral(`${inspect(object)} +2ms`)).toEqual(object);
     }),

@@ -53,8 +53,8 @@ function traceOf(list: readonly Row[], texts: readonly string[] = []): Trace {
 }
 
 describe('trace file', () => {
-  it('round-trips', { tags: 'slow' }, () => {
-    fc.assert(
+  it('round-trips', { tags: 'slow' }, async () => {
+    await fc.assert(
       fc.property(rows, fc.array(fc.string({ unit: 'binary' }), { maxLength: 20 }), (list, texts) => {
         const trace = traceOf(list, texts);
         const back = decodeRunFile(encodeRunFile({ info: runInfoFor(trace), trace }));
@@ -79,7 +79,7 @@ describe('trace file', () => {
     expect(decodeColumns(bytes).info.digest).toBe(trace.digestText);
   });
 
-  it('detects any flipped bit', () => {
+  it('detects any flipped bit', async () => {
     const trace = traceOf(
       Array.from({ length: 30 }, (_, i) => ({
         kind: i % 5,
@@ -91,7 +91,7 @@ describe('trace file', () => {
       ['a text'],
     );
     const bytes = encodeRunFile({ info: runInfoFor(trace), trace });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat({ max: bytes.length - 1 }), fc.nat({ max: 7 }), (at, bit) => {
         const damaged = bytes.slice();
         damaged[at] = (damaged[at] as number) ^ (1 << bit);
@@ -166,8 +166,8 @@ describe('digest', () => {
     }
   });
 
-  it('finds the first event in which two traces differ', () => {
-    fc.assert(
+  it('finds the first event in which two traces differ', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 5000 }), fc.nat(), (length, where) => {
         const at = where % length;
         const build = (odd: number): Trace => {

@@ -12,8 +12,8 @@ describe('a virtual clock', () => {
     expect([clock.localNs(123), clock.worldNs(123), clock.wallNs(123)]).toEqual([123, 123, epochNs + 123n]);
   });
 
-  it('drifts by exactly the given rate, rounded down', () => {
-    fc.assert(
+  it('drifts by exactly the given rate, rounded down', async () => {
+    await fc.assert(
       fc.property(drift, time, time, (ppm, since, elapsed) => {
         const clock = new VirtualClock();
         clock.run(since, { driftPpm: ppm });
@@ -23,8 +23,8 @@ describe('a virtual clock', () => {
     );
   });
 
-  it('fires a timer at the earliest time at which the clock reads its deadline', () => {
-    fc.assert(
+  it('fires a timer at the earliest time at which the clock reads its deadline', async () => {
+    await fc.assert(
       fc.property(drift, time, time, (ppm, since, delay) => {
         const clock = new VirtualClock();
         clock.run(since, { driftPpm: ppm });
@@ -36,14 +36,14 @@ describe('a virtual clock', () => {
     );
   });
 
-  it('never goes backwards, and its wall-clock time includes all steps', () => {
+  it('never goes backwards, and its wall-clock time includes all steps', async () => {
     const change = fc.record({
       afterNs: fc.integer({ min: 0, max: 5_000_000_000 }),
       driftPpm: drift,
       frozen: fc.boolean(),
       stepNs: fc.integer({ min: -1_000_000_000_000, max: 1_000_000_000_000 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 20 }), (changes) => {
         const clock = new VirtualClock();
         let now = 0;

@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { Scheduler } from '../../../sim/world/time.ts';
 
 describe('scheduler', () => {
-  it('runs events by time, and events of one time in the order they were scheduled', () => {
-    fc.assert(
+  it('runs events by time, and events of one time in the order they were scheduled', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat({ max: 20 }), { maxLength: 300 }), (times) => {
         const scheduler = new Scheduler();
         times.forEach((time, order) => scheduler.schedule(time, 1, order, 0, 0, null));
@@ -18,8 +18,8 @@ describe('scheduler', () => {
     );
   });
 
-  it('keeps the order while events are added between others', () => {
-    fc.assert(
+  it('keeps the order while events are added between others', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.record({ delay: fc.nat({ max: 9 }), more: fc.nat({ max: 3 }) }), { maxLength: 60 }),
         (plan) => {
@@ -63,9 +63,9 @@ describe('scheduler', () => {
 });
 
 describe('taking events out', () => {
-  it('returns the matching events in order, and keeps the order of the others', () => {
+  it('returns the matching events in order, and keeps the order of the others', async () => {
     const event = fc.record({ time: fc.nat({ max: 20 }), kind: fc.nat({ max: 2 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(event, { maxLength: 200 }), (events) => {
         const scheduler = new Scheduler();
         events.forEach(({ time, kind }, order) => scheduler.schedule(time, kind, order, 0, 0, null));

@@ -92,7 +92,7 @@ export class Target {
     };
     this.canary = new Worker(new URL('test/soak/fuzz/canary.ts', packageRoot), { workerData: options });
     this.canary.on('message', (event: CanaryEvent) => this.onCanaryEvent(event));
-    this.canary.on('error', (error) => this.fail(`the canary itself: ${error.stack}`));
+    this.canary.on('error', (error: Error) => this.fail(`the canary itself: ${error.stack}`));
     this.canaryEnd = new Promise((resolve) =>
       this.canary.on('message', (event: CanaryEvent) => {
         if (event.kind === 'end') resolve(event);
@@ -377,7 +377,7 @@ function sendRaw(port: number, bytes: Buffer): Promise<void> {
     // For HTTP/2, close the connection once every call has ended. The count may miss a frame that is split
     // across packets, in which case the idle timeout closes the connection.
     let calls = bytes.subarray(0, 3).toString() === 'PRI' ? countHeaders(bytes, prefaceBytes, 0) : Infinity;
-    socket.on('data', (piece) => {
+    socket.on('data', (piece: Buffer) => {
       calls -= countHeaders(piece, 0, 1);
       if (calls <= 0) end();
     });

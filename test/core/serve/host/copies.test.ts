@@ -6,9 +6,9 @@ import { bufferCopies } from '../../../../core/serve/host/ports.ts';
 it(
   'Buffer-based copies match the plain implementation, including on a view of a larger buffer',
   { tags: 'slow' },
-  () => {
+  async () => {
     const padding = fc.nat({ max: 9 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 600, size: 'max' }), padding, padding, (all, offset, start) => {
         fc.pre(offset + start <= all.length);
         const bytes = all.subarray(offset);

@@ -209,8 +209,8 @@ const anyOperation: fc.Arbitrary<Operation> = fc.tuple(
   fc.nat(25),
 );
 
-it('readers see the same data as the batch, regardless of commit timing', () => {
-  fc.assert(
+it('readers see the same data as the batch, regardless of commit timing', async () => {
+  await fc.assert(
     fc.property(fc.array(anyOperation, { maxLength: 60 }), (operations) => {
       const { bench, backend } = opened(20);
       backend.lock().createBucket(keyBucket);

@@ -260,9 +260,9 @@ class Run {
 it(
   'a crash at any write leaves the last durable commit or the one in progress, with no page lost or used twice',
   { tags: 'slow' },
-  () => {
+  async () => {
     const seen = { lost: 0, kept: 0, cut: 0, again: 0, defragmented: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(anyStep, { maxLength: 60, size: 'max' }), fc.nat(), (steps, seed) => {
         const run = new Run(`crash ${seed}`, seen);
         for (const step of steps) run.take(step);

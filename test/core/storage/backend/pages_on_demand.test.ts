@@ -47,8 +47,8 @@ function* writtenBy(steps: readonly Round[], write: (written: Uint8Array | Bytes
   return disk.sizeBytes(path) < 0 ? 0 : crc32c(0, bench.file());
 }
 
-it('lazy and eager page serialization give the same bytes, also after a crash', () => {
-  fc.assert(
+it('lazy and eager page serialization give the same bytes, also after a crash', async () => {
+  await fc.assert(
     fc.property(rounds, (steps) => {
       const atOnce: number[] = [];
       const onDemand: (Uint8Array | BytesOnDemand)[] = [];

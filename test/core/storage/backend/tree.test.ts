@@ -222,34 +222,38 @@ function expectSame(
   expect(value === undefined ? undefined : fromBytes(value)).toBe(model.get(probe));
 }
 
-it('a tree matches a sorted map across commits and restarts, and leaks no page', { tags: 'slow' }, () => {
-  const seen = { reused: 0, levels: 0 };
-  fc.assert(
-    fc.property(
-      fc.array(fc.array(anyChange, { maxLength: 25, size: 'max' }), { maxLength: 8 }),
-      anyKey,
-      (rounds, probe) => {
-        const bench = new StorageBench();
-        let database = bench.database();
-        const model = new Map<ByteString, string>();
-        for (const [round, changes] of rounds.entries()) {
-          const before = database.freePages;
-          commit(bench, database, (bucket) => {
-            for (const change of changes) applyChange(bucket, model, change);
-            expectSame(bucket, model, probe);
-          });
-          if (database.freePages < before) seen.reused++;
-          const transaction = database.read();
-          const committed = transaction.root.bucket(bucketName);
-          if (committed !== undefined) expectSame(committed, model, probe);
-          if (model.size > 200) seen.levels++;
-          transaction.end();
-          if (round % 3 === 2) database = bench.database();
-        }
-      },
-    ),
-    { numRuns: runs(8, 300) },
-  );
-  expect(seen.reused).toBeGreaterThan(0);
-  expect(seen.levels).toBeGreaterThan(0);
-});
+it(
+  'a tree matches a sorted map across commits and restarts, and leaks no page',
+  { tags: 'slow' },
+  async () => {
+    const seen = { reused: 0, levels: 0 };
+    await fc.assert(
+      fc.property(
+        fc.array(fc.array(anyChange, { maxLength: 25, size: 'max' }), { maxLength: 8 }),
+        anyKey,
+        (rounds, probe) => {
+          const bench = new StorageBench();
+          let database = bench.database();
+          const model = new Map<ByteString, string>();
+          for (const [round, changes] of rounds.entries()) {
+            const before = database.freePages;
+            commit(bench, database, (bucket) => {
+              for (const change of changes) applyChange(bucket, model, change);
+              expectSame(bucket, model, probe);
+            });
+            if (database.freePages < before) seen.reused++;
+            const transaction = database.read();
+            const committed = transaction.root.bucket(bucketName);
+            if (committed !== undefined) expectSame(committed, model, probe);
+            if (model.size > 200) seen.levels++;
+            transaction.end();
+            if (round % 3 === 2) database = bench.database();
+          }
+        },
+      ),
+      { numRuns: runs(8, 300) },
+    );
+    expect(seen.reused).toBeGreaterThan(0);
+    expect(seen.levels).toBeGreaterThan(0);
+  },
+);

@@ -181,9 +181,9 @@ class Storage {
   }
 }
 
-function explore(rots: boolean, numRuns: number): Storage['seen'] {
+async function explore(rots: boolean, numRuns: number): Promise<Storage['seen']> {
   const seen = { fromSnapshot: 0, purged: 0, broken: 0, failed: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(anyStep(rots), { minLength: 30, maxLength: 60, size: 'max' }),
       fc.nat(),
@@ -203,15 +203,15 @@ function explore(rots: boolean, numRuns: number): Storage['seen'] {
 it(
   'recovers every acknowledged entry from a snapshot and the log after it, after any crash',
   { tags: 'slow' },
-  () => {
-    const seen = explore(false, runs(45, 900));
+  async () => {
+    const seen = await explore(false, runs(45, 900));
     expect(seen).toMatchObject({ broken: 0, failed: 0 });
     expect(seen.fromSnapshot).toBeGreaterThan(10);
     expect(seen.purged).toBeGreaterThan(10);
   },
 );
 
-it('after bit rot, falls back to an older snapshot or reports a corrupt log', { tags: 'slow' }, () => {
-  const seen = explore(true, runs(45, 900));
+it('after bit rot, falls back to an older snapshot or reports a corrupt log', { tags: 'slow' }, async () => {
+  const seen = await explore(true, runs(45, 900));
   for (const count of Object.values(seen)) expect(count).toBeGreaterThan(0);
 });

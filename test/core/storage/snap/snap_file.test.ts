@@ -42,10 +42,10 @@ describe('a snapshot file', () => {
     expect(decodeSnapFile(bytes, 'x.snap', ids)).toEqual(made);
   });
 
-  it('keeps any data and configuration, with ids of 64 bits', () => {
+  it('keeps any data and configuration, with ids of 64 bits', async () => {
     const node = fc.oneof(fc.bigInt({ min: 1n, max: 9n }), fc.bigInt({ min: 1n, max: 2n ** 64n - 1n }));
     const nodes = fc.uniqueArray(node, { maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.tuple(nodes, nodes, nodes, nodes),
         fc.boolean(),

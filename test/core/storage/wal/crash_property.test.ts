@@ -93,9 +93,9 @@ class Run {
   }
 }
 
-it('recovers every acknowledged record and no unwritten one, after any crash', () => {
+it('recovers every acknowledged record and no unwritten one, after any crash', async () => {
   const seen = { lost: 0, cut: 0, segments: 0, vanished: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(anyStep, { maxLength: 40, size: 'max' }),
       fc.constantFrom(500, 2000, 64_000_000),

@@ -198,14 +198,14 @@ class Run {
 }
 
 /** Runs random sequences with these fault kinds and returns the outcome counts. */
-function explore(kinds: readonly DiskFaultKind[], numRuns: number): Run['seen'] {
+async function explore(kinds: readonly DiskFaultKind[], numRuns: number): Promise<Run['seen']> {
   const seen = { failed: 0, errors: 0, forgotten: 0, recovered: 0 };
   const inputs = [
     fc.array(anyStep, { maxLength: 40, size: 'max' }),
     fc.constantFrom(500, 2000, 64_000_000),
     fc.nat(),
   ] as const;
-  fc.assert(
+  await fc.assert(
     fc.property(...inputs, (steps, segmentBytes, seed) => {
       const run = new Run(`faults ${seed}`, segmentBytes, kinds);
       for (const next of steps) run.take(next);
@@ -222,15 +222,15 @@ describe('a WAL under combined disk faults and crashes', () => {
   it(
     'keeps every acknowledged record or reports corruption, if the disk does not lie about syncs',
     { tags: 'slow' },
-    () => {
-      const seen = explore(kindsOf('stops', 'delays'), runs(90, 2000));
+    async () => {
+      const seen = await explore(kindsOf('stops', 'delays'), runs(90, 2000));
       expect(seen.forgotten).toBe(0);
       for (const name of ['failed', 'errors', 'recovered'] as const) expect(seen[name]).toBeGreaterThan(0);
     },
   );
 
-  it('never returns an unwritten record, even if the disk lies', { tags: 'slow' }, () => {
-    const seen = explore(kindsOf('stops', 'delays', 'forgets'), runs(90, 2000));
+  it('never returns an unwritten record, even if the disk lies', { tags: 'slow' }, async () => {
+    const seen = await explore(kindsOf('stops', 'delays', 'forgets'), runs(90, 2000));
     for (const name of ['failed', 'errors', 'recovered', 'forgotten'] as const) {
       expect(seen[name]).toBeGreaterThan(0);
     }

@@ -110,8 +110,8 @@ describe('a flipped bit in a log is detected or harmless', () => {
     },
   );
 
-  it('for random bits of random logs', { tags: 'slow' }, () => {
-    fc.assert(
+  it('for random bits of random logs', { tags: 'slow' }, async () => {
+    await fc.assert(
       fc.property(
         fc.array(savePlan, { minLength: 1, maxLength: 8 }),
         fc.array(fc.nat(), { minLength: 20, maxLength: 20 }),

@@ -7,8 +7,8 @@ import { noSnapshot, openWal } from '../../../../core/storage/wal/recover.ts';
 import { argumentMax } from '../../../../sim/trace/codec.ts';
 import { directory, metadata, state, stepToken, walWith } from './support.ts';
 
-it('maps each 64-bit id to a distinct number and back to the same bytes', () => {
-  fc.assert(
+it('maps each 64-bit id to a distinct number and back to the same bytes', async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), { maxLength: 9 }), (foreigns) => {
       const ids = new NodeIdTable();
       const locals = foreigns.map((foreign) => ids.local(foreign));

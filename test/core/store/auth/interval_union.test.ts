@@ -36,10 +36,10 @@ const interval: fc.Arbitrary<Interval> = fc.record({
 });
 
 describe('a union of intervals', () => {
-  it('contains a range exactly if every key of the range is in an interval', { tags: 'slow' }, () => {
+  it('contains a range exactly if every key of the range is in an interval', { tags: 'slow' }, async () => {
     let contained = 0;
     let refused = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(interval, { maxLength: 6 }), interval, (intervals, queried) => {
         const wanted = keys.filter((key) => inside(key, queried));
         fc.pre(queried.high === null || queried.low < queried.high);
@@ -57,8 +57,8 @@ describe('a union of intervals', () => {
     expect(refused).toBeGreaterThan(200);
   });
 
-  it('does not depend on the order in which the intervals were granted', () => {
-    fc.assert(
+  it('does not depend on the order in which the intervals were granted', async () => {
+    await fc.assert(
       fc.property(
         fc.array(interval, { maxLength: 6 }),
         fc.array(interval, { maxLength: 8 }),
@@ -112,8 +112,8 @@ describe("a user's access", () => {
     range_end: fc.oneof(bound, fc.constant('' as ByteString), fc.constant('\0' as ByteString)),
   });
 
-  it('equals the union of its roles’ permissions for every key', { tags: 'slow' }, () => {
-    fc.assert(
+  it('equals the union of its roles’ permissions for every key', { tags: 'slow' }, async () => {
+    await fc.assert(
       fc.property(fc.array(fc.array(permission, { maxLength: 4 }), { maxLength: 3 }), (granted) => {
         const roles = new Map(granted.map((keyPermission, i) => [text(`r${i}`), keyPermission] as const));
         const access = accessOf(

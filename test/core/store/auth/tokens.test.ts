@@ -229,8 +229,8 @@ describe('JWT', () => {
 describe('base64', () => {
   const bytes = fc.uint8Array({ maxLength: 40 });
 
-  it('matches Node’s encoding and round-trips', () => {
-    fc.assert(
+  it('matches Node’s encoding and round-trips', async () => {
+    await fc.assert(
       fc.property(bytes, (content) => {
         const here = fromBytes(content);
         expect(encodeBase64(here)).toBe(Buffer.from(content).toString('base64'));

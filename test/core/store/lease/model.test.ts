@@ -72,7 +72,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe('leases under leader changes', () => {
-  it('never expire early, eventually expire, and are the same on all members', { tags: 'slow' }, () => {
+  it('never expire early, eventually expire, and are the same on all members', { tags: 'slow' }, async () => {
     const seen = { expired: 0, renewed: 0, renewedLate: 0, refused: 0, checkpoints: 0 };
     const options = fc.record({
       minTtl: fc.constant(2),
@@ -80,7 +80,7 @@ describe('leases under leader changes', () => {
       persistCheckpoints: fc.boolean(),
       checkpointIntervalMs: fc.constant(4000),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         options,
         fc.array(step, { minLength: 20, maxLength: 100, size: 'max' }),

@@ -18,8 +18,8 @@ function compare(a: Item, b: Item): number {
 }
 
 describe('time heap against a sorted list', () => {
-  it('gives the earliest first, equal times by id', { tags: 'slow' }, () => {
-    fc.assert(
+  it('gives the earliest first, equal times by id', { tags: 'slow' }, async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
         const heap = new TimeHeap();
         let items: Item[] = [];

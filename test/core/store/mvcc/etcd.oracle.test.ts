@@ -125,7 +125,7 @@ it.runIf(hasEtcd)(
       await etcd.call('etcdserverpb.Lease/LeaseGrant', grant);
       let compared = 0;
       let refused = 0;
-      for (const [position, one] of fc.sample(call, { numRuns: calls, seed }).entries()) {
+      for (const [position, one] of (await fc.sample(call, { numRuns: calls, seed })).entries()) {
         await run(etcd, store, one);
         if (position % 3 === 0) store.compactStep(4);
         const { currentRevision, compactRevision } = store;

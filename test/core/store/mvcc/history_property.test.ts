@@ -232,9 +232,9 @@ class Run {
 }
 
 describe('an MVCC store under random compactions, reopens and crashes', () => {
-  it('matches the model, or a prefix of it after a crash', { tags: 'slow' }, () => {
+  it('matches the model, or a prefix of it after a crash', { tags: 'slow' }, async () => {
     const seen: Seen = { lost: 0, resumed: 0, restored: 0, refused: 0, removed: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 70, size: 'max' }), fc.nat(), (steps, seed) => {
         const run = new Run(`history ${seed}`, seen);
         for (const one of steps) run.take(one);

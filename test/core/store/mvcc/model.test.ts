@@ -7,8 +7,8 @@ import { applyTo, type Change, Model, rangeCovers } from './model.ts';
 import { newStore } from './support.ts';
 
 describe('the MVCC store compared with a model', () => {
-  it('returns the same result for every range at every revision', { tags: 'slow' }, () => {
-    fc.assert(
+  it('returns the same result for every range at every revision', { tags: 'slow' }, async () => {
+    await fc.assert(
       fc.property(
         historyOfWrites,
         fc.array(rangeOfKeys, { minLength: 1, maxLength: 4 }),
@@ -36,8 +36,8 @@ describe('the MVCC store compared with a model', () => {
     );
   });
 
-  it('keeps a digest that equals one built from the live pairs', () => {
-    fc.assert(
+  it('keeps a digest that equals one built from the live pairs', async () => {
+    await fc.assert(
       fc.property(historyOfWrites, (txns) => {
         const store = newStore();
         const model = new Model();
@@ -50,7 +50,7 @@ describe('the MVCC store compared with a model', () => {
     );
   });
 
-  it('gives two histories different digests exactly if their live pairs differ', () => {
+  it('gives two histories different digests exactly if their live pairs differ', async () => {
     const run = (txns: readonly (readonly Change[])[]): { digest: number; live: string } => {
       const store = newStore();
       for (const changes of txns) applyTo(store, changes);
@@ -60,7 +60,7 @@ describe('the MVCC store compared with a model', () => {
         live: JSON.stringify(live.map((kv) => ({ ...kv, lease: Number(kv.lease) }))),
       };
     };
-    fc.assert(
+    await fc.assert(
       fc.property(historyOfWrites, historyOfWrites, (one, other) => {
         const first = run(one);
         const second = run(other);

@@ -16,16 +16,16 @@ describe('revision keys', () => {
     expect(hex(true)).toBe('00000001020304055f000000008000000174');
   });
 
-  it('round-trip', () => {
-    fc.assert(
+  it('round-trip', async () => {
+    await fc.assert(
       fc.property(revision, fc.boolean(), (wanted, tombstone) => {
         expect(decodeRevision(encodeRevision(wanted, tombstone))).toEqual({ revision: wanted, tombstone });
       }),
     );
   });
 
-  it('sort in byte order as revisions do', () => {
-    fc.assert(
+  it('sort in byte order as revisions do', async () => {
+    await fc.assert(
       fc.property(revision, revision, (a, b) => {
         const bytes = compareStrings(
           fromBytes(encodeRevision(a, false)),

@@ -107,7 +107,7 @@ describe.runIf(hasEtcd)('the v2 store compared with a real etcd', () => {
     const errors = '100 101 102 104 105 107 108';
     const actions = 'compareAndDelete compareAndSwap create delete get set update';
     const kinds = `${errors} ${actions}`.split(' ');
-    for (const [count, sampled] of fc.sample(operation, { numRuns: 7000 }).entries()) {
+    for (const [count, sampled] of (await fc.sample(operation, { numRuns: 7000 })).entries()) {
       // Some responses are rare, so 700 operations do not produce all of them in every seed.
       if (count >= 700 && kinds.every((kind) => codes.has(kind))) break;
       const input = withIndex(sampled, store);
@@ -129,7 +129,7 @@ describe.runIf(hasEtcd)('the v2 store compared with a real etcd', () => {
 
   it('finds the same events in the history', async () => {
     let found = 0;
-    for (const input of fc.sample(watching, { numRuns: 150 })) {
+    for (const input of await fc.sample(watching, { numRuns: 150 })) {
       const { path, recursive, waitIndex } = input;
       const ours = waitAt(store, input);
       if (ours === null) continue;
@@ -157,7 +157,7 @@ describe.runIf(hasEtcd)('the v2 store compared with a real etcd', () => {
         return { path, recursive, lines, watcher, ours: [] as string[] };
       }),
     );
-    for (const sampled of fc.sample(operation, { numRuns: 300 })) {
+    for (const sampled of await fc.sample(operation, { numRuns: 300 })) {
       const input = withIndex(sampled, store);
       const { path, form } = urlOf(input);
       ourResponse(store, input, await requestV2Api(etcd, input.method, path, form));

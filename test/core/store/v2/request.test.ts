@@ -60,8 +60,8 @@ describe('v2 requests in the log', () => {
     expect(decodeV2Request(flags)).toEqual({ ...put, prevExist: false, refresh: true });
   });
 
-  it('round-trip with any field values', () => {
-    fc.assert(
+  it('round-trip with any field values', async () => {
+    await fc.assert(
       fc.property(request, (one) => {
         const data = encodeV2Request(one);
         expect(decodeV2Request(data)).toEqual(one);

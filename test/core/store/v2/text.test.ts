@@ -17,8 +17,8 @@ import { cleanPath, isHiddenBelow } from '../../../../core/store/v2/tree.ts';
 import { bytes, text } from './support.ts';
 
 describe('v2 timestamps', () => {
-  it('round-trip for any int64 of nanoseconds', () => {
-    fc.assert(
+  it('round-trip for any int64 of nanoseconds', async () => {
+    await fc.assert(
       fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), (ns) => {
         const printed = formatTime(ns);
         expect(parseTime(printed)).toBe(ns);
@@ -59,9 +59,9 @@ describe('v2 timestamps', () => {
 });
 
 describe('paths of the v2 store', () => {
-  it('are cleaned as absolute paths are', () => {
+  it('are cleaned as absolute paths are', async () => {
     const piece = fc.constantFrom('', '.', '..', 'a', 'b', '...', '_h');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece), (pieces) => {
         const path = pieces.join('/');
         const expected = posix.resolve('/', `/${path}`);
@@ -85,8 +85,8 @@ const codePoint = fc
   .filter((point) => point < 0xd800 || point > 0xdfff);
 
 describe('v2 strings', () => {
-  it('are JSON with Go’s extra escapes', () => {
-    fc.assert(
+  it('are JSON with Go’s extra escapes', async () => {
+    await fc.assert(
       fc.property(fc.array(codePoint), (points) => {
         const value = String.fromCodePoint(...points);
         const json = text(jsonString(bytes(value)) as ByteString);

@@ -203,8 +203,8 @@ function saved(store: V2Store): string {
 describe('properties of the v2 store', () => {
   const many = fc.array(operation, { maxLength: 60, size: 'max' });
 
-  it('a live watch and the history report the same events', { tags: 'slow' }, () => {
-    fc.assert(
+  it('a live watch and the history report the same events', { tags: 'slow' }, async () => {
+    await fc.assert(
       fc.property(many, (operations) => {
         const store = new V2Store();
         const watcher = store.watch(keysNamespace, { recursive: true, stream: true, sinceIndex: 0 });
@@ -228,21 +228,25 @@ describe('properties of the v2 store', () => {
     );
   });
 
-  it('the same requests produce the same bytes in a store and its restored copy', { tags: 'slow' }, () => {
-    fc.assert(
-      fc.property(many, many, (before, after) => {
-        const store = new V2Store();
-        applyAll(store, before);
-        const bytesBefore = saved(store);
-        const recovered = new V2Store();
-        recovered.recovery(toBytes(bytesBefore as ByteString));
-        expect(saved(recovered)).toBe(bytesBefore);
+  it(
+    'the same requests produce the same bytes in a store and its restored copy',
+    { tags: 'slow' },
+    async () => {
+      await fc.assert(
+        fc.property(many, many, (before, after) => {
+          const store = new V2Store();
+          applyAll(store, before);
+          const bytesBefore = saved(store);
+          const recovered = new V2Store();
+          recovered.recovery(toBytes(bytesBefore as ByteString));
+          expect(saved(recovered)).toBe(bytesBefore);
 
-        applyAll(store, after);
-        applyAll(recovered, after);
-        expect(saved(recovered)).toBe(saved(store));
-      }),
-      { numRuns: 40 },
-    );
-  });
+          applyAll(store, after);
+          applyAll(recovered, after);
+          expect(saved(recovered)).toBe(saved(store));
+        }),
+        { numRuns: 40 },
+      );
+    },
+  );
 });

@@ -247,9 +247,9 @@ describe('watchers compared with the full history', () => {
   it(
     'each watcher gets exactly its matching events, under slow clients, compactions and snapshots',
     { tags: 'slow' },
-    () => {
+    async () => {
       const seen = { events: 0, compacted: 0, victims: 0, progress: 0 };
-      fc.assert(
+      await fc.assert(
         fc.property(
           limits,
           fc.array(step, { minLength: 20, maxLength: 80, size: 'max' }),

@@ -17,35 +17,39 @@ function name(low: string, high: string | null): string {
 }
 
 describe('range tree against a list', () => {
-  it('finds the ranges that cover a key, in order, whatever was added and removed', { tags: 'slow' }, () => {
-    fc.assert(
-      fc.property(steps, (list) => {
-        const tree = new RangeTree<string>();
-        const present = new Map<string, { readonly low: ByteString; readonly high: ByteString | null }>();
-        for (const { range: one, keep } of list) {
-          const id = name(one.low, one.high);
-          expect(tree.get(one.low, one.high)).toBe(present.has(id) ? id : undefined);
-          if (!keep) {
-            present.delete(id);
-            tree.delete(one.low, one.high);
-          } else if (!present.has(id)) {
-            present.set(id, one);
-            tree.add(one.low, one.high, id);
+  it(
+    'finds the ranges that cover a key, in order, whatever was added and removed',
+    { tags: 'slow' },
+    async () => {
+      await fc.assert(
+        fc.property(steps, (list) => {
+          const tree = new RangeTree<string>();
+          const present = new Map<string, { readonly low: ByteString; readonly high: ByteString | null }>();
+          for (const { range: one, keep } of list) {
+            const id = name(one.low, one.high);
+            expect(tree.get(one.low, one.high)).toBe(present.has(id) ? id : undefined);
+            if (!keep) {
+              present.delete(id);
+              tree.delete(one.low, one.high);
+            } else if (!present.has(id)) {
+              present.set(id, one);
+              tree.add(one.low, one.high, id);
+            }
+            for (const wanted of letters) {
+              const found: string[] = [];
+              tree.visit(wanted as ByteString, (value) => found.push(value));
+              const covering = [...present.values()]
+                .filter(({ low, high }) => low <= wanted && (high === null || wanted < high))
+                .toSorted((a, b) => (a.low === b.low ? compareEnds(a.high, b.high) : a.low < b.low ? -1 : 1))
+                .map(({ low, high }) => name(low, high));
+              expect(found).toEqual(covering);
+            }
           }
-          for (const wanted of letters) {
-            const found: string[] = [];
-            tree.visit(wanted as ByteString, (value) => found.push(value));
-            const covering = [...present.values()]
-              .filter(({ low, high }) => low <= wanted && (high === null || wanted < high))
-              .toSorted((a, b) => (a.low === b.low ? compareEnds(a.high, b.high) : a.low < b.low ? -1 : 1))
-              .map(({ low, high }) => name(low, high));
-            expect(found).toEqual(covering);
-          }
-        }
-      }),
-      { numRuns: runs(12, 60) },
-    );
-  });
+        }),
+        { numRuns: runs(12, 60) },
+      );
+    },
+  );
 
   it('stays shallow when ranges come in order', () => {
     const tree = new RangeTree<number>();

@@ -86,10 +86,10 @@ function mangled(text: string, pick: (count: number) => number): string {
 }
 
 describe('a mangled history', () => {
-  it('is checked, or rejected with a message that names the line', () => {
+  it('is checked, or rejected with a message that names the line', async () => {
     let refused = 0;
     const numRuns = runs(400, 40_000);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(texts.length - 1), fc.integer({ min: 1, max: 1_000_000 }), (which, seed) => {
         const text = mangled(texts[which] as string, drawFrom(seed));
         try {
@@ -111,7 +111,7 @@ describe('a mangled history', () => {
     expect(refused).toBeGreaterThan(numRuns / 10);
   });
 
-  it('of a robustness report is read, or rejected with a message that names the line', () => {
+  it('of a robustness report is read, or rejected with a message that names the line', async () => {
     const reports: readonly (readonly [(text: string) => unknown, string])[] = [
       [
         parseRobustnessOperations,
@@ -156,7 +156,7 @@ describe('a mangled history', () => {
         ]),
       ],
     ];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(1), fc.integer({ min: 1, max: 1_000_000 }), (which, seed) => {
         const [read, text] = reports[which] as (typeof reports)[number];
         try {

@@ -117,9 +117,9 @@ function expectTrue(history: readonly KvOperation[], { key, contradiction, culpr
 }
 
 describe('small histories of any kind', () => {
-  it('get the verdict of the definition from both searches', { tags: 'slow' }, () => {
+  it('get the verdict of the definition from both searches', { tags: 'slow' }, async () => {
     const seen = { linearizable: 0, violation: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(smallHistory, (history) => {
         const wanted = hasOrder(history) ? 'linearizable' : 'violation';
         seen[wanted]++;

@@ -54,9 +54,9 @@ describe('histories generated from a real order', () => {
     expect(checkLinearizability(mutated, budget).verdict).toBe('violation');
   });
 
-  it.each(Object.entries(anomalies))('are rejected with one %s', (name, inject) => {
+  it.each(Object.entries(anomalies))('are rejected with one %s', async (name, inject) => {
     let injected = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 1_000_000 }), (seed) => {
         const draw = drawFrom(seed);
         const mutated = inject(realHistory({ ...shapeOf(seed), revisions: false }, draw), draw);

@@ -40,9 +40,9 @@ describe('the timeline', () => {
     expect([ranks, returnRank[0]]).toEqual([1, 1]);
   });
 
-  it('is the same whichever way it was sorted', () => {
+  it('is the same whichever way it was sorted', async () => {
     const instant = fc.tuple(fc.nat(50), fc.nat(5));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(instant, instant), { maxLength: 300 }), (times) => {
         const operations = times.map(([call, [ns, sequence]]) =>
           operation(call, [call[0] + ns, 10 + sequence]),

@@ -31,10 +31,10 @@ function hasOrder(left: readonly (readonly Step[])[], held: ReadonlyMap<string, 
 it(
   'the sequential consistency check agrees with the definition across all registers',
   { tags: 'slow' },
-  () => {
+  async () => {
     const seen = { true: 0, false: 0 };
     const numRuns = runs(500, 30_000);
-    fc.assert(
+    await fc.assert(
       fc.property(processes, (all) => {
         const history = all.flatMap((steps, process): ObjectOperation[] =>
           steps.map(([name, isWrite, value], at) => {

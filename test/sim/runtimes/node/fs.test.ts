@@ -60,9 +60,9 @@ function expectSameAsRealNode(calls: readonly unknown[]): void {
 it.runIf(process.platform === 'linux')(
   'random calls give the results and errors of the real Node',
   { tags: 'slow' },
-  () => {
+  async () => {
     const calls = fc.array(fsCall, { minLength: 1, maxLength: 300, size: 'max' });
-    fc.assert(fc.property(calls, expectSameAsRealNode), { numRuns: runs(2, 8), endOnFailure: true });
+    await fc.assert(fc.property(calls, expectSameAsRealNode), { numRuns: runs(2, 8), endOnFailure: true });
   },
 );
 

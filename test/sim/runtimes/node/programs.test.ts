@@ -246,7 +246,7 @@ it.each([
   ['process/fully-simulated', `require('net').connect(1, 'a').on('error', () => {})`],
   ['scenario/check', `console.log('paid', { id: 1 })`],
   ['process/no-failure', 'null.x'],
-])('only "%s" is violated, whenever its bug occurs', (name, bug) => {
+])('only "%s" is violated, whenever its bug occurs', async (name, bug) => {
   const property = fc.property(fc.nat(29_000), fc.nat(), (atMs, seed) => {
     const files = { 'a.js': `console.log('paid', { id: 1 }); setTimeout(() => ${bug}, ${atMs})` };
     const { info } = simulated(
@@ -259,7 +259,7 @@ it.each([
     );
     expect(info.verdict.violations.map(({ id }) => id)).toEqual([name]);
   });
-  fc.assert(property, { numRuns: 5 });
+  await fc.assert(property, { numRuns: 5 });
 });
 
 it('a writer waits while the reader does not read', () => {

@@ -18,8 +18,8 @@ function firstOf<Item>(keep: (rest: readonly Item[]) => readonly Item[] | null):
 }
 
 describe('removing chunks', () => {
-  it('leaves exactly what is needed, when that is a set of items', () => {
-    fc.assert(
+  it('leaves exactly what is needed, when that is a set of items', async () => {
+    await fc.assert(
       fc.property(sortedSet, fc.uniqueArray(fc.nat(60), { maxLength: 6 }), (items, wanted) => {
         const needed = items.filter((item) => wanted.includes(item));
         const remaining = removeChunks(
@@ -67,8 +67,8 @@ it('removes a pair whose items cannot be removed singly', () => {
   expect(removePairs(['crash', 'keep', 'restart'], balanced)).toEqual(['keep']);
 });
 
-it('bisect finds the smallest value that holds', () => {
-  fc.assert(
+it('bisect finds the smallest value that holds', async () => {
+  await fc.assert(
     fc.property(fc.nat(1000), fc.nat(1000), (a, b) => {
       const [least, high] = [Math.min(a, b), Math.max(a, b)];
       expect(bisect(0, high, (value) => value >= least)).toBe(least);

@@ -89,9 +89,9 @@ describe('a tally', () => {
     expect(counted.groups.map(({ runs }) => runs.map(({ seed }) => seed))).toEqual([['1', '12'], ['3']]);
   });
 
-  it('does not depend on the order in which the results came', () => {
+  it('does not depend on the order in which the results came', async () => {
     const expected = tally(results);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.shuffledSubarray(results, { minLength: results.length }), (shuffled) => {
         expect(tally(shuffled)).toEqual(expected);
       }),

@@ -60,8 +60,8 @@ const mutants: Readonly<Record<string, (number: number, by: number) => Field>> =
 };
 
 describe('the convergence check', () => {
-  it.each(Object.keys(mutants))('reports a difference: %s', (expected) => {
-    fc.assert(
+  it.each(Object.keys(mutants))('reports a difference: %s', async (expected) => {
+    await fc.assert(
       fc.property(fc.constantFrom(1, 2, 3), fc.integer({ min: 1, max: 1000 }), (number, by) => {
         expect(difference()).toBeNull();
         const [object, name, value] = mutants[expected]?.(number, by) ?? [{}, '', null];

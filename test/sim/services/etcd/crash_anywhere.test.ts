@@ -7,8 +7,8 @@ import { nsPerSecond } from '../../../../core/limits.ts';
 import { SnapshotMaker } from '../../../../core/server/snapshots.ts';
 
 describe('killing every member at any event', () => {
-  it('and restarting loses no acknowledged write, as long as fsync is honest', { tags: 'slow' }, () => {
-    fc.assert(
+  it('and restarting loses no acknowledged write, as long as fsync is honest', { tags: 'slow' }, async () => {
+    await fc.assert(
       fc.property(crashPlans, (plan) => {
         expect(crashEveryMemberAt(plan)).toEqual([]);
       }),

@@ -2,7 +2,6 @@
 import { expect } from 'vitest';
 import { firstIndex, lastIndex } from '../../../../core/raft/log.ts';
 import { entryRequests } from '../../../../core/server/apply.ts';
-import { groupBy } from '../../../../sim/base/group_by.ts';
 import { openRun, type RunRequest, runScenario } from '../../../../sim/run/run.ts';
 import type { MemberProcess } from '../../../../sim/services/etcd/builtin/member/process.ts';
 import { trialBoot } from '../../../../sim/services/etcd/builtin/member/trial_boot.ts';
@@ -80,7 +79,7 @@ export function expectRealFacts(request: RunRequest): { facts: TraceFacts; paths
   const paths = new Map(
     eventsOfKind(trace, 'invoke').map((event) => [trace.arg(event, 0), facts.pathOf(trace.arg(event, 0))]),
   );
-  const steps = groupBy(
+  const steps = Map.groupBy(
     [...paths.values()].flatMap((path) => path.steps),
     ({ event }) => event,
   );

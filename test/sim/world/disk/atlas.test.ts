@@ -77,10 +77,10 @@ describe('the fault atlas', () => {
   it(
     'never allows the loss of an acknowledged entry, for all quorums of small clusters',
     { tags: 'slow' },
-    () => {
+    async () => {
       const kinds = Object.keys(failureModeOfDamage) as DamageKind[];
       const fault = fc.tuple(fc.constantFrom(...kinds), fc.integer({ min: 1, max: 6 }));
-      fc.assert(
+      await fc.assert(
         fc.property(fc.integer({ min: 1, max: 6 }), fc.array(fault, { maxLength: 12 }), (count, faults) => {
           const atlas = new Atlas(voters(count));
           for (const [kind, member] of faults) if (member <= count) draw(atlas, kind, [member]);

@@ -81,8 +81,8 @@ class Model {
 it(
   'a crash leaves only data written since the last sync, and mode keep leaves all of it',
   { tags: 'slow' },
-  () => {
-    fc.assert(
+  async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30, size: 'max' }), fc.nat(), (steps, seed) => {
         const bench = new DiskBench(`disk ${seed}`);
         const model = new Model();

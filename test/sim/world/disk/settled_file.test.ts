@@ -42,9 +42,9 @@ function fingerprint(file: VirtualFile): readonly number[] {
   return [file.size, file.platterSize, crc32c(0, file.read(0, 512 * sectors)), ...platter];
 }
 
-it('settling a file and writing lazily do not change its observable state', { tags: 'slow' }, () => {
+it('settling a file and writing lazily do not change its observable state', { tags: 'slow' }, async () => {
   const step = fc.tuple(fc.nat(11), fc.nat(9000), fc.nat(1500), fc.boolean());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
       const [plain, settled] = [new VirtualFile(), new VirtualFile()];
       for (const [at, each] of steps.entries()) {

@@ -332,14 +332,17 @@ describe('the observed events of a cluster', () => {
       expect([...broken(validEvents(seed))], `seed ${seed}`).toEqual([]);
   });
 
-  it.each(Object.keys(mutants) as (keyof typeof mutants)[])('is rejected after one mutation: %s', (name) => {
-    fc.assert(
-      fc.property(fc.integer({ min: 1, max: 1_000_000 }), fc.nat(), (seed, pick) => {
-        expect([...broken(mutants[name](validEvents(seed), pick))]).toContain(name);
-      }),
-      { numRuns },
-    );
-  });
+  it.each(Object.keys(mutants) as (keyof typeof mutants)[])(
+    'is rejected after one mutation: %s',
+    async (name) => {
+      await fc.assert(
+        fc.property(fc.integer({ min: 1, max: 1_000_000 }), fc.nat(), (seed, pick) => {
+          expect([...broken(mutants[name](validEvents(seed), pick))]).toContain(name);
+        }),
+        { numRuns },
+      );
+    },
+  );
 });
 
 describe('properties that need a running cluster', () => {

@@ -103,8 +103,8 @@ const check = (operations: readonly EtcdOperation[]): string[] =>
 describe('a lease under changing leaders', () => {
   const seeds = fc.integer({ min: 1, max: 1_000_000 });
 
-  it('may exist until its leader revokes it, however late', { tags: 'slow' }, () => {
-    fc.assert(
+  it('may exist until its leader revokes it, however late', { tags: 'slow' }, async () => {
+    await fc.assert(
       fc.property(seeds, (seed) => {
         const history = leaseHistory(seed);
         const lastMs = Math.min(history.goneMs - 1, history.reign.untilMs);
@@ -115,9 +115,9 @@ describe('a lease under changing leaders', () => {
     );
   });
 
-  it('is a violation if it still exists after a leader had enough time to revoke it', () => {
+  it('is a violation if it still exists after a leader had enough time to revoke it', async () => {
     let injected = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(seeds, (seed) => {
         const history = leaseHistory(seed);
         const { goneMs, reign } = history;

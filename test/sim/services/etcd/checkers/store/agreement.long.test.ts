@@ -52,7 +52,7 @@ describe('histories generated from a real order', () => {
     }
   });
 
-  it.each(Object.keys(storeAnomalies))('are rejected with one injected anomaly: %s', (name) => {
+  it.each(Object.keys(storeAnomalies))('are rejected with one injected anomaly: %s', async (name) => {
     const tries = runs(3, 100);
     let injected = 0;
     const property = fc.property(
@@ -70,7 +70,7 @@ describe('histories generated from a real order', () => {
         expect(violation?.contradiction.length).toBeGreaterThan(0);
       },
     );
-    fc.assert(property, { numRuns: tries });
+    await fc.assert(property, { numRuns: tries });
     expect(injected).toBeGreaterThan(tries / 4);
   });
 });

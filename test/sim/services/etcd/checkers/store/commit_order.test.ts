@@ -53,7 +53,7 @@ describe('a right or wrong commit order', { tags: 'slow' }, () => {
   const seeds = fc.noBias(fc.integer({ min: 1, max: 2 ** 30 }));
   const numRuns = runs(150, 10_000);
 
-  it('gives the verdict of a brute-force search', () => {
+  it('gives the verdict of a brute-force search', async () => {
     const seen = { linearizable: 0, violation: 0, reordered: 0 };
     const property = fc.property(seeds, (seed) => {
       const draw = drawFrom(seed);
@@ -72,11 +72,11 @@ describe('a right or wrong commit order', { tags: 'slow' }, () => {
       seen[expected]++;
       if (new Set(orders).size > 1) seen.reordered++;
     });
-    fc.assert(property, { numRuns });
+    await fc.assert(property, { numRuns });
     for (const count of Object.values(seen)) expect(count).toBeGreaterThan(numRuns / 50);
   });
 
-  it('gives the same verdict on a watch, which may have lost an event', () => {
+  it('gives the same verdict on a watch, which may have lost an event', async () => {
     let violated = 0;
     const property = fc.property(seeds, fc.boolean(), (seed, isLossy) => {
       const draw = drawFrom(seed);
@@ -99,7 +99,7 @@ describe('a right or wrong commit order', { tags: 'slow' }, () => {
       for (const log of logsOf(store.log, operations, draw)) expect(passes(log)).toBe(expected);
       if (!expected) violated++;
     });
-    fc.assert(property, { numRuns: numRuns / 2 });
+    await fc.assert(property, { numRuns: numRuns / 2 });
     expect(violated).toBeGreaterThan(numRuns / 50);
   });
 });

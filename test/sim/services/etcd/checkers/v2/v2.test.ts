@@ -94,8 +94,8 @@ const mutations: readonly (readonly [
 ];
 
 describe('histories of the v2 store', () => {
-  it('of a real store are accepted', () => {
-    fc.assert(
+  it('of a real store are accepted', async () => {
+    await fc.assert(
       fc.property(seeds, (seed) => {
         const { violations, verdict } = checkV2(
           realV2History(seed, 60, { unknownPer100: 5, living: true }),
@@ -115,9 +115,9 @@ describe('histories of the v2 store', () => {
   });
 
   for (const [what, mutation] of mutations) {
-    it(`are rejected where ${what}`, { tags: 'slow' }, () => {
+    it(`are rejected where ${what}`, { tags: 'slow' }, async () => {
       let injected = 0;
-      fc.assert(
+      await fc.assert(
         fc.property(seeds, fc.nat(), (seed, pick) => {
           // Not every mutation applies to every history.
           let history: readonly V2Operation[] | null = null;
@@ -134,8 +134,8 @@ describe('histories of the v2 store', () => {
     });
   }
 
-  it('are rejected if a response precedes the write that it shows', () => {
-    fc.assert(
+  it('are rejected if a response precedes the write that it shows', async () => {
+    await fc.assert(
       fc.property(seeds, (seed) => {
         const history = realV2History(seed, 30);
         const writer = history.find(

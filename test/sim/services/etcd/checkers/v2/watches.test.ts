@@ -19,9 +19,9 @@ function check({ operations, watches, settled = 0 }: V2History & { readonly sett
 }
 
 describe('watches of the v2 API', () => {
-  it('of a real store are accepted, whichever responses were lost', () => {
+  it('of a real store are accepted, whichever responses were lost', async () => {
     let events = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(seeds, (seed) => {
         const real = realV2Watches(seed, 60, { unknownPer100: 10 });
         for (const watch of real.watches) events += watch.events.length;

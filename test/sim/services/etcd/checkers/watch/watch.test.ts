@@ -66,8 +66,8 @@ describe('watches', () => {
     expect(events).toBeGreaterThan(numRuns * 10);
   });
 
-  it.each(Object.keys(mutants))('are rejected where %s', (name) => {
-    fc.assert(
+  it.each(Object.keys(mutants))('are rejected where %s', async (name) => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 10_000 }), fc.nat(1000), (seed, pick) => {
         const history = watchedHistory(seed, 120, 3);
         const watches = changed(history, (responses, received) => {
