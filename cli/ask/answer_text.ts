@@ -1,7 +1,6 @@
 /** Formats logs, calls and answers for the terminal. */
 import { printable } from '../../core/base/bytes.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import { groupBy } from '../../sim/base/group_by.ts';
 import { alignColumns, plural } from '../../sim/report/format.ts';
 import type { ListedCall } from '../../sim/trace/queries/listings.ts';
 import type { Answer, FileAnswer, Goroutine, Hit, Position } from '../../sim/trace/queries/question.ts';
@@ -103,7 +102,7 @@ function hitLines(hits: readonly Hit[]): string[] {
 
 /** Goroutines that differ only in their ids are printed once. */
 function goroutineLines(goroutines: readonly Goroutine[]): string[] {
-  const groups = groupBy(goroutines, (each) => JSON.stringify({ ...each, id: 0 }));
+  const groups = Map.groupBy(goroutines, (each) => JSON.stringify({ ...each, id: 0 }));
   return [...groups.values()].flatMap((group) => {
     const [{ machine, id, state, stack, createdAt }] = group;
     return [

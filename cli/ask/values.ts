@@ -6,7 +6,6 @@ import { existsSync, realpathSync } from 'node:fs';
 import { basename, isAbsolute, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Script } from 'node:vm';
-import { getOrInsert } from '../../core/base/maps.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import { nearName } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
@@ -102,7 +101,7 @@ class LineHits implements HitCollector {
     for (const { path, hasBreakpoint } of sources) {
       this.loaded.add(path);
       if (!namesPath(this.question.file, path)) continue;
-      getOrInsert(this.candidates, path, emptyCandidate).hasCode ||= hasBreakpoint;
+      this.candidates.getOrInsertComputed(path, emptyCandidate).hasCode ||= hasBreakpoint;
     }
   }
 

@@ -125,17 +125,6 @@ export async function exportTest(name: string | undefined, flags: ExportTestFlag
     print(
       'The failure no longer occurs, so the test could not be checked. To check it, undo the fix and run it.',
     );
-  const { file: imported } = parseTestPath(failure.address ?? '');
-  const needsTypes = [path, imported].some((each) => /\.[cm]?ts$/.test(each));
-  if (
-    needsTypes &&
-    !namesTestFile(imported) &&
-    !usesVitest(path) &&
-    !Reflect.get(process.features, 'typescript')
-  )
-    print(
-      'This Node cannot run TypeScript tests. Use Node 22.18 or later, or install vitest and export again.',
-    );
   return failingSeed === undefined && recurs ? exitCodes.failed : exitCodes.passed;
 }
 

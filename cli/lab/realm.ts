@@ -149,13 +149,13 @@ export function useSourcesOf(code: string): void {
   // The bundle ends with its source map as a data URL.
   const json = Buffer.from(code.slice(code.lastIndexOf(',') + 1), 'base64').toString();
   const payload = JSON.parse(json) as SourceMapPayload;
-  const sources = payload.sources.map((source) => source.slice(source.indexOf(':') + 1));
+  const sources = payload.sources.map((source) => source?.slice(source.indexOf(':') + 1) ?? null);
   const map = new SourceMap({ ...payload, sources });
   setSourceFiles(
     (path, line, column) => {
       const origin: Partial<SourceOrigin> = path === bundleName ? map.findOrigin(line, column) : {};
       return { file: origin.fileName ?? path, line: origin.lineNumber ?? line };
     },
-    ({ file }) => payload.sourcesContent[sources.indexOf(file)],
+    ({ file }) => payload.sourcesContent[sources.indexOf(file)] ?? undefined,
   );
 }

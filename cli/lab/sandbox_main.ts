@@ -3,7 +3,6 @@
  * returns to the event loop, where Node would handle a solution's rejected promises.
  */
 import { readSync, writeFileSync } from 'node:fs';
-import { tuneOptimizer } from '../../core/host/optimizer.ts';
 import { labStage } from '../../scenarios/lab/api.ts';
 import { membersOfSeed } from '../../scenarios/lab/stages.ts';
 import { verbatim } from '../../sim/base/message.ts';
@@ -62,7 +61,6 @@ function runSeed(seed: string): RunOutcome {
   }
 }
 
-tuneOptimizer();
 const input = readLines();
 const setup = JSON.parse(input.next().value as string) as SandboxSetup;
 const program = isolatedProgram({ ...setup, onEnter: sendHeartbeat });

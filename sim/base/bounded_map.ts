@@ -12,4 +12,14 @@ export class BoundedMap<Key, Value> extends Map<Key, Value> {
       for (const old of [...this.keys()].slice(0, Math.ceil(this.size / 2))) this.delete(old);
     return super.set(key, value);
   }
+
+  // Map's own versions of these two do not call `set`.
+  override getOrInsert(key: Key, value: Value): Value {
+    return this.getOrInsertComputed(key, () => value);
+  }
+
+  override getOrInsertComputed(key: Key, create: (key: Key) => Value): Value {
+    if (!this.has(key)) this.set(key, create(key));
+    return this.get(key) as Value;
+  }
 }

@@ -1,5 +1,4 @@
 import type { LooselyBranded } from '../../core/base/ids.ts';
-import { groupBy } from './group_by.ts';
 
 /**
  * The number of a lane. Lane 0 is the simulation, the machines follow from 1, and then the clients. It is
@@ -40,7 +39,12 @@ export function endpointsInZone(lanes: readonly Lane[], name: unknown): LaneId[]
 
 /** Lists each zone with its machines and clients: `east (n1 c1), west (n2)`. It is empty without zones. */
 export function formatZones(lanes: readonly Lane[]): string {
-  const zones = [...groupBy(lanes, ({ zone }) => zone ?? null)];
+  const zones = [
+    ...Map.groupBy(
+      lanes.filter(({ zone }) => zone !== undefined),
+      ({ zone }) => zone,
+    ),
+  ];
   return zones.map(([zone, own]) => `${zone} (${own.map(({ name }) => name).join(' ')})`).join(', ');
 }
 

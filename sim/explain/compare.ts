@@ -9,7 +9,6 @@
  * whether its leg was delivered, delayed or lost. The evidence is the actions that the violation rests on.
  * `endNs` is the time of the violation. In either run, a response that is held up past it counts as missing.
  */
-import { groupBy } from '../base/group_by.ts';
 import type { LaneId } from '../base/lane.ts';
 import { type MessageField, msg, type StructuredMessage } from '../base/message.ts';
 import type { AlignedRow } from '../trace/explanation.ts';
@@ -43,7 +42,7 @@ function behaviourOf(run: RunActions): Map<LaneId, Action[]> {
   const own = run.all
     .filter(({ lane, kind }) => !run.internalLanes.has(lane) && kind !== 'service')
     .filter((action) => !isRoutineSetup(action) && !isProcessChange(action, 'dataLoss'));
-  return groupBy(own, ({ lane }) => lane);
+  return Map.groupBy(own, ({ lane }) => lane);
 }
 
 /**

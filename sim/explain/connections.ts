@@ -1,6 +1,5 @@
 /** The life of each TCP connection up to a snapshot: who opened it, what it carried and how it ended. */
 import { nsPerMs } from '../../core/limits.ts';
-import { groupBy } from '../base/group_by.ts';
 import type { LaneId } from '../base/lane.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { RecordedSocket } from '../run/world/recorder.ts';
@@ -51,7 +50,7 @@ export function connectionsOf(
   const openSockets = processes.flatMap(({ sockets }) => sockets);
   const statesAtSnapshot = new Map(openSockets.map((state) => [keyOf(state), state]));
   const messages = all.filter((each): each is MessageAction => each.kind === 'message' && each.order < order);
-  const byStream = groupBy(messages, ({ stream }) => stream);
+  const byStream = Map.groupBy(messages, ({ stream }) => stream);
   const isProbe = ({ local, remote }: SocketState): boolean =>
     recorder.probes.has(local) || recorder.probes.has(remote);
   const sockets = recorder.sockets.filter((each) => each.order < order && !isProbe(each.inspect()));

@@ -2,7 +2,6 @@
  * Finds the steps of a crash that are no actions of the program: the connection that had just ended, and the
  * call whose promise was rejected. The runtime's own report of the crash is in the violation.
  */
-import { groupBy } from '../base/group_by.ts';
 import { msg } from '../base/message.ts';
 import { noFailure } from '../run/machines/process.ts';
 import type { Violation } from '../trace/violation.ts';
@@ -33,7 +32,7 @@ export function lastWarnings({ all, capture: { trace } }: RunActions, crash: Omi
   const starts = before.filter((action) => isProcessChange(action, 'start', 'restart'));
   const previousStartOrder = starts.at(-2)?.order ?? 0;
   const lines = before.filter((action) => action.order > previousStartOrder && isWarning(trace, action));
-  return [...groupBy(lines, shapeOf).values()].map(([first]) => first).slice(-warningsMax);
+  return [...Map.groupBy(lines, shapeOf).values()].map(([first]) => first).slice(-warningsMax);
 }
 
 /** Returns the row of the last connection that failed, or that the other side closed, just before a crash. */

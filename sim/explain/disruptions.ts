@@ -1,5 +1,4 @@
 /** Chooses the actions that show what a fault has done: a call and its retry, or the work that was lost. */
-import { groupBy } from '../base/group_by.ts';
 import { type Action, byOrder, contentOf, identityOf, isDisrupted, outcomeOf, shapeOf } from './action.ts';
 import { lastOfEach, sortByPreference } from './lists.ts';
 
@@ -44,7 +43,7 @@ export function lossesOfUsedFiles(
     ...shown.map((each) => ({ order: each.order, text: `${contentOf(each)} ${outcomeOf(each)}` })),
     { order: Infinity, text: violationText },
   ].map(({ order, text }) => ({ order, names: new Set(text.match(/[\w@+-]+(?:\.[\w@+-]+)*/g)) }));
-  const byFile = groupBy(losses, ({ lane, change }) => `${lane} ${change.path}`);
+  const byFile = Map.groupBy(losses, ({ lane, change }) => `${lane} ${change.path}`);
   const used = [...byFile.values()].flatMap((ofFile) => {
     const name = ofFile[0].change.path.replace(/.*\/\.?/, '');
     const useOrder = Math.max(-1, ...uses.filter(({ names }) => names.has(name)).map(({ order }) => order));

@@ -5,7 +5,6 @@
  *     UPDATE accounts SET balance = 0, …       UPDATE accounts SET balance = 0, … WHERE id = 1
  *     UPDATE accounts SET balance = 0, …   =>  UPDATE accounts SET balance = 0, … WHERE id = 2
  */
-import { groupBy } from '../base/group_by.ts';
 import { redactText } from '../trace/redaction/redact.ts';
 import { abridge, type Action, ellipsis, type Leg } from './action.ts';
 
@@ -61,7 +60,7 @@ function abridgeAround(words: readonly string[], index: number): string {
 export function distinctSummaries(shown: readonly (Action | Leg)[]): Map<Action | Leg, string> {
   const summaries = new Map<Action | Leg, string>();
   const truncated = shown.map(truncationOf).filter((each) => each !== undefined);
-  for (const alike of groupBy(truncated, ({ summary }) => summary).values()) {
+  for (const alike of Map.groupBy(truncated, ({ summary }) => summary).values()) {
     const fullTexts = alike.map(({ fullText }) => fullText);
     const areTrulyEqual = new Set(fullTexts).size === 1;
     if (areTrulyEqual) continue;

@@ -5,7 +5,6 @@
  */
 import { toText } from '../../core/base/bytes.ts';
 import { parentOf } from '../../core/ports.ts';
-import { groupBy } from '../base/group_by.ts';
 import type { LaneId } from '../base/lane.ts';
 import { argument, diskErrorNames, Kind } from '../trace/kinds.ts';
 import type { CrashOutcome, Loss } from '../world/disk/power_loss.ts';
@@ -149,7 +148,7 @@ class DiskActions {
    * write. A name loses its last changes, so the search for them goes backwards.
    */
   private undoneBy({ losses }: CrashOutcome): [FileAction, Loss | undefined][] {
-    const unclaimed = groupBy(losses, ({ kind, path }) => `${kind} ${path}`);
+    const unclaimed = Map.groupBy(losses, ({ kind, path }) => `${kind} ${path}`);
     const undone: [FileAction, Loss | undefined][] = [];
     const laterPaths = new Set<string>();
     for (const { action, syncPath } of this.unsynced.toReversed()) {

@@ -6,7 +6,6 @@
  *
  * A line or a call that no longer occurs, such as `paid`, shows that the program still worked.
  */
-import { groupBy } from '../base/group_by.ts';
 import { argument, Kind, logLevelNames } from '../trace/kinds.ts';
 import { withoutColours } from '../trace/log_formats.ts';
 import type { Trace } from '../trace/trace.ts';
@@ -76,7 +75,10 @@ export function findLastingError(run: RunActions, actions: readonly Action[], re
   const since = errors.filter(({ atNs }) => atNs >= workedNs);
   const exits = since.filter(({ kind }) => kind === 'process');
   const logged = since.filter(({ kind }) => kind === 'log');
-  const series = groupBy([...exits, ...logged], (each) => each.kind + withoutNumbers(errorText(run, each)));
+  const series = Map.groupBy(
+    [...exits, ...logged],
+    (each) => each.kind + withoutNumbers(errorText(run, each)),
+  );
   const recurring = [...series.values()].find((alike) => alike.length > 1 && alike.some(isRecent));
   return recurring ?? (ongoing.size === 0 ? logged.slice(-1) : []);
 }

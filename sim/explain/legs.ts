@@ -3,7 +3,6 @@
  * arrival, and the obstacle that lost or delayed it. An event is an index into the trace, and the `order` of
  * a write or a read is its position among those indexes, so the two can be compared: 7.5 is after event 7.
  */
-import { groupBy } from '../base/group_by.ts';
 import type { LaneId } from '../base/lane.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { ByteStream, Moment } from '../run/world/recorder.ts';
@@ -45,12 +44,12 @@ export class Deliveries {
     this.capture = capture;
     const senderOf = (drop: number): LaneId => trace.arg(drop, argument('drop', 'from'));
     const receiverOf = (drop: number): LaneId => trace.lanes[drop] as number;
-    this.dropsByLink = groupBy(eventsOfKind(trace, 'drop'), (drop) =>
+    this.dropsByLink = Map.groupBy(eventsOfKind(trace, 'drop'), (drop) =>
       linkKey(senderOf(drop), receiverOf(drop)),
     );
     const kinds = ['boot', 'pause', 'resume', 'crash', 'failed', 'stopped'] as const;
     const events = kinds.flatMap((kind) => eventsOfKind(trace, kind)).sort((a, b) => a - b);
-    this.processEvents = groupBy(events, (event) => trace.lanes[event] as number);
+    this.processEvents = Map.groupBy(events, (event) => trace.lanes[event] as number);
   }
 
   /** Returns the leg of a packet, given its `send` event and the events that deliver or drop its copies. */

@@ -11,7 +11,6 @@
  * with their retries. So are a close that discarded bytes, and a connection that was never replaced
  * (closes.ts).
  */
-import { groupBy } from '../base/group_by.ts';
 import { noFailure } from '../run/machines/process.ts';
 import { noLivelock } from '../run/normal/traffic.ts';
 import { majorityServes } from '../run/phases/majority.ts';
@@ -219,7 +218,7 @@ function seriesOf({ capture }: RunActions, actions: readonly Action[]): Series[]
     const receiver = action.kind === 'message' && action.to !== action.lane ? action.to : '';
     return `${actor} ${receiver} ${status} ${withoutNumbers(`${headOf(action)} ${outcome}`)}`;
   };
-  return [...groupBy(actions, keyOf).values()];
+  return [...Map.groupBy(actions, keyOf).values()];
 }
 
 /** Returns an action's content without a request's query and body, or a log line's timestamp. */

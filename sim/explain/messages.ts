@@ -11,7 +11,6 @@
  * An action is one step of a run as a reader sees it, such as a call with its response.
  */
 import { fromBytes } from '../../core/base/bytes.ts';
-import { groupBy } from '../base/group_by.ts';
 import type { LaneId } from '../base/lane.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
 import type { ServiceStep } from '../run/scenario/service.ts';
@@ -67,7 +66,7 @@ const receiverOf = (trace: Trace, send: number): LaneId => trace.arg(send, argum
 function datagramActions(capture: Capture, deliveries: Deliveries): MessageAction[] {
   const { trace, recorder } = capture;
   const allEnds = (['deliver', 'duplicate', 'drop'] as const).flatMap((kind) => eventsOfKind(trace, kind));
-  const endsBySend = groupBy(allEnds, (event) => trace.causes[event]);
+  const endsBySend = Map.groupBy(allEnds, (event) => trace.causes[event]);
   return [...recorder.datagrams].map(([send, data]) => {
     const to = receiverOf(trace, send);
     const ends = endsBySend.get(send) ?? [];
@@ -192,7 +191,7 @@ const packetKinds = [
 function operationReaderOf({ trace, recorder }: Capture): (invoke: number) => Operation {
   const packets = packetKinds.flatMap((kind) => eventsOfKind(trace, kind));
   // All kinds of packet event store the operation's id in the same argument as `requestSend`.
-  const packetsById = groupBy(packets, (event) => trace.arg(event, argument('requestSend', 'operation')));
+  const packetsById = Map.groupBy(packets, (event) => trace.arg(event, argument('requestSend', 'operation')));
   const returnsById = new Map(
     eventsOfKind(trace, 'return').map((event) => [trace.arg(event, argument('return', 'operation')), event]),
   );

@@ -10,7 +10,6 @@
  * An input is a trace event that wakes a process. A service can hide its internals, and its lanes are then
  * internal.
  */
-import { groupBy } from '../base/group_by.ts';
 import type { LaneId } from '../base/lane.ts';
 import { msg } from '../base/message.ts';
 import { dataText } from '../checkers/linearizability/model.ts';
@@ -156,7 +155,7 @@ export class RunActions {
 
   /** Returns the actions that an action led to directly. */
   childrenOf(action: Action): readonly Action[] {
-    this.children ??= groupBy(this.all, (each) => this.causeOf(each));
+    this.children ??= Map.groupBy(this.all, (each) => this.causeOf(each));
     return this.children.get(action) ?? [];
   }
 }
@@ -239,7 +238,7 @@ function appendFields(message: string, fields: readonly (readonly [string, strin
 function processActions(capture: Capture): LocalAction[] {
   const { trace } = capture;
   const changes = new Map<number, ProcessChange>();
-  const bootsByLane = groupBy(eventsOfKind(trace, 'boot'), (boot) => trace.lanes[boot]);
+  const bootsByLane = Map.groupBy(eventsOfKind(trace, 'boot'), (boot) => trace.lanes[boot]);
   for (const [first, ...later] of bootsByLane.values()) {
     changes.set(first, { kind: 'start' });
     for (const event of later) changes.set(event, { kind: 'restart' });

@@ -28,7 +28,6 @@
  * `end` is the time and the order at which the violation is complete.
  * A `faultPenalty` lowers the scores of a fault's effects: the less likely the fault, the more.
  */
-import { groupBy } from '../base/group_by.ts';
 import type { LaneId } from '../base/lane.ts';
 import type { FaultGroup } from '../trace/summary/fault_groups.ts';
 import { Kind } from '../trace/kinds.ts';
@@ -229,7 +228,7 @@ class Selector {
   private addLastingErrors(): void {
     const [line] = this.cited.filter(({ kind }) => kind === 'log').sort(byOrder);
     if (line !== undefined) this.nominateEach(lastWarnings(this.run, line), Score.disrupted);
-    for (const own of groupBy(this.actions, ({ lane }) => lane).values())
+    for (const own of Map.groupBy(this.actions, ({ lane }) => lane).values())
       this.nominate(findLastingError(this.run, own, this.run.capture.world.healedNs)[0], Score.disrupted);
   }
 

@@ -8,7 +8,6 @@
  * that line, or reach no other line. So if two routes call the function of lines 8 and 9, the labels stay:
  * both routes run both statements, and a route's line would not tell one statement from the other.
  */
-import { groupBy } from '../base/group_by.ts';
 import type { CallSite } from '../run/world/location.ts';
 import type { SourceLine } from '../trace/violation.ts';
 import { type Action, contentOf, withoutNumbers } from './action.ts';
@@ -79,7 +78,7 @@ export class StackLabels {
 /** Groups stacks by their frame at a depth. Those that end before it are left out. */
 function groupByLine(stacks: readonly Stack[], depth: number): Stack[][] {
   const deepEnough = stacks.filter(({ lines }) => lines.length > depth);
-  return [...groupBy(deepEnough, ({ lines }) => lines[depth]).values()];
+  return [...Map.groupBy(deepEnough, ({ lines }) => lines[depth]).values()];
 }
 
 /** Whether there is something that every caller does. */

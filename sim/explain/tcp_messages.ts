@@ -10,7 +10,6 @@
  * `201 Created`. `capture` is the recorded replay, and `deliveries` finds what lost or delayed a message.
  */
 import { type ByteString, toText } from '../../core/base/bytes.ts';
-import { groupBy } from '../base/group_by.ts';
 import type { CallDescriber } from '../protocols/grpc.ts';
 import { describeGrpc } from '../run/machines/traced_call.ts';
 import type { ByteStream, RecordedCall, Transfer } from '../run/world/recorder.ts';
@@ -106,7 +105,7 @@ function exchangesOf({ recorder, world }: Capture): CallExchange[] {
   // A call is sent when it gets its connection (`linked`), which can be long after it started. Calls without
   // a connection match no socket, so their place does not matter.
   const inSendOrder = recorder.calls.toSorted((a, b) => (a.linked?.order ?? 0) - (b.linked?.order ?? 0));
-  const callsBySocket = groupBy(inSendOrder, ({ lane, facts }) => `${lane}:${facts.port}`);
+  const callsBySocket = Map.groupBy(inSendOrder, ({ lane, facts }) => `${lane}:${facts.port}`);
   return pairStreams(recorder).flatMap((streams) => {
     const { from } = streams.client;
     return exchangesOn(streams, callsBySocket.get(`${from.machine}:${from.port}`) ?? [], describe);
@@ -141,7 +140,7 @@ function exchangesOn(
   describe: CallDescriber,
 ): CallExchange[] {
   // The `stream` field of a call or an exchange is an HTTP/2 stream id, not a direction.
-  const unmatched = groupBy(calls.toReversed(), ({ facts }) => facts.stream);
+  const unmatched = Map.groupBy(calls.toReversed(), ({ facts }) => facts.stream);
   const statements = calls.map(({ facts }) => facts.sql).filter((sql) => sql !== undefined);
   // A SQL response that the client never read has no range. It is taken to end at the server's last byte.
   // If the client has read that byte, it belongs to an earlier step, such as a statement's preparation.

@@ -7,7 +7,6 @@
  *     rivals      the last other writer of a suspect's tables, a writer that overlapped with that one, and
  *                 the holders of the locks that a suspect waited for
  */
-import { groupBy } from '../base/group_by.ts';
 import { formatSqlResult, type SqlFacts, tablesUsedBy, tablesWrittenBy } from '../trace/sql.ts';
 import type { TracePosition } from '../trace/trace.ts';
 import { type Action, byOrder } from './action.ts';
@@ -74,7 +73,7 @@ export class Transactions {
   constructor(run: RunActions, actions: readonly Action[]) {
     this.run = run;
     this.actions = actions;
-    const groups = groupBy(actions.filter(isStatement), ({ sql }) => sql.transaction);
+    const groups = Map.groupBy(actions.filter(isStatement), ({ sql }) => sql.transaction);
     this.transactions = [...groups].map(([number, statements]) => this.transactionOf(number, statements));
     this.byNumber = new Map(this.transactions.map((each) => [each.number, each]));
   }
@@ -216,7 +215,7 @@ function findRace(writers: readonly Transaction[]): Transaction[] {
  * apart. Only a transaction with several shown statements gets a name, and only if two or more qualify.
  */
 export function nameTransactions(actions: readonly Action[]): Map<number, string> {
-  const byNumber = groupBy(actions.filter(isStatement).sort(byOrder), ({ sql }) => sql.transaction);
+  const byNumber = Map.groupBy(actions.filter(isStatement).sort(byOrder), ({ sql }) => sql.transaction);
   const named = [...byNumber].filter(([, statements]) => statements.length > 1);
   if (named.length < 2) return new Map();
   return new Map(named.map(([number], index) => [number, `T${index + 1}`]));

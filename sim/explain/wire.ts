@@ -15,7 +15,6 @@
  * A direction may start with a simulated TLS handshake, which is skipped. The rest is not encrypted.
  */
 import { type ByteString, fromBytes, toBytes } from '../../core/base/bytes.ts';
-import { groupBy } from '../base/group_by.ts';
 import { type CallDescriber, GrpcDecoder, grpcPathOf, grpcStatusOf } from '../protocols/grpc.ts';
 import { type HeaderList, headerOf } from '../protocols/hpack.ts';
 import { HttpDecoder } from '../protocols/http1.ts';
@@ -203,7 +202,7 @@ function readHttp(decoder: HttpDecoder, inputEnd: number): WireMessage | undefin
 function partsByStream(sender: 'client' | 'server', bytes: string): Map<number, StreamPart[]> {
   const parts = new Http2Streams(sender, handshakeLength(bytes)).push(afterHandshake(bytes));
   const ofMessages = parts.filter(({ kind }) => kind !== 'reset');
-  return groupBy(ofMessages, ({ stream }) => stream);
+  return Map.groupBy(ofMessages, ({ stream }) => stream);
 }
 
 /** Returns the headers and the trailers among the parts of a message. */

@@ -18,7 +18,6 @@ import real from 'node:fs';
 import { dirname, join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import thread from 'node:process';
-import { getOrInsert } from '../../core/base/maps.ts';
 import { BoundedMap } from '../base/bounded_map.ts';
 import { Spelling } from './spelling.ts';
 
@@ -64,7 +63,7 @@ const logs = new WeakMap<object, InputLog>();
 
 /** Returns the log of the run that has this world. It is complete once the run is disposed of. */
 export function inputsOf(world: object): InputLog {
-  return getOrInsert(logs, world, () => new Set());
+  return logs.getOrInsertComputed(world, () => new Set());
 }
 
 // --- reading

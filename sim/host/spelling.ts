@@ -9,7 +9,6 @@
 import real from 'node:fs';
 import { basename, dirname, join, sep } from 'node:path';
 import thread from 'node:process';
-import { getOrInsert } from '../../core/base/maps.ts';
 
 /** APFS also ignores Unicode's normal forms. */
 const fold = (name: string): string => name.normalize().toLowerCase();
@@ -49,10 +48,11 @@ export class Spelling {
   }
 
   private listingOf(folder: string): Map<string, string[]> {
-    return getOrInsert(this.listings, folder, () => {
+    return this.listings.getOrInsertComputed(folder, () => {
       const listing = new Map<string, string[]>();
       try {
-        for (const name of real.readdirSync(folder)) getOrInsert(listing, fold(name), () => []).push(name);
+        for (const name of real.readdirSync(folder))
+          listing.getOrInsertComputed(fold(name), () => []).push(name);
       } catch {
         // A directory above the project may be unreadable.
       }

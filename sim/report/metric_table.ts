@@ -1,6 +1,5 @@
 /** Formats the metrics of a swarm or a comparison for the terminal. */
 import { printable } from '../../core/base/bytes.ts';
-import { groupBy } from '../base/group_by.ts';
 import {
   answerOf,
   isClear,
@@ -32,7 +31,7 @@ export function comparisonLines(
   variants: readonly string[],
   verbose: boolean,
 ): string[] {
-  const metrics = [...groupBy(rows, ({ metric }) => metric).values()];
+  const metrics = [...Map.groupBy(rows, ({ metric }) => metric).values()];
   const folds = !verbose && rows.some(isClear);
   const folded = metrics.filter((own) => folds && isSettled(own, variants.length));
   const shown = metrics.filter((own) => !folded.includes(own));

@@ -1,6 +1,5 @@
 /** The lines that say what the runs of a passing test or swarm did. They are not indented. */
 import { grouped } from '../base/format_values.ts';
-import { groupBy } from '../base/group_by.ts';
 import { isRestartSeed, singleFaultOf } from '../base/seed.ts';
 import { checkId } from '../run/properties/reads.ts';
 import { activitiesOf, type SwarmResult } from '../search/swarm.ts';
@@ -70,7 +69,7 @@ export function emptyReadLines(results: readonly SwarmResult[]): string[] {
  */
 function alwaysEmptySources(runs: readonly Activity[]): string[] {
   const reads = runs.flatMap((run) => run.reads).filter(({ property }) => property === checkId);
-  return [...groupBy(reads, ({ source }) => source)].flatMap(([source, own]) =>
+  return [...Map.groupBy(reads, ({ source }) => source)].flatMap(([source, own]) =>
     own.every(({ isEmpty }) => isEmpty) ? [source] : [],
   );
 }
@@ -78,5 +77,7 @@ function alwaysEmptySources(runs: readonly Activity[]): string[] {
 /** Picks one similar log line for each topic that a property passed to `none`. */
 function closestMatches(runs: readonly Activity[]): NearMatch[] {
   const all = runs.flatMap(({ nearMatches = [] }) => nearMatches);
-  return [...groupBy(all, ({ property, topic }) => `${property} ${topic}`).values()].map(([first]) => first);
+  return [...Map.groupBy(all, ({ property, topic }) => `${property} ${topic}`).values()].map(
+    ([first]) => first,
+  );
 }

@@ -1,5 +1,4 @@
 /** The output of a run's programs, for the terminal. */
-import { groupBy } from '../base/group_by.ts';
 import { formatShortTime } from '../faults/schedule.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { type LoggedLine, logsOf } from '../trace/queries/listings.ts';
@@ -18,7 +17,7 @@ export function outputBesides(file: RunFile, other: RunFile): LoggedLine[] {
   // In Go, a new line delays the later ones by nanoseconds.
   const keyOf = ({ atNs, machine, text }: LoggedLine): string =>
     `${formatShortTime(atNs)} ${machine} ${text}`;
-  const unmatched = groupBy(programOutputOf(other), keyOf);
+  const unmatched = Map.groupBy(programOutputOf(other), keyOf);
   return programOutputOf(file).filter((line) => unmatched.get(keyOf(line))?.pop() === undefined);
 }
 

@@ -7,7 +7,6 @@
  *     db/host   sessions/[redacted 1]   sessions/[redacted 2]   users/1
  */
 import { type ByteString, fromText, toText } from '../../core/base/bytes.ts';
-import { getOrInsert } from '../../core/base/maps.ts';
 import type { EtcdHistory } from '../services/etcd/checkers/history/etcd_history.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { Redactor } from '../trace/redaction/redact.ts';
@@ -36,7 +35,7 @@ export function redactedHistory(
   for (const file of files) redactor.learnFrom(file);
 
   const valuesByKey = new Map<string, Set<string>>();
-  const valuesOf = (key: string): Set<string> => getOrInsert(valuesByKey, key, () => new Set());
+  const valuesOf = (key: string): Set<string> => valuesByKey.getOrInsertComputed(key, () => new Set());
   const ranges: [key: string, end: string][] = [];
   let ordersValues = false;
   for (const { key, range_end, value, target, result, sort_target } of objectsIn(history)) {

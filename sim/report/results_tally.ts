@@ -1,5 +1,4 @@
 /** Reduces the results of runs to the data of the results page. The viewer uses it too, for dropped files. */
-import { groupBy } from '../base/group_by.ts';
 import { messageOf, verbatim } from '../base/message.ts';
 import { faultFamilies } from '../faults/families.ts';
 import { hasHeldOnData } from '../run/verdict/tested_something.ts';
@@ -36,7 +35,7 @@ type ListRun = (run: SwarmResult) => RunIndex;
 export function campaignResults(collected: CampaignResults, savedOf?: RunOrigin['savedOf']): Results {
   const { counted, verdict, sources, tolerated, metrics, variants } = collected;
   const { outcome, reasons } = verdict;
-  const tested = [...groupBy(counted.results, ({ scenario }) => scenario)].map(([name, own]) => {
+  const tested = [...Map.groupBy(counted.results, ({ scenario }) => scenario)].map(([name, own]) => {
     const commandOf = (run: SwarmResult): string => commandFor(run, collected);
     const { path: address, env } = sources[name] ?? {};
     const origin = { address, env, tolerated: tolerated[name], commandOf, savedOf };
@@ -139,7 +138,7 @@ function newFinding(runs: readonly SwarmResult[], list: ListRun): RunFinding {
 
 function knownFindings(runs: readonly SwarmResult[], list: ListRun): RunFinding[] {
   const counts = runs.flatMap((run) => (run.knownFailures ?? []).map((count) => ({ ...count, run })));
-  return [...groupBy(counts, ({ entry }) => JSON.stringify(entry)).values()].map((own) => {
+  return [...Map.groupBy(counts, ({ entry }) => JSON.stringify(entry)).values()].map((own) => {
     const { id, reason } = own[0].entry;
     const affected = own.filter((count) => count.runs > 0).map(({ run }) => run);
     const examples = examplesOf(affected).map(list);

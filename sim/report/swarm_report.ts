@@ -20,7 +20,6 @@ import { differentCode, ownBuildName } from '../trace/fingerprint.ts';
 import type { KnownFailure } from '../trace/known_failure.ts';
 import { interrupted, type TestVerdict, verdictOf } from '../run/verdict/verdict.ts';
 import { hasFaults, lostSubject } from '../run/verdict/tested_something.ts';
-import { groupBy } from '../base/group_by.ts';
 import type { Reason } from '../trace/summary/outcome.ts';
 import { msg } from '../base/message.ts';
 import type { ScenarioSizes } from '../run/scenario/layout.ts';
@@ -102,7 +101,7 @@ export function collect(
   const isUncounted = (run: SwarmResult): boolean =>
     isCatalogue && run.passed && lostSubject([run]).length > 0;
   const counted = tally(all.filter((run) => !isUncounted(run)));
-  const notApplicable = [...groupBy(all.filter(isUncounted), ({ scenario }) => scenario)].flatMap(
+  const notApplicable = [...Map.groupBy(all.filter(isUncounted), ({ scenario }) => scenario)].flatMap(
     ([scenario, own]) => lostSubject(own).map((reason) => ({ ...reason, scenario, runs: own.length })),
   );
   const missing = missingParts(files, allShards);

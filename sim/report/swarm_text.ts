@@ -8,7 +8,6 @@
 import { singleFaultOf } from '../base/seed.ts';
 import { printable } from '../../core/base/bytes.ts';
 import { grouped } from '../base/format_values.ts';
-import { groupBy } from '../base/group_by.ts';
 import { hasSubject } from '../run/verdict/tested_something.ts';
 import { type FailureGroup, isGoalFailed, type SwarmResult } from '../search/swarm.ts';
 import { hasOnlyKnownFailures } from '../trace/known_failure.ts';
@@ -151,7 +150,7 @@ function detailsOf({ example, runs }: FailureGroup): string[] {
 
 /** Names the strategies of failing runs. Those that most of them share come first, as the likeliest cause. */
 export function describeStrategies(runs: readonly Pick<SwarmResult, 'strategies'>[]): string[] {
-  const uses = groupBy(
+  const uses = Map.groupBy(
     runs.flatMap(({ strategies = [] }) => strategies),
     (name) => name,
   );

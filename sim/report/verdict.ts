@@ -1,7 +1,6 @@
 /** Renders verdicts and their notes as text, for every command and test adapter. */
 import { printable } from '../../core/base/bytes.ts';
 import { grouped } from '../base/format_values.ts';
-import { groupBy } from '../base/group_by.ts';
 import { type Exercised, isSuiteRun } from '../trace/activity.ts';
 import { factsOf, type Note, notesOf, type RunName, type VerdictNotes } from '../trace/summary/notes.ts';
 import type { Outcome, Reason } from '../trace/summary/outcome.ts';
@@ -92,8 +91,9 @@ export function noteLines(
     ...(service ? serviceLines(service, service.longestOutage ? where(service.longestOutage) : '') : []),
     ...Object.entries(labels).flatMap(([kind, label]) =>
       [
-        ...groupBy(notes, (note) =>
-          note.kind === kind ? (note.status ?? templateKey(note)) : null,
+        ...Map.groupBy(
+          notes.filter((note) => note.kind === kind),
+          (note) => note.status ?? templateKey(note),
         ).values(),
       ].flatMap((alike) => linesOf(label, alike)),
     ),

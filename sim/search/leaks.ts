@@ -10,7 +10,6 @@
  * A run without such a count needs no replay.
  */
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
-import { groupBy } from '../base/group_by.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
 import type { ScheduledFault } from '../faults/schedule.ts';
 import { openRun, type Run, type RunRequest } from '../run/run.ts';
@@ -59,7 +58,7 @@ export function withLeakWarnings(request: RunRequest, file: RunFile, hasTime = (
   const known = examinations.get(request.scenario) ?? new Map<string, Examination>();
   examinations.set(request.scenario, known);
   const replays = new Replays(request, file);
-  for (const ofProcess of groupBy(growth, processKey).values()) {
+  for (const ofProcess of Map.groupBy(growth, processKey).values()) {
     const suspects = ofProcess.filter((each) => needsReplay(each, known.get(suspicionKey(each))));
     const leaks = findLeaks(request, file.info, suspects, hasTime);
     for (const suspect of suspects) {
@@ -68,7 +67,7 @@ export function withLeakWarnings(request: RunRequest, file: RunFile, hasTime = (
       known.set(suspicionKey(suspect), { steps: suspect.steps, isLeak, source });
     }
   }
-  const added = [...groupBy(growth, suspicionKey)].flatMap(([key, [first]]) => {
+  const added = [...Map.groupBy(growth, suspicionKey)].flatMap(([key, [first]]) => {
     const examination = known.get(key);
     return examination?.isLeak === true ? describeLeak(first, examination.source) : [];
   });

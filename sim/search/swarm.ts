@@ -14,7 +14,6 @@ import { msg, type StructuredMessage } from '../base/message.ts';
 import { createViolation, failureSignature, type Violation } from '../trace/violation.ts';
 import type { FailurePattern, SuggestedEntry } from '../trace/known_failure.ts';
 import { entriesFor, patternOf } from '../run/verdict/known_failures.ts';
-import { groupBy } from '../base/group_by.ts';
 import { type RunResult, runResultOf } from '../run/verdict/verdict.ts';
 import type { Reason } from '../trace/summary/outcome.ts';
 import { compareSeeds, singleFaultSeed } from '../base/seed.ts';
@@ -371,7 +370,7 @@ export interface Disagreement {
 
 /** Aggregates results given in any order. A repeated run counts once. */
 export function tally(results: readonly SwarmResult[]): SwarmTally {
-  const byRun = [...groupBy(results.toSorted(compareResults), runKeyWithSettings).values()];
+  const byRun = [...Map.groupBy(results.toSorted(compareResults), runKeyWithSettings).values()];
   // If a repeated run both passed and failed, keep the failure.
   const once = byRun.map((repetitions) => repetitions.find(({ passed }) => !passed) ?? repetitions[0]);
   const canaries = once.filter((result) => result.canary);
@@ -495,7 +494,7 @@ function sum(results: readonly SwarmResult[], of: (result: SwarmResult) => numbe
 }
 
 function tallyScenarios(runs: readonly SwarmResult[]): ScenarioTally[] {
-  const byName = groupBy(runs, ({ scenario }) => scenario);
+  const byName = Map.groupBy(runs, ({ scenario }) => scenario);
   return [...byName].map(([scenario, own]) => ({
     scenario,
     runs: own.length,
@@ -522,10 +521,10 @@ export function tallyGoals(runs: readonly SwarmResult[]): GoalTally[] {
 export function groupFailures(runs: readonly SwarmResult[]): FailureGroup[] {
   const failed = runs.flatMap((run) => {
     if (!isSuiteRun(run.activity) || run.failures.length < 2) return run.failures.length > 0 ? [run] : [];
-    const bySignature = groupBy(run.failures, ({ signature }) => signature);
+    const bySignature = Map.groupBy(run.failures, ({ signature }) => signature);
     return [...bySignature.values()].map((failures) => ({ ...run, failures }));
   });
-  const bySignature = groupBy(failed, ({ failures }) => (failures[0] as Failure).signature);
+  const bySignature = Map.groupBy(failed, ({ failures }) => (failures[0] as Failure).signature);
   return [...bySignature]
     .map(([signature, own]) => ({ signature, example: own[0]?.failures[0] as Failure, runs: own }))
     .sort((a, b) => b.runs.length - a.runs.length || compareStrings(a.signature, b.signature));

@@ -87,5 +87,5 @@ function patternOf(title: SyntaxNode | undefined): string {
     typeof title?.value === 'string'
       ? [title.value]
       : (title?.quasis?.map(({ value }) => value.cooked ?? '') ?? ['', '']);
-  return parts.map((part) => part.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')).join('.*');
+  return parts.map((part) => RegExp.escape(part)).join('.*');
 }

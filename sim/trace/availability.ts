@@ -13,7 +13,6 @@
  * A member without a quorum still answers a local request, such as `status`, so that ends no outage.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import { groupBy } from '../base/group_by.ts';
 import type { Lane, LaneId } from '../base/lane.ts';
 import { argument, Kind, statusNames } from './kinds.ts';
 import type { Trace } from './trace.ts';
@@ -291,7 +290,7 @@ function availabilityOf(
   range: Span,
 ): number {
   let [totalNs, downNs] = [0, 0];
-  for (const own of groupBy(attempts, ({ lane }) => lane).values()) {
+  for (const own of Map.groupBy(attempts, ({ lane }) => lane).values()) {
     const outages = outagesOf(own);
     for (const [at, { startNs, endNs, result }] of own.entries()) {
       // Concurrent operations each count for their own length.

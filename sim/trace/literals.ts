@@ -36,13 +36,9 @@ export function parseLiteral(text: string, parseJson = parseExactJson): unknown 
 
 /** Like `JSON.parse`, but a number that it would round becomes a string. Throws SyntaxError. */
 export function parseExactJson(text: string): unknown {
-  const parsed: unknown = JSON.parse(text);
-  if (!mayRound.test(text)) return parsed;
-  // On Node 20, a reviver cannot see a number's source text.
-  return JSON.parse(
-    text.replaceAll(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.e+-]*/gi, (token) =>
-      token.startsWith('"') || fitsDouble(token) ? token : `"${token}"`,
-    ),
+  if (!mayRound.test(text)) return JSON.parse(text);
+  return JSON.parse(text, (_, value: unknown, { source = '' }: { readonly source?: string } = {}) =>
+    typeof value === 'number' && !fitsDouble(source) ? source : value,
   );
 }
 

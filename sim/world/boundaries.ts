@@ -12,7 +12,6 @@
  * Runtimes report boundaries, and fault scripts and triggered faults listen to them. Listening never changes
  * a run.
  */
-import { getOrInsert } from '../../core/base/maps.ts';
 
 /** The kinds of boundary that are not specific to one service. */
 export const boundaryKinds = [
@@ -162,10 +161,10 @@ export class Boundaries {
     if (cached !== undefined) return cached;
     if (this.cachedCount++ % cachedSitesMax === 0) this.cache.clear();
     const site = siteOf(boundary);
-    const byWord = getOrInsert(this.cache, target, () => new Map<string, Map<string, SitePasses[]>>());
-    const byKind = getOrInsert(byWord, word, () => new Map<string, SitePasses[]>());
-    const passes = getOrInsert(this.sites, site, () => ({ site, atNs: -1, count: 0 }));
-    getOrInsert(byKind, kind, () => [])[machine] = passes;
+    const byWord = this.cache.getOrInsertComputed(target, () => new Map<string, Map<string, SitePasses[]>>());
+    const byKind = byWord.getOrInsertComputed(word, () => new Map<string, SitePasses[]>());
+    const passes = this.sites.getOrInsertComputed(site, () => ({ site, atNs: -1, count: 0 }));
+    byKind.getOrInsertComputed(kind, () => [])[machine] = passes;
     return passes;
   }
 

@@ -14,7 +14,6 @@
  * With `decays`, the nth visit stalls with a probability of 1 / (n + 1), so the stalls at a line grow only
  * with the logarithm of its visits. Each test counts from 1 again.
  */
-import { getOrInsert } from '../../core/base/maps.ts';
 import { RandomStream } from './random.ts';
 
 /** The parameters of a `preempt` fault. */
@@ -77,7 +76,7 @@ const lineIds = new Map<string, number>();
 
 /** Returns a small number that stands for a line in this thread. It has no effect on a run. */
 export function lineIdOf(name: string): number {
-  return getOrInsert(lineIds, name, () => lineIds.size);
+  return lineIds.getOrInsertComputed(name, () => lineIds.size);
 }
 
 /** The visits to one line. */

@@ -15,7 +15,6 @@
  *     in transit    [ write 1 ] [ write 2    ] [ write 3 ]
  *     after `tear`  [ arrived ] [ arr|       ] [         ]      the fault decides the fate of the rest
  */
-import { getOrInsert } from '../../core/base/maps.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { type DropReason, otherTraffic } from './network.ts';
 import {
@@ -119,7 +118,7 @@ export class TcpNetwork {
    * computer. That holds unless another database uses the port too, or the machine itself does.
    */
   publish(port: number, name: string, machineOf: () => number): void {
-    getOrInsert(this.published, port, () => new Map()).set(name, machineOf);
+    this.published.getOrInsertComputed(port, () => new Map()).set(name, machineOf);
   }
 
   /** Returns the address to which a connection from the machine `from` is sent instead, if any. */
@@ -141,7 +140,7 @@ export class TcpNetwork {
 
   /** The random stream that decides how a machine's reads are split and delayed. */
   readRandom(machine: number): RandomStream {
-    return getOrInsert(this.readStreams, machine, () => this.host.random.fork(`reads/n${machine}`));
+    return this.readStreams.getOrInsertComputed(machine, () => this.host.random.fork(`reads/n${machine}`));
   }
 
   // --- Faults

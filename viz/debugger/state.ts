@@ -1,5 +1,4 @@
 /** The debugger's files, database and goroutines. Each panel asks one question at the selected event. */
-import { groupBy } from '../../sim/base/group_by.ts';
 import type { Lane } from '../../sim/base/lane.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { callsOf } from '../../sim/trace/queries/listings.ts';
@@ -266,7 +265,7 @@ export function goroutinesPanel(run: DebuggedRun, openLine: (line: SourceLine) =
 /** Lists the goroutines that have the same state and stack once. */
 function goroutineGroups(all: readonly Goroutine[], openLine: (line: SourceLine) => void): Child[] {
   if (all.length === 0) return [note(t`Nothing.`)];
-  return [...groupBy(all, ({ state, stack }) => JSON.stringify([state, stack])).values()].map((group) => {
+  return [...Map.groupBy(all, ({ state, stack }) => JSON.stringify([state, stack])).values()].map((group) => {
     const { state, stack } = group[0] as Goroutine;
     return h(
       'div',

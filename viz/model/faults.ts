@@ -9,7 +9,6 @@ import { fieldsOf } from './operations.ts';
 import { eventsOf, type TraceView } from './trace.ts';
 import { isMachine, type Lane } from '../../sim/base/lane.ts';
 import type { NameOf } from '../../sim/faults/fault.ts';
-import { groupBy } from '../../sim/base/group_by.ts';
 
 /**
  * Returns the events that get a flag: faults, violations, goals and notes. Clients' logs go on their own
@@ -121,7 +120,7 @@ function describe(
   const links = new Map([...all].filter(([link]) => joinsMembers(senderOf(link), link % linkStride)));
   if (links.size === 0) return null;
   const groups = groupsOf(links, members);
-  const bySender = groupBy(
+  const bySender = Map.groupBy(
     [...links.keys()].sort((a, b) => a - b),
     senderOf,
   );

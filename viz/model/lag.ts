@@ -9,7 +9,6 @@
  *     committed    2  2  3  3  3
  *     n1           2  2  2  2  2  2      its log lags by 3
  */
-import { groupBy } from '../../sim/base/group_by.ts';
 import type { Lane, LaneId } from '../../sim/base/lane.ts';
 import type { TraceFacts } from '../../sim/trace/facts/facts.ts';
 import { commonPrefix, type LogShape } from '../../sim/trace/facts/log_shape.ts';
@@ -103,7 +102,7 @@ export function memberLags(
   lanes: readonly Lane[],
 ): ReadonlyMap<LaneId, MemberLag> {
   const lags = new Map<LaneId, MemberLag>();
-  for (const cluster of groupBy(lanes.filter(isEtcdMember), ({ group }) => group).values()) {
+  for (const cluster of Map.groupBy(lanes.filter(isEtcdMember), ({ group }) => group).values()) {
     const members = cluster.map(({ id }) => new LagBuilder(facts, id));
     let commit = noCommit;
     for (let atNs = 0; atNs < Infinity;) {

@@ -3,7 +3,6 @@
  * statistics, disk damage and goals. Otherwise it shows the selected event (event_panel.ts) and, on request,
  * a member's state (inside_panel.ts).
  */
-import { groupBy } from '../../sim/base/group_by.ts';
 import { formatVirtualTime } from '../../sim/base/format_values.ts';
 import type { DamagedMember, RunInfo } from '../../sim/trace/run_info.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
@@ -178,7 +177,7 @@ function checkList({ model, live }: Session): Child[] {
           h('ul', { class: 'checks' }, ...list.map(checkItem)),
         );
   return [
-    ...[...groupBy(notable, ({ status }) => status)].map(([status, list]) =>
+    ...[...Map.groupBy(notable, ({ status }) => status)].map(([status, list]) =>
       folded(
         `${statusMarks[status]} ${translated(statusLabels[status])}: ${list.map(({ id }) => id).join(', ')}`,
         status.replace(' ', '-'),

@@ -22,7 +22,6 @@ import { decodeMessage, encodeMessage } from '../../api/wire.ts';
 import { requestBytesMax, responseChunkBytes } from '../../limits.ts';
 import { reasonOf } from '../config/errors.ts';
 import { type Chunk, isSmallResponse, ResponseScheduler, ResponseWriter } from '../host/responses.ts';
-import { gated } from '../security/frame_gate.ts';
 
 // --- Defining gRPC methods
 
@@ -378,7 +377,7 @@ export class GrpcServer {
 
   /** Takes over an HTTP/2 connection whose data is still unread. */
   accept(socket: Socket): void {
-    const session = http2.performServerHandshake(gated(socket), {
+    const session = http2.performServerHandshake(socket, {
       maxSessionMemory: sessionMemoryMb,
       settings: { maxConcurrentStreams: this.streamsMax, initialWindowSize: windowBytes },
     });

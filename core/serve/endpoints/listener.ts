@@ -15,14 +15,6 @@ import { filesReserved, peerConnectionsMax } from '../../limits.ts';
 import type { Log } from '../../ports.ts';
 import { ConfigError } from '../../server/flag_values.ts';
 import type { ListenUrl } from '../config/serve_config.ts';
-import {
-  acknowledged,
-  frameHeaderBytes,
-  FrameType,
-  padded,
-  prefaceBytes,
-  withPriority,
-} from '../security/frame_gate.ts';
 import { ConnectionFaultIsolator } from '../security/fault_isolation.ts';
 import type { GrpcServer } from './grpc_server.ts';
 import type { HttpRouter } from './http.ts';
@@ -234,6 +226,14 @@ class Listener {
  * request.
  */
 const heldBytesMax = 128 * 1024;
+
+const prefaceBytes = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'.length;
+/** An HTTP/2 frame header: 24-bit length, type, flags and 32-bit stream id. */
+const frameHeaderBytes = 9;
+const FrameType = { headers: 1, settings: 4, windowUpdate: 8 } as const;
+const acknowledged = 0x01;
+const padded = 0x08;
+const withPriority = 0x20;
 
 /** An empty SETTINGS frame. */
 const ownSettings = Buffer.from([0, 0, 0, FrameType.settings, 0, 0, 0, 0, 0]);

@@ -2,7 +2,6 @@
  * Helpers shared by the history file readers: errors with line numbers, typed access to JSON fields, and
  * pairing of calls with responses.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { endOfString, parseUntrustedJson } from '../../trace/untrusted_input.ts';
 import type { Operation, OperationOutcome } from './operation.ts';
 
@@ -113,7 +112,7 @@ export class LogPairing<Input extends { readonly kind: string }, Output> {
   }
 
   call(line: number, process: number, input: Input, position = this.timeIn(line)): void {
-    const state = getOrInsert(this.processes, process, () => ({
+    const state = this.processes.getOrInsertComputed(process, () => ({
       process,
       client: `process ${process}`,
       pending: null,

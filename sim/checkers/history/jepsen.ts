@@ -11,7 +11,6 @@
  * of test is inferred from the functions, using the `workloads` table below.
  */
 import { compareStrings } from '../../../core/base/bytes.ts';
-import { getOrInsert } from '../../../core/base/maps.ts';
 import {
   asWritten,
   type Edn,
@@ -133,7 +132,7 @@ class Events {
   private numberOf(process: Edn): number {
     if (typeof process === 'number') return process;
     const { named } = this;
-    return getOrInsert(named, identityOf(process), () => firstNamed + named.size);
+    return named.getOrInsertComputed(identityOf(process), () => firstNamed + named.size);
   }
 
   /**
@@ -263,11 +262,11 @@ export function readJepsenMaps(text: HistoryText, isJson: boolean, onProgress?: 
   /** The name of each keyword, so that all operations of a kind share one string. */
   const names = new Map<string, string | null>();
   const nameOf = (value: Edn | undefined): string | null =>
-    typeof value === 'string' ? getOrInsert(names, value, () => keywordOf(value)) : keywordOf(value);
+    typeof value === 'string' ? names.getOrInsertComputed(value, () => keywordOf(value)) : keywordOf(value);
   /** The string keys so far, so that all operations on a key share one value. */
   const keys = new Map<string, Edn>();
   const sharedKey = (key: Edn | undefined): Edn | undefined =>
-    key instanceof Object && 'text' in key ? getOrInsert(keys, key.text, () => key) : key;
+    key instanceof Object && 'text' in key ? keys.getOrInsertComputed(key.text, () => key) : key;
   const read = (found: Edn, line: number): void => {
     if (++count % eventsPerProgress === 0) onProgress?.(line);
     const map = found instanceof EdnMap ? found : new EdnMap([]);

@@ -7,7 +7,7 @@
  *     process 1      polls    a   b
  *     process 2      polls        b       d      <- skips c, which others saw
  */
-import { addTo, getOrInsert } from '../../../core/base/maps.ts';
+import { addTo } from '../../../core/base/maps.ts';
 import { type ObjectOperation, type Transaction, watchWentBack } from '../history/operation.ts';
 import { dataText } from '../linearizability/model.ts';
 import { Cycles } from '../transactions/cycles.ts';
@@ -288,7 +288,7 @@ function outOfOrder(history: readonly ObjectOperation[], polled: readonly Messag
   const last = new Map<number, Map<string, Message>>();
   return history.flatMap((operation) => {
     const { process, input } = operation;
-    const own = getOrInsert(last, process, () => new Map<string, Message>());
+    const own = last.getOrInsertComputed(process, () => new Map<string, Message>());
     if ((input.f === 'assign' || input.f === 'subscribe') && operation.outcome.status !== 'fail') {
       // If the test also subscribes, an assignment may resume from the offset that the group has committed.
       const kept = new Set(subscribers.size > 0 ? [] : listOf(input.value).map(partitionOf));

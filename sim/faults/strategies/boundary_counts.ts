@@ -12,7 +12,6 @@
  * The first sign is the surest, because a delay alone can cause the others. A boundary is novel if the
  * baseline has seldom passed its text or step, however often this run has.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import type { PassedBoundary } from '../../world/boundaries.ts';
 import type { BaselineCounts, Nemesis } from '../nemesis.ts';
@@ -133,13 +132,15 @@ export class BoundaryCounts implements BaselineCounts {
     if (place.variantCount === variantsMax) return this.variantNamed(place.name, undefined);
     const variant = this.variantNamed(`${place.name} ${detail}`, first);
     place.variantCount++;
-    getOrInsert(place.variants, detail, () => new Map<Place | undefined, Variant>()).set(first, variant);
+    place.variants
+      .getOrInsertComputed(detail, () => new Map<Place | undefined, Variant>())
+      .set(first, variant);
     return variant;
   }
 
   private addSite(site: string, group: string): Place {
     const name = `${group}${site.slice(site.indexOf(' '))}`;
-    const place = getOrInsert(this.places, name, (): Place => ({
+    const place = this.places.getOrInsertComputed(name, (): Place => ({
       name,
       variants: new Map(),
       variantCount: 0,
@@ -150,14 +151,14 @@ export class BoundaryCounts implements BaselineCounts {
 
   private variantNamed(detail: string, first: Place | undefined): Variant {
     const name = `${detail} ${first?.name ?? ''}`;
-    return getOrInsert(this.variants, name, (): Variant => {
-      const ofDetail = getOrInsert(this.ofDetails, detail, newCount);
+    return this.variants.getOrInsertComputed(name, (): Variant => {
+      const ofDetail = this.ofDetails.getOrInsertComputed(detail, newCount);
       return { name, detail, ofDetail, ofGroup: newCount(), ofMachines: new Map() };
     });
   }
 
   private count(counts: Map<number, Count>, pair: number): Count {
-    return this.countTurn(getOrInsert(counts, pair, newCount));
+    return this.countTurn(counts.getOrInsertComputed(pair, newCount));
   }
 
   /** A loop, such as one send for each peer, counts once. */

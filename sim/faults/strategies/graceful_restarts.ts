@@ -8,7 +8,6 @@
  * The run without faults shows when a program has met all of its peers, and when its work ends. The signal
  * comes between those times, and right after a message if the program soon receives one.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import type { Boundary } from '../../world/boundaries.ts';
 import { type Script, untilBoundary } from '../../world/script.ts';
@@ -58,7 +57,9 @@ export class RestartSurvey {
       for (const name of names) {
         const process = names.length > 1 ? name : undefined;
         const create = (): Program => ({ machines: [], process, fromMs: Infinity, toMs: Infinity });
-        getOrInsert(this.programs, `${nemesis.lane(machine).group}/${name}`, create).machines.push(machine);
+        this.programs
+          .getOrInsertComputed(`${nemesis.lane(machine).group}/${name}`, create)
+          .machines.push(machine);
       }
     }
   }
@@ -66,7 +67,7 @@ export class RestartSurvey {
   /** Call it at each boundary of the fault phase. */
   onBoundary({ machine, kind, target }: Boundary, nowMs: number): void {
     if (kind !== 'send' && kind !== 'receive') return;
-    const peers = getOrInsert(this.meetingsMs, machine, () => new Map<string, number>());
+    const peers = this.meetingsMs.getOrInsertComputed(machine, () => new Map<string, number>());
     if (!peers.has(target)) peers.set(target, nowMs);
     if (this.clientNames.has(target)) this.lastClientMessageMs = nowMs;
   }

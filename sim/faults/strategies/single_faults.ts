@@ -10,7 +10,6 @@
  * it is a varied sample, and the whole list is an exhaustive search of crash points. The restart of
  * each program (graceful_restarts.ts) is run in the same way, but has a list and names of its own.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import { msg } from '../../base/message.ts';
 import { isRestartSeed, singleFaultOf } from '../../base/seed.ts';
@@ -113,7 +112,12 @@ export class SiteSurvey {
       if (stage === 'no faults' || (isEarly && attractionOf({ kind }, atFiles) === 0)) return;
       const name = `${group}${own.slice(own.indexOf(' '))} ${tcp.atBoundary?.step.name ?? ''}`;
       const isServer = servers.includes(machine);
-      const site = getOrInsert(this.sites, name, (): Site => ({ kind, isServer, passes: [], faults: [] }));
+      const site = this.sites.getOrInsertComputed(name, (): Site => ({
+        kind,
+        isServer,
+        passes: [],
+        faults: [],
+      }));
       if (site.passes.push({ site: own, skip, atMs: nemesis.nowNs / nsPerMs, isEarly }) > 2) return;
       const hasConnection = [...tcp.live].some(
         (each) => each.local.machine === machine && each.isEstablished,

@@ -1,5 +1,4 @@
 /** Counts the faults of each family on each machine, for the results page. */
-import { groupBy } from '../../base/group_by.ts';
 import type { FaultTries } from '../../trace/activity.ts';
 import type { FaultGroup } from '../../trace/summary/fault_groups.ts';
 import { familyOfGroup } from '../../trace/summary/run_figures.ts';
@@ -14,7 +13,7 @@ export function countTries(faults: readonly FaultGroup[], { lanes, summary }: Ru
     .flatMap((fault) =>
       machinesOf(fault, lanes).map((machine) => ({ family: familyOfGroup(fault), machine })),
     );
-  return [...groupBy(tries, ({ family, machine }) => `${family} ${machine}`).values()].map((own) => [
+  return [...Map.groupBy(tries, ({ family, machine }) => `${family} ${machine}`).values()].map((own) => [
     own[0].family,
     own[0].machine,
     own.length,

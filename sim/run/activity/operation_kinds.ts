@@ -10,7 +10,6 @@
  *
  * A path segment is either a key, which is data and becomes `*`, or a fixed name such as `orders`.
  */
-import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { describeValue, UsageError } from '../../base/input.ts';
 import { literal } from '../../base/literal.ts';
@@ -96,7 +95,8 @@ export function countOperations(
     attempt?.route?.isGenerated === true
       ? kindOf({ input }, () => generatedKind, operationKind)
       : kindOf(attempt ?? { input }, classify, operationKind);
-  return [...groupBy(operations, countedKindOf)].map(([kind, own]) => {
+  return [...Map.groupBy(operations, countedKindOf)].flatMap(([kind, own]) => {
+    if (kind === null) return [];
     const counts = { kind, successes: own.filter(isSuccess).length };
     return counts.successes > 0 ? counts : { ...counts, failure: explainFailure(world, own) };
   });
@@ -186,9 +186,9 @@ function findFixedNames(paths: readonly string[][]): FixedNames {
   // so that `posts/hello` and `posts/my-cat` are one parent.
   for (let depth = 1; depth < segmentsMax; depth++) {
     const deeper = requests.filter(({ path }) => path.length > depth);
-    const byParent = groupBy(deeper, ({ path }) => joinWithoutKeys(path.slice(0, depth), fixedNames));
+    const byParent = Map.groupBy(deeper, ({ path }) => joinWithoutKeys(path.slice(0, depth), fixedNames));
     for (const [parent, below] of byParent) {
-      const byChild = groupBy(below, ({ path }) => path[depth]);
+      const byChild = Map.groupBy(below, ({ path }) => path[depth]);
       if (byChild.size <= siblingsMax) continue;
       const recurring = [...byChild].filter(([, uses]) => recurs(uses)).map(([name]) => name);
       fixedNames.set(parent, new Set(recurring));

@@ -1,5 +1,4 @@
 /** Tells the calls of a fault script apart: by their lines, their columns and what they wait for. */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import type { ScriptCall } from '../../world/script.ts';
 import { type CallSite, parseCallSite, userFrames } from '../world/location.ts';
 
@@ -46,7 +45,7 @@ export class WaitNames {
   keysOf(call: ScriptCall): WaitKeys {
     const { lines, columns } = placeOf(call.site);
     const line = `${call.name} ${lines}`;
-    const known = getOrInsert(this.columns, line, () => []);
+    const known = this.columns.getOrInsertComputed(line, () => []);
     if (!known.includes(columns)) known.push(columns);
     const site = `${line} #${known.indexOf(columns) + 1}`;
     return { site, filter: `${site} ${filterOf(call)}` };

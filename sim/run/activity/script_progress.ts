@@ -21,7 +21,6 @@
  * A dry run that goes on for long skips time, and so gets past `while (nowNs < endNs) yield* sleep(100)`. It
  * cannot get past a loop that polls anything else, which it takes for an endless one.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { AnyAction } from '../../faults/fault.ts';
@@ -383,7 +382,7 @@ export class ScriptProgress implements ScriptObserver {
       const latest = done.pop();
       if (latest === undefined) return false;
       const place = placeOf(latest.site);
-      getOrInsert(doneLines, place.lines, () => new Set()).add(`${latest.name} ${place.columns}`);
+      doneLines.getOrInsertComputed(place.lines, () => new Set()).add(`${latest.name} ${place.columns}`);
     }
     return true;
   }

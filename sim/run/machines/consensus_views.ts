@@ -10,7 +10,6 @@
  *
  * A program that batches its responses can break the chain. Its vote then only counts as cast.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import type { PublishedLog } from '../../checkers/consensus/published_log.ts';
 import type { ConsensusChecker, Replica } from '../../checkers/consensus/published_state.ts';
 import { argument, Kind } from '../../trace/kinds.ts';
@@ -114,7 +113,7 @@ export class ConsensusViews {
   private entryOf(log: PublishedLog, index: number): LogEntryView {
     const term = log.termAt(index);
     const key = `${index} ${term} ${log.hashes[index]}`;
-    return getOrInsert(this.entries, key, () => ({
+    return this.entries.getOrInsertComputed(key, () => ({
       index,
       term,
       command: summarizeCommand(log.commands[index]),

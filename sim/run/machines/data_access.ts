@@ -3,7 +3,6 @@
  * it, and the keys of Redis and etcd. It is not part of the trace. The checks of incomplete writes and the
  * summary of a pass read it at the end of a run.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import type { LaneId } from '../../base/lane.ts';
 import type { StructuredMessage } from '../../base/message.ts';
 import { Kind } from '../../trace/kinds.ts';
@@ -81,7 +80,7 @@ const records = new WeakMap<Clock, DataAccess>();
 
 /** Returns the record of a run. A service's own view of the world has the same scheduler. */
 export function dataAccessOf({ scheduler }: { readonly scheduler: Clock }): DataAccess {
-  return getOrInsert(records, scheduler, () => new DataAccess(scheduler));
+  return records.getOrInsertComputed(scheduler, () => new DataAccess(scheduler));
 }
 
 /**

@@ -3,7 +3,6 @@
  * is never split. One that reaches a machine without a socket for it is dropped, and if its sender is
  * connected, the sender gets ECONNREFUSED. All machines share one network for broadcasts and multicasts.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import {
   type BindOptions,
   isBroadcast,
@@ -48,7 +47,7 @@ export class UdpSocket {
 
   /** Binds a socket to a port, or to an ephemeral one for 0. Returns null if it is in use (EADDRINUSE). */
   static bind(host: ProcessHost, port: number, options: BindOptions, handler: UdpHandler): UdpSocket | null {
-    const table = getOrInsert(tables, host.world, () => new PortTable<UdpSocket>());
+    const table = tables.getOrInsertComputed(host.world, () => new PortTable<UdpSocket>());
     const socket = new UdpSocket(
       host,
       table,

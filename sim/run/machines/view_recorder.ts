@@ -4,7 +4,6 @@
  * its published consensus state. Like `Recorder`, it is passive: the run keeps its digest.
  */
 import * as z from 'zod';
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import { checkInput } from '../../base/input.ts';
 import type { LaneId } from '../../base/lane.ts';
@@ -41,7 +40,7 @@ export class ViewRecorder {
     // A fault or a client's script can change a machine that is not the event's target.
     const touched = new Set([scheduler.target]);
     for (const [group, { checker }] of consensus) {
-      const views = getOrInsert(this.derived, group, () => new ConsensusViews(this.world, checker));
+      const views = this.derived.getOrInsertComputed(group, () => new ConsensusViews(this.world, checker));
       views.update(this.events);
       for (const candidate of views.candidates) touched.add(candidate);
     }

@@ -3,7 +3,6 @@
  * the recovery's deadline, counted from the healing or from its own start, whichever is later.
  */
 import { nsPerMs } from '../../../core/limits.ts';
-import { groupBy } from '../../base/group_by.ts';
 import { messageOf, msg } from '../../base/message.ts';
 import type { Property } from '../../trace/violation.ts';
 import type { LastingGoal, RecoveryGoals } from '../recovery/goals.ts';
@@ -40,7 +39,7 @@ export class OpenItemsGoal implements LastingGoal {
   /** Reports the oldest item of each cause. */
   onMissed(): void {
     const described = this.awaited.map((item) => ({ item, ...item.describe() }));
-    for (const [oldest, ...later] of groupBy(described, ({ cause }) => JSON.stringify(cause)).values()) {
+    for (const [oldest, ...later] of Map.groupBy(described, ({ cause }) => JSON.stringify(cause)).values()) {
       const { item, subject, location, cause, evidence = [], details = [] } = oldest;
       if (!this.isOverdue(item)) continue;
       const count = later.length;

@@ -16,7 +16,6 @@
  * workload that sleeps nor a shrinker that removes operations can cause one.
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
-import { groupBy } from '../../base/group_by.ts';
 import { msg, verbatim } from '../../base/message.ts';
 import { about } from '../../trace/subject.ts';
 import { hintDetail, logLineDetail, type Property } from '../../trace/violation.ts';
@@ -78,7 +77,7 @@ export function findNormalOutcomes(all: readonly Attempt[]): NormalOutcomes | nu
   if (!all.some(wasServed)) return null;
   // The system may still be starting until a client is first served.
   const warmUp = new Set(
-    [...groupBy(all, ({ client }) => client).values()].flatMap((own) =>
+    [...Map.groupBy(all, ({ client }) => client).values()].flatMap((own) =>
       own.slice(0, Math.max(0, own.findIndex(wasServed))),
     ),
   );
@@ -123,7 +122,8 @@ export class OperationGoals {
     const classify = baseline?.classify ?? createKindClassifier(attempts, world);
     this.kindOf = (attempt) => kindOf(attempt, classify, operationKind);
     const byKind = new Map<string | null, KindGoal>();
-    for (const [kind, own] of groupBy(attempts, this.kindOf)) {
+    for (const [kind, own] of Map.groupBy(attempts, this.kindOf)) {
+      if (kind === null) continue;
       const normal = baseline?.outcomes.get(kind);
       // Rule 5 reports a kind that is never served without faults.
       if (normal === null || !(world.hasHadFault || own.some(wasServed))) continue;

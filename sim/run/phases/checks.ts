@@ -1,5 +1,4 @@
 /** The last phase: it checks a run that has ended, or summarizes it as a baseline. */
-import { groupBy } from '../../base/group_by.ts';
 import { messageOf, msg } from '../../base/message.ts';
 import type { SiteSurvey } from '../../faults/strategies/single_faults.ts';
 import type { Activity } from '../../trace/activity.ts';
@@ -123,7 +122,7 @@ export function summarizeBaseline(run: RunParts, sites: SiteSurvey): Baseline {
   const attempts = (clients.ended ?? []).filter(({ isScripted }) => isScripted);
   const all = workloadOperationsOf(run);
   const classify = createKindClassifier(clients.ended === undefined ? all : attempts, world);
-  const kinds = groupBy(attempts, (each) => kindOf(each, classify, scenario.operationKind));
+  const kinds = Map.groupBy(attempts, (each) => kindOf(each, classify, scenario.operationKind));
   const operations = countOperations(world, all, classify, scenario.operationKind);
   requireSuccess(world, scenario, operations);
   return {
@@ -136,7 +135,9 @@ export function summarizeBaseline(run: RunParts, sites: SiteSurvey): Baseline {
     traffic: findNormalTraffic(world, run.loadedTraffic),
     classify,
     isPrompt: run.requests?.findPromptRoutes() ?? noRoutes,
-    outcomes: new Map([...kinds].map(([kind, own]) => [kind, findNormalOutcomes(own)])),
+    outcomes: new Map(
+      [...kinds].flatMap(([kind, own]) => (kind === null ? [] : [[kind, findNormalOutcomes(own)]])),
+    ),
     operations,
     tests: run.program?.activity?.().tests ?? [],
   };

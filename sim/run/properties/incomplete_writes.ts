@@ -10,7 +10,6 @@
  * audit log or a saga. By default the first fails a run, and the second is a warning. To accept a route's
  * half-done requests does not accept its lost writes.
  */
-import { groupBy } from '../../base/group_by.ts';
 import { literal } from '../../base/literal.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { hintDetail, type Property } from '../../trace/violation.ts';
@@ -68,7 +67,7 @@ export function checkIncompleteWrites(
   hasRoutes: boolean,
   policies: Scenario['incompleteWrites'] = {},
 ): void {
-  const byRequest = groupBy(transactions, ({ statements }) => statements[0].request ?? null);
+  const byRequest = Map.groupBy(transactions, ({ statements }) => statements[0].request);
   const requests = dataAccessOf(world).requests.map((each) => summarize(each, byRequest.get(each) ?? []));
   const entries = entriesOf(policies);
   const canFail = entries.some(([, policy]) => policy === 'fail');
@@ -78,14 +77,14 @@ export function checkIncompleteWrites(
   if (canFail) declareProperties(world, isBlind);
   else if (isBlind && hasRoutes && !acceptsEverything(entries)) world.warn(untraced, { kind: 'unchecked' });
   noteUnverifiedCommits(world, requests, entries);
-  for (const [route, own] of groupBy(requests, routeNamer(requests))) {
+  for (const [route, own] of Map.groupBy(requests, routeNamer(requests))) {
     const complete = own.filter(isComplete).map(({ commits }) => commits);
-    const variants = [...groupBy(complete, (commits) => commits.map(shapeOf).join(';')).values()].map(
+    const variants = [...Map.groupBy(complete, (commits) => commits.map(shapeOf).join(';')).values()].map(
       ([commits]) => commits,
     );
     const findings = own.flatMap((request) => findProblem(request, variants) ?? []);
-    for (const [policy, alike] of groupBy(findings, (each) => decidingEntry(each, entries)[1]))
-      for (const [first] of groupBy(alike, ({ property }) => property).values())
+    for (const [policy, alike] of Map.groupBy(findings, (each) => decidingEntry(each, entries)[1]))
+      for (const [first] of Map.groupBy(alike, ({ property }) => property).values())
         report(world, route, first, policy, entries);
   }
 }

@@ -10,7 +10,6 @@
  * data.
  */
 import { nsPerMs } from '../../../core/limits.ts';
-import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { nearName } from '../../base/near_name.ts';
 import type { NearMatch, PropertyRead } from '../../trace/activity.ts';
@@ -433,6 +432,6 @@ function excerpt(message: string, topic = ''): string {
 
 /** Counts each distinct item. The most frequent comes first. */
 function countByFrequency(items: readonly string[]): Map<string, number> {
-  const counts = [...groupBy(items, (item) => item)].map(([item, { length }]) => [item, length] as const);
+  const counts = [...Map.groupBy(items, (item) => item)].map(([item, { length }]) => [item, length] as const);
   return new Map(counts.sort(([, a], [, b]) => b - a));
 }

@@ -2,7 +2,6 @@
  * The advice for a baseline that has not passed. That is usually a mistake in a new test, so the advice
  * quotes the programs' output and their failed calls, and names the field to edit.
  */
-import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { callsOf } from '../../trace/queries/listings.ts';
 import { withoutColours } from '../../trace/log_formats.ts';
@@ -91,7 +90,7 @@ function failedCalls({ trace, lanes }: World, startNs: number, endNs: number): Q
       atNs <= endNs &&
       lanes.some(({ name, kind }) => name === machine && kind === 'machine'),
   );
-  return [...groupBy(calls, ({ response = '' }) => response.replaceAll(/\d+/g, '')).values()]
+  return [...Map.groupBy(calls, ({ response = '' }) => response.replaceAll(/\d+/g, '')).values()]
     .slice(-failedCallsMax)
     .map(([{ atNs, machine, request, response }]) => ({
       atNs,

@@ -9,7 +9,6 @@
  *
  * Only a property's last call counts, because `eventually` may throw until its data exists.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { UsageError } from '../../base/usage_error.ts';
 import type { RunInfo } from '../../trace/run_info.ts';
 import { withoutGuard } from '../../world/guard.ts';
@@ -33,7 +32,7 @@ const lastErrors = new WeakMap<World, Map<string, ProgrammingError>>();
 /** Records the programming error of a property's latest call, or that it had none. */
 export function notePropertyCall(world: World, id: string, error: ProgrammingError | undefined): void {
   if (error === undefined) lastErrors.get(world)?.delete(id);
-  else getOrInsert(lastErrors, world, () => new Map()).set(id, error);
+  else lastErrors.getOrInsertComputed(world, () => new Map()).set(id, error);
 }
 
 /**

@@ -13,7 +13,6 @@
  *
  * One seed may miss a fault or a rare event. So some of the rules apply only to all seeds of a test.
  */
-import { groupBy } from '../../base/group_by.ts';
 import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
 import type { Activity, KindOutcomes, PropertyRead } from '../../trace/activity.ts';
 import type { Verdict } from '../../trace/run_info.ts';
@@ -99,7 +98,7 @@ export function inconclusiveReasons(runs: readonly VerdictFacts[], scope: Scope)
 function findNeverEnded(runs: readonly Activity[]): InconclusiveReason[] {
   const endedKeys = new Set(runs.flatMap(({ ended = [] }) => ended));
   const items = runs.flatMap(({ open = [] }) => open).filter(({ key }) => !endedKeys.has(key));
-  return [...groupBy(items, ({ key }) => key).values()].map(([item]) => ({
+  return [...Map.groupBy(items, ({ key }) => key).values()].map(([item]) => ({
     id: startedWorkEnds.id,
     ...withLine(messageOf(item), item.location),
   }));
@@ -250,7 +249,7 @@ export function withFailedKinds(
 /** Returns a reason for each property that read nothing but empty data. */
 function findEmptyReads(runs: readonly Activity[]): InconclusiveReason[] {
   const all = runs.flatMap((run) => run.reads);
-  return [...groupBy(all, ({ property }) => property).values()]
+  return [...Map.groupBy(all, ({ property }) => property).values()]
     .filter((reads) => reads.every(({ isEmpty }) => isEmpty))
     .map((reads) => ({ id: reads[0].property, ...describeEmptyReads(reads) }));
 }
@@ -281,7 +280,7 @@ function describeEmptyReads(reads: readonly PropertyRead[]): StructuredMessage {
 /** Returns a reason for each kind of operation that succeeded in no run. */
 export function findFailedKinds(runs: readonly Pick<Activity, 'operations'>[]): InconclusiveReason[] {
   const all = runs.flatMap(({ operations }) => operations);
-  return [...groupBy(all, ({ kind }) => kind)]
+  return [...Map.groupBy(all, ({ kind }) => kind)]
     .filter(([, counts]) => counts.every(({ successes }) => successes === 0))
     .map(([, counts]) => ({
       id: operationsSucceed.id,

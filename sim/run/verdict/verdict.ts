@@ -12,7 +12,6 @@
  *
  * The only excuses are the user's own: see known_failures.ts.
  */
-import { groupBy } from '../../base/group_by.ts';
 import { msg } from '../../base/message.ts';
 import type { RunFile } from '../../trace/codec.ts';
 import {
@@ -62,7 +61,7 @@ export function verdictOf(
   ofSearch: readonly Reason[] = [],
 ): TestVerdict {
   const notPassed = runs.filter(({ passed }) => !passed);
-  const byOutcome = groupBy(notPassed, ({ outcome }) => outcome ?? 'failed');
+  const byOutcome = Map.groupBy(notPassed, ({ outcome }) => outcome ?? 'failed');
   const ofRuns = [...byOutcome].map(([outcome, own]) => ({
     outcome,
     ...describeRuns(outcome, own.length, runs.length),
@@ -125,7 +124,7 @@ function describeRuns(outcome: Reason['outcome'], count: number, runs: number) {
 function findVacuity(runs: readonly RunResult[], scope: Scope): Reason[] {
   const outcome = 'inconclusive';
   if (runs.length === 0) return [{ outcome, ...msg('earned/no-run', 'no seed ran') }];
-  return [...groupBy(runs, ({ scenario }) => scenario)].flatMap(([scenario, own]) =>
+  return [...Map.groupBy(runs, ({ scenario }) => scenario)].flatMap(([scenario, own]) =>
     inconclusiveReasons(own, scope).map((reason): Reason => ({ ...reason, outcome, scenario })),
   );
 }

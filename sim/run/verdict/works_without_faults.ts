@@ -10,7 +10,6 @@
  * The user's properties do not count in it, because they may describe the effect of a fault: "a new leader
  * was elected". It still waits for `eventually`, to see the end of a job that the other runs wait for.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import type { SiteSurvey } from '../../faults/strategies/single_faults.ts';
 import { messageOf, msg } from '../../base/message.ts';
 import type { KindOutcomes, TestFileActivity } from '../../trace/activity.ts';
@@ -124,8 +123,8 @@ export function cachedRun<Result>(
 ): Result {
   const cache = originOf(scenario)?.baselines;
   if (cache !== undefined) return cache.get(key, simulate, user);
-  const known = getOrInsert(unloaded, scenario, () => new Map<string, unknown>());
-  return getOrInsert(known, key, () => simulate().result) as Result;
+  const known = unloaded.getOrInsertComputed(scenario, () => new Map<string, unknown>());
+  return known.getOrInsertComputed(key, () => simulate().result) as Result;
 }
 
 /**

@@ -1,5 +1,4 @@
 /** The lines that processes and clients log, indexed by topic for properties and checks. */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import { type LogEntry, parseLogLine, withoutColours } from '../../trace/log_formats.ts';
 
@@ -48,7 +47,7 @@ export class Logs {
 
   /** See `RunState.logs`. */
   find(topic = ''): LogRecord[] {
-    const index = getOrInsert(this.topics, topic, () => ({ scanned: 0, found: [] }));
+    const index = this.topics.getOrInsertComputed(topic, () => ({ scanned: 0, found: [] }));
     const matches = (text: string): boolean =>
       text.startsWith(topic) && !/[\w-]/.test(text.charAt(topic.length));
     for (; index.scanned < this.lines.length; index.scanned++) {

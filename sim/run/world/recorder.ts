@@ -6,7 +6,6 @@
  * trace, schedules nothing and draws no random number, so the run has the same digest without it.
  */
 import { type ByteString, fromBytes } from '../../../core/base/bytes.ts';
-import { getOrInsert } from '../../../core/base/maps.ts';
 import type { LaneId } from '../../base/lane.ts';
 import type { StructuredMessage } from '../../base/message.ts';
 import { Kind, type statusNames } from '../../trace/kinds.ts';
@@ -283,7 +282,7 @@ export class Recorder {
   /** Returns the direction of a connection in which `from` writes. */
   streamOf(from: Address, to: Address): ByteStream {
     const key = `${from.machine}:${from.port} ${to.machine}:${to.port}`;
-    return getOrInsert(this.streams, key, () => ({ from, to, chunks: [], writes: [], reads: [] }));
+    return this.streams.getOrInsertComputed(key, () => ({ from, to, chunks: [], writes: [], reads: [] }));
   }
 
   private newestInvoke(lane: LaneId): number {

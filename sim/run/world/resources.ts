@@ -7,7 +7,6 @@
  *
  * That is only a suspicion, because a pool grows in steps too. search/leaks.ts tests it.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import type { ResourceGrowth, ResourceKind } from '../../trace/run_info.ts';
 import type { SourceLine } from '../../trace/violation.ts';
 
@@ -50,7 +49,7 @@ export class ResourceGauge {
   sample(): void {
     for (const resource of this.list()) {
       const key = resourceKey(resource);
-      const series = getOrInsert(this.series, key, () => ({ ...resource, counts: [] }));
+      const series = this.series.getOrInsertComputed(key, () => ({ ...resource, counts: [] }));
       series.counts[this.samples] = (series.counts[this.samples] ?? 0) + 1;
     }
     this.samples++;

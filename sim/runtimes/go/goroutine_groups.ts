@@ -1,5 +1,4 @@
 /** Groups the goroutines of a failed test by the line at which they wait, for its report. */
-import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { Goroutine } from '../../trace/queries/question.ts';
 import type { SourceLine, ViolationDetail } from '../../trace/violation.ts';
@@ -40,7 +39,7 @@ export function groupGoroutines(goroutines: readonly LocalGoroutine[], module: s
     const rank = runsTest(goroutine) ? 0 : state === 'preempted' ? 1 : own === undefined ? 3 : 2;
     return { state, at: own ?? stack[0], createdAt, rank };
   });
-  return [...groupBy(placed, (each) => JSON.stringify(each)).values()]
+  return [...Map.groupBy(placed, (each) => JSON.stringify(each)).values()]
     .sort((a, b) => a[0].rank - b[0].rank || b.length - a.length)
     .map((group) => describeGroup(group.length, group[0]));
 }

@@ -7,7 +7,6 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { withBodies, withMappingsKeyedByStart, withoutConstraint } from './declarations.ts';
 import { overlayFile } from './overlay.ts';
 import { decodeText } from '../../host/text_file.ts';
@@ -203,7 +202,7 @@ export class LinuxFiles {
   }
 
   private load(platform: Platform, paths: readonly string[]): Map<string, GoPackage> {
-    const known = getOrInsert(this.listed, platform, () => new Map());
+    const known = this.listed.getOrInsertComputed(platform, () => new Map());
     const missing = paths.filter((path) => !known.has(path));
     // Windows limits a command line to 32,767 characters.
     while (missing.length > 0)

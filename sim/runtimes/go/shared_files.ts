@@ -1,5 +1,4 @@
 /** The advisory lock of a file (flock(2)), which the Go processes of a machine share. */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 
 interface LockRequest {
@@ -56,6 +55,6 @@ const filesByMachine = new WeakMap<object, Map<number, SharedFile>>();
 
 /** Returns the shared state of the inode with this number. */
 export function sharedFileOf({ machine }: ProcessHost, ino: number): SharedFile {
-  const files = getOrInsert(filesByMachine, machine, () => new Map());
-  return getOrInsert(files, ino, () => new SharedFile());
+  const files = filesByMachine.getOrInsertComputed(machine, () => new Map());
+  return files.getOrInsertComputed(ino, () => new SharedFile());
 }

@@ -10,7 +10,6 @@
  * In both, the verdicts of subtests follow that of their parent. Without -v, a process that passes prints
  * only its last line.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerSecond } from '../../../core/limits.ts';
 import type { TestFlags } from './test_flags.ts';
 
@@ -56,7 +55,7 @@ export class TestOutput {
     const parent = [...this.below.keys()].findLast((name) => test.startsWith(`${name}/`));
     for (const line of lines)
       if (parent === undefined) this.write(line);
-      else getOrInsert(this.below, parent, () => []).push(indent(line));
+      else this.below.getOrInsertComputed(parent, () => []).push(indent(line));
   }
 
   /** Prints the package's result. `code` is undefined if the process was killed. */

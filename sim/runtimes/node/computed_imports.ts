@@ -102,7 +102,7 @@ function patternOf(node: SyntaxNode | undefined): string {
 function expand(folder: string, prefix: string, [segment, ...rest]: readonly string[]): string[] {
   if (segment === undefined) return [prefix];
   if (segment === '..') return expand(folder, `${prefix}/..`, rest);
-  const parts = segment.split(wildcard).map((part) => part.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
+  const parts = segment.split(wildcard).map((part) => RegExp.escape(part));
   const pattern = new RegExp(`^${parts.join('.*')}$`);
   return namesIn(resolve(folder, prefix))
     .filter((name) => name === segment || (pattern.test(name) && !/^\.|^node_modules$/.test(name)))

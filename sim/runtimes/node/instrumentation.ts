@@ -5,7 +5,6 @@
 import asyncHooks from 'node:async_hooks';
 import channels from 'node:diagnostics_channel';
 import v8 from 'node:v8';
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { builtinOf, defineBuiltin, overrideBuiltin } from './builtins.ts';
 import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
 import { addToggle } from './isolation.ts';
@@ -31,7 +30,7 @@ class AsyncIds {
   private count = 0;
 
   of(real: number): number {
-    return getOrInsert(this.ids, real, () => ++this.count);
+    return this.ids.getOrInsertComputed(real, () => ++this.count);
   }
 
   has(real: number): boolean {

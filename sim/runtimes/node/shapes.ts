@@ -4,7 +4,6 @@
  * descriptor. contract.test.ts compares every shape with the real Node's.
  */
 import { isAsyncFunction, isProxy } from 'node:util/types';
-import { getOrInsert } from '../../../core/base/maps.ts';
 
 type AnyFunction = (this: unknown, ...args: unknown[]) => unknown;
 
@@ -56,7 +55,7 @@ export function shapeLike(original: unknown, replacement: unknown): unknown {
   // A proxy has the shape of its target.
   if (!isFunction(original) || !isFunction(replacement) || replacement === original || isProxy(replacement))
     return replacement;
-  const { kind, name, length, statics, hasMethods } = getOrInsert(shapes, original, () =>
+  const { kind, name, length, statics, hasMethods } = shapes.getOrInsertComputed(original, () =>
     readShape(original),
   );
   const shaped = kind === kindOf(replacement) ? replacement : wrappers[kind](replacement);

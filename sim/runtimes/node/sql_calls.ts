@@ -6,7 +6,6 @@
  * Those pages never reach the virtual disk. That cannot be observed through SQLite, because the first process
  * to open a database truncates the index and rebuilds it.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { dataAccessOf, type ServedRequest } from '../../run/machines/data_access.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
 import { type PendingStatement, SqlSession } from '../../run/machines/sql.ts';
@@ -42,7 +41,7 @@ export function sqlCalls(host: ProcessHost) {
       if (connection !== undefined) connection.request = requestOf(request);
     },
     beginStatement(key: number, connection: number, sql: string, request: number): void {
-      const session = getOrInsert(sessions, connection, () => new SqlSession(host));
+      const session = sessions.getOrInsertComputed(connection, () => new SqlSession(host));
       session.request = requestOf(request);
       running.set(key, [session, session.begin(sql)]);
     },
@@ -55,9 +54,9 @@ export function sqlCalls(host: ProcessHost) {
     /** Returns the memory behind a mapping. Every process must map an offset with the same length. */
     mapShared(descriptor: number, offset: number, length: number): SharedArrayBuffer {
       const { ino } = files.stat(descriptor);
-      const ofMachine = getOrInsert(pages, machine, () => new Map());
-      const ofFile = getOrInsert(ofMachine, ino, () => new Map());
-      return getOrInsert(ofFile, offset, () => new SharedArrayBuffer(length));
+      const ofMachine = pages.getOrInsertComputed(machine, () => new Map());
+      const ofFile = ofMachine.getOrInsertComputed(ino, () => new Map());
+      return ofFile.getOrInsertComputed(offset, () => new SharedArrayBuffer(length));
     },
     /** Drops the pages of a file that has been truncated. */
     discardShared(descriptor: number): void {

@@ -3,7 +3,6 @@
  */
 import { StringDecoder } from 'node:string_decoder';
 import { partitionPoint } from '../../../core/base/binary_search.ts';
-import { getOrInsert } from '../../../core/base/maps.ts';
 import type { LogLevel } from '../../../core/ports.ts';
 import { reportObstacle } from '../../run/machines/obstacles.ts';
 import { LineSplitter } from '../../run/machines/line_splitter.ts';
@@ -228,12 +227,15 @@ function logCalls(host: ProcessHost, log: ProcessHost['log']) {
   const streams = new Map<LogLevel, LineSplitter>();
   const decoders = new Map<LogLevel, StringDecoder>();
   const decode = (level: LogLevel, bytes: Uint8Array): string => {
-    const decoder = getOrInsert(decoders, level, () => new StringDecoder());
+    const decoder = decoders.getOrInsertComputed(level, () => new StringDecoder());
     return decoder.write(bytes);
   };
   // A frame is recognized by the line break before it, so it is removed before the split into lines.
   const streamOf = (level: LogLevel): LineSplitter =>
-    getOrInsert(streams, level, () => new LineSplitter((line) => log(line, { level }), withoutForeignFrames));
+    streams.getOrInsertComputed(
+      level,
+      () => new LineSplitter((line) => log(line, { level }), withoutForeignFrames),
+    );
   host.onEnd(() => streams.forEach((stream) => stream.flush()));
   return {
     /** Logs a line. `fields` is the JSON of an object that was logged with it. */

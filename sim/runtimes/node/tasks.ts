@@ -2,7 +2,6 @@
  * The system calls for child processes, worker threads, signals, ports and futexes. They run in the
  * simulation's thread. As in Linux, a task is a process or a thread.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import type { LogLevel } from '../../../core/ports.ts';
 import { ChildProcess } from '../../run/machines/child_process.ts';
@@ -194,7 +193,7 @@ export class Task {
         return [ports.create(process, ends), ports.create(process, ends)];
       },
       joinBroadcast(name: string): number {
-        const ends = getOrInsert(group.broadcasts, name, () => new Set());
+        const ends = group.broadcasts.getOrInsertComputed(name, () => new Set());
         return ports.create(process, ends, true);
       },
       /** Takes ownership of a port. `callback` gets null at the end of the channel. */

@@ -3,7 +3,6 @@
  * worker/workload_client.ts.
  */
 import * as z from 'zod';
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { checkInput, wholeNumber, UsageError } from '../../base/input.ts';
 import { defaultOpenFilesMax, openFilesRange } from '../../world/descriptors.ts';
 import type {
@@ -80,7 +79,7 @@ export function nodeWorkload(program: string, options: NodeWorkloadOptions = {})
       return {
         run(host, phase, client) {
           host.descriptors.limit = openFilesMax;
-          const process = getOrInsert(processes, host, () => new WorkloadProcess(runtime, host));
+          const process = processes.getOrInsertComputed(host, () => new WorkloadProcess(runtime, host));
           process.run(phase, client);
           return () => process.command('over', phase);
         },

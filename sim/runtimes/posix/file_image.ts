@@ -9,7 +9,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
 import { deflateSync, inflateSync } from 'node:zlib';
-import { addTo, getOrInsert } from '../../../core/base/maps.ts';
+import { addTo } from '../../../core/base/maps.ts';
 import { withHeartbeat } from '../../../core/host/heartbeat.ts';
 import type { VirtualMachine } from '../../run/machines/machine.ts';
 import { type ProcessHost, withoutWatchdog } from '../../run/machines/process.ts';
@@ -67,7 +67,7 @@ export class FileImage implements LowerLayer {
 
   /** Returns an image with these files on top of those of `base`. */
   over(base: FileImage): FileImage {
-    return getOrInsert(this.overlays, base, () => new FileImage([...base.entries, ...this.entries]));
+    return this.overlays.getOrInsertComputed(base, () => new FileImage([...base.entries, ...this.entries]));
   }
 }
 

@@ -1,5 +1,4 @@
 /** Connects the kernel to a machine's supervisor: each boot mounts an engine and starts one command. */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { UsageError } from '../../base/input.ts';
 import { type Process, type ProcessHost, type Runtime, withoutWatchdog } from '../../run/machines/process.ts';
 import { FileError } from '../../world/disk/inodes.ts';
@@ -84,7 +83,7 @@ class LoadedEngine {
 const loadedEngines = new Map<string, LoadedEngine>();
 
 function load(engine: Engine): LoadedEngine {
-  return getOrInsert(loadedEngines, engine.hash, () => new LoadedEngine(engine));
+  return loadedEngines.getOrInsertComputed(engine.hash, () => new LoadedEngine(engine));
 }
 
 /** Mounts an engine and an image for a host, and returns a kernel without processes. */

@@ -10,7 +10,6 @@ import { formatKnobs } from '../../base/format_values.ts';
 import type { RunCase } from '../replays.ts';
 import { FaultRegistry } from '../../faults/registry.ts';
 import { compareStrings } from '../../../core/base/bytes.ts';
-import { groupBy } from '../../base/group_by.ts';
 import { describeInvocation, type Invocation } from '../../trace/operation_label.ts';
 
 /** With more calls than this, the description shows only per-client counts. */
@@ -104,9 +103,11 @@ function kindOf({ kind, description = '' }: Invocation): string {
 
 /** Summarizes calls per client: `throughout  c2: put 20 times, watch 3 times`. */
 function summarizeByClient(calls: readonly WorkloadCall[]): string[] {
-  const byClient = [...groupBy(calls, ({ client }) => client)].sort(([a], [b]) => compareStrings(a, b));
+  const byClient = [...Map.groupBy(calls, ({ client }) => client)].sort(([a], [b]) => compareStrings(a, b));
   return byClient.map(([client, ownCalls]) => {
-    const byKind = [...groupBy(ownCalls, ({ kind }) => kind).values()].sort((a, b) => b.length - a.length);
+    const byKind = [...Map.groupBy(ownCalls, ({ kind }) => kind).values()].sort(
+      (a, b) => b.length - a.length,
+    );
     const counts = byKind.map((group) => `${group[0].kind} ${timesText(group.length)}`);
     return `throughout  ${client}: ${counts.join(', ')}`;
   });

@@ -5,7 +5,6 @@
  *     volatile          100         0       50         50           70         0
  *     falsely synced    0           0       0          50           50         0
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { parentOf } from '../../../core/ports.ts';
 import type { LaneId } from '../../base/lane.ts';
 import { Kind } from '../kinds.ts';
@@ -155,7 +154,7 @@ class DiskReader {
   }
 
   private open(path: string): WrittenFile {
-    return getOrInsert(this.files, path, () => ({
+    return this.files.getOrInsertComputed(path, () => ({
       bytes: 0,
       volatile: 0,
       falselySynced: 0,

@@ -1,5 +1,4 @@
 /** Reads when each machine was up, down or paused, its roles and terms, and when its disk lied. */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import type { LaneId } from '../../base/lane.ts';
 import { Kind, type RoleName, roleNames } from '../kinds.ts';
 import { type EventSource, type Moment, placeOf, selectEvents } from './events.ts';
@@ -82,7 +81,8 @@ export function readLives(
   runEndNs: number,
 ): { readonly lives: ReadonlyMap<LaneId, MachineLife>; readonly elections: readonly Election[] } {
   const builders = new Map<LaneId, LifeBuilder>();
-  const builderOf = (lane: LaneId): LifeBuilder => getOrInsert(builders, lane, () => new LifeBuilder());
+  const builderOf = (lane: LaneId): LifeBuilder =>
+    builders.getOrInsertComputed(lane, () => new LifeBuilder());
   const elections: Election[] = [];
   const events = selectEvents(
     trace,

@@ -3,7 +3,6 @@
  * ReadIndex round. Every later step is one that a member takes for that entry, by term and index, or for that
  * round.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { messageTypeNames } from '../../../core/raft/message_names.ts';
 import type { LaneId } from '../../base/lane.ts';
 import { argument, Kind } from '../kinds.ts';
@@ -97,7 +96,7 @@ export class PathReader {
     this.members = members;
     this.isDown = isDown;
     const add = (into: Map<number, number[]>, event: number, position: number): void =>
-      void getOrInsert(into, trace.arg(event, position), () => []).push(event);
+      void into.getOrInsertComputed(trace.arg(event, position), () => []).push(event);
     for (const event of selectEvents(trace, 'requestSend', 'requestDeliver', 'responseSend'))
       add(this.eventsByOperation, event, 1);
     for (const event of selectEvents(trace, 'operationEntry', 'operationMessage', 'readWait'))

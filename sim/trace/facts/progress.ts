@@ -6,7 +6,6 @@
  * traces have appends, commits and the log's length at each start. Their log is unknown from a power loss
  * until the next start, and so is the term of an entry that those events leave open.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import type { Lane, LaneId } from '../../base/lane.ts';
 import { argument, Kind, kindSchemas, type LogChangeName, logChangeNames } from '../kinds.ts';
 import { type EventSource, type Moment, selectEvents } from './events.ts';
@@ -76,7 +75,7 @@ export function readProgress(
   const lineages = new Map<string | undefined, Map<number, LogShape>>();
   const readers = new Map<LaneId, MemberReader>();
   for (const { id, group } of members) {
-    const lineage = getOrInsert(lineages, group, () => new Map<number, LogShape>());
+    const lineage = lineages.getOrInsertComputed(group, () => new Map<number, LogShape>());
     readers.set(id, new MemberReader(trace, isRecorded(id), lineage));
   }
   const events = selectEvents(

@@ -25,7 +25,6 @@ import type { RunInfo } from '../run_info.ts';
 import { replaceLiterals } from './sql_literals.ts';
 import { type Trace, withStrings } from '../trace.ts';
 import { parseExactJson } from '../literals.ts';
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { isMessage } from '../../base/message.ts';
 
 const placeholder = '[redacted]';
@@ -347,7 +346,7 @@ function linesByLane(trace: Trace): Iterable<string[]> {
     const kind = trace.kinds[event];
     if (kind !== Kind.log && !isLogLine(trace, event)) continue;
     const position = kind === Kind.log ? argument('log', 'text') : argument('note', 'text');
-    getOrInsert(lanes, trace.lanes[event], () => []).push(trace.text(event, position));
+    lanes.getOrInsertComputed(trace.lanes[event], () => []).push(trace.text(event, position));
   }
   return lanes.values();
 }

@@ -10,7 +10,6 @@
  *     higher in 8 of 8 seeds    2 / 2^8 = 0.008     too few seeds for any finding
  *     higher in 9 of 9 seeds    2 / 2^9 = 0.004     higher
  */
-import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import type { VerdictFacts } from './notes.ts';
 import { formatShare, servedMetric } from './service_text.ts';
@@ -55,7 +54,7 @@ type MeasuredRun = Pick<VerdictFacts, 'scenario' | 'seed' | 'metrics'>;
 
 /** Tabulates the runs' metrics. `variants` has the scenarios of a comparison, with the baseline first. */
 export function tabulateMetrics(runs: readonly MeasuredRun[], variants: readonly string[] = []): MetricTable {
-  const byScenario = groupBy(runs, ({ scenario }) => scenario);
+  const byScenario = Map.groupBy(runs, ({ scenario }) => scenario);
   const runsOf = (scenario = ''): readonly MeasuredRun[] => byScenario.get(scenario) ?? [];
   const names = [...new Set(runs.flatMap(({ metrics = {} }) => Object.keys(metrics)))];
   const [baseline, ...others] = variants;

@@ -2,7 +2,6 @@
  * Groups a run's fault events so that each group is what a reader calls one fault: the two directions of a
  * partition with the heal that ends them, or a crash with its restart.
  */
-import { groupBy } from '../../base/group_by.ts';
 import type { LaneId } from '../../base/lane.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { isRepair } from '../../faults/classify.ts';
@@ -89,7 +88,7 @@ export function untrustedFaultGroupsOf(
 function groupFaults(traced: readonly TracedFault[], info: RunInfo, registry: FaultRegistry): FaultGroup[] {
   const injections = injectionsOf(traced, info, registry);
   // A long run has thousands of faults, so each one is compared only with the kinds that can end it.
-  const endsByKind = groupBy(
+  const endsByKind = Map.groupBy(
     injections.flatMap((end) =>
       [...(end.isRepair ? [end.action.kind] : []), ...(registry.find(end.action)?.ends ?? [])].map(
         (kind) => ({ kind, end }),
@@ -246,7 +245,7 @@ function groupLabel(info: RunInfo, registry: FaultRegistry, group: readonly Inje
   const [first, second] = group as [Injection, ...Injection[]];
   if (second === undefined) return registry.describe(withoutTrigger(first), info);
   // One label for several machines states the first fault's settings, so it would be false for the others.
-  const variants = [...groupBy(group, ({ settings }) => settings).values()];
+  const variants = [...Map.groupBy(group, ({ settings }) => settings).values()];
   if (variants.length > 1)
     return variants
       .map((each) => groupLabel(info, registry, each))

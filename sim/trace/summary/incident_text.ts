@@ -6,7 +6,6 @@
  *     9.310 s         n3 catches up by a snapshot up to entry 412
  */
 import { grouped } from '../../base/format_values.ts';
-import { groupBy } from '../../base/group_by.ts';
 import type { LaneId } from '../../base/lane.ts';
 import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
 import type { Family } from '../../faults/families.ts';
@@ -36,7 +35,9 @@ export function incidentRows(
   const listed = incidents.filter((each) =>
     each.kind === 'election' ? !each.isStartup : each.kind !== 'stepDown',
   );
-  const kinds = [...groupBy(isComplete ? [] : listed, groupKeyOf).values()];
+  const byKind = Map.groupBy(isComplete ? [] : listed, groupKeyOf);
+  byKind.delete(null);
+  const kinds = [...byKind.values()];
   const groups = new Map<Incident, readonly Incident[]>();
   let rows = listed.length;
   // Members save snapshots all the time, so those always share a row.
@@ -71,7 +72,7 @@ function describeGroup(first: Incident, all: readonly Incident[], info: RunInfo)
     kind: describeKind(first),
     time: formatShortTime(all.at(-1)?.atNs ?? first.atNs),
   });
-  const byLane = groupBy(
+  const byLane = Map.groupBy(
     all.flatMap(({ lanes }) => lanes),
     (lane) => lane,
   );

@@ -4,7 +4,6 @@
  * this list, so each thing has one time. The order is that of the trace, and says nothing about causes.
  */
 import { assert } from '../../../core/base/assert.ts';
-import { groupBy } from '../../base/group_by.ts';
 import { isMachine, type Lane, type LaneId } from '../../base/lane.ts';
 import { canInterrupt } from '../../faults/families.ts';
 import { type EventSource, type Moment, selectEvents } from '../facts/events.ts';
@@ -81,7 +80,7 @@ export function incidentsOf({ info, trace }: MeasuredRun, facts: TraceFacts): In
   });
   const raftMembers = new Set(selectEvents(trace, 'recovered', 'commit').map((event) => trace.lanes[event]));
   const changes = new Set(leaderChangesOf(facts.elections, lanes));
-  const gapsByStart = groupBy(
+  const gapsByStart = Map.groupBy(
     lanes.flatMap(({ id }) => facts.lifeOf(id).gaps.map((gap) => ({ lane: id, gap }))),
     ({ gap }) => gap.startNs,
   );
@@ -133,7 +132,9 @@ function isEndedBy(family: string, { kind }: GapSpan): boolean {
 
 /** Joins the members that lose the same entries at one instant, as in a power loss of all. */
 function lossesOf(losses: readonly EntryLoss[]): LossIncident[] {
-  const alike = groupBy(losses, ({ atNs, by, runs, holders }) => JSON.stringify([atNs, by, runs, holders]));
+  const alike = Map.groupBy(losses, ({ atNs, by, runs, holders }) =>
+    JSON.stringify([atNs, by, runs, holders]),
+  );
   return [...alike.values()].map((own) => {
     const [{ event, atNs, by, firstIndex, lastIndex, committedCount, copies, holders: ofAll }] = own;
     const ofCommitted = copies.flatMap(({ lane, count }) => ((count ?? 0) >= committedCount ? lane : []));

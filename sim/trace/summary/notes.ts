@@ -2,7 +2,6 @@
  * The notes next to a verdict: what was excused, left out or unchecked, the programs' errors, and the longest
  * outage. Notes are plain JSON, and those of runs, batches and shards add up in any grouping.
  */
-import { groupBy } from '../../base/group_by.ts';
 import { type StructuredMessage, templateKey, verbatim } from '../../base/message.ts';
 import { type Exercised, isSuiteRun, sumExercised, type TestFileActivity } from '../activity.ts';
 import { type KnownFailureCount, sumKnownFailures, type WithKnownFailures } from '../known_failure.ts';
@@ -76,7 +75,8 @@ export function factsOf({
   warnings,
   errors,
 }: RunInfo): VerdictFacts {
-  const checks = [...groupBy(verdict.checks, ({ status }) => (status === 'passed' ? null : status))].map(
+  const notPassed = verdict.checks.filter(({ status }) => status !== 'passed');
+  const checks = [...Map.groupBy(notPassed, ({ status }) => status)].map(
     ([status, own]) => [status, own.map(({ id }) => id)] as const,
   );
   return {
@@ -169,7 +169,7 @@ function sumTests(all: readonly TestTotals[]): Pick<VerdictNotes, 'tests'> {
 }
 
 function joinEqual(notes: readonly Note[]): Note[] {
-  return [...groupBy(notes, ({ kind, key }) => `${kind} ${key}`).values()]
+  return [...Map.groupBy(notes, ({ kind, key }) => `${kind} ${key}`).values()]
     .map((own) => ({ ...own[0], runs: sum(own, 'runs'), count: sum(own, 'count') }))
     .sort((a, b) => b.runs - a.runs);
 }

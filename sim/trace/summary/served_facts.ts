@@ -2,8 +2,6 @@
  * Reads how a run served its workload. An outage is never attributed to a fault. If the trace shows that all
  * its requests went to one machine of a group, that is kept, because the others may have been able to serve.
  */
-import { getOrInsert } from '../../../core/base/maps.ts';
-import { groupBy } from '../../base/group_by.ts';
 import type { LaneId } from '../../base/lane.ts';
 import { type Attempt, outageNsMin } from '../availability.ts';
 import { findLastWhere, positionAt, selectEvents } from '../facts/events.ts';
@@ -68,7 +66,7 @@ function attemptsDuring(outages: readonly Outage[], attempts: readonly Attempt[]
   for (const attempt of attempts) {
     let at = findLastWhere(outages.length, (each) => (outages[each] as Outage).startNs < attempt.endNs);
     for (; (outages[at]?.endNs ?? -Infinity) > attempt.startNs; at--)
-      getOrInsert(during, outages[at] as Outage, () => []).push(attempt);
+      during.getOrInsertComputed(outages[at] as Outage, () => []).push(attempt);
   }
   return during;
 }
@@ -76,7 +74,7 @@ function attemptsDuring(outages: readonly Outage[], attempts: readonly Attempt[]
 /** Returns a function that finds the one machine to which attempts were sent, if its group has others. */
 function targetReader({ trace, info }: MeasuredRun): (attempts: readonly Attempt[]) => LaneId | undefined {
   const [to, operation] = [argument('requestSend', 'to'), argument('requestSend', 'operation')];
-  const sends = groupBy(selectEvents(trace, 'requestSend'), (event) => trace.arg(event, operation));
+  const sends = Map.groupBy(selectEvents(trace, 'requestSend'), (event) => trace.arg(event, operation));
   const targetsOf = ({ event }: Attempt): (LaneId | undefined)[] =>
     sends.get(trace.arg(event, 0))?.map((send) => trace.arg(send, to)) ?? [undefined];
   return (attempts) => {

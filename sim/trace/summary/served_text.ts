@@ -6,7 +6,6 @@
  *     nothing for 1.3 s from 4.357 s, 940 ms from 7.589 s
  */
 import { grouped } from '../../base/format_values.ts';
-import { groupBy } from '../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { formatShortTime } from '../../faults/schedule.ts';
 import { longestOf } from '../availability.ts';
@@ -20,7 +19,7 @@ const listedMax = 3;
 /** Returns the counts, and a line for the outages that are alike. With `isComplete`, each has its own. */
 export function describeServed(facts: ServedFacts, info: RunInfo, isComplete = false): StructuredMessage[] {
   const { outages } = facts;
-  const alike = groupBy(
+  const alike = Map.groupBy(
     outages,
     ({ target, leader, startNs }) => `${target} ${leader} ${isComplete && startNs}`,
   );

@@ -4,7 +4,6 @@
  * and half of them are the document's own examples.
  */
 import type { Arbitrary } from 'fast-check';
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { type Fields, fieldsOf, listOf, type OpenApiDocument } from './document.ts';
 import { libraries } from './libraries.ts';
 
@@ -60,7 +59,7 @@ export class Schemas {
   private arbitraryOf(given: unknown, depth: number): Arbitrary<unknown> {
     if (depth > depthMax) return libraries().fc.constant(null);
     const schema = this.document.resolve(given);
-    const byDepth = getOrInsert(this.known, schema, () => []);
+    const byDepth = this.known.getOrInsertComputed(schema, () => []);
     return (byDepth[depth] ??= this.create(this.flatten(schema), depth));
   }
 

@@ -1,7 +1,5 @@
 /** The properties of `tests()`, with their violations, their notes and the counts of each test. */
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerSecond } from '../../../core/limits.ts';
-import { groupBy } from '../../base/group_by.ts';
 import { literal } from '../../base/literal.ts';
 import { msg, type StructuredMessage, verbatim } from '../../base/message.ts';
 import type { RequestOrigin } from '../../run/machines/data_access.ts';
@@ -60,8 +58,8 @@ export class TestReport {
     const { world, baseline, settings } = this.context;
     const { file } = execution.step;
     const { name, status, failure } = result;
-    const ofFile = getOrInsert(this.counts, file, () => new Map<string, Counts>());
-    const counts = getOrInsert(ofFile, name, (): Counts => ({ passed: 0, failed: 0 }));
+    const ofFile = this.counts.getOrInsertComputed(file, () => new Map<string, Counts>());
+    const counts = ofFile.getOrInsertComputed(name, (): Counts => ({ passed: 0, failed: 0 }));
     counts[status] = (counts[status] ?? 0) + 1;
     if (status === 'unfinished') this.addUnfinished(execution, name);
     if (failure === undefined || failure.isInherited === true) return;
@@ -150,7 +148,7 @@ export class TestReport {
     const files = this.activity(executions);
     const hasNoPass = files.every(({ tests }) => tests.every(({ passed }) => passed === 0));
     // Without faults, the summary counts the skipped tests.
-    for (const [file, [{ skipReasons }]] of groupBy(executions, ({ step }) => step.file))
+    for (const [file, [{ skipReasons }]] of Map.groupBy(executions, ({ step }) => step.file))
       if (skipReasons.length > 0 && (settings.injectsFaults || hasNoPass))
         world.warn(describeSkips(file, skipReasons), { kind: 'leftOut' });
     if (this.isDecided) return;
@@ -166,7 +164,7 @@ export class TestReport {
   }
 
   activity(executions: readonly Execution[]): TestFileActivity[] {
-    return [...groupBy(executions, ({ step }) => step.file)].map(([file, own]) => ({
+    return [...Map.groupBy(executions, ({ step }) => step.file)].map(([file, own]) => ({
       file,
       services: [...new Set(own.flatMap(({ traffic }) => [...traffic.services]))],
       longestSilenceNs: Math.max(...own.map(({ longestSilenceNs }) => longestSilenceNs)),

@@ -18,7 +18,6 @@
  * names or none.
  */
 import { assert, AssertionError } from '../../../core/base/assert.ts';
-import { getOrInsert } from '../../../core/base/maps.ts';
 import { nsPerSecond, sectorBytes } from '../../../core/limits.ts';
 import {
   bytesOf,
@@ -260,7 +259,7 @@ export class VirtualDisk implements Disk {
    * @internal
    */
   hold(file: VirtualFile, holder: object): void {
-    getOrInsert(this.holders, file, () => new Set()).add(holder);
+    this.holders.getOrInsertComputed(file, () => new Set()).add(holder);
   }
 
   /**
@@ -905,7 +904,7 @@ class FaultStreams {
   }
 
   of(fault: string): RandomStream {
-    return getOrInsert(this.streams, fault, () => this.random.fork(`fault/${fault}`));
+    return this.streams.getOrInsertComputed(fault, () => this.random.fork(`fault/${fault}`));
   }
 
   /** Draws whether the fault occurs. A probability of 0 consumes no randomness. */

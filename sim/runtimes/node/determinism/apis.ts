@@ -15,7 +15,6 @@ import os from 'node:os';
 import v8 from 'node:v8';
 import vm from 'node:vm';
 import zlib from 'node:zlib';
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import {
   type Callback,
   current,
@@ -251,7 +250,7 @@ function installWebAssembly(): void {
   replaceMembers(wasm, {
     async compile(source) {
       const key = crypto.hash('sha1', new Uint8Array(source));
-      return getOrInsert(compiled, key, () => new wasm.Module(source));
+      return compiled.getOrInsertComputed(key, () => new wasm.Module(source));
     },
     async instantiate(source, imports) {
       if (source instanceof wasm.Module) return new wasm.Instance(source, imports);
@@ -364,7 +363,7 @@ function stampWithMachinesTime(): void {
   const stamps = new WeakMap<object, number>();
   Object.defineProperty(Event.prototype, 'timeStamp', {
     get(this: object) {
-      return getOrInsert(stamps, this, () => currentOrNone()?.uptimeMs ?? 0);
+      return stamps.getOrInsertComputed(this, () => currentOrNone()?.uptimeMs ?? 0);
     },
   });
   replace(

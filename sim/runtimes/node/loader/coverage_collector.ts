@@ -9,7 +9,6 @@
 import { readFileSync } from 'node:fs';
 import type { Profiler } from 'node:inspector';
 import { pathToFileURL } from 'node:url';
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import { OwnInspector } from '../breakpoint/own_inspector.ts';
 import { outsideProcesses } from '../isolation.ts';
 import type { CompiledModule, Source } from './compile.ts';
@@ -78,7 +77,7 @@ export class CoverageCollector {
         'Profiler.takePreciseCoverage',
       );
       if (previous === null) return;
-      const coverage = getOrInsert(this.bySession, previous, () => []);
+      const coverage = this.bySession.getOrInsertComputed(previous, () => []);
       for (const { scriptId, functions } of result) {
         const script = this.scripts.get(scriptId);
         if (script) coverage.push({ scriptId, url: script.url, functions: script.toSource(functions) });

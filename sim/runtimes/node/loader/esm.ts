@@ -5,7 +5,6 @@
  * An import is a copy that its `Binding` keeps current (see esm_transform.ts). So an import that is read
  * before its initialization is undefined, where Node throws a ReferenceError.
  */
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import type { AddOnLoader } from './add_on_loader.ts';
 import { type CompiledModule, syntaxError } from './compile.ts';
 import type { ImportEntry, ModuleRecord } from './esm_transform.ts';
@@ -81,7 +80,7 @@ export class ForeignModule {
   }
 
   bindingOf(name: string): Binding {
-    return getOrInsert(this.bindings, name, () => new Binding(() => this.read(name)));
+    return this.bindings.getOrInsertComputed(name, () => new Binding(() => this.read(name)));
   }
 
   evaluate(): undefined {
@@ -261,7 +260,7 @@ export class EsModule {
     if (foreign.length === 0 || name === 'default') return null;
     const get = (): unknown =>
       foreign.map((module) => module.read(name)).find((value) => value !== undefined);
-    return getOrInsert(this.lateBindings, name, () => new Binding(get));
+    return this.lateBindings.getOrInsertComputed(name, () => new Binding(get));
   }
 
   /** Returns the modules that `export *` reaches, directly or not. */

@@ -15,7 +15,6 @@
  * declarations then already exist, as import cycles require. Its second step evaluates the module.
  */
 import type { ExportDefaultDeclaration, Identifier, Node, Program, StringLiteral } from '@babel/types';
-import { getOrInsert } from '../../../../core/base/maps.ts';
 
 /** A name that a module takes from one of its `requests`. A null `name` stands for the namespace object. */
 export interface ImportEntry {
@@ -104,7 +103,7 @@ export class EsmTransform {
     if (typeof source !== 'string') return source;
     const imported = this.imports.get(source);
     if (imported !== undefined) return imported;
-    return getOrInsert(this.variables, source, () => this.variables.size);
+    return this.variables.getOrInsertComputed(source, () => this.variables.size);
   }
 
   private readInterface(node: Node): void {

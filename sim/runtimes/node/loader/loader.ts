@@ -3,7 +3,6 @@
  * one instance however it is loaded.
  */
 import { posix } from 'node:path';
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import { builtinOf, isBuiltin, readOnlyBuiltinOf } from '../builtins.ts';
 import { AddOnLoader } from './add_on_loader.ts';
 import { coverageCollector } from './coverage_collector.ts';
@@ -236,7 +235,7 @@ export class Loader implements CommonJsHost {
 
   private foreignModule(name: string, usesDefaultExport: boolean, load: () => unknown): ForeignModule {
     const key = usesDefaultExport ? `${name}\ndefault` : name;
-    return getOrInsert(this.foreignModules, key, () => new ForeignModule(load, usesDefaultExport));
+    return this.foreignModules.getOrInsertComputed(key, () => new ForeignModule(load, usesDefaultExport));
   }
 
   private dataModule(url: string): EsModule | ForeignModule {

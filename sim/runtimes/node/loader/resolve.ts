@@ -16,7 +16,6 @@ import { createRequire } from 'node:module';
 import { dirname, isAbsolute, join, posix, resolve as absolute } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { createPathsMatcher } from 'get-tsconfig';
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import { BoundedMap } from '../../../base/bounded_map.ts';
 import { isBuiltin } from '../builtins.ts';
 import { hasHostSeparator, type Mounts } from '../../../host/mounts.ts';
@@ -120,7 +119,7 @@ function probe(view: FileView, path: string, extensions: readonly string[]): str
 /** Returns the `node_modules` directories that Node searches from a normalized path, nearest first. */
 export function nodeModulePaths(folder: string): string[] {
   // A program may change its `module.paths`, so it gets a copy.
-  return getOrInsert(searchPaths, folder, () => listSearchPaths(folder)).slice();
+  return searchPaths.getOrInsertComputed(folder, () => listSearchPaths(folder)).slice();
 }
 
 /** Avoids `node:path`, because the running program may have patched that and others get the result. */
@@ -177,7 +176,7 @@ function recordPackageLookup(request: string, from: string): void {
   addInputs(log);
   addInputs(
     log,
-    getOrInsert(packageLookups, project, () => new Set()),
+    packageLookups.getOrInsertComputed(project, () => new Set()),
   );
 }
 
@@ -276,7 +275,7 @@ function followEdge(request: string, from: string, rules: SearchRules): Edge | n
   let last = edgesByFile.get(from);
   if (last?.rulesKey !== rules.key) {
     const key = `${dirname(from)}\n${needsSwc(from)}\n${rules.key}`;
-    last = { rulesKey: rules.key, edges: getOrInsert(edgesByFolder, key, () => new HostCache()) };
+    last = { rulesKey: rules.key, edges: edgesByFolder.getOrInsertComputed(key, () => new HostCache()) };
     edgesByFile.set(from, last);
   }
   return last.edges.get(request, () => {
@@ -452,7 +451,7 @@ export class Resolver implements FileView {
   }
 
   private packageTypeOf(folder: string): unknown {
-    return getOrInsert(this.packageTypes, folder, () => {
+    return this.packageTypes.getOrInsertComputed(folder, () => {
       const path = posix.join(folder, 'package.json');
       const real = this.mounts.realPathOf(path);
       if (real !== null && realDisk.kindOf(real) === 'file')

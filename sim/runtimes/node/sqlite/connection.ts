@@ -6,7 +6,6 @@
  * A statement is finalized when its connection closes, never by the GC, whose timing would differ between
  * runs.
  */
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import { followRequests } from '../served_requests.ts';
 import { type SqlError, sqlRowsMax } from '../../../trace/sql.ts';
 import type { Engine } from './engine.ts';
@@ -284,7 +283,7 @@ export class Connection {
     // The address of the context's memory identifies the group.
     const keyOf = (context: number): number => engine.call('aggregate_context', context, 1);
     const groupOf = (context: number) => {
-      return getOrInsert(groups, keyOf(context), () => ({ total: start(), isWindow: false }));
+      return groups.getOrInsertComputed(keyOf(context), () => ({ total: start(), isWindow: false }));
     };
     const fold = (update: Aggregate['step']): number =>
       engine.addFunction(3, false, (context: number, count: number, values: number) => {

@@ -5,7 +5,6 @@
 import thread from 'node:process';
 import { promiseHooks } from 'node:v8';
 import { workerData } from 'node:worker_threads';
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import { installCalls } from '../calls.ts';
 import { installAbandonedRequests } from '../abandoned_requests.ts';
 import { installHttp2Requests } from '../http2_requests.ts';
@@ -64,7 +63,7 @@ function createCalls(
   const processes = new Map<number, NodeProcess>();
   const logs = new Map<number, InputLog>();
   const recordFor = (session: number): void => {
-    recording.log = getOrInsert(logs, session, () => new Set());
+    recording.log = logs.getOrInsertComputed(session, () => new Set());
   };
   const encode = createInputEncoder();
   function* release(ids: readonly number[]): Generator<Turn, void> {

@@ -4,7 +4,6 @@
  *
  * Its methods never block. They return -EAGAIN, and the system call then waits for the file's `events`.
  */
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import { LineSplitter } from '../../../run/machines/line_splitter.ts';
 import type { FileSystem } from '../../../world/disk/filesystem.ts';
 import { OpenFlag } from '../../../world/disk/open_flags.ts';
@@ -146,7 +145,10 @@ export class LineOutput extends OpenFile {
 
   override write(bytes: Uint8Array): number {
     const pid = this.writer();
-    const stream = getOrInsert(this.streams, pid, () => new LineSplitter((line) => this.emit(line, pid)));
+    const stream = this.streams.getOrInsertComputed(
+      pid,
+      () => new LineSplitter((line) => this.emit(line, pid)),
+    );
     stream.write(Buffer.from(bytes).toString('latin1'));
     return bytes.length;
   }

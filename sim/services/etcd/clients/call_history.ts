@@ -25,7 +25,6 @@ import {
   toText,
 } from '../../../../core/base/bytes.ts';
 import type { RequestId } from '../../../../core/base/ids.ts';
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import type {
   CallOptions,
   KeeperId,
@@ -469,7 +468,7 @@ export class CallRecorder implements ClientObserver {
   private processOf(by: Caller): number {
     if (by.kind === 'script') return this.process;
     if (by.kind === 'client') return (this.ownProcess ||= this.history.newProcess());
-    return getOrInsert(this.keepers, by.keeper, () => this.history.newProcess());
+    return this.keepers.getOrInsertComputed(by.keeper, () => this.history.newProcess());
   }
 
   private newProcessFor(by: Caller): void {

@@ -23,7 +23,6 @@ import { etcdHistoryOf, registersOf } from '../clients/call_history.ts';
 import type { BaseCluster } from './base_cluster.ts';
 import { type Era, historyIn, logOf } from './eras.ts';
 import { describeRenumbering, renumber } from './renumbering.ts';
-import { groupBy } from '../../../base/group_by.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import type { CheckResult, Property, Violation } from '../../../trace/violation.ts';
 
@@ -48,12 +47,12 @@ const decisiveStatuses = ['violated', 'unknown', 'not applicable'] as const;
 export function checkClusterHistory(cluster: BaseCluster): HistoryCheckResult {
   const results = cluster.eras.map((era) => checkEra(cluster, era));
   if (results.length === 1) return results[0] as HistoryCheckResult;
-  const checks = groupBy(
+  const checks = Map.groupBy(
     results.flatMap((each) => each.checks),
     ({ id }) => id,
   );
   // An era inherits calls, and with them their violations.
-  const violations = groupBy(
+  const violations = Map.groupBy(
     results.flatMap((each) => each.violations),
     ({ id, atNs }) => `${id} ${atNs}`,
   );

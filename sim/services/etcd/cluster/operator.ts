@@ -9,7 +9,6 @@ import { assertDefined } from '../../../../core/base/assert.ts';
 import { toText } from '../../../../core/base/bytes.ts';
 import { endOfKeys } from '../../../../core/client/keys.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
-import { groupBy } from '../../../base/group_by.ts';
 import { VirtualMachine } from '../../../run/machines/machine.ts';
 import type { ClusterRestore } from '../../../trace/run_info.ts';
 import { loadImage } from '../../../world/disk/image.ts';
@@ -218,7 +217,7 @@ export class Operator implements OperatorCommands {
       each instanceof VirtualMachine && each.isUp ? clusterState.world.nameOf(each.number) : [],
     );
     const streams = history.programStreams;
-    const byRange = groupBy([...streams.keys()], ({ client, request }) =>
+    const byRange = Map.groupBy([...streams.keys()], ({ client, request }) =>
       JSON.stringify([client, request.key, request.range_end]),
     );
     const ofPrograms = [...byRange.values()]

@@ -1,7 +1,6 @@
 /** Queries on what the members did up to a violation, from the trace and the journal. */
 import type { Entry } from '../../../../core/raft/entry.ts';
 import { type MessageTypeName, messageTypeNames } from '../../../../core/raft/message_names.ts';
-import { groupBy } from '../../../base/group_by.ts';
 import type { LaneId } from '../../../base/lane.ts';
 import { isMessage, type MessageField, type StructuredMessage } from '../../../base/message.ts';
 import { TraceFacts } from '../../../trace/facts/facts.ts';
@@ -86,7 +85,7 @@ export class Past {
       ...this.all('snapshotInstalled'),
       ...this.diskLosses.keys(),
     ];
-    this.logChanges = groupBy(
+    this.logChanges = Map.groupBy(
       changes.sort((a, b) => a - b),
       (event) => this.laneOf(event),
     );

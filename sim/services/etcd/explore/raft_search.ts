@@ -22,7 +22,6 @@
  */
 import { fromText, toBytes } from '../../../../core/base/bytes.ts';
 import type { NodeId } from '../../../../core/base/ids.ts';
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import { type BugSwitches, noBugs } from '../../../../core/bugs.ts';
 import { type Message, messageTypeName } from '../../../../core/raft/message.ts';
 import { Digest } from '../../../trace/trace.ts';
@@ -450,7 +449,7 @@ export class StateSpace {
 }
 
 function intern<Kind extends Part>(parts: Map<string, Kind>, text: string, make: () => Kind): Kind {
-  return getOrInsert(parts, text, make);
+  return parts.getOrInsertComputed(text, make);
 }
 
 /** The actions that can happen at a member without a message arriving. */

@@ -9,7 +9,6 @@
  */
 import type { WatchCreateRequest, WatchResponse } from '../../../../core/api/watch.ts';
 import { assert } from '../../../../core/base/assert.ts';
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import { memberLimits, nsPerMs, unappliedEntriesMax } from '../../../../core/limits.ts';
 import { responseGuarantees, ResponseInvariants } from './response_invariants.ts';
 import { Audit, auditGuarantees } from './backend_invariants.ts';
@@ -811,7 +810,7 @@ class LocalInvariants {
       );
       this.report('equalHashes', description, [member]);
     }
-    const ofRevision = getOrInsert(this.hashes, revision, () => new Map());
+    const ofRevision = this.hashes.getOrInsertComputed(revision, () => new Map());
     const known = ofRevision.get(compactRevision);
     if (known === undefined) ofRevision.set(compactRevision, { hash, member });
     else if (known.hash !== hash) {

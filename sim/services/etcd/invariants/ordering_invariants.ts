@@ -16,7 +16,6 @@
  *
  * Deadlines are checked in liveness.ts.
  */
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import { spreadMsOf } from '../checkers/store/lease_lives.ts';
 import type { WatchResponse } from '../../../../core/api/watch.ts';
 import { type ByteString, emptyByteString } from '../../../../core/base/bytes.ts';
@@ -801,7 +800,7 @@ export class OrderingInvariants {
     stream: number,
     { watch_id: id, created, canceled, events }: WatchResponse,
   ): void {
-    const ended = getOrInsert(this.ended, stream, () => new Set());
+    const ended = this.ended.getOrInsertComputed(stream, () => new Set());
     this.checkCounts.endedWatches++;
     if (events.length > 0 && ended?.has(id) !== false)
       this.report(

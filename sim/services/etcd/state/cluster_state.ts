@@ -4,7 +4,6 @@
  * kinds of scheduler events.
  */
 import type { ClientSettings } from '../../../../core/client/balancer.ts';
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import type { Entry } from '../../../../core/raft/entry.ts';
 import type { ErrorResponse } from '../../../../core/api/errors.ts';
 import type { SuccessResponse } from '../../../../core/api/rpcs.ts';
@@ -326,7 +325,7 @@ class FactCounter {
   }
 
   becameCandidate(member: number, term: number): void {
-    const candidates = getOrInsert(this.candidates, this.termOffset + term, () => new Set());
+    const candidates = this.candidates.getOrInsertComputed(this.termOffset + term, () => new Set());
     candidates.add(member);
   }
 

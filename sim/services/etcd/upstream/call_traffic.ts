@@ -6,7 +6,6 @@
  * flag END_STREAM: the client on its DATA, and the member on its trailers. On a stream of renewals, each
  * message has a DATA frame of its own, and the responses are in the order of the requests.
  */
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import { FrameFlag, FrameType, Http2Decoder } from '../../../protocols/http2.ts';
 import type { CarriedMessage, SegmentDecoder, TcpPath } from '../../../world/tcp_segment.ts';
 
@@ -37,7 +36,10 @@ export class CallTraffic {
   trackMessage(path: TcpPath, call: Call, operation: number): void {
     const streams = this.connections.get(path)?.streams;
     if (streams === undefined) return;
-    const { requests, responses } = getOrInsert(streams, call, () => ({ requests: [], responses: [] }));
+    const { requests, responses } = streams.getOrInsertComputed(call, () => ({
+      requests: [],
+      responses: [],
+    }));
     requests.push(operation);
     responses.push(operation);
   }

@@ -12,7 +12,6 @@
 import { errors } from '../../../../core/api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../../../core/api/rpcs.ts';
 import { type ByteString, emptyByteString, fromText } from '../../../../core/base/bytes.ts';
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import { msg } from '../../../base/message.ts';
 import { UsageError } from '../../../base/usage_error.ts';
@@ -140,7 +139,7 @@ export class UpstreamCluster extends BaseCluster<UpstreamMachine> implements End
     const runtimes = new Map<string, Runtime>();
     for (const machine of machines) {
       for (const version of versionsOf(machine.number)) {
-        const runtime = getOrInsert(runtimes, version, () => this.createRuntime(version));
+        const runtime = runtimes.getOrInsertComputed(version, () => this.createRuntime(version));
         // Like detcd's own members, one that has exited stays down until the nemesis or the recovery restarts
         // it.
         machine.install(runtime, { version, restart: 'never' });

@@ -13,7 +13,6 @@ import { errors } from '../../../../core/api/errors.ts';
 import type { RangeRequest, RangeResponse, RequestOp, ResponseOp } from '../../../../core/api/kv.ts';
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
 import type { ByteString } from '../../../../core/base/bytes.ts';
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import { msg } from '../../../base/message.ts';
 import type { CheckReport } from '../../../run/scenario/service.ts';
 import type { World } from '../../../run/world/world.ts';
@@ -122,7 +121,7 @@ export class IssueFilter {
       return [...(urlClaims.get(url) ?? [])].some((other) => other !== member);
     });
     if (isContested && this.avoids('contestedPeerUrl')) return true;
-    for (const url of urls) getOrInsert(urlClaims, url, () => new Set()).add(member);
+    for (const url of urls) urlClaims.getOrInsertComputed(url, () => new Set()).add(member);
     return false;
   }
 

@@ -6,7 +6,6 @@
  * the newest membership, because an id only ever moves forward: learner, voter, removed.
  */
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import type { ClusterState } from '../state/cluster_state.ts';
 
 const stages = ['unknown', 'learner', 'voter', 'removed'] as const;
@@ -92,7 +91,7 @@ export class Membership {
         return { ...request, move_leader: { targetID: idOf(request.move_leader.targetID) } };
       case 'alarm': {
         const { memberID: given = 0n } = request.alarm;
-        const memberID = getOrInsert(this.alarmIds, given, () => idOf(given));
+        const memberID = this.alarmIds.getOrInsertComputed(given, () => idOf(given));
         return { ...request, alarm: { ...request.alarm, memberID } };
       }
       default:
@@ -105,7 +104,7 @@ export class Membership {
   }
 
   private known(id: bigint): KnownMember {
-    return getOrInsert(this.members, id, () => ({ machine: 0, stage: 'unknown' }));
+    return this.members.getOrInsertComputed(id, () => ({ machine: 0, stage: 'unknown' }));
   }
 
   private updateRoster(): void {

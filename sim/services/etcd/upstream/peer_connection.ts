@@ -11,7 +11,6 @@
  */
 import { concatBytes } from '../../../../core/base/bytes.ts';
 import { type NodeId, NodeIdTable, noNode } from '../../../../core/base/ids.ts';
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import { ProtobufError } from '../../../../core/base/protobuf.ts';
 import type { Message } from '../../../../core/raft/message.ts';
 import {
@@ -36,7 +35,7 @@ export class SeenIds extends NodeIdTable {
   private readonly seen = new Map<bigint, NodeId>([[0n, noNode]]);
 
   override find(foreign: bigint): NodeId {
-    return getOrInsert(this.seen, foreign, () => this.seen.size as NodeId);
+    return this.seen.getOrInsertComputed(foreign, () => this.seen.size as NodeId);
   }
 }
 

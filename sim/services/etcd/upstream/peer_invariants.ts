@@ -16,7 +16,6 @@
 import { bigEndian64, type ByteString, emptyByteString, fromBytes } from '../../../../core/base/bytes.ts';
 import { crc32c } from '../../../../core/base/crc32c.ts';
 import type { NodeId } from '../../../../core/base/ids.ts';
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import {
   type AppMessage,
   type HeartbeatMessage,
@@ -126,7 +125,7 @@ export class PeerInvariants {
     ordering.onCommitSent(leader, term, to, commit);
     if (context === emptyByteString) return;
     const { rounds } = leadership;
-    const round = getOrInsert(rounds, context, () => fromBytes(bigEndian64(rounds.size)));
+    const round = rounds.getOrInsertComputed(context, () => fromBytes(bigEndian64(rounds.size)));
     ordering.onHeartbeat(leader, term, round);
   }
 
@@ -148,7 +147,7 @@ export class PeerInvariants {
 
   private votersOf(member: number): Voters {
     const voters = this.settings.votersOf(member);
-    return getOrInsert(this.configurations, String(voters), () => ({ voters, outgoing: [] }));
+    return this.configurations.getOrInsertComputed(String(voters), () => ({ voters, outgoing: [] }));
   }
 
   private onVote(member: number, { term, from: id }: Message, candidate: number): void {

@@ -14,7 +14,6 @@
  * and so does the log that a member finds at its start.
  */
 import { NodeIdTable } from '../../../../core/base/ids.ts';
-import { getOrInsert } from '../../../../core/base/maps.ts';
 import { ProtobufError, ProtobufReader } from '../../../../core/base/protobuf.ts';
 import type { Entry } from '../../../../core/raft/entry.ts';
 import {
@@ -157,7 +156,7 @@ export class PeerTraffic {
   private decode(member: ObservedMember, sender: ConnectionEnd, bytes: Uint8Array) {
     const { local, remote, isAccepted, path } = sender;
     if ((isAccepted ? local : remote).port !== peerPort) return undefined;
-    const connection = getOrInsert(this.connections, path, () => new PeerConnection(this.ids));
+    const connection = this.connections.getOrInsertComputed(path, () => new PeerConnection(this.ids));
     const found = connection.push(isAccepted ? 'server' : 'client', bytes);
     for (const { message } of found) {
       for (const entry of messageEntries(message)) this.onEntry(entry);

@@ -12,7 +12,6 @@
  */
 import type { ErrorName } from '../../../../../core/api/errors.ts';
 import { partitionPoint } from '../../../../../core/base/binary_search.ts';
-import { getOrInsert } from '../../../../../core/base/maps.ts';
 import { type ApiResponse, type Exchange, hasSucceeded, isForwarded, isSameProcess } from './exchanges.ts';
 
 /** The value of a condition: true, false, or null if the exchanges allow both. */
@@ -177,7 +176,7 @@ export class Variables<Name, Value> {
   }
 
   private assignmentsOf(name: Name): Record<'effects' | 'observations', Assignments<Value>> {
-    return getOrInsert(this.assignments, name, () => ({
+    return this.assignments.getOrInsertComputed(name, () => ({
       effects: new Assignments<Value>(),
       observations: new Assignments<Value>(),
     }));

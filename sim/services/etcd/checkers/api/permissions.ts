@@ -6,7 +6,7 @@ import type { Permission } from '../../../../../core/api/auth.ts';
 import { errors } from '../../../../../core/api/errors.ts';
 import { isAuthRequest, isRequestOp, rpcs } from '../../../../../core/api/rpcs.ts';
 import { type ByteString, emptyByteString, fromText } from '../../../../../core/base/bytes.ts';
-import { addTo, getOrInsert } from '../../../../../core/base/maps.ts';
+import { addTo } from '../../../../../core/base/maps.ts';
 import { nsPerMs, nsPerSecond } from '../../../../../core/limits.ts';
 import { addNeeds, isCovered, type Span, spanOf } from '../auth.ts';
 import { firstKeyOf, noLease } from '../history/etcd_history.ts';
@@ -78,11 +78,14 @@ export class PermissionsModel implements ApiModel {
   }
 
   private rolesOf(user: ByteString): Variables<ByteString, boolean> {
-    return getOrInsert(this.rolesByUser, user, () => new Variables<ByteString, boolean>(() => false));
+    return this.rolesByUser.getOrInsertComputed(user, () => new Variables<ByteString, boolean>(() => false));
   }
 
   private grantsOf(role: ByteString): Variables<string, Permission | null> {
-    return getOrInsert(this.grantsByRole, role, () => new Variables<string, Permission | null>(() => null));
+    return this.grantsByRole.getOrInsertComputed(
+      role,
+      () => new Variables<string, Permission | null>(() => null),
+    );
   }
 
   private applyAddition(by: Exchange): void {

@@ -22,7 +22,6 @@ import {
 } from '../../../../../core/api/schema.ts';
 import * as watch from '../../../../../core/api/watch.ts';
 import { type ByteString, fromText, toHex, toText } from '../../../../../core/base/bytes.ts';
-import { getOrInsert } from '../../../../../core/base/maps.ts';
 import type { Fields } from '../../../../checkers/history/file_reading.ts';
 import {
   bodyOf,
@@ -130,7 +129,7 @@ interface Layout {
 const layouts = new Map<object, Layout>();
 
 function layoutOf(schema: Pick<AnySchema, 'name' | 'fields'>): Layout {
-  return getOrInsert(layouts, schema, () => {
+  return layouts.getOrInsertComputed(schema, () => {
     const { required = [], first = required, inTrace } = spellings.get(schema.name) ?? {};
     const rank = ({ name }: NamedField): number =>
       first.includes(name) ? first.indexOf(name) : first.length;
@@ -158,7 +157,7 @@ const spelledNames = new Map<readonly string[], readonly string[]>();
 
 /** Returns the JSON names of kinds or of an enum's values: `deleteRange`, `notEqual`. */
 function jsonNames(names: readonly string[]): readonly string[] {
-  return getOrInsert(spelledNames, names, () => names.map((name) => camelCase(name.toLowerCase())));
+  return spelledNames.getOrInsertComputed(names, () => names.map((name) => camelCase(name.toLowerCase())));
 }
 
 const zeros = {

@@ -6,7 +6,6 @@
  *                     client 2 arrives     |------------
  */
 import { compareNumbers } from '../../../../../core/base/bytes.ts';
-import { getOrInsert } from '../../../../../core/base/maps.ts';
 import type { RecipeViolation, Span } from '../../../../checkers/objects/recipe.ts';
 import { msg } from '../../../../base/message.ts';
 
@@ -21,7 +20,7 @@ export interface Passage extends Span {
 export function checkBarrier(passages: readonly Passage[], count: number): RecipeViolation<'all came'>[] {
   const arrivals = new Map<string, Map<string, number>>();
   for (const { round, participant, callNs } of passages) {
-    const came = getOrInsert(arrivals, round, () => new Map());
+    const came = arrivals.getOrInsertComputed(round, () => new Map());
     came.set(participant, Math.min(callNs, came.get(participant) ?? Infinity));
   }
   return passages.flatMap(({ round, participant, returnNs }, at) => {

@@ -4,7 +4,7 @@
  * the history.
  */
 import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
-import { addTo, getOrInsert } from '../../../../../core/base/maps.ts';
+import { addTo } from '../../../../../core/base/maps.ts';
 import {
   type EtcdRequest,
   type EtcdResponse,
@@ -296,7 +296,7 @@ export class Candidates {
     const byKey: ByEffect = new Map();
     for (const candidate of all) {
       for (const { key, value } of candidate.effects) {
-        const values = getOrInsert(byKey, key, () => new Map());
+        const values = byKey.getOrInsertComputed(key, () => new Map());
         const others = values.get(value);
         if (others === undefined) values.set(value, [candidate]);
         else if (others[others.length - 1] !== candidate) others.push(candidate);

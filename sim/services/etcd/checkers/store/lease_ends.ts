@@ -7,7 +7,7 @@
  *
  * This holds only for a lease id that was granted once, and for a response that follows the grant.
  */
-import { addTo, getOrInsert } from '../../../../../core/base/maps.ts';
+import { addTo } from '../../../../../core/base/maps.ts';
 import { type EtcdOperation, type LeaseId } from '../history/etcd_history.ts';
 import { leaseEventOf } from './lease_order.ts';
 import type { IndexedHistory } from './indexed_history.ts';
@@ -54,7 +54,7 @@ function byLease(plan: IndexedHistory): Map<LeaseId, LeaseOperations> {
     const event = leaseEventOf(operation, true, plan.lives);
     if (event === null) continue;
     const [lease, input, output] = event;
-    const own = getOrInsert(leases, lease, () => ({ grants: [], alive: [], gone: [], open: [] }));
+    const own = leases.getOrInsertComputed(lease, () => ({ grants: [], alive: [], gone: [], open: [] }));
     if (input === 'grant') {
       if (output !== 'refused') own.grants.push(i);
       if (output !== undefined) own.alive.push(i);

@@ -15,7 +15,6 @@
  */
 import type { RequestOp } from '../../../../../core/api/kv.ts';
 import { lowerBound, partitionPoint } from '../../../../../core/base/binary_search.ts';
-import { getOrInsert } from '../../../../../core/base/maps.ts';
 import { nsPerMs, nsPerSecond, requestTimeoutMsOf } from '../../../../../core/limits.ts';
 import {
   type EtcdOperation,
@@ -226,7 +225,7 @@ function reignsOf(operations: readonly EtcdOperation[]): ReadonlyMap<number, Lea
   });
   completed.sort((a, b) => a.returnNs - b.returnNs || a.callNs - b.callNs);
   for (const { term, callNs, returnNs, input } of completed) {
-    const reign = getOrInsert(reigns, term, () => new Leadership());
+    const reign = reigns.getOrInsertComputed(term, () => new Leadership());
     // A renewal needs no quorum, so it does not prove that the leader can commit.
     if (input.kind === 'lease_keep_alive') reign.addRenewal(callNs, returnNs);
     else reign.addQuorum(callNs, returnNs);
