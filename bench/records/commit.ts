@@ -16,8 +16,7 @@ const notCode = [
  * which test/bench/records.test.ts rejects in a committed record.
  */
 export function measuredCommit(cwd = root) {
-  /** @param {string[]} args */
-  const git = (...args) => spawnSync('git', args, { cwd, encoding: 'utf8' });
+  const git = (...args: string[]) => spawnSync('git', args, { cwd, encoding: 'utf8' });
   const { status, stdout } = git('status', '--short', '--', ...notCode.map((path) => `:!${path}`));
   if (status === 0 && stdout === '') return git('rev-parse', '--short=8', 'HEAD').stdout.trim();
   process.stderr.write('warning: the code has uncommitted changes, so this record cannot be published.\n');

@@ -3,32 +3,36 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { format, resolveConfig } from 'prettier';
 import { root } from '../../tools/setup.ts';
+import type { BugReport, Table } from './bug_report.ts';
 import { measurements } from './measurements.ts';
 
-/**
- * @typedef {object} MeasurementRecord
- * @property {string} command
- * @property {string} commit
- * @property {string} [date] YYYY-MM-DD.
- * @property {string} [node] The version of Node.
- * @property {string} [go] The version of Go.
- * @property {number} [cores]
- * @property {string[]} [output] The lines of the command's stdout, unless that is JSON.
- * @property {import('./bug_report.ts').BugReport} [report] The command's JSON.
- * @property {string} [note] How the record differs from the command's output.
- */
+interface MeasurementRecord {
+  command: string;
+  commit: string;
+  /** YYYY-MM-DD. */
+  date?: string;
+  /** The version of Node. */
+  node?: string;
+  /** The version of Go. */
+  go?: string;
+  cores?: number;
+  /** The lines of the command's stdout, unless that is JSON. */
+  output?: string[];
+  /** The command's JSON. */
+  report?: BugReport;
+  /** How the record differs from the command's output. */
+  note?: string;
+}
 
 /** Matches a generated block. Its group is the measurement's name. */
 export const recordBlock = /^<!-- record: (\S+) -->$[^]*?^<!-- end of record -->$/gm;
 
-/** @param {string} name */
-export const recordPathOf = (name) => join(root, `bench/records/results/${name}.json`);
+export const recordPathOf = (name: string) => join(root, `bench/records/results/${name}.json`);
 
-/** @type {(name: string) => MeasurementRecord} */
-export const readRecord = (name) => JSON.parse(readFileSync(recordPathOf(name), 'utf8'));
+export const readRecord = (name: string): MeasurementRecord =>
+  JSON.parse(readFileSync(recordPathOf(name), 'utf8'));
 
-/** @type {(text: string, path: string) => Promise<string>} */
-export const formatted = async (text, path) =>
+export const formatted = async (text: string, path: string): Promise<string> =>
   format(text, { ...(await resolveConfig(path)), filepath: path });
 
 /** Returns the paths of the pages that have a generated block. */
@@ -38,8 +42,7 @@ export function pagesWithRecords() {
     .filter((path) => path.endsWith('.md') && readFileSync(path, 'utf8').includes('<!-- record:'));
 }
 
-/** @param {import('./bug_report.ts').Table} table */
-function formatTable([columns = [], ...rows]) {
+function formatTable([columns = [], ...rows]: Table) {
   const alignment = columns.map((_, at) =>
     at > 0 && rows.some((row) => /^\d/.test(String(row[at]))) ? '-:' : '-',
   );
@@ -49,16 +52,16 @@ function formatTable([columns = [], ...rows]) {
 /**
  * Returns the Markdown of a record. Throws if the output lacks the figures, or if a part of the benchmark was
  * skipped.
- * @param {string} name
- * @param {MeasurementRecord} record
  */
-export function formatRecord(name, { command, commit, date, node, go, cores, output = [], report }) {
+export function formatRecord(
+  name: string,
+  { command, commit, date, node, go, cores, output = [], report }: MeasurementRecord,
+) {
   const { table, lines = [], view } = measurements[name] ?? {};
   const text = output.join('\n');
   const skipped = output.find((line) => line.includes(': skipped: '));
   if (skipped !== undefined) throw new Error(`the output of \`${command}\` is incomplete: ${skipped}`);
-  /** @param {RegExp} pattern */
-  const matchesOf = (pattern) => {
+  const matchesOf = (pattern: RegExp) => {
     const matches = [...text.matchAll(pattern)];
     if (matches.length === 0)
       throw new Error(`the output of \`${command}\` has nothing that matches ${pattern}.`);
@@ -74,13 +77,9 @@ export function formatRecord(name, { command, commit, date, node, go, cores, out
   return parts.map((part) => (typeof part === 'string' ? part : formatTable(part))).join('\n\n');
 }
 
-/**
- * Returns a page's text with each block generated from its record.
- * @param {string} path
- */
-export function withRecords(path, text = readFileSync(path, 'utf8')) {
-  /** @type {(block: string, name: string) => string} */
-  const generate = (_, name) =>
+/** Returns a page's text with each block generated from its record. */
+export function withRecords(path: string, text = readFileSync(path, 'utf8')) {
+  const generate = (_: string, name: string): string =>
     `<!-- record: ${name} -->\n\n${formatRecord(name, readRecord(name))}\n\n<!-- end of record -->`;
   return formatted(text.replaceAll(recordBlock, generate), path);
 }

@@ -1,14 +1,19 @@
 // The record of the known bugs. It is a module of the product, because `detcd etcd bugs` and the viewer show it.
 import { join } from 'node:path';
 import { root } from '../../tools/setup.ts';
+import type { BugReport } from './bug_report.ts';
 
 export const huntedPath = join(root, 'scenarios/bugs/hunted.ts');
 
-/**
- * Returns the unformatted source of that module.
- * @param {{ commit: string, date: string, command: string, report?: import('./bug_report.ts').BugReport }} record
- */
-export function huntedSource({ commit, date, command, report }) {
+interface HuntRecord {
+  commit: string;
+  date: string;
+  command: string;
+  report?: BugReport;
+}
+
+/** Returns the unformatted source of that module. */
+export function huntedSource({ commit, date, command, report }: HuntRecord) {
   const findings = report?.sets[0]?.cases.map(({ name, runs, failure, wallMs }) => ({
     bug: name,
     runs,

@@ -7,7 +7,7 @@ import { dirname } from 'node:path';
 import { build } from '../../tools/build_targets.ts';
 import { fail, install, root } from '../../tools/setup.ts';
 import { measuredCommit } from './commit.ts';
-import { measurements } from './measurements.ts';
+import { measurements, type Measurement } from './measurements.ts';
 
 const usage = `usage: npm run record -- NAME... | all | docs
 
@@ -38,9 +38,7 @@ for (const name of names) {
   const commit = measuredCommit();
   if (commit === 'uncommitted') fail(`${name} is not measured. Commit or stash your changes first.`);
   await build('program', 'report');
-  const { command, showsFailures, usesGo, module } = /** @type {import('./measurements.ts').Measurement} */ (
-    measurements[name]
-  );
+  const { command, showsFailures, usesGo, module } = measurements[name] as Measurement;
   process.stdout.write(`=== ${name}: ${command}\n`);
   const { status, stdout } = spawnSync(command, {
     cwd: root,
@@ -68,7 +66,7 @@ for (const name of names) {
   try {
     formatRecord(name, record);
   } catch (error) {
-    fail(`${name} is not recorded: ${/** @type {Error} */ (error).message}`);
+    fail(`${name} is not recorded: ${(error as Error).message}`);
   }
   const path = module?.path ?? recordPathOf(name);
   mkdirSync(dirname(path), { recursive: true });

@@ -1,29 +1,34 @@
 // The measurements that the docs publish. A page shows one between the lines `<!-- record: NAME -->` and
 // `<!-- end of record -->`. `npm run record -- NAME` measures it again.
-import { hitTotals, mutantTotals, runsByOrigin, scoreboard, timesByCase } from './bug_report.ts';
+import {
+  hitTotals,
+  mutantTotals,
+  runsByOrigin,
+  scoreboard,
+  timesByCase,
+  type ReportView,
+} from './bug_report.ts';
 import { huntedPath, huntedSource } from './hunted.ts';
 
-/**
- * @typedef {object} Measurement
- * @property {string} command A shell command, which runs in the repository's root.
- * @property {{ columns: string[], row: RegExp }} [table] Each match in the output is a row, with a cell for
- * each
- *   group.
- * @property {RegExp[]} [lines] The matches in the output are shown as they are, after the table. Each pattern
- * must
- *   match.
- * @property {import('./bug_report.ts').ReportView} [view] Shows the JSON of a command that ends in `--json`.
- * @property {true} [showsFailures] Whether exit code 1 is recorded too, because its view lists the failures.
- * @property {true} [usesGo] Whether the record names the version of Go.
- * @property {{ path: string, source: typeof huntedSource }} [module] For a record that is a source file, and has
- *   no block in the docs.
- */
+export interface Measurement {
+  /** A shell command, which runs in the repository's root. */
+  command: string;
+  /** Each match in the output is a row, with a cell for each group. */
+  table?: { columns: string[]; row: RegExp };
+  /** The matches in the output are shown as they are, after the table. Each pattern must match. */
+  lines?: RegExp[];
+  /** Shows the JSON of a command that ends in `--json`. */
+  view?: ReportView;
+  /** Whether exit code 1 is recorded too, because its view lists the failures. */
+  showsFailures?: true;
+  /** Whether the record names the version of Go. */
+  usesGo?: true;
+  /** For a record that is a source file, and has no block in the docs. */
+  module?: { path: string; source: typeof huntedSource };
+}
 
-/**
- * Shows the table of a built-in comparison.
- * @param {string} name
- */
-function study(name) {
+/** Shows the table of a built-in comparison. */
+function study(name: string) {
   return {
     command: `npx detcd compare ${name} --seeds 12`,
     lines: [/^ +(?:runs +)?median .*(?:\n(?! {2}report ).+)+/gm],
@@ -33,9 +38,8 @@ function study(name) {
 /**
  * Returns a table of the lines that have exactly these columns, separated by two or more spaces, and a number
  * in one of them.
- * @param {string[]} columns
  */
-function aligned(...columns) {
+function aligned(...columns: string[]) {
   const cells = columns.map(() => String.raw`(\S+(?: \S+)*)`).join(' {2,}');
   return {
     columns,
@@ -43,8 +47,7 @@ function aligned(...columns) {
   };
 }
 
-/** @type {Record<string, Measurement>} */
-export const measurements = {
+export const measurements: Record<string, Measurement> = {
   'passing-tests': {
     command: 'npm run bench -- verdict pass',
     table: {

@@ -7,52 +7,42 @@
 import { createHash } from 'node:crypto';
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import type { Compiler } from './compiler.ts';
 import { linkCommands, shimDirectory } from './shim/link.ts';
 import { engineSbom } from '../sbom.ts';
 import { root as repository } from '../setup.ts';
-import { sha256, stage } from './stage.ts';
+import type { Source } from './sources.ts';
+import { sha256, stage, type Step } from './stage.ts';
 import { emscriptenVersion } from './toolchain.ts';
-
-/** @import { Compiler } from './compiler.ts' */
-/** @import { Source } from './sources.ts' */
-/** @import { Step } from './stage.ts' */
 
 /** The directory with the engines' packages and C files. */
 const enginesDirectory = import.meta.dirname;
 
-/**
- * Returns the sorted relative paths of all files below a directory.
- * @param {string} directory
- */
-function filesBelow(directory) {
+/** Returns the sorted relative paths of all files below a directory. */
+function filesBelow(directory: string) {
   return readdirSync(directory, { recursive: true, encoding: 'utf8' })
     .filter((path) => statSync(join(directory, path)).isFile())
     .sort((a, b) => (a < b ? -1 : 1));
 }
 
-/** @param {string} directory */
-function hashOfTree(directory) {
+function hashOfTree(directory: string) {
   const hash = createHash('sha256');
   for (const path of filesBelow(directory))
     hash.update(`${path} ${sha256(readFileSync(join(directory, path)))}\n`);
   return hash.digest('hex');
 }
 
-/**
- * Links a program and returns its path.
- *
- * - `inputs` are objects, libraries and linker flags.
- * - `modules` maps each linked module to its symbols, as `{ module: { exportedName: linkName } }`.
- * - `hooks` is a C file here with its flags, as `{ file, flags }`. Its `__wrap_` functions are applied.
- *
- * @param {Compiler} compiler
- * @param {string} name
- * @param {object} options
- * @param {string[]} options.inputs
- * @param {Record<string, Record<string, string>>} [options.modules]
- * @param {{ file: string, flags: string[] }} [options.hooks]
- */
-export async function link(compiler, name, { inputs, modules = {}, hooks }) {
+interface LinkOptions {
+  /** Objects, libraries and linker flags. */
+  inputs: string[];
+  /** The symbols of each linked module, as `{ module: { exportedName: linkName } }`. */
+  modules?: Record<string, Record<string, string>>;
+  /** A C file here, with its flags. Its `__wrap_` functions are applied. */
+  hooks?: { file: string; flags: string[] };
+}
+
+/** Links a program and returns its path. */
+export async function link(compiler: Compiler, name: string, { inputs, modules = {}, hooks }: LinkOptions) {
   const own = [{ file: 'modules.c', flags: [] }, ...(hooks === undefined ? [] : [hooks])];
   const texts = own.map(({ file }) => readFileSync(join(enginesDirectory, file), 'utf8'));
   const key = [compiler.identity, hashOfTree(shimDirectory), texts, inputs, modules];
@@ -81,7 +71,7 @@ export async function link(compiler, name, { inputs, modules = {}, hooks }) {
         sysroot: compiler.sysroot,
       });
       const env = { ...compiler.env, BINARYEN_CORES: String(compiler.jobs) };
-      for (const [tool, ...args] of /** @type {[string, ...string[]][]} */ (commands)) {
+      for (const [tool, ...args] of commands) {
         step.progress = tool;
         await step.run(compiler.pathOf(tool), args, { env });
       }
@@ -103,11 +93,8 @@ const toolchainLicenses = {
   'compiler-rt': 'system/lib/compiler-rt/LICENSE.TXT',
 };
 
-/**
- * Returns the distinct comments in these directories' C files that grant a licence of their own.
- * @param {string[]} directories
- */
-function noticesIn(directories) {
+/** Returns the distinct comments in these directories' C files that grant a licence of their own. */
+function noticesIn(directories: string[]) {
   const grants = /Redistribution and use|Permission (?:is hereby|to use)|Licensed under|Boost Software/;
   const comments = directories.flatMap((directory) =>
     filesBelow(directory)
@@ -119,28 +106,29 @@ function noticesIn(directories) {
   return [...new Set(comments.filter((comment) => grants.test(comment)))].join('\n\n');
 }
 
-/**
- * Lays out the package of the engine `name` and returns its directory.
- *
- * - `sources` are its releases, starting with the server's.
- * - `programs` maps paths in the simulated machine to linked programs.
- * - `licenses` maps names to licence files, and `noticeDirectories` hold the C files that were compiled.
- * - `install(step, root)` adds any other files.
- *
- * @param {Compiler} compiler
- * @param {string} name
- * @param {object} options
- * @param {readonly [Source, ...Source[]]} options.sources
- * @param {Record<string, string>} options.programs
- * @param {Record<string, string>} options.licenses
- * @param {string[]} options.noticeDirectories
- * @param {(step: Step, root: string) => Promise<void>} [options.install]
- */
-export function assemble(compiler, name, { sources, programs, licenses, noticeDirectories, install }) {
+interface PackageContents {
+  /** The engine's releases, starting with the server's. */
+  sources: readonly [Source, ...Source[]];
+  /** The linked programs, by their paths in the simulated machine. */
+  programs: Record<string, string>;
+  /** The licence files, by name. */
+  licenses: Record<string, string>;
+  /** The directories of the C files that were compiled. */
+  noticeDirectories: string[];
+  /** Adds any other files. */
+  install?: (step: Step, root: string) => Promise<void>;
+}
+
+/** Lays out the package of the engine `name` and returns its directory. */
+export function assemble(
+  compiler: Compiler,
+  name: string,
+  { sources, programs, licenses, noticeDirectories, install }: PackageContents,
+) {
   const template = join(enginesDirectory, name);
   const copied = ['package.json', 'README.md'];
   const texts = copied.map((file) => readFileSync(join(template, file), 'utf8'));
-  const npmManifest = JSON.parse(/** @type {string} */ (texts[0]));
+  const npmManifest = JSON.parse(readFileSync(join(template, 'package.json'), 'utf8'));
   const sbom = engineSbom(npmManifest, [...sources, emscripten]);
   const inputs = [texts, sbom, programs, licenses, String(install)];
   return stage({ name: `package-${name}`, title: `Assembling @detcd/${name}`, inputs }, async (step) => {
@@ -153,11 +141,12 @@ export function assemble(compiler, name, { sources, programs, licenses, noticeDi
     mkdirSync(join(directory, 'licenses'), { recursive: true });
     const all = [
       ...Object.entries(licenses),
-      ...Object.entries(toolchainLicenses).map(([title, path]) => [title, join(compiler.emscripten, path)]),
-      ['detcd', join(repository, 'LICENSE')],
+      ...Object.entries(toolchainLicenses).map(
+        ([title, path]) => [title, join(compiler.emscripten, path)] as const,
+      ),
+      ['detcd', join(repository, 'LICENSE')] as const,
     ];
-    for (const [title, path] of /** @type {[string, string][]} */ (all))
-      cpSync(path, join(directory, 'licenses', `${title}.txt`));
+    for (const [title, path] of all) cpSync(path, join(directory, 'licenses', `${title}.txt`));
     writeFileSync(join(directory, 'licenses', 'notices.txt'), noticesIn(noticeDirectories));
     writeFileSync(join(directory, 'sbom.cdx.json'), sbom);
     const manifest = {

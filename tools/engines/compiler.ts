@@ -5,20 +5,18 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { systemLibraries, targetFlags } from './shim/link.ts';
-import { findStage, stage } from './stage.ts';
+import { findStage, stage, type Step } from './stage.ts';
 import { emscriptenVersion, searchPath, setUpEmscripten } from './toolchain.ts';
 
-/** @import { Step } from './stage.ts' */
-/** @typedef {Record<'bin' | 'llvm' | 'binaryen' | 'emscripten' | 'sysroot', string>} Directories */
+type Directories = Record<'bin' | 'llvm' | 'binaryen' | 'emscripten' | 'sysroot', string>;
 
 /** Warnings in third-party code are of no use here. */
 const baseFlags = [...targetFlags, '-w'];
 
 /**
  * Sets up Emscripten, builds its C library if necessary, and returns a `Compiler` that runs `jobs` at once.
- * @param {number} jobs
  */
-export async function createCompiler(jobs) {
+export async function createCompiler(jobs: number) {
   const { root: emscripten, llvm, binaryen, sysroot, env } = await setUpEmscripten();
   const libraries = join(sysroot, 'lib', 'wasm32-emscripten');
   const inputs = [emscriptenVersion, baseFlags, llvm, sysroot, systemLibraries];
@@ -30,8 +28,7 @@ export async function createCompiler(jobs) {
     await step.run('embuilder', ['build', ...systemLibraries], { env });
     // A symbol that the C library imports is not an error when `configure` links a test program. Anything else is.
     const archives = ['libc.a', 'libcompiler_rt.a'].map((name) => join(libraries, name));
-    /** @param {string} flag */
-    const nm = (flag) => step.run(join(llvm, 'llvm-nm'), [flag, '--just-symbol-name', ...archives]);
+    const nm = (flag: string) => step.run(join(llvm, 'llvm-nm'), [flag, '--just-symbol-name', ...archives]);
     const imports = join(step.directory, 'imports.txt');
     writeFileSync(imports, await nm('--undefined-only'));
     for (const tool of ['llvm-ar', 'llvm-nm', 'llvm-ranlib']) {
@@ -53,31 +50,36 @@ exec ${clang} "$@" -nostdlib '-L${libraries}' -lc -lcompiler_rt \\
   return new Compiler({ bin, llvm, binaryen, emscripten, sysroot, jobs });
 }
 
-/**
- * Returns the C files directly in `directory` of the tree at `root`, as sorted paths relative to `root`.
- * @param {string} root
- * @param {string} directory
- * @param {string[]} [except]
- */
-export function cFiles(root, directory, except = []) {
+/** Returns the C files directly in `directory` of the tree at `root`, as sorted paths relative to `root`. */
+export function cFiles(root: string, directory: string, except: string[] = []) {
   return readdirSync(join(root, directory))
     .filter((name) => name.endsWith('.c') && !except.includes(name))
     .sort()
     .map((name) => `${directory}/${name}`);
 }
 
+interface CompilationUnit {
+  /** The C file, relative to the source tree. */
+  file: string;
+  /** The object file, relative to the stage. */
+  object: string;
+  flags: string[];
+}
+
 export class Compiler {
   /** The settings that decide the compiler's output, as an input of stages. */
-  identity = [emscriptenVersion, baseFlags];
+  readonly identity = [emscriptenVersion, baseFlags];
+  readonly jobs: number;
+  readonly emscripten: string;
+  readonly sysroot: string;
+  /** Returns the path of a tool of LLVM or Binaryen. */
+  readonly pathOf: (tool: string) => string;
+  readonly env: NodeJS.ProcessEnv;
 
-  /**
-   * @param {Directories & { jobs: number }} options
-   */
-  constructor({ bin, llvm, binaryen, emscripten, sysroot, jobs }) {
+  constructor({ bin, llvm, binaryen, emscripten, sysroot, jobs }: Directories & { jobs: number }) {
     this.jobs = jobs;
     this.emscripten = emscripten;
     this.sysroot = sysroot;
-    /** @param {string} tool */
     this.pathOf = (tool) => join(tool === 'wasm-opt' ? binaryen : llvm, tool);
     this.env = {
       PATH: [bin, ...searchPath].join(delimiter),
@@ -90,29 +92,18 @@ export class Compiler {
     };
   }
 
-  /**
-   * Runs make, and counts the files that it compiles.
-   * @param {Step} step
-   * @param {string[]} args
-   */
-  async make(step, args, cwd = step.directory) {
+  /** Runs make, and counts the files that it compiles. */
+  async make(step: Step, args: string[], cwd = step.directory) {
     let count = 0;
-    /** @param {string} text */
-    const onOutput = (text) => {
+    const onOutput = (text: string) => {
       count += text.match(/^wasm-cc .* -c /gm)?.length ?? 0;
       step.progress = `${count} files`;
     };
     await step.run('make', [`-j${this.jobs}`, ...args], { cwd, env: this.env, onOutput });
   }
 
-  /**
-   * Compiles each unit `{ file, object, flags }`. `file` is relative to `root`, and `object` to the stage.
-   * An object that an interrupted build left is kept.
-   * @param {Step} step
-   * @param {string} root
-   * @param {{ file: string, object: string, flags: string[] }[]} units
-   */
-  async compile(step, root, units) {
+  /** Compiles files of the source tree at `root`. An object that an interrupted build left is kept. */
+  async compile(step: Step, root: string, units: CompilationUnit[]) {
     const queue = [...units];
     const work = async () => {
       for (let unit; (unit = queue.shift()) !== undefined;) {
@@ -133,12 +124,8 @@ export class Compiler {
   /**
    * Compiles `groups` of `{ files, flags }` into the stage's static library `name`. Returns each group's
    * objects.
-   * @param {Step} step
-   * @param {string} root
-   * @param {string} name
-   * @param {{ files: string[], flags: string[] }[]} groups
    */
-  async library(step, root, name, groups) {
+  async library(step: Step, root: string, name: string, groups: { files: string[]; flags: string[] }[]) {
     const units = groups.map(({ files, flags }) =>
       files.map((file) => ({ file, flags, object: `${name}.objects/${file.replace(/\.c$/, '.o')}` })),
     );
@@ -149,15 +136,11 @@ export class Compiler {
     return objects;
   }
 
-  /**
-   * Returns the names of the global symbols that object files define.
-   * @param {Step} step
-   * @param {string[]} objects
-   */
-  async symbols(step, objects) {
+  /** Returns the names of the global symbols that object files define. */
+  async symbols(step: Step, objects: string[]) {
     const listing = await step.run('llvm-nm', ['--defined-only', '--extern-only', ...objects], {
       env: this.env,
     });
-    return [...listing.matchAll(/^\w+ \w (\S+)$/gm)].map(([, name]) => /** @type {string} */ (name));
+    return [...listing.matchAll(/^\w+ \w (\S+)$/gm)].map(([, name = '']) => name);
   }
 }

@@ -2,10 +2,9 @@
 // libuuid for uuid-ossp.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Compiler } from './compiler.ts';
 import { sources, unpack } from './sources.ts';
 import { stage } from './stage.ts';
-
-/** @import { Compiler } from './compiler.ts' */
 
 /** pgcrypto uses only digests, block ciphers and big numbers. */
 const opensslOmitted = `
@@ -23,11 +22,8 @@ const opensslArguments = [
   ...opensslOmitted.map((name) => `no-${name}`),
 ];
 
-/**
- * Returns OpenSSL's source tree, with `libcrypto.a` in it.
- * @param {Compiler} compiler
- */
-export function compileLibcrypto(compiler) {
+/** Returns OpenSSL's source tree, with `libcrypto.a` in it. */
+export function compileLibcrypto(compiler: Compiler) {
   const inputs = [sources.openssl.sha256, compiler.identity, opensslArguments];
   return stage({ name: 'openssl', title: 'Compiling libcrypto (about 700 files)', inputs }, async (step) => {
     if (!existsSync(join(step.directory, 'Makefile'))) {
@@ -60,11 +56,8 @@ const uuidGroup = {
   ],
 };
 
-/**
- * Returns util-linux's source tree, with `libuuid.a` in it.
- * @param {Compiler} compiler
- */
-export function compileLibuuid(compiler) {
+/** Returns util-linux's source tree, with `libuuid.a` in it. */
+export function compileLibuuid(compiler: Compiler) {
   const inputs = [sources.utilLinux.sha256, compiler.identity, uuidGroup];
   return stage({ name: 'util-linux', title: 'Compiling libuuid', inputs }, async (step) => {
     await unpack(step, sources.utilLinux);

@@ -3,7 +3,7 @@
 import { mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { parseArgs } from 'node:util';
+import { parseArgs, type ParseArgsConfig } from 'node:util';
 import { fail, requireNode, run } from '../setup.ts';
 import { createCompiler } from './compiler.ts';
 import { postgres } from './postgres.ts';
@@ -13,6 +13,8 @@ import { requireTools } from './toolchain.ts';
 import { valkey } from './valkey.ts';
 
 const recipes = { valkey, postgres };
+type EngineName = keyof typeof recipes;
+const isEngineName = (name: string): name is EngineName => Object.hasOwn(recipes, name);
 
 const usage = `usage: npm run engines [-- [ENGINE...] [OPTION...]]
 
@@ -24,39 +26,32 @@ If the pinned Emscripten is not on the PATH, micromamba, mamba or conda installs
   --pack DIR      also write each engine's npm package into this directory`;
 
 function readArguments() {
-  /** @satisfies {import('node:util').ParseArgsConfig['options']} */
   const options = {
     source: { type: 'string', multiple: true, default: [] },
     jobs: { type: 'string', default: String(availableParallelism()) },
     pack: { type: 'string' },
     help: { type: 'boolean' },
-  };
+  } satisfies ParseArgsConfig['options'];
   try {
     return parseArgs({ options, allowPositionals: true });
   } catch (error) {
-    return fail(`${/** @type {Error} */ (error).message.split('. ')[0]}\n\n${usage}`);
+    return fail(`${(error as Error).message.split('. ')[0]}\n\n${usage}`);
   }
 }
 
-/**
- * Makes `name` in the cache point to a stage.
- * @param {string} name
- * @param {string} directory
- */
-function publish(name, directory) {
+/** Makes `name` in the cache point to a stage. */
+function publish(name: string, directory: string) {
   const path = join(dirname(stagesDirectory), name);
   rmSync(path, { force: true });
   symlinkSync(directory, path);
 }
 
-/**
- * @param {(keyof typeof recipes)[]} names
- * @param {ReturnType<typeof readArguments>['values']} options
- */
-async function build(names, { source, jobs, pack }) {
+async function build(
+  names: EngineName[],
+  { source, jobs, pack }: ReturnType<typeof readArguments>['values'],
+) {
   // npm runs scripts in the repository's root, and the user's paths are relative to where npm was called.
-  /** @param {string} path */
-  const fromUser = (path) => resolve(process.env.INIT_CWD ?? '.', path);
+  const fromUser = (path: string) => resolve(process.env.INIT_CWD ?? '.', path);
   requireTools(names.flatMap((name) => recipes[name].tools));
   for (const path of source) addLocalSource(fromUser(path));
   for (const name of names) for (const release of recipes[name].sources) await fetchSource(release);
@@ -80,15 +75,12 @@ if (values.help) {
   print(usage);
   process.exit(0);
 }
-const unknown = positionals.find((name) => !Object.hasOwn(recipes, name));
+const unknown = positionals.find((name) => !isEngineName(name));
 if (unknown !== undefined) fail(`unknown engine "${unknown}"\n\n${usage}`);
 if (!/^[1-9]\d*$/.test(values.jobs)) fail(`--jobs ${values.jobs}: expected a whole number from 1.`);
 if (process.platform === 'win32') fail('The engines are built on Linux or macOS. On Windows, use WSL.');
 try {
-  await build(
-    /** @type {(keyof typeof recipes)[]} */ (positionals.length > 0 ? positionals : Object.keys(recipes)),
-    values,
-  );
+  await build((positionals.length > 0 ? positionals : Object.keys(recipes)).filter(isEngineName), values);
 } catch (error) {
   if (!(error instanceof BuildError)) throw error;
   fail(error.message);

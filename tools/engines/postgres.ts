@@ -2,28 +2,25 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { assemble, link } from './assemble.ts';
+import type { Compiler } from './compiler.ts';
 import { compileLibcrypto, compileLibuuid } from './libraries.ts';
 import { compileClients, compileModules, extensions, readModuleTable } from './postgres_modules.ts';
 import { compileServer, prefix } from './postgres_server.ts';
 import { sources } from './sources.ts';
-
-/** @import { Compiler } from './compiler.ts' */
-/** @import { Step } from './stage.ts' */
+import type { Step } from './stage.ts';
 
 /** The recipe of the engine. `build` returns the directories of its package and of the source tree. */
 export const postgres = {
-  sources: /** @type {const} */ ([sources.postgres, sources.openssl, sources.utilLinux]),
+  sources: [sources.postgres, sources.openssl, sources.utilLinux] as const,
   tools: ['make', 'perl', 'bison', 'flex', 'zic', 'tar', 'gzip', 'bzip2', 'xz'],
-  /** @param {Compiler} compiler */
-  async build(compiler) {
+  async build(compiler: Compiler) {
     const tree = await compileServer(compiler);
     const openssl = await compileLibcrypto(compiler);
     const utilLinux = await compileLibuuid(compiler);
     const clients = await compileClients(compiler, tree);
     const modulesDirectory = await compileModules(compiler, tree, { openssl, utilLinux });
     const modules = readModuleTable(modulesDirectory);
-    /** @param {string} suffix */
-    const shared = (suffix) =>
+    const shared = (suffix: string) =>
       ['common', 'port'].map((name) => join(tree, `src/${name}/libpg${name}${suffix}.a`));
     const server = await link(compiler, 'postgres', {
       inputs: [
@@ -68,11 +65,8 @@ export const postgres = {
   },
 };
 
-/**
- * Returns the objects of the server, which its makefiles list in a file in each top directory.
- * @param {string} tree
- */
-function serverObjects(tree) {
+/** Returns the objects of the server, which its makefiles list in a file in each top directory. */
+function serverObjects(tree: string) {
   const directories = readdirSync(join(tree, 'src/backend')).map((name) => `src/backend/${name}`);
   return [...directories.sort((a, b) => (a < b ? -1 : 1)), 'src/timezone']
     .map((directory) => join(tree, directory, 'objfiles.txt'))
@@ -81,18 +75,10 @@ function serverObjects(tree) {
     .map((object) => join(tree, object));
 }
 
-/**
- * Installs what `make install` puts into share and lib.
- * @param {Compiler} compiler
- * @param {Step} step
- * @param {string} tree
- * @param {string} root
- * @param {string[]} modules
- */
-async function install(compiler, step, tree, root, modules) {
+/** Installs what `make install` puts into share and lib. */
+async function install(compiler: Compiler, step: Step, tree: string, root: string, modules: string[]) {
   const share = join(root, prefix, 'share');
-  /** @type {(from: string, pattern: RegExp, to: string) => void} */
-  const copy = (from, pattern, to) => {
+  const copy = (from: string, pattern: RegExp, to: string): void => {
     mkdirSync(join(share, to), { recursive: true });
     for (const name of readdirSync(join(tree, from)).filter((each) => pattern.test(each)))
       cpSync(join(tree, from, name), join(share, to, name), { dereference: true });

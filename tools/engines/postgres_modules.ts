@@ -4,12 +4,15 @@
 // table. Every module defines the same entry points, such as `_PG_init`, which therefore get a prefix.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { cFiles } from './compiler.ts';
+import { cFiles, type Compiler } from './compiler.ts';
 import { preemptionFlag } from './postgres_server.ts';
 import { stage } from './stage.ts';
 
-/** @import { Compiler } from './compiler.ts' */
-/** @typedef {{ openssl: string, utilLinux: string }} Libraries The libraries' source trees. */
+/** The libraries' source trees. */
+interface Libraries {
+  openssl: string;
+  utilLinux: string;
+}
 
 /** The extensions in contrib that `CREATE EXTENSION` finds. */
 export const extensions = [
@@ -30,14 +33,12 @@ const commonFlags = ['-D_GNU_SOURCE', '-fno-strict-aliasing', '-fwrapv', '-Isrc/
 const conversions = 'src/backend/utils/mb/conversion_procs';
 const libpq = 'src/interfaces/libpq';
 
-/**
- * Returns each module's files and its own flags, by the name of its library.
- * @param {string} root
- * @param {Libraries} libraries
- */
-function listModules(root, { openssl, utilLinux }) {
-  /** @type {(directory: string, ...flags: string[]) => { files: string[], flags: string[] }} */
-  const inDirectory = (directory, ...flags) => ({ files: cFiles(root, directory), flags });
+/** Returns each module's files and its own flags, by the name of its library. */
+function listModules(root: string, { openssl, utilLinux }: Libraries) {
+  const inDirectory = (directory: string, ...flags: string[]): { files: string[]; flags: string[] } => ({
+    files: cFiles(root, directory),
+    flags,
+  });
   const snowball = 'src/backend/snowball';
   const conversionNames = readdirSync(join(root, conversions), { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
@@ -67,11 +68,8 @@ function listModules(root, { openssl, utilLinux }) {
 /**
  * Returns a directory with a static library for each module, and `modules.json`, which maps each module's
  * exported names to their names in its library.
- * @param {Compiler} compiler
- * @param {string} root
- * @param {Libraries} libraries
  */
-export function compileModules(compiler, root, libraries) {
+export function compileModules(compiler: Compiler, root: string, libraries: Libraries) {
   const inputs = [[root, ...Object.values(libraries)].map((path) => basename(path)), extensions, commonFlags];
   return stage(
     { name: 'postgres-modules', title: "Compiling PostgreSQL's modules", inputs },
@@ -79,8 +77,7 @@ export function compileModules(compiler, root, libraries) {
       const generated = ['pl_gram.c', 'plerrcodes.h', 'pl_reserved_kwlist_d.h', 'pl_unreserved_kwlist_d.h'];
       await compiler.make(step, ['-C', 'src/pl/plpgsql/src', ...generated], root);
       await compiler.make(step, ['-C', 'contrib/fuzzystrmatch', 'daitch_mokotoff.h'], root);
-      /** @type {Record<string, Record<string, string>>} */
-      const table = {};
+      const table: Record<string, Record<string, string>> = {};
       const modules = Object.entries(listModules(root, libraries)).sort(([a], [b]) => (a < b ? -1 : 1));
       const groups = modules.map(([name, { files, flags }]) => ({
         name,
@@ -94,21 +91,16 @@ export function compileModules(compiler, root, libraries) {
       }));
       const objects = await compiler.library(step, root, 'modules.a', groups);
       for (const [i, { name }] of groups.entries())
-        table[name] = exportsOf(name, await compiler.symbols(step, /** @type {string[]} */ (objects[i])));
+        table[name] = exportsOf(name, await compiler.symbols(step, objects[i] as string[]));
       writeFileSync(join(step.directory, 'modules.json'), JSON.stringify(table));
     },
   );
 }
 
-/** @type {(module: string, symbol: string) => string} */
-const linkName = (module, symbol) => `${module.replaceAll('-', '_')}_${symbol}`;
+const linkName = (module: string, symbol: string): string => `${module.replaceAll('-', '_')}_${symbol}`;
 
-/**
- * The server looks up a module's entry points, and for each SQL function `f` both `f` and `pg_finfo_f`.
- * @param {string} module
- * @param {string[]} symbols
- */
-function exportsOf(module, symbols) {
+/** The server looks up a module's entry points, and for each SQL function `f` both `f` and `pg_finfo_f`. */
+function exportsOf(module: string, symbols: string[]) {
   const present = entryPoints.filter((symbol) => symbols.includes(linkName(module, symbol)));
   const functions = symbols
     .filter((symbol) => symbols.includes(`pg_finfo_${symbol}`))
@@ -119,12 +111,8 @@ function exportsOf(module, symbols) {
   ]);
 }
 
-/**
- * Returns the table that `compileModules` wrote into `directory`.
- * @param {string} directory
- * @returns {Record<string, Record<string, string>>}
- */
-export function readModuleTable(directory) {
+/** Returns the table that `compileModules` wrote into `directory`. */
+export function readModuleTable(directory: string): Record<string, Record<string, string>> {
   return JSON.parse(readFileSync(join(directory, 'modules.json'), 'utf8'));
 }
 
@@ -152,12 +140,8 @@ const initdbFiles = [
   'src/fe_utils/string_utils.c',
 ];
 
-/**
- * Returns a directory with `libpq.a`, which a replica uses to connect to its primary, and `initdb.a`.
- * @param {Compiler} compiler
- * @param {string} root
- */
-export function compileClients(compiler, root) {
+/** Returns a directory with `libpq.a`, which a replica uses to connect to its primary, and `initdb.a`. */
+export function compileClients(compiler: Compiler, root: string) {
   const inputs = [basename(root), libpqCommon, initdbFiles, commonFlags];
   return stage({ name: 'postgres-clients', title: 'Compiling libpq and initdb', inputs }, async (step) => {
     const objects = libpqCommon.map((name) => join(root, `src/common/${name}.o`));

@@ -1,10 +1,9 @@
 // Builds the PostgreSQL server and initdb with their own configure script and makefiles.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Compiler } from './compiler.ts';
 import { sources, unpack } from './sources.ts';
 import { stage } from './stage.ts';
-
-/** @import { Compiler } from './compiler.ts' */
 
 /** Where a simulated machine has the engine's files. */
 export const prefix = '/usr/local/pgsql';
@@ -47,11 +46,8 @@ const configureArguments = [
 /** Makes each `CHECK_FOR_INTERRUPTS()` a point at which the runtime may preempt the process (hooks.c). */
 export const preemptionFlag = '-DInterruptPending=(*posix_interrupt_pending())';
 
-/**
- * Returns the configured source tree, with the objects of the server and of initdb in it.
- * @param {Compiler} compiler
- */
-export function compileServer(compiler) {
+/** Returns the configured source tree, with the objects of the server and of initdb in it. */
+export function compileServer(compiler: Compiler) {
   const inputs = [sources.postgres.sha256, compiler.identity, configureArguments, preemptionFlag];
   return stage(
     { name: 'postgres', title: 'Compiling PostgreSQL (about 1,100 files)', inputs },

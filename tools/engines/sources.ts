@@ -2,10 +2,15 @@
 // pinned one, whether it was downloaded or given with `--source`.
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { BuildError, print, sha256, stagesDirectory } from './stage.ts';
+import { BuildError, print, sha256, stagesDirectory, type Step } from './stage.ts';
 
-/** @import { Step } from './stage.ts' */
-/** @typedef {{ title: string, version: string, debian: string, url: string, sha256: string }} Source */
+export interface Source {
+  title: string;
+  version: string;
+  debian: string;
+  url: string;
+  sha256: string;
+}
 
 /** The releases that the engines are built from. `debian` is the source package with the same tarball. */
 export const sources = {
@@ -39,16 +44,10 @@ export const sources = {
   },
 };
 
-/** @param {Source} source */
-const tarballOf = (source) => join(dirname(stagesDirectory), 'sources', source.sha256);
-/** @param {Source} source */
-const describe = (source) => `${source.title} ${source.version}`;
+const tarballOf = (source: Source) => join(dirname(stagesDirectory), 'sources', source.sha256);
+const describe = (source: Source) => `${source.title} ${source.version}`;
 
-/**
- * @param {Source} source
- * @param {Uint8Array} bytes
- */
-function store(source, bytes) {
+function store(source: Source, bytes: Uint8Array) {
   mkdirSync(dirname(tarballOf(source)), { recursive: true });
   writeFileSync(tarballOf(source), bytes);
 }
@@ -56,9 +55,8 @@ function store(source, bytes) {
 /**
  * Copies a local tarball, or the tarballs in a directory, into the cache. Each is recognized by its checksum.
  * Throws a `BuildError` if `path` has no pinned release.
- * @param {string} path
  */
-export function addLocalSource(path) {
+export function addLocalSource(path: string) {
   if (!existsSync(path)) throw new BuildError(`--source ${path} does not exist.`);
   const files = statSync(path).isDirectory() ? readdirSync(path).map((name) => join(path, name)) : [path];
   let found = false;
@@ -76,11 +74,8 @@ export function addLocalSource(path) {
   );
 }
 
-/**
- * Downloads a release into the cache, unless it is there. Throws a `BuildError` if that fails.
- * @param {Source} source
- */
-export async function fetchSource(source) {
+/** Downloads a release into the cache, unless it is there. Throws a `BuildError` if that fails. */
+export async function fetchSource(source: Source) {
   const tarball = tarballOf(source);
   if (existsSync(tarball) && sha256(readFileSync(tarball)) === source.sha256) return;
   print(`Downloading ${describe(source)} from ${source.url}`);
@@ -91,7 +86,7 @@ export async function fetchSource(source) {
     if (!response.ok) throw new Error(`HTTP status ${response.status}`);
     bytes = Buffer.from(await response.arrayBuffer());
   } catch (error) {
-    const { cause, message } = /** @type {Error & { cause?: Error }} */ (error);
+    const { cause, message } = error as Error & { cause?: Error };
     throw new BuildError(`Cannot download ${source.url}: ${cause?.message ?? message}. ${fix}`);
   }
   if (sha256(bytes) !== source.sha256)
@@ -101,11 +96,7 @@ export async function fetchSource(source) {
   store(source, bytes);
 }
 
-/**
- * Unpacks a fetched release into the directory of the stage that `step` builds.
- * @param {Step} step
- * @param {Source} source
- */
-export async function unpack(step, source) {
+/** Unpacks a fetched release into the directory of the stage that `step` builds. */
+export async function unpack(step: Step, source: Source) {
   await step.run('tar', ['-xf', tarballOf(source), '--strip-components=1']);
 }

@@ -28,47 +28,41 @@ export class BuildError extends Error {}
 /** The directory of all stages. */
 export const stagesDirectory = resolve(cacheDirectory, 'engines', 'stages');
 
-/**
- * Prints a line for the user.
- * @param {string} line
- */
-export const print = (line) => process.stdout.write(`${line}\n`);
+/** Prints a line for the user. */
+export const print = (line: string) => process.stdout.write(`${line}\n`);
 
-/**
- * Returns the SHA-256 of a string or of bytes, in hexadecimal.
- * @param {string | Uint8Array} data
- */
-export const sha256 = (data) => createHash('sha256').update(data).digest('hex');
+/** Returns the SHA-256 of a string or of bytes, in hexadecimal. */
+export const sha256 = (data: string | Uint8Array) => createHash('sha256').update(data).digest('hex');
 
 const markerName = '.complete';
 
-/**
- * The directories of the stages that this process has used, by the stage's name.
- * @type {Map<string, string>}
- */
-const usedStages = new Map();
+/** The directories of the stages that this process has used, by the stage's name. */
+const usedStages = new Map<string, string>();
 
-/** @param {{ name: string, inputs: unknown }} options */
-function directoryOf({ name, inputs }) {
+interface StageKey {
+  name: string;
+  /** JSON data, which must change whenever the result would. */
+  inputs: unknown;
+}
+
+function directoryOf({ name, inputs }: StageKey) {
   return join(stagesDirectory, `${name}-${sha256(JSON.stringify(inputs)).slice(0, 12)}`);
 }
 
-/**
- * Returns the directory of a stage, or undefined if it is not finished.
- * @param {{ name: string, inputs: unknown }} options
- */
-export function findStage(options) {
+/** Returns the directory of a stage, or undefined if it is not finished. */
+export function findStage(options: StageKey) {
   const directory = directoryOf(options);
   return existsSync(join(directory, markerName)) ? directory : undefined;
 }
 
 /**
- * Returns the directory of a stage, after calling `build(step)` to fill it unless the cache has it. `inputs`
- * is JSON data, and must change whenever the result would. `title` describes the stage to the user.
- * @param {{ name: string, title: string, inputs: unknown }} options
- * @param {(step: Step) => Promise<void>} build
+ * Returns the directory of a stage, after calling `build(step)` to fill it unless the cache has it. `title`
+ * describes the stage to the user.
  */
-export async function stage({ name, title, inputs }, build) {
+export async function stage(
+  { name, title, inputs }: StageKey & { title: string },
+  build: (step: Step) => Promise<void>,
+) {
   const directory = directoryOf({ name, inputs });
   const marker = join(directory, markerName);
   mkdirSync(directory, { recursive: true });
@@ -114,11 +108,8 @@ export async function removeSupersededStages() {
   }
 }
 
-/**
- * Returns the directories of all versions of a stage, the most recently used first.
- * @param {string} name
- */
-function versionsOf(name) {
+/** Returns the directories of all versions of a stage, the most recently used first. */
+function versionsOf(name: string) {
   const pattern = new RegExp(`^${name}-[\\da-f]{12}$`);
   return readdirSync(stagesDirectory, { withFileTypes: true })
     .filter((entry) => entry.isDirectory() && pattern.test(entry.name))
@@ -126,24 +117,19 @@ function versionsOf(name) {
     .sort((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs);
 }
 
-/** @param {string} directory */
-function isBeingBuilt(directory) {
+function isBeingBuilt(directory: string) {
   const path = `${directory}.lock`;
   return existsSync(path) && isAlive(Number(readFileSync(path, 'utf8')));
 }
 
-/**
- * Waits until no other live process builds the same stage. Returns the function that releases the lock.
- * @param {string} path
- * @param {string} title
- */
-async function lock(path, title) {
+/** Waits until no other live process builds the same stage. Returns the function that releases the lock. */
+async function lock(path: string, title: string) {
   for (let attempt = 0; ; attempt++) {
     try {
       writeFileSync(path, String(process.pid), { flag: 'wx' });
       return () => rmSync(path, { force: true });
     } catch (error) {
-      if (/** @type {NodeJS.ErrnoException} */ (error).code !== 'EEXIST') throw error;
+      if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
     }
     await sleep(1000);
     const owner = existsSync(path) ? Number(readFileSync(path, 'utf8')) : undefined;
@@ -153,27 +139,34 @@ async function lock(path, title) {
   }
 }
 
-/** @param {number} pid */
-function isAlive(pid) {
+function isAlive(pid: number) {
   try {
     return pid > 0 && process.kill(pid, 0);
   } catch (error) {
-    return /** @type {NodeJS.ErrnoException} */ (error).code === 'EPERM';
+    return (error as NodeJS.ErrnoException).code === 'EPERM';
   }
+}
+
+interface CommandOptions {
+  /** Default: the stage's directory. */
+  cwd?: string;
+  env?: NodeJS.ProcessEnv;
+  /** Receives the standard output as it arrives. */
+  onOutput?: (text: string) => void;
 }
 
 /** A stage while it is built. It runs commands, keeps their output in a log and prints the progress. */
 export class Step {
   /** How far the stage is, such as `12 of 80 files`. It is printed at intervals. */
   progress = 'running';
-  #startedMs = Date.now();
-  #timer;
+  readonly directory: string;
+  readonly title: string;
+  /** The path of the log. */
+  readonly log: string;
+  readonly #startedMs = Date.now();
+  readonly #timer: NodeJS.Timeout;
 
-  /**
-   * @param {string} directory
-   * @param {string} title
-   */
-  constructor(directory, title) {
+  constructor(directory: string, title: string) {
     this.directory = directory;
     this.title = title;
     this.log = `${directory}.log`;
@@ -191,14 +184,14 @@ export class Step {
   }
 
   /**
-   * Runs a command, by default in the stage's directory, and returns its standard output. `onOutput` receives
-   * that output as it arrives. Throws a `BuildError` with the end of the error output if the command fails.
-   * @param {string} command
-   * @param {string[]} args
-   * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, onOutput?: (text: string) => void }} [options]
-   * @returns {Promise<string>}
+   * Runs a command, and returns its standard output. Throws a `BuildError` with the end of the error output if
+   * the command fails.
    */
-  run(command, args, { cwd = this.directory, env = process.env, onOutput } = {}) {
+  run(
+    command: string,
+    args: string[],
+    { cwd = this.directory, env = process.env, onOutput }: CommandOptions = {},
+  ): Promise<string> {
     return new Promise((fulfil, reject) => {
       const child = spawn(command, args, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
       let output = '';

@@ -5,10 +5,10 @@ import { accessSync, constants, readFileSync, rmSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { BuildError, findStage, stage } from './stage.ts';
 
-/**
- * An installation of Emscripten: its directories, and the environment in which its commands run.
- * @typedef {Record<'root' | 'llvm' | 'binaryen' | 'sysroot', string> & { env: NodeJS.ProcessEnv }} Emscripten
- */
+/** An installation of Emscripten: its directories, and the environment in which its commands run. */
+interface Emscripten extends Record<'root' | 'llvm' | 'binaryen' | 'sysroot', string> {
+  env: NodeJS.ProcessEnv;
+}
 
 export const emscriptenVersion = '4.0.9';
 
@@ -21,19 +21,14 @@ const emscriptenStage = {
 /** Debian keeps zic in /usr/sbin, which only root has on its PATH. */
 export const searchPath = [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin'];
 
-/**
- * The Debian packages that are not named after their program.
- * @type {Record<string, string>}
- */
-const debianPackages = { xz: 'xz-utils', zic: 'libc-bin' };
+/** The Debian packages that are not named after their program. */
+const debianPackages: Record<string, string> = { xz: 'xz-utils', zic: 'libc-bin' };
 
-/** @param {string} name */
-function findTool(name) {
+function findTool(name: string) {
   return searchPath.map((directory) => join(directory, name)).find(isExecutable);
 }
 
-/** @param {string} path */
-function isExecutable(path) {
+function isExecutable(path: string) {
   try {
     accessSync(path, constants.X_OK);
     return true;
@@ -52,9 +47,8 @@ function findConda() {
 /**
  * Throws a `BuildError` that lists all that is missing of Emscripten and the programs `names`. Emscripten is
  * not missing if the build can install it.
- * @param {string[]} names
  */
-export function requireTools(names) {
+export function requireTools(names: string[]) {
   const problems = [];
   if (findConda() === undefined && findEmscripten() === undefined)
     problems.push(
@@ -75,12 +69,10 @@ export function requireTools(names) {
 /**
  * Returns the Emscripten on the PATH of `env`, or undefined if it is missing, broken or not the pinned
  * version.
- * @param {NodeJS.ProcessEnv} env
- * @returns {Emscripten | undefined}
  */
-function emscriptenIn(env) {
-  /** @param {string} name */
-  const config = (name) => execFileSync('em-config', [name], { env, encoding: 'utf8', stdio: 'pipe' }).trim();
+function emscriptenIn(env: NodeJS.ProcessEnv): Emscripten | undefined {
+  const config = (name: string) =>
+    execFileSync('em-config', [name], { env, encoding: 'utf8', stdio: 'pipe' }).trim();
   try {
     const root = config('EMSCRIPTEN_ROOT');
     const version = /[\d.]+/.exec(readFileSync(join(root, 'emscripten-version.txt'), 'utf8'))?.[0];
@@ -100,9 +92,8 @@ function emscriptenIn(env) {
 /**
  * Returns the environment for the Emscripten in a stage. It leaves out the user's variables, because those
  * such as EM_CONFIG and LLVM would select parts of another installation.
- * @param {string} directory
  */
-function environmentOf(directory) {
+function environmentOf(directory: string) {
   const { HOME, TMPDIR } = process.env;
   return { HOME, TMPDIR, PATH: [join(directory, 'prefix', 'bin'), ...searchPath].join(delimiter) };
 }
@@ -125,7 +116,7 @@ export async function setUpEmscripten() {
     rmSync(prefix, { recursive: true, force: true });
     const channel = ['--override-channels', '--channel', 'conda-forge'];
     const args = ['create', '--yes', '--prefix', prefix, ...channel, `emscripten=${emscriptenVersion}`];
-    await step.run(/** @type {string} */ (findConda()), args);
+    await step.run(findConda() as string, args);
   });
   const installed = emscriptenIn(environmentOf(directory));
   if (installed !== undefined) return installed;

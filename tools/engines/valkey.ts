@@ -4,11 +4,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { threadLocalFlags } from './shim/link.ts';
 import { assemble, link } from './assemble.ts';
-import { cFiles } from './compiler.ts';
+import { cFiles, type Compiler } from './compiler.ts';
 import { sources, unpack } from './sources.ts';
 import { stage } from './stage.ts';
-
-/** @import { Compiler } from './compiler.ts' */
 
 const common = [
   '-std=gnu11',
@@ -17,8 +15,7 @@ const common = [
   '-DVALKEYMODULE_ATTR_COMMON=__attribute__((weak))',
   ...threadLocalFlags,
 ];
-/** @param {string[]} directories */
-const includes = (...directories) => directories.map((directory) => `-I${directory}`);
+const includes = (...directories: string[]) => directories.map((directory) => `-I${directory}`);
 
 /** The flags of each part, as in Valkey's makefiles. */
 const flags = {
@@ -34,18 +31,14 @@ const flags = {
   numbers: [...common, '-DHDR_MALLOC_INCLUDE="hdr_redis_malloc.h"'],
 };
 
-/** @param {string} root */
-function serverFiles(root) {
+function serverFiles(root: string) {
   const makefile = readFileSync(join(root, 'src/Makefile'), 'utf8').replaceAll('\\\n', ' ');
-  const lists = /** @type {string[]} */ (makefile.match(/^ENGINE_(SERVER|TRACE)_OBJ = .*/gm)).join(' ');
+  const lists = (makefile.match(/^ENGINE_(SERVER|TRACE)_OBJ = .*/gm) as string[]).join(' ');
   return [...lists.matchAll(/(\S+)\.o\b/g)].map(([, name]) => `src/${name}.c`);
 }
 
-/**
- * Returns the source tree, with `server.a` and `dependencies.a` in it.
- * @param {Compiler} compiler
- */
-function compile(compiler) {
+/** Returns the source tree, with `server.a` and `dependencies.a` in it. */
+function compile(compiler: Compiler) {
   const inputs = [sources.valkey.sha256, compiler.identity, flags];
   return stage({ name: 'valkey', title: 'Compiling Valkey', inputs }, async (step) => {
     const root = step.directory;
@@ -76,10 +69,9 @@ const luaEntryPoints = ['ValkeyModule_OnLoad_lua', 'ValkeyModule_OnUnload_lua'];
 
 /** The recipe of the engine. `build` returns the directories of its package and of the source tree. */
 export const valkey = {
-  sources: /** @type {const} */ ([sources.valkey]),
+  sources: [sources.valkey] as const,
   tools: ['tar', 'gzip'],
-  /** @param {Compiler} compiler */
-  async build(compiler) {
+  async build(compiler: Compiler) {
     const tree = await compile(compiler);
     const server = await link(compiler, 'valkey-server', {
       inputs: ['--whole-archive', join(tree, 'server.a'), '--no-whole-archive', join(tree, 'dependencies.a')],

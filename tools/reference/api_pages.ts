@@ -2,12 +2,10 @@
 // otherwise on the page of the first entry point that exports it.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ReflectionKind } from 'typedoc';
+import { ReflectionKind, type DeclarationReflection } from 'typedoc';
 import { fail, root } from '../setup.ts';
 import { readDeclarations } from './declarations.ts';
 import { renderExport } from './render_export.ts';
-
-/** @import { DeclarationReflection } from 'typedoc' */
 
 /** The pages with a heading for each option, and the exports that they document, in order. */
 const topics = {
@@ -36,11 +34,8 @@ const topics = {
   },
 };
 
-/**
- * The first paragraph of each module's page.
- * @type {Record<string, string>}
- */
-const introductions = {
+/** The first paragraph of each module's page. */
+const introductions: Record<string, string> = {
   detcd: 'The services, workloads and checks of a test, and the functions that run a scenario.',
   'detcd/etcd': 'The built-in etcd scenarios, their workloads, and the client recipes.',
   'detcd/checkers': 'The functions that check a recorded history, in Node or in a browser.',
@@ -61,8 +56,7 @@ export async function apiPages() {
   const all = modules.flatMap(({ children = [] }) => children).filter((each) => !each.isReference());
   const inTopics = Object.values(topics).flatMap(({ names }) => names.split(' '));
   const types = new Set(all.filter((each) => !isValue(each)).map(({ name }) => name));
-  /** @type {Record<string, string[]>} */
-  const pages = {};
+  const pages: Record<string, string[]> = {};
   for (const [page, { title, introduction, names }] of Object.entries(topics)) {
     const sections = names.split(' ').map((name) => {
       const found = all.find((each) => each.name === name) ?? fail(`${page}.md: ${name} is not exported.`);
@@ -88,13 +82,14 @@ export async function apiPages() {
   return linked(Object.entries(pages).map(([name, blocks]) => [name, blocks.join('\n\n')]));
 }
 
-/** @param {DeclarationReflection} declaration */
-const isValue = (declaration) => declaration.kindOf(ReflectionKind.Function | ReflectionKind.Variable);
+const isValue = (declaration: DeclarationReflection) =>
+  declaration.kindOf(ReflectionKind.Function | ReflectionKind.Variable);
 
 /** Returns the declaration file of each module, by its name. */
 function declarationFiles() {
-  /** @type {{ exports: Record<string, { types?: string }> }} */
-  const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  const { exports }: { exports: Record<string, { types?: string }> } = JSON.parse(
+    readFileSync(join(root, 'package.json'), 'utf8'),
+  );
   const entryPoints = Object.entries(exports).flatMap(([path, { types }]) =>
     types === undefined ? [] : [[`detcd${path.slice(1)}`, join(root, types)]],
   );
@@ -106,9 +101,8 @@ function declarationFiles() {
 
 /**
  * Points each link to `@NAME` at the heading of that export. Repeated headings are numbered, as on GitHub.
- * @param {[name: string, markdown: string][]} pages
  */
-function linked(pages) {
+function linked(pages: [name: string, markdown: string][]) {
   const targets = new Map();
   for (const [page, markdown] of pages) {
     const counts = new Map();

@@ -1,18 +1,11 @@
 // The reference of the commands: the text of each `--help`, laid out as Markdown.
-
-/** @import { Command } from 'commander' */
-
-/** @param {string} path */
-const importBuilt = (path) => import(new URL(`../../${path}`, import.meta.url).href);
+import type { Command } from 'commander';
+import { commands, createProgram, loadDefinitions } from '../../cli/command_line.ts';
+import { ctlCommands, helpOf } from '../../cli/ctl/run_ctl.ts';
 
 /** Returns the Markdown of the pages, by their names. */
 export async function commandPages() {
-  const { commands, createProgram, loadDefinitions } = await importBuilt('cli/command_line.ts');
-  /** @type {{ ctlCommands: { name: string }[], helpOf: (words: string[]) => string }} */
-  const ctl = await importBuilt('cli/ctl/run_ctl.ts');
-  const entries = commands.flatMap(
-    (/** @type {{ subcommands?: object[] }} */ each) => each.subcommands ?? each,
-  );
+  const entries = commands.flatMap((each) => ('subcommands' in each ? each.subcommands : each));
   const helps = new Map(helpsBelow(createProgram(await loadDefinitions(entries)), 'detcd'));
   const serve = helps.get('detcd etcd serve') ?? '';
   for (const name of ['serve', 'ctl']) helps.delete(`detcd etcd ${name}`);
@@ -27,21 +20,16 @@ export async function commandPages() {
       'The flags of the real server and of its client. See also [the other commands](commands.md).',
       section('##', 'detcd etcd serve', serve),
       // The sections below replace its list of commands.
-      section('##', 'detcd etcd ctl', ctl.helpOf([]).replace(/\n\n {2}[^]*?(?=\n\n)/, '')),
-      ...ctl.ctlCommands.map(({ name }) =>
-        section('###', `ctl ${name}`, ctl.helpOf([name]).replace(/^Global flags: .*/m, '')),
+      section('##', 'detcd etcd ctl', helpOf([]).replace(/\n\n {2}[^]*?(?=\n\n)/, '')),
+      ...ctlCommands.map(({ name }) =>
+        section('###', `ctl ${name}`, helpOf([name]).replace(/^Global flags: .*/m, '')),
       ),
     ].join('\n\n'),
   };
 }
 
-/**
- * Returns the full name and the unwrapped help of each command below `parent`.
- * @param {Command} parent
- * @param {string} prefix
- * @returns {[name: string, help: string][]}
- */
-function helpsBelow(parent, prefix) {
+/** Returns the full name and the unwrapped help of each command below `parent`. */
+function helpsBelow(parent: Command, prefix: string): [name: string, help: string][] {
   const visible = parent.createHelp().visibleCommands(parent);
   return parent.commands
     .filter((command) => visible.includes(command))
@@ -59,15 +47,11 @@ function helpsBelow(parent, prefix) {
     });
 }
 
-/** @type {(level: string, name: string, help: string) => string} */
-const section = (level, name, help) =>
+const section = (level: string, name: string, help: string): string =>
   [`${level} ${name}`, ...help.trim().split(/\n\n+/).map(block)].join('\n\n');
 
-/**
- * Renders a paragraph of a help: the usage, prose, or a title with indented lines.
- * @param {string} paragraph
- */
-function block(paragraph) {
+/** Renders a paragraph of a help: the usage, prose, or a title with indented lines. */
+function block(paragraph: string) {
   if (/^usage: /i.test(paragraph))
     return `\`\`\`text\n${paragraph.replaceAll(/^(?:usage:)? +| +$/gim, '')}\n\`\`\``;
   const [, title = '', body] = /^(\S.*):\n( {2}[^]*)/.exec(paragraph) ?? [];
@@ -87,14 +71,12 @@ function block(paragraph) {
     .join('\n');
 }
 
-/** @param {string} text */
-const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+const capitalized = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
 
 /**
  * Outside of code, marks flags and URLs as code, and escapes the characters that Markdown would interpret.
- * @param {string} text
  */
-function prose(text) {
+function prose(text: string) {
   return text
     .trim()
     .replaceAll(/\s+/g, ' ')

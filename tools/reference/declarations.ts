@@ -1,9 +1,15 @@
 // Reads the package's declaration files with TypeDoc, and checks that they are fully documented.
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import { Application, Converter, ReflectionKind } from 'typedoc';
-
-/** @import { Logger, ProjectReflection, ReferenceType } from 'typedoc' */
+import {
+  Application,
+  Converter,
+  ReflectionKind,
+  type Logger,
+  type ProjectReflection,
+  type ReferenceType,
+} from 'typedoc';
+import { fail } from '../setup.ts';
 
 /**
  * Types that occur in public declarations but that callers never name, so the package does not export them.
@@ -52,9 +58,8 @@ const implementationTypes = [
 /**
  * Returns a module for each of the `entries`, which map its name to a declaration file. Returns undefined if
  * TypeDoc reports anything, such as an undocumented export, an unexported type or an invalid link.
- * @param {Record<string, string>} entries
  */
-export async function readDeclarations(entries) {
+export async function readDeclarations(entries: Record<string, string>) {
   const folder = join(import.meta.dirname, 'dist');
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
@@ -62,8 +67,7 @@ export async function readDeclarations(entries) {
   writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
   const entryPoints = Object.entries(entries).map(([name, types]) => {
     const file = join(folder, `${name.replace('/', '-')}.d.ts`);
-    /** @param {string} path */
-    const specifier = (path) =>
+    const specifier = (path: string) =>
       relative(folder, path)
         .replaceAll('\\', '/')
         .replace(/(\.d)?\.ts$/, '.js');
@@ -122,35 +126,28 @@ export async function readDeclarations(entries) {
 /**
  * Returns the name and declaration file of each etcd client recipe (a lock, an election and so on) that an
  * entry point exports. Those exports are wrappers that are declared only as `typeof original` (see
- * sim/services/etcd/workload/recipes.ts). The reference therefore documents the originals, whose declarations have the
- * full signatures.
- * @param {string} types
- * @returns {[name: string, file: string][]}
+ * sim/services/etcd/workload/recipes.ts). The reference therefore documents the originals, whose declarations
+ * have the full signatures.
  */
-function recipesOf(types) {
+function recipesOf(types: string): [name: string, file: string][] {
   const wrappers = /^export \* from '(.*\/recipes)\.ts'/m.exec(readFileSync(types, 'utf8'))?.[1];
   if (wrappers === undefined) return [];
   const file = join(dirname(types), `${wrappers}.d.ts`);
   const text = readFileSync(file, 'utf8');
-  return [...text.matchAll(/^export declare const (\w+): typeof (\w+)\.\1;/gm)].map(([, name, module]) => [
-    /** @type {string} */ (name),
-    join(
-      dirname(file),
-      /** @type {RegExpExecArray & [string, string]} */ (
-        new RegExp(`import \\* as ${module} from '(.*)'`).exec(text)
-      )[1],
-    ),
-  ]);
+  return [...text.matchAll(/^export declare const (\w+): typeof (\w+)\.\1;/gm)].map(
+    ([, name = '', module]) => {
+      const path = new RegExp(`import \\* as ${module} from '(.*)'`).exec(text)?.[1];
+      return [name, join(dirname(file), path ?? fail(`${file} has no import of ${module}.`))];
+    },
+  );
 }
 
 /**
  * Removes two things from the reference: `this` parameters, which callers do not pass, and the names of
  * internal base types. Members inherited from an internal base type are then listed as the public type's own.
- * @param {ProjectReflection} project
  */
-function omitImplementationDetails(project) {
-  /** @param {ReferenceType} type */
-  const isPublic = (type) => type.reflection !== undefined || type.name === 'Error';
+function omitImplementationDetails(project: ProjectReflection) {
+  const isPublic = (type: ReferenceType) => type.reflection !== undefined || type.name === 'Error';
   for (const type of project.getReflectionsByKind(ReflectionKind.ClassOrInterface)) {
     for (const member of type.children ?? [])
       if (member.inheritedFrom && !isPublic(member.inheritedFrom)) member.inheritedFrom = undefined;
@@ -164,10 +161,8 @@ function omitImplementationDetails(project) {
 /**
  * Requires a docstring on every property of a class or interface. TypeDoc's own rule would also require one
  * on each field of an anonymous type, such as `status` in `{ status: 'ok' }`.
- * @param {ProjectReflection} project
- * @param {Logger} logger
  */
-function checkProperties(project, logger) {
+function checkProperties(project: ProjectReflection, logger: Logger) {
   for (const property of project.getReflectionsByKind(ReflectionKind.Property)) {
     if (!property.parent.kindOf(ReflectionKind.ClassOrInterface)) continue;
     // Skip the fields of etcd's API messages. They are generated from schemas, and etcd's rpc.proto documents

@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build } from '../build_targets.ts';
 import { fail, install, root } from '../setup.ts';
-import { commandPages } from './command_pages.ts';
 import {
   findLostNames,
   lostNamesAdvice,
@@ -20,8 +19,9 @@ const { values } = parseArgs({ options: { check: { type: 'boolean' }, release: {
 if (values.check && values.release) fail('--check writes nothing, so it cannot be combined with --release.');
 await build('types', 'quick-program', 'fleet');
 install(import.meta.dirname);
-// This module needs TypeDoc, which `install` has only just installed.
+// These modules need packages that may only just have been installed.
 const { apiPages } = await import('./api_pages.ts');
+const { commandPages } = await import('./command_pages.ts');
 
 const environment = [
   '# Environment variables',

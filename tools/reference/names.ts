@@ -12,11 +12,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/**
- * @typedef {object} Reference
- * @property {Set<string>} names
- * @property {Map<string, string[]>} types The named types that occur in the declaration of a name.
- */
+interface Reference {
+  names: Set<string>;
+  /** The named types that occur in the declaration of a name. */
+  types: Map<string, string[]>;
+}
 
 /** The file with the names of the last release, one on each line. `npm run reference -- --release` writes it. */
 export const releasedNamesPath = 'tools/reference/released_names.txt';
@@ -24,33 +24,21 @@ export const releasedNamesPath = 'tools/reference/released_names.txt';
 /** The owner's name for a released type that shares its name with another, by its page and that name. */
 const homonyms = new Map([['detcd-checkers.md Explanation', 'checkers/Explanation']]);
 
-/**
- * Returns the Markdown of a checkout's reference, by file name.
- * @param {string} root
- */
-export function readPages(root) {
+/** Returns the Markdown of a checkout's reference, by file name. */
+export function readPages(root: string) {
   const folder = join(root, 'docs/api');
   return new Map(readdirSync(folder).map((name) => [name, readFileSync(join(folder, name), 'utf8')]));
 }
 
-/**
- * Returns the names of the last release.
- * @param {string} root
- */
-export function readReleasedNames(root) {
+/** Returns the names of the last release. */
+export function readReleasedNames(root: string) {
   return readFileSync(join(root, releasedNamesPath), 'utf8').trim().split(/\r?\n/);
 }
 
-/**
- * Returns the names that the pages document.
- * @param {ReadonlyMap<string, string>} pages
- * @returns {Reference}
- */
-export function parseReference(pages) {
-  /** @type {Reference} */
-  const reference = { names: new Set(), types: new Map() };
-  /** @type {Map<string, string[]>} */
-  const bases = new Map();
+/** Returns the names that the pages document. */
+export function parseReference(pages: ReadonlyMap<string, string>): Reference {
+  const reference: Reference = { names: new Set(), types: new Map() };
+  const bases = new Map<string, string[]>();
   for (const [file, page] of pages) {
     if (file === 'environment.md')
       for (const name of captures(page, /^### (\w+)$/gm)) reference.names.add(name);
@@ -61,8 +49,8 @@ export function parseReference(pages) {
     }
   }
   const own = [...reference.names];
-  /** @type {(type: string) => string[]} */
-  const ancestorsOf = (type) => (bases.get(type) ?? []).flatMap((base) => [base, ...ancestorsOf(base)]);
+  const ancestorsOf = (type: string): string[] =>
+    (bases.get(type) ?? []).flatMap((base) => [base, ...ancestorsOf(base)]);
   for (const type of bases.keys())
     for (const base of ancestorsOf(type))
       for (const name of own)
@@ -73,11 +61,8 @@ export function parseReference(pages) {
 /**
  * Returns the `released` names that the reference has lost, and for which the changelog has no upgrade step.
  * A step for an owner covers the owner's names, but only if all of them are gone.
- * @param {readonly string[]} released
- * @param {Reference} reference
- * @param {string} changelog
  */
-export function findLostNames(released, reference, changelog) {
+export function findLostNames(released: readonly string[], reference: Reference, changelog: string) {
   const current = [...reference.names];
   const steps = namesWithSteps(changelog);
   const goneOwners = steps.filter((step) => !current.some((name) => name === step || owns(step, name)));
@@ -90,17 +75,14 @@ export function findLostNames(released, reference, changelog) {
 export const lostNamesAdvice =
   'These released names are gone. Restore them, or add a step under "### Upgrading" in the newest release of CHANGELOG.md: "- `NAME`, `NAME`: what to do instead".';
 
-/** @type {(owner: string, name: string) => boolean} */
-const owns = (owner, name) => name.startsWith(`${owner}.`) || name.startsWith(`${owner} `);
+const owns = (owner: string, name: string): boolean =>
+  name.startsWith(`${owner}.`) || name.startsWith(`${owner} `);
 
-/** @type {(text: string, pattern: RegExp) => string[]} */
-const captures = (text, pattern) => [...text.matchAll(pattern)].flatMap(([, capture]) => capture ?? []);
+const captures = (text: string, pattern: RegExp): string[] =>
+  [...text.matchAll(pattern)].flatMap(([, capture]) => capture ?? []);
 
-/**
- * Returns the names that open the upgrade steps of the newest release. An instruction must follow them.
- * @param {string} changelog
- */
-function namesWithSteps(changelog) {
+/** Returns the names that open the upgrade steps of the newest release. An instruction must follow them. */
+function namesWithSteps(changelog: string) {
   const [, release = ''] = changelog.split(/^## /m);
   const upgrading = release.split(/^### /m).find((part) => /^Upgrading$/m.exec(part)?.index === 0) ?? '';
   return upgrading
@@ -114,10 +96,8 @@ function namesWithSteps(changelog) {
 
 /**
  * Whether a name is documented. A field or a string may have moved from an anonymous type into a named one.
- * @param {Reference} reference
- * @param {string} name
  */
-function has({ names, types }, name) {
+function has({ names, types }: Reference, name: string) {
   // The iteration also visits the spellings that it adds.
   const spellings = new Set([name]);
   for (const spelling of spellings) {
@@ -129,11 +109,7 @@ function has({ names, types }, name) {
   return false;
 }
 
-/**
- * @param {Reference} reference
- * @param {string} page
- */
-function addCommands({ names }, page) {
+function addCommands({ names }: Reference, page: string) {
   for (const section of page.split(/^#{2,} /m).slice(1)) {
     const command = section.slice(0, section.indexOf('\n')).replace(/^ctl /, 'detcd etcd ctl ');
     names.add(command);
@@ -147,12 +123,8 @@ function addCommands({ names }, page) {
   }
 }
 
-/**
- * Adds the exports of an entry point's page: those with a heading, and those that other pages describe.
- * @param {Reference} reference
- * @param {string} page
- */
-function addExports({ names }, page) {
+/** Adds the exports of an entry point's page: those with a heading, and those that other pages describe. */
+function addExports({ names }: Reference, page: string) {
   const [entryPoint] = captures(page, /^# (detcd\S*)$/gm);
   if (entryPoint === undefined) return;
   const [others = ''] = captures(page, /^Described on other pages: (.*)/gm);
@@ -160,14 +132,8 @@ function addExports({ names }, page) {
     names.add(`${name} from '${entryPoint}'`);
 }
 
-/**
- * Adds the members in the section of one export or nested type, in either layout of render_export.ts.
- * @param {Reference} reference
- * @param {Map<string, string[]>} bases
- * @param {string} file
- * @param {string} section
- */
-function addDeclaration(reference, bases, file, section) {
+/** Adds the members in the section of one export or nested type, in either layout of render_export.ts. */
+function addDeclaration(reference: Reference, bases: Map<string, string[]>, file: string, section: string) {
   const [title = ''] = captures(section, /^(\w+)/g);
   const owner = homonyms.get(`${file} ${title}`) ?? title;
   if (bases.has(owner) && /^[A-Z]/.test(owner))
@@ -210,11 +176,7 @@ function addDeclaration(reference, bases, file, section) {
   }
 }
 
-/**
- * @param {string} code
- * @returns {string}
- */
-function withoutTypeArguments(code) {
+function withoutTypeArguments(code: string): string {
   const shorter = code.replaceAll(/<[^<>]*>/g, '');
   return shorter === code ? code : withoutTypeArguments(shorter);
 }
@@ -222,13 +184,9 @@ function withoutTypeArguments(code) {
 /**
  * Adds the strings in a declaration, and the fields of its anonymous types. Parameters are left out, because
  * callers do not name them.
- * @param {Reference} reference
- * @param {string} owner
- * @param {string} code
  */
-function addCode({ names, types }, owner, code) {
-  /** @type {{ bracket: string, owner: string }[]} */
-  const enclosing = [];
+function addCode({ names, types }: Reference, owner: string, code: string) {
+  const enclosing: { bracket: string; owner: string }[] = [];
   // The owner of the type that is being read: `owner` itself, or one of its fields.
   let current = owner;
   // The strings in `Omit<Type, 'a'>` and `Type['a']` are not values.

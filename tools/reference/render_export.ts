@@ -1,19 +1,23 @@
 // Renders one export as Markdown: its declaration, its docstring and its members.
 import { format } from 'prettier';
-import { ReflectionKind } from 'typedoc';
-
-/** @import { DeclarationReflection as Declaration, SyntaxNode, Type } from 'typedoc' */
+import {
+  ReflectionKind,
+  type DeclarationReflection as Declaration,
+  type SyntaxNode,
+  type Type,
+} from 'typedoc';
 
 /**
  * Returns the section of an export. It links to those of the `types` that it names, with the target `@NAME`.
- * The layout 'headings' gives each member a heading, including the inherited ones. 'list' lists its own members.
- * @param {Declaration} exported
- * @param {ReadonlySet<string>} types
- * @param {'headings' | 'list'} layout
+ * The layout 'headings' gives each member a heading, including the inherited ones. 'list' lists its own
+ * members.
  */
-export async function renderExport(exported, types, layout) {
-  /** @type {(declaration: Declaration, code: string) => string} */
-  const describe = (declaration, code) => {
+export async function renderExport(
+  exported: Declaration,
+  types: ReadonlySet<string>,
+  layout: 'headings' | 'list',
+) {
+  const describe = (declaration: Declaration, code: string): string => {
     const links = [...new Set(code.match(/(?<!")\b[A-Z]\w+/g))]
       .filter((name) => types.has(name) && name !== exported.name)
       .map((name) => `[${name}](@${name})`);
@@ -21,8 +25,7 @@ export async function renderExport(exported, types, layout) {
     const see = links.length > 0 ? `${summary.includes('\n') ? '\n\n' : ' '}Types: ${links.join(', ')}.` : '';
     return paragraphs((summary + see).trim(), ...examples);
   };
-  /** @type {(member: Declaration) => string} */
-  const item = (member) => {
+  const item = (member: Declaration): string => {
     const code = signaturesOf(member).join('; ');
     const description = describe(member, code);
     const lines = [
@@ -31,8 +34,7 @@ export async function renderExport(exported, types, layout) {
     ];
     return lines.join('\n').replaceAll(/\n(?=.)/g, '\n  ');
   };
-  /** @param {Declaration} member */
-  const subsection = (member) => {
+  const subsection = (member: Declaration) => {
     const code = signaturesOf(member);
     const fields = fieldsOf(member.type).map(item).join('\n');
     return paragraphs(
@@ -53,35 +55,27 @@ export async function renderExport(exported, types, layout) {
   return paragraphs(heading, describe(exported, ''), exported.children ? '' : block, ...subsections);
 }
 
-/** @param {string[]} texts */
-const paragraphs = (...texts) => texts.filter((text) => text !== '').join('\n\n');
-/** @param {string} code */
-const codeSpan = (code) => (code.includes('`') ? `\`\` ${code} \`\`` : `\`${code}\``).replaceAll('"', "'");
+const paragraphs = (...texts: string[]) => texts.filter((text) => text !== '').join('\n\n');
+const codeSpan = (code: string) =>
+  (code.includes('`') ? `\`\` ${code} \`\`` : `\`${code}\``).replaceAll('"', "'");
 
-/** @param {string} code */
-async function codeBlock(code) {
+async function codeBlock(code: string) {
   const formatted = await format(code, { parser: 'typescript', printWidth: 90, singleQuote: true });
   return `\`\`\`ts\n${formatted.replace(/ \{\}\n$/, '\n')}\`\`\``;
 }
 
-/** @param {Declaration} declaration */
-const headingOf = (declaration) =>
+const headingOf = (declaration: Declaration) =>
   declaration.name +
   (declaration.signatures && !declaration.kindOf(ReflectionKind.ClassOrInterface) ? '()' : '');
 
-/**
- * Returns the fields of an anonymous type that have a docstring.
- * @param {Type | undefined} type
- * @returns {Declaration[]}
- */
-function fieldsOf(type) {
+/** Returns the fields of an anonymous type that have a docstring. */
+function fieldsOf(type: Type | undefined): Declaration[] {
   return (
     type?.types?.flatMap(fieldsOf) ?? type?.declaration?.children?.filter((each) => each.hasComment()) ?? []
   );
 }
 
-/** @param {Declaration} declaration */
-function docstringOf(declaration) {
+function docstringOf(declaration: Declaration) {
   const { signatures = [], getSignature, type } = declaration;
   const comments = [
     declaration,
@@ -89,8 +83,9 @@ function docstringOf(declaration) {
     ...signatures,
     ...(type?.declaration?.signatures ?? []),
   ].flatMap((each) => each?.comment ?? []);
-  /** @param {{ text: string }[][]} all */
-  const distinct = (all) => [...new Set(all.map((parts) => parts.map(({ text }) => text).join('')))];
+  const distinct = (all: { text: string }[][]) => [
+    ...new Set(all.map((parts) => parts.map(({ text }) => text).join(''))),
+  ];
   return {
     // Unwrap the paragraphs, but not lists and indented blocks.
     summary: paragraphs(...distinct(comments.map(({ summary }) => summary))).replaceAll(
@@ -102,11 +97,10 @@ function docstringOf(declaration) {
 }
 
 /**
- * Returns code as it is written, without the parts that a caller can ignore. TypeDoc's own text for a type expands
- * aliases, and drops rest parameters.
- * @param {SyntaxNode} node
+ * Returns code as it is written, without the parts that a caller can ignore. TypeDoc's own text for a type
+ * expands aliases, and drops rest parameters.
  */
-function written(node) {
+function written(node: SyntaxNode) {
   return node
     .getText()
     .replaceAll(
@@ -117,11 +111,8 @@ function written(node) {
     .replaceAll(/;(?= }|$)/g, '');
 }
 
-/**
- * Returns the TypeScript that declares an export, without its named members.
- * @param {Declaration} exported
- */
-function declarationOf(exported) {
+/** Returns the TypeScript that declares an export, without its named members. */
+function declarationOf(exported: Declaration) {
   const { name, type, nodes, extendedTypes = [] } = exported;
   const code = nodes.map(written).join(';');
   if (exported.kindOf(ReflectionKind.Function)) return code;
@@ -135,12 +126,8 @@ function declarationOf(exported) {
   return `interface ${head}${bases} {${unnamed.map(written).join(';')}}`;
 }
 
-/**
- * Returns the TypeScript of a member, or of each of its overloads.
- * @param {Declaration} member
- * @returns {string[]}
- */
-function signaturesOf({ name, nodes, flags, signatures, type }) {
+/** Returns the TypeScript of a member, or of each of its overloads. */
+function signaturesOf({ name, nodes, flags, signatures, type }: Declaration): string[] {
   if (signatures !== undefined)
     return nodes.length > 0
       ? nodes.map(written)
@@ -150,8 +137,7 @@ function signaturesOf({ name, nodes, flags, signatures, type }) {
   return [`${name}${flags.isOptional ? '?' : ''}: ${node === undefined ? String(type) : written(node)}`];
 }
 
-/** @param {Declaration} declaration */
-function typeParametersOf({ typeParameters = [] }) {
+function typeParametersOf({ typeParameters = [] }: Declaration) {
   const all = typeParameters.map(
     ({ name, type, default: usual }) =>
       name + (type ? ` extends ${String(type)}` : '') + (usual ? ` = ${String(usual)}` : ''),

@@ -10,10 +10,8 @@ export const rehearsedArchive = join(root, 'runs/release.tar');
 /**
  * Builds the packages, and unpacks each into a directory below `folder`. `repository` is the URL that each
  * package.json gets, if there is one: the registry rejects a provenance statement without it.
- * @param {string} folder
- * @param {string | undefined} repository
  */
-export function preparePackages(folder, repository) {
+export function preparePackages(folder: string, repository: string | undefined) {
   const pack = ['pack', '--loglevel=error', '--pack-destination', folder];
   run('npm', [...pack, '--workspaces', '--include-workspace-root'], { shell });
   run(process.execPath, ['tools/engines/main.ts', '--pack', folder]);
@@ -31,21 +29,25 @@ export function preparePackages(folder, repository) {
   }
 }
 
+interface Destination {
+  /** The registry's URL. */
+  registry: string;
+  token: string;
+  hasProvenance: boolean;
+}
+
 /**
  * Publishes the packages below `folder`, except those that the registry already has with the same contents.
  * Exits at the first failure.
- * @param {string} folder
- * @param {{ registry: string, token: string, hasProvenance: boolean }} destination
  */
-export function publishPackages(folder, { registry, token, hasProvenance }) {
+export function publishPackages(folder: string, { registry, token, hasProvenance }: Destination) {
   const host = registry.replace(/^https?:/, '').replace(/\/?$/, '/');
   // A scope's registry in the user's configuration would take precedence over --registry.
   const flags = [`--registry=${registry}`, `--@detcd:registry=${registry}`];
   // The optional packages have longer names. They go first, so that no detcd is published without them.
   for (const name of readdirSync(folder).sort((a, b) => b.length - a.length)) {
     const cwd = join(folder, name);
-    /** @param {string[]} args */
-    const npm = (...args) => spawnSync('npm', args, { cwd, shell, encoding: 'utf8' }).stdout.trim();
+    const npm = (...args: string[]) => spawnSync('npm', args, { cwd, shell, encoding: 'utf8' }).stdout.trim();
     const [{ id, integrity }] = JSON.parse(npm('pack', '--dry-run', '--json', '--ignore-scripts'));
     if (npm('view', id, 'dist.integrity', '--prefer-online', ...flags) === integrity) {
       process.stdout.write(`${id} is already published.\n`);

@@ -7,8 +7,7 @@ import { join } from 'node:path';
 import { fail, root, run } from '../setup.ts';
 import { publishPackages, rehearsedArchive } from './packages.ts';
 
-/** @param {string} path */
-const read = (path) => readFileSync(join(root, path), 'utf8');
+const read = (path: string) => readFileSync(join(root, path), 'utf8');
 const { GITHUB_REF_NAME: tag, NPM_TOKEN: token = '' } = process.env;
 const { version } = JSON.parse(read('package.json'));
 if (tag === undefined)

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { openSync, readFileSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
+import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fail, root } from '../setup.ts';
@@ -10,10 +10,8 @@ import { fail, root } from '../setup.ts';
 /**
  * Starts Verdaccio with its storage in `folder`, and returns its URL. It fetches other packages from
  * `upstream`, but never detcd's own. It stops when this process exits.
- * @param {string} folder
- * @param {string} upstream
  */
-export async function startRegistry(folder, upstream) {
+export async function startRegistry(folder: string, upstream: string) {
   const own = { access: '$all', publish: '$all' };
   const config = {
     storage: join(folder, 'storage'),
@@ -48,7 +46,7 @@ export async function startRegistry(folder, upstream) {
 async function freePort() {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
-  const { port } = /** @type {import('node:net').AddressInfo} */ (server.address());
+  const { port } = server.address() as AddressInfo;
   await once(server.close(), 'close');
   return port;
 }

@@ -4,14 +4,11 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { lostVerdict } from './verdicts.ts';
 
-/** @typedef {Map<string, Buffer>} Snapshot The content of each file, by its path from the root. */
+/** The content of each file, by its path from the root. */
+type Snapshot = Map<string, Buffer>;
 
-/**
- * Reads the files of a repository that git does not ignore.
- * @param {string} root
- * @returns {Snapshot}
- */
-export function takeSnapshot(root) {
+/** Reads the files of a repository that git does not ignore. */
+export function takeSnapshot(root: string): Snapshot {
   const args = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];
   const paths = execFileSync('git', args, { cwd: root, encoding: 'utf8' }).split('\0').slice(0, -1);
   return new Map(
@@ -21,12 +18,8 @@ export function takeSnapshot(root) {
   );
 }
 
-/**
- * Describes a change: a few short lines in full, and otherwise by their number.
- * @param {string} before
- * @param {string} after
- */
-function describeChange(before, after) {
+/** Describes a change: a few short lines in full, and otherwise by their number. */
+function describeChange(before: string, after: string) {
   const [old, lines] = [before.split('\n'), after.split('\n')];
   const changed = lines.flatMap((line, at) => (line === old[at] ? [] : at));
   if (old.length !== lines.length) return [`${old.length} lines became ${lines.length}`];
@@ -41,14 +34,13 @@ function describeChange(before, after) {
 }
 
 /**
- * Compares a repository with a snapshot. Returns the description of each change, and of each file that it restored.
- * @param {string} root
- * @param {Snapshot} before
- * @param {{ keepsVerdicts: boolean }} options Whether to restore a file that has lost a verdict.
+ * Compares a repository with a snapshot. Returns the description of each change, and of each file that it
+ * restored. With `keepsVerdicts`, it restores a file that has lost a verdict.
  */
-export function reviewChanges(root, before, { keepsVerdicts }) {
+export function reviewChanges(root: string, before: Snapshot, { keepsVerdicts }: { keepsVerdicts: boolean }) {
   const after = takeSnapshot(root);
-  const [changes, problems] = [/** @type {string[]} */ ([]), /** @type {string[]} */ ([])];
+  const changes: string[] = [];
+  const problems: string[] = [];
   for (const path of new Set([...before.keys(), ...after.keys()])) {
     const [old, content] = [before.get(path), after.get(path)];
     if (old === undefined || content === undefined) changes.push(`${old ? 'removed' : 'added'} ${path}`);

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs, stripVTControlCharacters } from 'node:util';
+import type { JsonTestResults } from 'vitest/node';
 import { build } from '../build_targets.ts';
 import { fail, root } from '../setup.ts';
 import { reviewChanges, takeSnapshot } from './changes.ts';
@@ -27,13 +28,8 @@ It changes no verdict. It exits with 1 if something needs a manual repair. The l
 const logs = join(root, 'runs/renew');
 const print = (line = '') => process.stdout.write(`${line}\n`);
 
-/**
- * Runs Node in the root, and stores its output as runs/renew/NAME.log.
- * @param {string} name
- * @param {string[]} args
- * @param {Record<string, string>} [env]
- */
-function runLogged(name, args, env = {}) {
+/** Runs Node in the root, and stores its output as runs/renew/NAME.log. */
+function runLogged(name: string, args: string[], env: Record<string, string> = {}) {
   const { status, stdout, stderr } = spawnSync(process.execPath, args, {
     cwd: root,
     env: { ...process.env, NO_COLOR: '1', ...env },
@@ -50,33 +46,28 @@ function runLogged(name, args, env = {}) {
   return { output, problems: status === 0 ? [] : [`see runs/renew/${name}.log, which ends:\n    ${end}`] };
 }
 
-/** @type {{ scripts: Record<string, string> }} */
-const { scripts } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-/** Returns the arguments of Node in a script of package.json. @param {string} name */
-const scriptArgs = (name) => `${scripts[name]}`.split(' ').slice(1);
+const { scripts }: { scripts: Record<string, string> } = JSON.parse(
+  readFileSync(join(root, 'package.json'), 'utf8'),
+);
+/** Returns the arguments of Node in a script of package.json. */
+const scriptArgs = (name: string) => `${scripts[name]}`.split(' ').slice(1);
 
-/** Returns the start of a test's failure, without its stack. @param {string} message */
-const summaryOf = (message) =>
+/** Returns the start of a test's failure, without its stack. */
+const summaryOf = (message: string) =>
   `${stripVTControlCharacters(message).split('\n    at ')[0]}`
     .split('\n')
     .slice(0, 6)
     .map((line) => line.slice(0, 300))
     .join('\n    ');
 
-/**
- * Runs vitest with DETCD_UPDATE=1, and describes each failure.
- * @param {string} name
- * @param {string[]} args
- * @param {Record<string, string>} [env]
- */
-function runTests(name, args, env = {}) {
+/** Runs vitest with DETCD_UPDATE=1, and describes each failure. */
+function runTests(name: string, args: string[], env: Record<string, string> = {}) {
   const path = join(logs, `${name}.json`);
   rmSync(path, { force: true });
   const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${path}`];
   const { problems } = runLogged(name, [...args, ...reporters], { ...env, DETCD_UPDATE: '1' });
   if (!existsSync(path)) return problems;
-  /** @type {import('vitest/reporters').JsonTestResults} */
-  const report = JSON.parse(readFileSync(path, 'utf8'));
+  const report: JsonTestResults = JSON.parse(readFileSync(path, 'utf8'));
   const tests = report.testResults.flatMap(({ assertionResults }) => assertionResults);
   for (const { meta } of tests)
     if ('renewed' in meta)
@@ -88,15 +79,10 @@ function runTests(name, args, env = {}) {
   return problems.length > 0 || report.numPassedTests > 0 ? problems : ['no test has run. Check the NAME.'];
 }
 
-/** @typedef {'seeds' | 'docs' | 'test' | 'test:long' | 'test:oracle' | 'test:engines' | 'browser' | 'script'} Group */
+type Group = 'seeds' | 'docs' | 'test' | 'test:long' | 'test:oracle' | 'test:engines' | 'browser' | 'script';
 
-/**
- * Returns the part or the npm script that runs an updater.
- * @param {string} path
- * @param {string} text
- * @returns {Group}
- */
-function groupOf(path, text) {
+/** Returns the part or the npm script that runs an updater. */
+function groupOf(path: string, text: string): Group {
   if (!path.endsWith('.test.ts')) return 'script';
   if (path.includes('/browser/')) return 'browser';
   if (path.includes('/package/')) return 'docs';
@@ -117,13 +103,11 @@ function listUpdaters() {
   }));
 }
 
-/** @param {Group} group */
-const pathsOf = (group) => updaters.filter((each) => each.group === group).map(({ path }) => path);
-/** Returns a pattern that matches any of the names, or anything if there are none. @param {string[]} names */
-const anyOf = (names) => `(?:${names.map((name) => name.replaceAll(/[^\w-]/g, '\\$&')).join('|')})`;
+const pathsOf = (group: Group) => updaters.filter((each) => each.group === group).map(({ path }) => path);
+/** Returns a pattern that matches any of the names, or anything if there are none. */
+const anyOf = (names: string[]) => `(?:${names.map((name) => RegExp.escape(name)).join('|')})`;
 
-/** @param {string[]} names */
-function renewPins(names) {
+function renewPins(names: string[]) {
   const pins = updaters.filter(
     ({ path, group }) => group !== 'seeds' && group !== 'docs' && new RegExp(anyOf(names)).test(path),
   );
@@ -142,8 +126,7 @@ function renewPins(names) {
   });
 }
 
-/** @param {string[]} names */
-function renewWork(names) {
+function renewWork(names: string[]) {
   const subject = spawnSync('git', ['log', '-1', '--format=%s'], { cwd: root, encoding: 'utf8' }).stdout;
   const reason = options.reason ?? `Renewed after "${subject.trim()}"`;
   const { output, problems } = runLogged('work', [
@@ -158,11 +141,10 @@ function renewWork(names) {
 }
 
 /**
- * The parts, in their order: the docs quote runs of the gallery's seeds, and a pinned test reads a tutorial. Each
- * returns what it could not repair.
- * @type {Record<string, (names: string[]) => string[] | Promise<string[]>>}
+ * The parts, in their order: the docs quote runs of the gallery's seeds, and a pinned test reads a tutorial.
+ * Each returns what it could not repair.
  */
-const parts = {
+const parts: Record<string, (names: string[]) => string[] | Promise<string[]>> = {
   async seeds(names) {
     // `npm test` would also build the program, which a new seed outdates at once.
     await build();
@@ -183,8 +165,7 @@ function parseOptions() {
       options: { reason: { type: 'string' }, help: { type: 'boolean' } },
     });
     if (values.reason?.trim() === '') throw new Error('--reason: expected the reason for the change.');
-    /** @type {Map<string, string[]>} */
-    const chosen = new Map();
+    const chosen = new Map<string, string[]>();
     for (const given of positionals.length > 0 ? positionals : Object.keys(parts)) {
       const [part = '', ...names] = given.split(':');
       if (!Object.hasOwn(parts, part)) throw new Error(`there is no part "${part}".`);
@@ -193,7 +174,7 @@ function parseOptions() {
     }
     return { ...values, chosen };
   } catch (error) {
-    return fail(`${/** @type {Error} */ error.message}\n\n${usage}`);
+    return fail(`${(error as Error).message}\n\n${usage}`);
   }
 }
 
@@ -204,7 +185,7 @@ if (options.help) {
 }
 mkdirSync(logs, { recursive: true });
 const updaters = listUpdaters();
-const unrepaired = [];
+const unrepaired: string[] = [];
 for (const [part, renew] of Object.entries(parts)) {
   const names = options.chosen.get(part);
   if (names === undefined) continue;

@@ -1,29 +1,28 @@
 // Finds the files that rewrite something when DETCD_UPDATE is set. It reads the sources, so there is no list to keep.
 import { posix } from 'node:path';
 
-/**
- * @typedef {object} Updater
- * @property {string} path A test or a script that reads the variable, itself or through a function that it imports.
- * @property {string} [skipReason] The reason in its comment "`npm run renew` skips this file: REASON."
- */
+interface Updater {
+  /** A test or a script that reads the variable, itself or through a function that it imports. */
+  path: string;
+  /** The reason in its comment "`npm run renew` skips this file: REASON." */
+  skipReason?: string;
+}
 
 /** Matches a read of the variable, but not `DETCD_UPDATE=1` in a message or a field that sets it. */
 const read = /\bDETCD_UPDAT[E]\b(?![=:])/;
 const comments = /\/\*[^]*?\*\/|^\s*\/\/.*/gm;
 const declaration = /^(?:export )?(?:async )?(?:function\*?|const|let|class) (\w+)/;
 
-/** @param {string} text */
-const skipReasonOf = (text) =>
+const skipReasonOf = (text: string) =>
   /`npm run renew` skips this file: (.*?)\.(?: |$)/.exec(
     text.replaceAll(/\s*\n\s*(?:\*|\/\/)?\s*/g, ' '),
   )?.[1];
 
 /**
  * Returns a module's top-level names that depend on the variable, or null if no part of the module does.
- * @param {string} code
- * @param {string[]} imported The imported names that depend on it.
+ * @param imported The imported names that depend on it.
  */
-function dependentNames(code, imported) {
+function dependentNames(code: string, imported: string[]) {
   if (imported.length === 0 && !read.test(code)) return null;
   const names = new Set(imported);
   const statements = code.split(/^(?=[a-z])/m);
@@ -40,16 +39,13 @@ function dependentNames(code, imported) {
 
 /**
  * Returns the updaters among the sources.
- * @param {ReadonlyMap<string, string>} sources The text of each module, by its path from the root.
- * @returns {Updater[]}
+ * @param sources The text of each module, by its path from the root.
  */
-export function findUpdaters(sources) {
-  /** @type {Map<string, Set<string> | null>} */
-  const known = new Map();
-  const imported = new Set();
+export function findUpdaters(sources: ReadonlyMap<string, string>): Updater[] {
+  const known = new Map<string, Set<string> | null>();
+  const imported = new Set<string>();
 
-  /** @type {(path: string) => Set<string> | null} */
-  function namesOf(path) {
+  function namesOf(path: string): Set<string> | null {
     if (known.has(path)) return known.get(path) ?? null;
     known.set(path, null);
     const text = sources.get(path) ?? '';

@@ -15,14 +15,11 @@ const verdictPattern = new RegExp(
 );
 
 /**
- * Returns the first verdict of `before` that `after` lacks, or null. The verdicts must keep their order, and new ones
- * may come between them.
- * @param {string} before
- * @param {string} after
+ * Returns the first verdict of `before` that `after` lacks, or null. The verdicts must keep their order, and
+ * new ones may come between them.
  */
-export function lostVerdict(before, after) {
-  /** @type {string[]} */
-  const verdicts = after.match(verdictPattern) ?? [];
+export function lostVerdict(before: string, after: string) {
+  const verdicts: string[] = after.match(verdictPattern) ?? [];
   let next = 0;
   for (const verdict of before.match(verdictPattern) ?? []) {
     next = verdicts.indexOf(verdict, next) + 1;

@@ -2,7 +2,6 @@
 // (cli/docs), and the package's tarball. A dead link fails the build.
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build } from '../build_targets.ts';
 import { fail, root, run, shell } from '../setup.ts';
@@ -10,17 +9,16 @@ import { deadLinks } from './dead_links.ts';
 
 parseArgs({ options: {} });
 const site = join(root, 'dist/site');
-/** @param {string[]} path */
-const read = (...path) => readFileSync(join(...path), 'utf8');
-/** @type {{ version: string }} */
-const manifest = JSON.parse(read(root, 'package.json'));
+const read = (...path: string[]) => readFileSync(join(...path), 'utf8');
+const manifest: { version: string } = JSON.parse(read(root, 'package.json'));
 
 await build('package');
-const { DocsSite } = await import(pathToFileURL(join(root, 'cli/docs/site.ts')).href);
+// This module needs packages that the build may only just have installed.
+const { DocsSite } = await import('../../cli/docs/site.ts');
 const docs = await DocsSite.read();
-/** @type {Map<string, Buffer>} */
-const files = new Map();
-for (const path of docs.paths) files.set(path, await docs.file(path));
+const files = new Map<string, Buffer>();
+for (const path of docs.paths)
+  files.set(path, (await docs.file(path)) ?? fail(`the docs list ${path}, but have no such file.`));
 const dead = deadLinks(files);
 if (dead.length > 0) fail(`the site has dead links:\n${dead.join('\n')}`);
 

@@ -5,9 +5,9 @@ const viewerFiles = new Set(['', 'docs.css', 'docs.js']);
 
 /**
  * Returns each link or picture whose file or anchor does not exist, as "PAGE: TARGET".
- * @param {ReadonlyMap<string, Buffer>} files The content of each file of the docs, by its path.
+ * @param files The content of each file of the docs, by its path.
  */
-export function deadLinks(files) {
+export function deadLinks(files: ReadonlyMap<string, Buffer>) {
   const pages = new Map(
     [...files].filter(([path]) => path.endsWith('.html')).map(([path, html]) => [path, String(html)]),
   );

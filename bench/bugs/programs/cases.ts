@@ -1,12 +1,11 @@
-// The list of cases. shared.mjs describes their files.
+// The list of cases. shared.ts describes their files.
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** The directories of the cases. */
 export const sets = ['classic', 'libraries', 'reported', 'systems', 'unseen'];
 
-/** @param {string} set */
-const casesIn = (set) =>
+const casesIn = (set: string) =>
   readdirSync(join(import.meta.dirname, set))
     .map((name) => `${set}/${name}`)
     .filter((name) => existsSync(join(import.meta.dirname, name, 'buggy.mjs')));

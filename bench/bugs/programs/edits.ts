@@ -4,8 +4,7 @@
 /** The first line of the function that is the program of a `callback` case. */
 const callbackStart = /^function replica\(machine.*\n/m;
 
-/** @type {(source: string, forNode: string, forCallback: string) => string} */
-const atStart = (source, forNode, forCallback) =>
+const atStart = (source: string, forNode: string, forCallback: string): string =>
   callbackStart.test(source) ? source.replace(callbackStart, `$&${forCallback}\n`) : `${forNode}\n${source}`;
 
 /** The programs fetch this stub's page before they do anything else. */
@@ -17,8 +16,7 @@ const settingsRequest = `new Promise((resolve) => process.getBuiltinModule('http
 const delay =
   /(?<=(?:sleep|after)\((?:Math\.random\(\) \* )?|set(?:Timeout|Interval)\(.*(?:, |\* )|^ *\}, |^ +)[1-9]\d+0(?=\)|, resend|,$)/gm;
 
-/** @type {Record<string, (source: string, file: string) => string>} */
-export const edits = {
+export const edits: Record<string, (source: string, file: string) => string> = {
   log: (source) =>
     atStart(
       source,

@@ -3,17 +3,13 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Revert } from './rows.ts';
 
 /** The directories of the server and of the modules that it replaces with its neighbours. */
 const directories = ['server', 'api', 'pkg', 'client/pkg', 'client/v3'];
 
-/**
- * Writes a checkout of a release of 3.6 or later to `directory`, with a fix reverted.
- * @param {string} release
- * @param {import('./rows.ts').Revert} revert
- * @param {string} directory
- */
-export function writeCheckout(release, { file, edits }, directory) {
+/** Writes a checkout of a release of 3.6 or later to `directory`, with a fix reverted. */
+export function writeCheckout(release: string, { file, edits }: Revert, directory: string) {
   rmSync(directory, { recursive: true, force: true });
   for (const each of directories) {
     const module = `go.etcd.io/etcd/${each.replace(/\/v3$/, '')}/v3@${release}`;

@@ -1,26 +1,35 @@
 /** The rows of the track record of etcd's robustness suite (tests/robustness/README.md in etcd v3.7.4). */
 
-/**
- * @typedef {object} Row
- * @property {string} name The number of etcd's issue, with a suffix if it has two rows.
- * @property {string} title
- * @property {string} affected The last release that has the bug, on the branch that is tested.
- * @property {string | null} fixed The first release that has the fix, or null if there is none.
- * @property {string} scenario A scenario of the catalogue. Its seeds choose the faults.
- * @property {boolean} isTargeted Whether the scenario was written or tuned with this bug in mind.
- * @property {string[]} properties The ids of the properties that the bug violates.
- * @property {string} [subject] The kind of the violation's subject, if the property is not enough.
- * @property {Revert} [revert] For a bug that no release has: the edits that restore it in `affected`.
- */
+interface Row {
+  /** The number of etcd's issue, with a suffix if it has two rows. */
+  name: string;
+  title: string;
+  /** The last release that has the bug, on the branch that is tested. */
+  affected: string;
+  /** The first release that has the fix, or null if there is none. */
+  fixed: string | null;
+  /** A scenario of the catalogue. Its seeds choose the faults. */
+  scenario: string;
+  /** Whether the scenario was written or tuned with this bug in mind. */
+  isTargeted: boolean;
+  /** The ids of the properties that the bug violates. */
+  properties: string[];
+  /** The kind of the violation's subject, if the property is not enough. */
+  subject?: string;
+  /** For a bug that no release has: the edits that restore it in `affected`. */
+  revert?: Revert;
+}
 
-/** @typedef {{ file: string, edits: [RegExp, string][] }} Revert */
+export interface Revert {
+  file: string;
+  edits: [RegExp, string][];
+}
 
 const stale = ['history/linearizability', 'history/revisions'];
 const diverged = [...stale, 'etcd/hash-kv'];
 const missed = ['watch/resumable', 'watch/reliable', 'watch/atomic'];
 
-/** @type {Row[]} */
-export const rows = [
+export const rows: Row[] = [
   {
     name: '13766',
     title: 'A member skips an entry after a crash',

@@ -1,4 +1,4 @@
-/** The buggy programs in bench/bugs/programs. shared.mjs there describes their files. */
+/** The buggy programs in bench/bugs/programs. shared.ts there describes their files. */
 import { cpSync, existsSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -38,7 +38,7 @@ function installPrograms({ checkout }: CaseContext): string {
 /** Returns a copy of today's replicated systems for the checkout, which may be older than they are. */
 const copyReplicated = shared(({ checkout }) => {
   const folder = projectOf(checkout);
-  for (const name of ['replicated', 'shared.mjs'])
+  for (const name of ['replicated', 'shared.ts'])
     cpSync(join(root, 'bench/bugs/programs', name), join(folder, name), { recursive: true });
   return folder;
 });

@@ -44,7 +44,9 @@ class Project {
   constructor(checkout: string, name: string, options: object, needsSettings = false) {
     const programs = pathIn(checkout, 'bench/bugs/programs');
     install(programs);
-    for (const each of [...sets, 'shared.mjs'])
+    // An older commit has shared.mjs.
+    const helpers = readdirSync(programs).filter((file) => file.startsWith('shared.'));
+    for (const each of [...sets, ...helpers])
       cpSync(join(programs, each), join(this.folder, each), { recursive: true });
     symlinkSync(join(programs, 'node_modules'), join(this.folder, 'node_modules'), 'junction');
     mkdirSync(join(this.folder, 'testdata'));

@@ -5,11 +5,8 @@ import { join } from 'node:path';
 import { fail, root, run } from '../../../tools/setup.ts';
 import { newPath } from './measure.ts';
 
-/**
- * Returns the directory of a built checkout of `ref`, which may already be one.
- * @param {string} ref
- */
-export function checkoutOf(ref) {
+/** Returns the directory of a built checkout of `ref`, which may already be one. */
+export function checkoutOf(ref: string) {
   const isDirectory = existsSync(join(ref, 'package.json'));
   const folder = isDirectory ? realpathSync(ref) : newPath();
   if (!isDirectory) {
@@ -24,15 +21,15 @@ export function checkoutOf(ref) {
       fail(`--against ${ref}: expected a commit of this repository, or the directory of a checkout.`);
     }
   }
-  run(process.execPath, ['tools/build.ts', 'program', 'report'], { cwd: folder, stdio: ['ignore', 2, 2] });
+  run(process.execPath, [pathIn(folder, 'tools/build.ts'), 'program', 'report'], {
+    cwd: folder,
+    stdio: ['ignore', 2, 2],
+  });
   return folder;
 }
 
-/**
- * Returns a new directory in which `detcd` is the checkout.
- * @param {string} checkout
- */
-export function projectOf(checkout) {
+/** Returns a new directory in which `detcd` is the checkout. */
+export function projectOf(checkout: string) {
   const folder = newPath();
   mkdirSync(join(folder, 'node_modules'), { recursive: true });
   symlinkSync(checkout, join(folder, 'node_modules/detcd'), 'junction');
@@ -44,26 +41,20 @@ const olderPaths = {
   'bench/bugs/programs': 'tools/bugs',
   'bench/mutants/directed.json': 'test/mutants/by_hand.json',
   'sim/faults/strategies': 'sim/faults',
+  'tools/build.ts': 'tools/build.mjs',
 };
 
-/**
- * Returns the path of a file or directory in a checkout of any commit.
- * @param {string} checkout
- * @param {keyof typeof olderPaths} path
- */
-export const pathIn = (checkout, path) =>
+/** Returns the path of a file or directory in a checkout of any commit. */
+export const pathIn = (checkout: string, path: keyof typeof olderPaths) =>
   join(checkout, existsSync(join(checkout, path)) ? path : olderPaths[path]);
 
-/**
- * Measures each checkout in turn. The order depends on `turn`, so that neither always goes first.
- * @template T
- * @param {string[]} checkouts
- * @param {number} turn
- * @param {(checkout: string, index: number) => Promise<T>} work
- */
-export async function alternate(checkouts, turn, work) {
-  /** @type {T[]} */
-  const results = [];
+/** Measures each checkout in turn. The order depends on `turn`, so that neither always goes first. */
+export async function alternate<T>(
+  checkouts: string[],
+  turn: number,
+  work: (checkout: string, index: number) => Promise<T>,
+) {
+  const results: T[] = [];
   const order = [...checkouts.entries()];
   for (const [index, checkout] of turn % 2 === 0 ? order : order.reverse())
     results[index] = await work(checkout, index);

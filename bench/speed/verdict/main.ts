@@ -23,18 +23,18 @@ The rows of pass and failure are ${Object.keys(subjects).join(', ')}.
   --seeds N      the number of seeds
   --out FILE     write the results as JSON (default runs/verdict.json)`;
 
-/** @typedef {Record<string, number>} Figures The cells of a row, by their headings. */
-/**
- * @typedef {object} Row
- * @property {string} name `PART` or `PART/ROW`.
- * @property {(checkout: string, seeds?: number) => Figures | Promise<Figures>} measure May throw
- * SkippedError.
- */
+/** The cells of a row, by their headings. */
+type Figures = Record<string, number>;
 
-/** @type {Row[]} */
-const rows = [];
-/** @type {(name: string, measure: Row['measure']) => void} */
-const addRow = (name, measure) => void rows.push({ name, measure });
+interface Row {
+  /** `PART` or `PART/ROW`. */
+  name: string;
+  /** May throw SkippedError. */
+  measure: (checkout: string, seeds?: number) => Figures | Promise<Figures>;
+}
+
+const rows: Row[] = [];
+const addRow = (name: string, measure: Row['measure']): void => void rows.push({ name, measure });
 
 for (const [name, subject] of Object.entries(subjects))
   addRow(`pass/${name}`, (checkout, seeds) => measurePass(checkout, subject, seeds));
@@ -44,11 +44,10 @@ addRow('catalogue', measureCatalogue);
 for (let jobs = 1; jobs <= availableParallelism(); jobs *= 2)
   addRow(`scaling/${jobs}`, (checkout) => measureJobs(checkout, jobs));
 
-/** @param {{ virtualNs: number }[]} runs */
-const virtualSecondsOf = (runs) => runs.reduce((sum, { virtualNs }) => sum + virtualNs / 1e9, 0);
+const virtualSecondsOf = (runs: { virtualNs: number }[]) =>
+  runs.reduce((sum, { virtualNs }) => sum + virtualNs / 1e9, 0);
 
-/** @param {string} checkout */
-async function measureCatalogue(checkout, seeds = 200) {
+async function measureCatalogue(checkout: string, seeds = 200) {
   const { runs, cpuSeconds } = await measureSwarm(checkout, ['--jobs=1', `--seeds=${seeds}`]);
   return {
     'seeds/CPU s': runs.length / cpuSeconds,
@@ -57,11 +56,7 @@ async function measureCatalogue(checkout, seeds = 200) {
   };
 }
 
-/**
- * @param {string} checkout
- * @param {number} jobs
- */
-async function measureJobs(checkout, jobs) {
+async function measureJobs(checkout: string, jobs: number) {
   const args = ['leader-isolated', `--jobs=${jobs}`, '--time=60s'];
   const { runs, cpuSeconds, wallSeconds, peakMegabytes, output } = await measureSwarm(checkout, args);
   // A failing run ends early, which would raise the rates.
@@ -74,8 +69,7 @@ async function measureJobs(checkout, jobs) {
   };
 }
 
-/** @param {string} given */
-function selectRows(given) {
+function selectRows(given: string) {
   const selected = rows.filter(({ name }) => name === given || name.startsWith(`${given}/`));
   if (selected.length === 0) throw new Error(`there is no part or row "${given}".`);
   return selected;
@@ -101,22 +95,17 @@ function parseOptions() {
       seeds: seeds === undefined ? undefined : Number(seeds),
     };
   } catch (error) {
-    return fail(`${/** @type {Error} */ (error).message}\n\n${usage}`);
+    return fail(`${(error as Error).message}\n\n${usage}`);
   }
 }
 
 const print = (line = '') => process.stdout.write(`${line}\n`);
-/** @type {(label: string, cells: string[]) => string} */
-const formatRow = (label, cells) => label.padEnd(28) + cells.map((cell) => cell.padStart(13)).join('');
+const formatRow = (label: string, cells: string[]): string =>
+  label.padEnd(28) + cells.map((cell) => cell.padStart(13)).join('');
 let lastHeadings = '';
 
-/**
- * Measures and prints a row for one checkout. Returns its figures, or null if it was skipped.
- * @param {Row} row
- * @param {string} checkout
- * @param {string} label
- */
-async function measureRow(row, checkout, label) {
+/** Measures and prints a row for one checkout. Returns its figures, or null if it was skipped. */
+async function measureRow(row: Row, checkout: string, label: string) {
   try {
     const figures = await row.measure(checkout, options.seeds);
     const headings = formatRow('', Object.keys(figures));

@@ -1,22 +1,32 @@
 // Runs the commands of a checkout and measures them. The benchmark uses nothing but commands, so that it can
 // also measure an earlier commit.
-import { spawn } from 'node:child_process';
+import { spawn, type ChildProcess } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import type { SwarmResult } from '../../../sim/search/swarm.ts';
 
-/** @typedef {Record<'cpuSeconds' | 'wallSeconds' | 'peakMegabytes', number>} Usage */
-/** @typedef {{ text: string, cpuSeconds: number }} OutputLine A line, and the CPU time until it appeared. */
-/** @typedef {Usage & { code: number | null, output: string, lines: OutputLine[] }} Measurement */
+type Usage = Record<'cpuSeconds' | 'wallSeconds' | 'peakMegabytes', number>;
+
+/** A line, and the CPU time until it appeared. */
+interface OutputLine {
+  text: string;
+  cpuSeconds: number;
+}
+
+export interface Measurement extends Usage {
+  code: number | null;
+  output: string;
+  lines: OutputLine[];
+}
 
 /** Leaves a row without figures, because a tool is missing or the verdict is not the expected one. */
 export class SkippedError extends Error {}
 
 /** A temporary directory, which is deleted at exit. */
 const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'detcd-bench-')));
-/** @type {Set<import('node:child_process').ChildProcess>} */
-const children = new Set();
+const children = new Set<ChildProcess>();
 let folderCount = 0;
 process.on('exit', () => {
   for (const child of children) child.kill('SIGKILL');
@@ -27,36 +37,25 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exi
 /** Returns a temporary path that is not in use. */
 export const newPath = () => join(scratch, String(++folderCount));
 
-/**
- * Makes sure that a child does not outlive this process, and returns it.
- * @param {import('node:child_process').ChildProcess} child
- */
-export function endingAtExit(child) {
+/** Makes sure that a child does not outlive this process, and returns it. */
+export function endingAtExit(child: ChildProcess) {
   children.add(child);
   return child.on('exit', () => children.delete(child));
 }
 
-/**
- * Runs `node ARGS` in `cwd`, with additional environment variables.
- * @param {string} cwd
- * @param {string[]} args
- * @param {NodeJS.ProcessEnv} [env]
- * @returns {Promise<Measurement>}
- */
-export function measure(cwd, args, env) {
+/** Runs `node ARGS` in `cwd`, with additional environment variables. */
+export function measure(cwd: string, args: string[], env?: NodeJS.ProcessEnv): Promise<Measurement> {
   const startMs = performance.now();
-  const child = spawn(process.execPath, ['--import', new URL('meter.ts', import.meta.url).href, ...args], {
+  const child = spawn(process.execPath, ['--import', new URL('meter.mjs', import.meta.url).href, ...args], {
     cwd,
     env: { ...process.env, NO_COLOR: '1', ...env },
     stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
   });
   endingAtExit(child);
   const result = { cpuSeconds: 0, peakMegabytes: 0 };
-  /** @type {OutputLine[]} */
-  const lines = [];
-  /** @param {number} descriptor */
-  const linesOf = (descriptor) =>
-    createInterface({ input: /** @type {NodeJS.ReadableStream} */ (child.stdio[descriptor]) });
+  const lines: OutputLine[] = [];
+  const linesOf = (descriptor: number) =>
+    createInterface({ input: child.stdio[descriptor] as NodeJS.ReadableStream });
   for (const descriptor of [1, 2])
     linesOf(descriptor).on('line', (text) => lines.push({ text, cpuSeconds: result.cpuSeconds }));
   linesOf(3).on('line', (line) => {
@@ -70,30 +69,19 @@ export function measure(cwd, args, env) {
   );
 }
 
-/**
- * Returns the runs that a swarm has written to the directory `out`.
- * @param {string} out
- * @returns {import('../../../sim/search/swarm.ts').SwarmResult[]}
- */
-function runsIn(out) {
+/** Returns the runs that a swarm has written to the directory `out`. */
+function runsIn(out: string): SwarmResult[] {
   const path = join(out, 'results.jsonl');
   const lines = existsSync(path) ? readFileSync(path, 'utf8').split('\n').slice(1, -1) : [];
   return lines.map((line) => JSON.parse(line)).filter(({ kind }) => kind === 'run');
 }
 
-/**
- * Returns the path of a checkout's `detcd` command.
- * @param {string} checkout
- */
-export const executableOf = (checkout) =>
+/** Returns the path of a checkout's `detcd` command. */
+export const executableOf = (checkout: string) =>
   join(checkout, JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')).bin.detcd);
 
-/**
- * Measures `detcd swarm ARGS` of a checkout. The result also has its `runs`.
- * @param {string} checkout
- * @param {string[]} args
- */
-export async function measureSwarm(checkout, args) {
+/** Measures `detcd swarm ARGS` of a checkout. The result also has its `runs`. */
+export async function measureSwarm(checkout: string, args: string[]) {
   const out = newPath();
   const command = [executableOf(checkout), 'swarm', '--no-canary', '--out', out, ...args];
   return { ...(await measure(checkout, command)), runs: runsIn(out) };

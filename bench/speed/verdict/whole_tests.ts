@@ -4,17 +4,18 @@ import { basename, dirname, join } from 'node:path';
 import { install, root } from '../../../tools/setup.ts';
 import { executableOf, measure, SkippedError } from './measure.ts';
 
-/**
- * @typedef {object} Subject
- * @property {string} file The test file. Each checkout runs its own version of an example.
- * @property {string} passing The name of a test in it that passes.
- * @property {string} failing The name of one that meets a bug.
- * @property {string} [packages] The directory that installs its dependencies (default: the repository's
- * root).
- */
+interface Subject {
+  /** The test file. Each checkout runs its own version of an example. */
+  file: string;
+  /** The name of a test in it that passes. */
+  passing: string;
+  /** The name of one that meets a bug. */
+  failing: string;
+  /** The directory that installs its dependencies (default: the repository's root). */
+  packages?: string;
+}
 
-/** @type {Record<string, Subject>} */
-export const subjects = {
+export const subjects: Record<string, Subject> = {
   etcd: {
     file: 'bench/speed/verdict/etcd/etcd.test.mjs',
     passing: 'etcd survives random faults',
@@ -56,11 +57,8 @@ const notCopied = new Set(['package.json', 'node_modules', 'runs']);
 /**
  * Copies a subject into a checkout, and returns the directory. Its tests run `seeds` seeds, or else the
  * default. They have no time limit and lack `finds`, so that they report their bug as a user's test does.
- * @param {string} checkout
- * @param {Subject} subject
- * @param {number | undefined} seeds
  */
-function copySubject(checkout, { file, packages }, seeds) {
+function copySubject(checkout: string, { file, packages }: Subject, seeds: number | undefined) {
   const origin = file.startsWith('examples/') ? checkout : root;
   if (!existsSync(join(origin, file))) throw new SkippedError(`the checkout has no ${file}`);
   const folder = join(checkout, 'runs/verdict', basename(dirname(file)));
@@ -70,7 +68,7 @@ function copySubject(checkout, { file, packages }, seeds) {
     recursive: true,
     filter: (path) => !notCopied.has(basename(path)),
   });
-  cpSync(new URL('vitest.config.mjs', import.meta.url), join(folder, 'vitest.config.mjs'));
+  cpSync(new URL('vitest.config.ts', import.meta.url), join(folder, 'vitest.config.ts'));
   if (packages !== undefined) {
     install(join(origin, packages));
     symlinkSync(join(origin, packages, 'node_modules'), join(folder, 'node_modules'), 'junction');
@@ -82,14 +80,13 @@ function copySubject(checkout, { file, packages }, seeds) {
   return folder;
 }
 
-/**
- * Measures one test of a subject, and writes its output to the file `logPath` of the result.
- * @param {string} checkout
- * @param {Subject} subject
- * @param {'passing' | 'failing'} kind
- * @param {number | undefined} seeds
- */
-async function measureTest(checkout, subject, kind, seeds) {
+/** Measures one test of a subject, and writes its output to the file `logPath` of the result. */
+async function measureTest(
+  checkout: string,
+  subject: Subject,
+  kind: 'passing' | 'failing',
+  seeds: number | undefined,
+) {
   const folder = copySubject(checkout, subject, seeds);
   const [file, name] = [basename(subject.file), subject[kind]];
   // A short run fills the caches of compilers and database setups, and reports a missing tool.
@@ -109,13 +106,8 @@ async function measureTest(checkout, subject, kind, seeds) {
   return { ...result, logPath };
 }
 
-/**
- * Measures the passing test. Throws SkippedError unless it passes.
- * @param {string} checkout
- * @param {Subject} subject
- * @param {number} [seeds]
- */
-export async function measurePass(checkout, subject, seeds) {
+/** Measures the passing test. Throws SkippedError unless it passes. */
+export async function measurePass(checkout: string, subject: Subject, seeds?: number) {
   const { code, lines, logPath, cpuSeconds, peakMegabytes } = await measureTest(
     checkout,
     subject,
@@ -129,10 +121,8 @@ export async function measurePass(checkout, subject, seeds) {
 
 /**
  * Measures the failing test, and when its output appears. Throws SkippedError unless it explains a failure.
- * @param {string} checkout
- * @param {Subject} subject
  */
-export async function measureFailure(checkout, subject, seeds = 50) {
+export async function measureFailure(checkout: string, subject: Subject, seeds = 50) {
   const { lines, logPath, cpuSeconds } = await measureTest(checkout, subject, 'failing', seeds);
   const failed = lines.find(({ text }) => /^seed \w+ fails /.test(text));
   if (failed === undefined || !lines.some(({ text }) => text.includes(' VIOLATION ')))

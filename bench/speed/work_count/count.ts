@@ -13,17 +13,37 @@
 // No count sees the inside of WebAssembly, a built-in function that allocates nothing, or V8's compilers.
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import type { HeapProfiler } from 'node:inspector';
 import { SourceMap } from 'node:module';
 import { tmpdir } from 'node:os';
 import { isAbsolute, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
-/** @typedef {{ total: number, byFile: Record<string, number> }} Count */
-/** @typedef {{ tokens: Count, bytes: Count, buffers: Count }} Work */
-/** @typedef {{ startOffset: number, endOffset: number, count: number }} Block */
-/** @typedef {{ url: string, functions: { ranges: Block[] }[] }} ScriptCoverage */
-/** @typedef {import('node:inspector').HeapProfiler.SamplingHeapProfileNode} HeapNode */
-/** @typedef {(url: string, line: number) => string | undefined} SourceLookup */
+export interface Count {
+  total: number;
+  byFile: Record<string, number>;
+}
+
+export interface Work {
+  tokens: Count;
+  bytes: Count;
+  buffers: Count;
+}
+
+interface Block {
+  startOffset: number;
+  endOffset: number;
+  count: number;
+}
+
+interface ScriptCoverage {
+  url: string;
+  functions: { ranges: Block[] }[];
+}
+
+type HeapNode = HeapProfiler.SamplingHeapProfileNode;
+
+type SourceLookup = (url: string, line: number) => string | undefined;
 
 const nodeOptions = [
   // Optimized code avoids some allocations, and it is ready at a different point in each process.
@@ -44,14 +64,10 @@ const nodeOptions = [
 /**
  * Runs `node ARGS`, and returns its work. `bundle` is the directory of detcd's scripts and their source maps.
  * Throws if the process fails.
- * @param {string[]} args
- * @param {string} bundle
- * @returns {Work}
  */
-export function countWork(args, bundle) {
+export function countWork(args: string[], bundle: string): Work {
   const out = mkdtempSync(join(tmpdir(), 'detcd-work-'));
-  /** @param {string} name */
-  const read = (name) => JSON.parse(readFileSync(join(out, name), 'utf8'));
+  const read = (name: string) => JSON.parse(readFileSync(join(out, name), 'utf8'));
   try {
     const { status, stdout, stderr } = spawnSync(process.execPath, [...nodeOptions, ...args], {
       // A whole test runs under node:test, even if vitest has started this count.
@@ -62,16 +78,14 @@ export function countWork(args, bundle) {
     if (status !== 0) throw new Error(`node ${args.join(' ')} failed:\n${stderr}`);
     const sourceAt = sourceLookup(bundle);
     const { head, bufferBytes } = read('heap.json');
-    /** @type {Work} */
-    const work = {
+    const work: Work = {
       tokens: { total: 0, byFile: {} },
       bytes: { total: 0, byFile: {} },
       buffers: { total: bufferBytes, byFile: {} },
     };
     // Each thread writes a file.
     for (const name of readdirSync(out).filter((each) => each.startsWith('coverage'))) {
-      /** @type {ScriptCoverage[]} */
-      const scripts = read(name).result;
+      const scripts: ScriptCoverage[] = read(name).result;
       // The watchdog's thread polls by the wall clock, so its work depends on the machine's load.
       if (scripts.some(({ url }) => url.endsWith('/watchdog_thread.js'))) continue;
       for (const script of scripts) addTokens(script, sourceAt, work.tokens.byFile);
@@ -87,18 +101,12 @@ export function countWork(args, bundle) {
   }
 }
 
-/** @param {number[]} values */
-const sum = (values) => values.reduce((a, b) => a + b, 0);
+const sum = (values: number[]) => values.reduce((a, b) => a + b, 0);
 
-/**
- * Returns a function that finds the source file of a line of a script in `bundle`. Lines count from 0.
- * @param {string} bundle
- * @returns {SourceLookup}
- */
-function sourceLookup(bundle) {
+/** Returns a function that finds the source file of a line of a script in `bundle`. Lines count from 0. */
+function sourceLookup(bundle: string): SourceLookup {
   const prefix = pathToFileURL(bundle).href;
-  /** @type {Map<string, SourceMap | null>} */
-  const maps = new Map();
+  const maps = new Map<string, SourceMap | null>();
   return (url, line) => {
     if (!url.startsWith(prefix)) return undefined;
     const path = `${fileURLToPath(url)}.map`;
@@ -112,13 +120,8 @@ function sourceLookup(bundle) {
 /** A string, a name, a number or an operator. Brackets and separators do no work. */
 const token = /"(?:\\.|[^"\\])*"|[\w$]+|[-+*/%<>=!&|^?]+/g;
 
-/**
- * Adds the executed tokens of a script to the source files that they come from.
- * @param {ScriptCoverage} script
- * @param {SourceLookup} sourceAt
- * @param {Count['byFile']} byFile
- */
-function addTokens({ url, functions }, sourceAt, byFile) {
+/** Adds the executed tokens of a script to the source files that they come from. */
+function addTokens({ url, functions }: ScriptCoverage, sourceAt: SourceLookup, byFile: Count['byFile']) {
   if (sourceAt(url, Infinity) === undefined) return;
   const text = readFileSync(fileURLToPath(url), 'utf8');
   // Blocks nest, so painting the longer ones first leaves each character with the count of its innermost block.
@@ -135,14 +138,13 @@ function addTokens({ url, functions }, sourceAt, byFile) {
   }
 }
 
-/**
- * Adds the bytes of a call tree to the innermost source file on each stack.
- * @param {HeapNode} node
- * @param {string | undefined} caller
- * @param {SourceLookup} sourceAt
- * @param {Count['byFile']} byFile
- */
-function addBytes({ callFrame, selfSize, children }, caller, sourceAt, byFile) {
+/** Adds the bytes of a call tree to the innermost source file on each stack. */
+function addBytes(
+  { callFrame, selfSize, children }: HeapNode,
+  caller: string | undefined,
+  sourceAt: SourceLookup,
+  byFile: Count['byFile'],
+) {
   // The profile names a CommonJS script by its path.
   const url = isAbsolute(callFrame.url) ? pathToFileURL(callFrame.url).href : callFrame.url;
   const file = sourceAt(url, callFrame.lineNumber) ?? caller;

@@ -3,11 +3,12 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
+import { hasGo } from '../../../sim/runtimes/go/toolchain.ts';
+import { hasEngine } from '../../../sim/runtimes/posix/engine.ts';
 import { fail, root } from '../../../tools/setup.ts';
 import { differences, formatChange, recordOf } from './compare.ts';
-import { countWork } from './count.ts';
+import { countWork, type Work } from './count.ts';
 import { fixedRuns } from './runs.ts';
 
 const usage = `usage: npm run bench -- work [RUN...] [OPTIONS]
@@ -27,20 +28,21 @@ The runs are ${Object.keys(fixedRuns).join(', ')}.
   --repeat N       count each run N times, and print the spread
   --calibrate      compare the counts with CPU time, for catalogue scenarios`;
 
-/** @typedef {import('./count.ts').Work} Work */
-/** @typedef {Work & { node: number, reason: string }} RecordedWork */
+interface RecordedWork extends Work {
+  node: number;
+  reason: string;
+}
 
 const recordPath = join(root, 'bench/speed/work_count/record.json');
 const program = join(root, 'dist/program');
 const simulate = [join(root, 'bench/speed/work_count/simulate.ts'), program];
-const units = /** @type {const} */ ['tokens', 'bytes', 'buffers'];
+const units = ['tokens', 'bytes', 'buffers'] as const;
 const nodeMajor = Number.parseInt(process.versions.node, 10);
 
 const print = (line = '') => process.stdout.write(`${line}\n`);
-/** @type {(name: string, cells: string[]) => void} */
-const printRow = (name, cells) => print(name.padEnd(20) + cells.map((cell) => cell.padStart(11)).join(''));
-/** @param {number} count */
-const millions = (count) => `${(count / 1e6).toFixed(1)} M`;
+const printRow = (name: string, cells: string[]): void =>
+  print(name.padEnd(20) + cells.map((cell) => cell.padStart(11)).join(''));
+const millions = (count: number) => `${(count / 1e6).toFixed(1)} M`;
 
 function parseOptions() {
   try {
@@ -61,36 +63,27 @@ function parseOptions() {
     const names = positionals.length > 0 ? positionals : Object.keys(fixedRuns);
     return { ...values, names, repeat: Number(values.repeat) };
   } catch (error) {
-    return fail(`${/** @type {Error} */ error.message}\n\n${usage}`);
+    return fail(`${(error as Error).message}\n\n${usage}`);
   }
 }
 
-/**
- * Returns why a run cannot be measured on this machine, or null.
- * @param {string} name
- */
-async function missingTool(name) {
+/** Returns why a run cannot be measured on this machine, or null. */
+function missingTool(name: string) {
   const needs = fixedRuns[name]?.needs;
-  /** @param {string} path */
-  const load = (path) => import(pathToFileURL(join(root, 'sim/runtimes', path)).href);
-  if (needs === 'go' && !(await load('go/toolchain.ts')).hasGo()) return 'it needs Go';
-  if (needs === 'postgres' && !(await load('posix/engine.ts')).hasEngine(needs))
+  if (needs === 'go' && !hasGo()) return 'it needs Go';
+  if (needs === 'postgres' && !hasEngine(needs))
     return 'it needs the engine from `npm run engines -- postgres`';
   return null;
 }
 
-/** @param {number[]} counts */
-const spreadOf = (counts) => `${((100 * Math.max(...counts)) / Math.min(...counts) - 100).toFixed(2)} %`;
+const spreadOf = (counts: number[]) =>
+  `${((100 * Math.max(...counts)) / Math.min(...counts) - 100).toFixed(2)} %`;
 
-/**
- * Counts a run, and prints its row. Returns its work, and how that differs from the record.
- * @param {string} name
- * @param {RecordedWork | undefined} recorded
- */
-function measure(name, recorded) {
+/** Counts a run, and prints its row. Returns its work, and how that differs from the record. */
+function measure(name: string, recorded: RecordedWork | undefined) {
   execFileSync(process.execPath, [...simulate, name, 'prepare']);
   const all = Array.from({ length: options.repeat }, () => countWork([...simulate, name], program));
-  const work = /** @type {Work} */ all[0];
+  const work = all[0] as Work;
   const problems = recorded === undefined ? ['it has no record'] : [];
   const cells = [];
   for (const unit of units) {
@@ -109,16 +102,16 @@ function measure(name, recorded) {
 }
 
 /** Counts the chosen runs, and reports or records those that differ from their records. */
-async function checkRecord() {
-  /** @type {Record<string, RecordedWork>} */
-  const record = JSON.parse(readFileSync(recordPath, 'utf8'));
-  const [changed, lines] = [/** @type {string[]} */ [], /** @type {string[]} */ []];
+function checkRecord() {
+  const record: Record<string, RecordedWork> = JSON.parse(readFileSync(recordPath, 'utf8'));
+  const changed: string[] = [];
+  const lines: string[] = [];
   printRow(
     'RUN',
     units.flatMap((unit) => [unit, 'to record']),
   );
   for (const name of options.names) {
-    const missing = await missingTool(name);
+    const missing = missingTool(name);
     if (missing !== null) {
       print(`${name}: SKIPPED, because ${missing}`);
       continue;
@@ -160,11 +153,11 @@ const calibrated = [
 ];
 
 /** Prints the counts of several scenarios next to their CPU time. */
-async function calibrate() {
+function calibrate() {
   printRow('SCENARIO', ['CPU ms', 'tokens', 'ns/token', 'bytes', 'ns/byte']);
   const start = countWork([...simulate, 'start'], program);
   for (const name of calibrated) {
-    if ((await missingTool(name)) !== null) continue;
+    if (missingTool(name) !== null) continue;
     const cpuNs = 1e9 * Number(execFileSync(process.execPath, [...simulate, name, 'time']));
     const work = countWork([...simulate, name], program);
     // The CPU time does not include loading detcd.
@@ -178,4 +171,5 @@ async function calibrate() {
 
 const options = parseOptions();
 if (options.help) print(usage);
-else await (options.calibrate ? calibrate() : checkRecord());
+else if (options.calibrate) calibrate();
+else checkRecord();

@@ -3,23 +3,22 @@
 import { join } from 'node:path';
 import { root } from '../../../tools/setup.ts';
 
-/** @typedef {typeof import('detcd')} Detcd */
-/**
- * @typedef {object} FixedRun
- * @property {(detcd: Detcd) => Parameters<Detcd['run']>[0]} scenario
- * @property {number[] | number} seeds  The seeds of single runs, or the number of seeds of a whole `simTest`.
- * @property {number} durationMs
- * @property {'go' | 'postgres'} [needs]  An optional tool. The run is skipped without it.
- */
+export type Detcd = typeof import('detcd');
+
+interface FixedRun {
+  scenario: (detcd: Detcd) => Parameters<Detcd['run']>[0];
+  /** The seeds of single runs, or the number of seeds of a whole `simTest`. */
+  seeds: number[] | number;
+  durationMs: number;
+  /** An optional tool. The run is skipped without it. */
+  needs?: 'go' | 'postgres';
+}
 
 const probe = join(root, 'test/sim/runtimes/go/testdata/probe');
 const subscription = join(root, 'bench/bugs/programs/classic/half-open/app.cjs');
 
-/**
- * A busy program with a slow timer. A long outage has to outlast that timer, within its budget of events.
- * @type {Parameters<Detcd['callback']>[0]}
- */
-const sendHeartbeats = (machine) => {
+/** A busy program with a slow timer. A long outage has to outlast that timer, within its budget of events. */
+const sendHeartbeats: Parameters<Detcd['callback']>[0] = (machine) => {
   const beat = () => {
     machine.send((machine.number % 3) + 1, { type: 'heartbeat' });
     machine.after(20, beat);
@@ -29,8 +28,7 @@ const sendHeartbeats = (machine) => {
   return { onMessage() {} };
 };
 
-/** @type {Record<string, FixedRun>} */
-export const fixedRuns = {
+export const fixedRuns: Record<string, FixedRun> = {
   // Only loads the library.
   start: { scenario: () => 'calm-days', seeds: [], durationMs: 1000 },
   etcd: { scenario: () => 'leader-isolated', seeds: [1, 2, 3], durationMs: 6000 },

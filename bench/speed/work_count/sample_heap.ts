@@ -9,8 +9,7 @@ import threads, { isMainThread } from 'node:worker_threads';
 if (isMainThread) {
   // detcd turns off Node's coverage in the thread of the simulated programs, but its work there counts too.
   threads.Worker = class extends threads.Worker {
-    /** @param {ConstructorParameters<typeof threads.Worker>} args */
-    constructor(...[file, options]) {
+    constructor(...[file, options]: ConstructorParameters<typeof threads.Worker>) {
       const env = typeof options?.env === 'object' ? options.env : process.env;
       super(file, { ...options, env: { ...env, NODE_V8_COVERAGE: process.env.NODE_V8_COVERAGE } });
     }

@@ -6,11 +6,11 @@
 //     time      print the CPU seconds of the run once V8 has optimized it
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { fixedRuns } from './runs.ts';
+import type { Scenario } from 'detcd';
+import { fixedRuns, type Detcd } from './runs.ts';
 
 const [program = '', name = '', mode] = process.argv.slice(2);
-/** @type {import('./runs.ts').Detcd} */
-const detcd = await import(pathToFileURL(join(program, 'library.js')).href);
+const detcd: Detcd = await import(pathToFileURL(join(program, 'library.js')).href);
 const { scenario, seeds, durationMs } = fixedRuns[name] ?? {
   scenario: () => name,
   seeds: [1],
@@ -29,6 +29,6 @@ if (mode === 'time') process.stdout.write(`${Math.min(...Array.from({ length: 12
 else if (mode === 'prepare') simulate({ durationMs: 1000 });
 else if (Array.isArray(seeds)) simulate();
 else {
-  const tested = /** @type {import('detcd').Scenario} */ (scenario(detcd));
+  const tested = scenario(detcd) as Scenario;
   detcd.simTest(name, { ...tested, name, seeds, durationMs, jobs: 1, timeoutMs: Infinity });
 }

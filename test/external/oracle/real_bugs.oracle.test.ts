@@ -23,5 +23,5 @@ it.for([
 });
 
 it("Node's fetch repeats a write with an empty body", () => {
-  expect(node('bench/bugs/programs/empty_retry.mjs').stdout).toContain('actual:   "value", ""');
+  expect(node('bench/bugs/programs/empty_retry.ts').stdout).toContain('actual:   "value", ""');
 });

@@ -32,18 +32,25 @@ export const threadLocalFlags = ['__thread', '_Thread_local'].map(
   (keyword) => `-D${keyword}=__attribute__((section("posix_tls")))`,
 );
 
-/**
- * Returns the commands that build the program `output`, each as `[tool, ...args]`, to be run in order.
- * `inputs` are object files, archives and flags of wasm-ld. `emscripten` and `sysroot` are the directories
- * EMSCRIPTEN_ROOT and CACHE/sysroot of `em-config`. Intermediate files get `output` as their prefix.
- * @param {{ inputs: string[], output: string, emscripten: string, sysroot: string }} options
- */
-export function linkCommands({ inputs, output, emscripten, sysroot }) {
-  /** @param {string} name */
-  const objectOf = (name) => `${output}.${name}.o`;
+interface LinkFiles {
+  /** Object files, archives and flags of wasm-ld. */
+  inputs: string[];
+  /** The program. Intermediate files get it as their prefix. */
+  output: string;
+  /** The directory EMSCRIPTEN_ROOT of `em-config`. */
+  emscripten: string;
+  /** The directory CACHE/sysroot of `em-config`. */
+  sysroot: string;
+}
+
+type CommandLine = [tool: string, ...args: string[]];
+
+/** Returns the commands that build a program, to be run in order. */
+export function linkCommands({ inputs, output, emscripten, sysroot }: LinkFiles): CommandLine[] {
+  const objectOf = (name: string) => `${output}.${name}.o`;
   const plain = `${output}.plain`;
   return [
-    ...sources.map((name) => [
+    ...sources.map((name): CommandLine => [
       'clang',
       ...targetFlags,
       `--sysroot=${sysroot}`,

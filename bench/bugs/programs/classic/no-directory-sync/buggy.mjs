@@ -1,7 +1,7 @@
 import { unique } from 'detcd';
-import { defineCase, withStateFile } from '../../shared.mjs';
+import { defineCase, withStateFile } from '../../shared.ts';
 
-export { failsCheck as isExpected } from '../../shared.mjs';
+export { failsCheck as isExpected } from '../../shared.ts';
 export const variant = defineCase(import.meta.url, (program) => ({
   machines: withStateFile(program),
   check: ({ logs }) => unique(logs('ok'), 'id'),

@@ -1,6 +1,6 @@
-import { defineCase, nothingWrong, withStateFile } from '../../shared.mjs';
+import { defineCase, nothingWrong, withStateFile } from '../../shared.ts';
 
-export { failsCheck as isExpected } from '../../shared.mjs';
+export { failsCheck as isExpected } from '../../shared.ts';
 export const variant = defineCase(import.meta.url, (program) => ({
   machines: withStateFile(program),
   check: nothingWrong,

@@ -1,7 +1,7 @@
 // Bug: a full disk cuts an append short, and later commits follow the fragment. The next start cannot read the
 // file (tidwall/buntdb#72).
 import { none, unique } from 'detcd';
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { goProgram } from '../go_program.mjs';
 
 export const isExpected = ({ id }) => id === 'always/survives-failed-updates';

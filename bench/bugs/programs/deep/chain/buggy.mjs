@@ -1,7 +1,7 @@
 // Bug: a heartbeat raises the term while a deposed leader's main goroutine appends, so two different entries get
 // the same index and term (hashicorp/raft#695).
 // Workaround: handle heartbeats on the main goroutine.
-import { defineCase, failsCheck } from '../../shared.mjs';
+import { defineCase, failsCheck } from '../../shared.ts';
 import { hashChain } from '../raft/cluster.mjs';
 
 export const isExpected = failsCheck;

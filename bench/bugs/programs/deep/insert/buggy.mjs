@@ -2,7 +2,7 @@
 // has already been committed (lib/pq#939).
 // Workaround: run the statement on a reserved connection, where database/sql never repeats it.
 import { postgres, unique } from 'detcd';
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { goProgram } from '../go_program.mjs';
 
 export const isExpected = ({ subject }) => subject?.kind === 'duplicate';

@@ -2,7 +2,7 @@
 // (drizzle-team/drizzle-orm#6114).
 // Workaround: take the connection from the pool yourself, and release it.
 import { postgres } from 'detcd';
-import { defineCase, isStuckAt, worksAfterHealing } from '../../shared.mjs';
+import { defineCase, isStuckAt, worksAfterHealing } from '../../shared.ts';
 
 /** If all leaked connections are closed, nothing keeps the process alive while it waits for the pool. */
 export const isExpected = (violation) =>

@@ -1,7 +1,7 @@
 // Bug: a follower keeps log entries that conflict with the snapshot that it installs. It rejects the next
 // entries, and gets the same snapshot again (hashicorp/raft#697).
 // Workaround: keep so much of the log that no follower needs a snapshot.
-import { defineCase, isStuckAt } from '../../shared.mjs';
+import { defineCase, isStuckAt } from '../../shared.ts';
 import { hashChain } from '../raft/cluster.mjs';
 
 export const isExpected = isStuckAt('applied');

@@ -1,6 +1,6 @@
 // Bug: the cache keeps entries that the store has failed to write, so a follower accepts the next ones. Its log
 // has a gap, and it cannot start again (hashicorp/raft#429).
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { hashChain } from '../raft/cluster.mjs';
 
 export const isExpected = ({ id, fields }) =>

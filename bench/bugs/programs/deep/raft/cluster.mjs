@@ -1,4 +1,4 @@
-import { describeLastLog } from '../../shared.mjs';
+import { describeLastLog } from '../../shared.ts';
 import { goProgram } from '../go_program.mjs';
 
 const names = ['raft-1', 'raft-2', 'raft-3'];

@@ -1,7 +1,7 @@
 // Bug: during a long partition, each side forgets the other. The cluster stays split after the network has
 // healed (hashicorp/memberlist#222, metallb/metallb#589).
 // Workaround: join again whenever a member is missing.
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { goProgram } from '../go_program.mjs';
 
 const names = ['gossip-1', 'gossip-2', 'gossip-3'];

@@ -1,7 +1,7 @@
 // Bug: a rollback reloads the free list from its page, and panics if the database stores none
 // (etcd-io/bbolt#152). Here a commit that cannot write causes the rollback.
 import { unique } from 'detcd';
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { goProgram } from '../go_program.mjs';
 
 export const isExpected = ({ id, fields }, { errors }) =>

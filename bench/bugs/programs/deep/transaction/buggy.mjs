@@ -1,7 +1,7 @@
 // Bug: a transaction's callback outlives its connection. Its remaining statements run on the next connection,
 // so half of the transaction is committed (porsager/postgres#1216).
 import { none, postgres } from 'detcd';
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 
 export const isExpected = ({ subject }) => subject?.kind === 'unexpectedItem';
 export const variant = defineCase(import.meta.url, (program) => ({

@@ -1,7 +1,7 @@
 // Bug: a leadership transfer waits forever for a replication goroutine that has ended. When that member leads
 // again, it refuses every command (hashicorp/raft#696).
 // Workaround: try at most one transfer in each term.
-import { defineCase, isStuckAt } from '../../shared.mjs';
+import { defineCase, isStuckAt } from '../../shared.ts';
 import { hashChain } from '../raft/cluster.mjs';
 
 export const isExpected = isStuckAt('transferring');

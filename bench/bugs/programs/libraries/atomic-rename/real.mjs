@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import write from 'write-file-atomic';
-import { conclude } from '../../confirm.mjs';
+import { conclude } from '../../confirm.ts';
 
 const calls = [];
 for (const name of ['fsync', 'fdatasync', 'rename']) {

@@ -1,7 +1,7 @@
 import { etcd } from 'detcd';
-import { defineCase, nothingWrong } from '../../shared.mjs';
+import { defineCase, nothingWrong } from '../../shared.ts';
 
-export { failsCheck as isExpected } from '../../shared.mjs';
+export { failsCheck as isExpected } from '../../shared.ts';
 export const variant = defineCase(import.meta.url, (program) => ({
   machines: {
     etcd: etcd({ members: 3 }),

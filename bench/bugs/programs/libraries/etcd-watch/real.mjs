@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
-import { conclude, listen } from '../../confirm.mjs';
+import { conclude, listen } from '../../confirm.ts';
 
 const placeholders = [createServer(), createServer()];
 const [port, peerPort] = await Promise.all(placeholders.map(listen));

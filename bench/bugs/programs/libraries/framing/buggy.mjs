@@ -1,4 +1,4 @@
-import { defineCase, nothingWrong, serverAndClient, throws } from '../../shared.mjs';
+import { defineCase, nothingWrong, serverAndClient, throws } from '../../shared.ts';
 
 export const isExpected = throws('SyntaxError');
 export const variant = defineCase(import.meta.url, (program) => ({

@@ -1,6 +1,6 @@
-import { defineCase, serverAndClient } from '../../shared.mjs';
+import { defineCase, serverAndClient } from '../../shared.ts';
 
-export { failsCheck as isExpected } from '../../shared.mjs';
+export { failsCheck as isExpected } from '../../shared.ts';
 export const variant = defineCase(import.meta.url, (program) => ({
   machines: serverAndClient(program),
   check({ logs }) {

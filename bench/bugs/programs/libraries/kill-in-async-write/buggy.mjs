@@ -1,4 +1,4 @@
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { savingWith } from '../kill-in-write/buggy.mjs';
 
 export { isExpected } from '../kill-in-write/buggy.mjs';

@@ -1,4 +1,4 @@
-import { defineCase, throws } from '../../shared.mjs';
+import { defineCase, throws } from '../../shared.ts';
 
 /** A power loss or a full disk also damages the file, and far more easily, so those do not count. */
 export function isExpected(violation, { faultSchedule }) {

@@ -1,4 +1,4 @@
-import { defineCase, logsAfterFaults } from '../../shared.mjs';
+import { defineCase, logsAfterFaults } from '../../shared.ts';
 
 export const isExpected = ({ id }) => id === 'eventually/calls-succeed';
 export const variant = defineCase(import.meta.url, (program) => ({

@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Server } from 'socket.io';
 import { io } from 'socket.io-client-buggy';
-import { conclude, listen } from '../../confirm.mjs';
+import { conclude, listen } from '../../confirm.ts';
 
 const server = createServer();
 new Server(server).on('connection', (socket) => socket.on('ask', () => socket.conn.close()));

@@ -1,5 +1,5 @@
 import { postgres } from 'detcd';
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 
 export const isExpected = ({ subject }) => subject?.kind === 'uncaughtError';
 export const variant = defineCase(import.meta.url, (program) => ({

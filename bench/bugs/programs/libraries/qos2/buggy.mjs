@@ -1,7 +1,7 @@
 import { unique } from 'detcd';
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 
-export { failsCheck as isExpected } from '../../shared.mjs';
+export { failsCheck as isExpected } from '../../shared.ts';
 export const variant = defineCase(import.meta.url, (program) => ({
   machines: { broker: program('broker.mjs'), sub: program('client.cjs'), pub: program('client.cjs') },
   recoveryMs: 30_000,

@@ -4,7 +4,7 @@ import { on } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { Aedes } from 'aedes';
 import packets from 'mqtt-packet';
-import { conclude, listen } from '../../confirm.mjs';
+import { conclude, listen } from '../../confirm.ts';
 
 const broker = await Aedes.createBroker();
 const port = await listen(createServer(broker.handle));

@@ -1,7 +1,7 @@
 import { redis } from 'detcd';
-import { defineCase, nothingWrong } from '../../shared.mjs';
+import { defineCase, nothingWrong } from '../../shared.ts';
 
-export { failsCheck as isExpected } from '../../shared.mjs';
+export { failsCheck as isExpected } from '../../shared.ts';
 export const variant = defineCase(import.meta.url, (program) => ({
   machines: { redis: redis(), app: program('app.cjs', { count: 3 }) },
   check: nothingWrong,

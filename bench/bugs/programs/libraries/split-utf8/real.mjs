@@ -1,7 +1,7 @@
 // A minimal Redis server sends a value in two segments, which divide a character.
 import { createServer } from 'node:net';
 import { createClient } from 'redis-buggy';
-import { conclude, listen } from '../../confirm.mjs';
+import { conclude, listen } from '../../confirm.ts';
 
 const reply = Buffer.from('$6\r\n€€\r\n');
 const server = createServer({ noDelay: true }, (socket) =>

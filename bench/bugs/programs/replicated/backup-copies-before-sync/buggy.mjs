@@ -1,5 +1,5 @@
 // Bug: the primary sends a copy before it has synced it, so it reuses that version after a power loss.
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { primaryBackup } from '../primary_backup.mjs';
 
 export const isExpected = ({ id }) => id === 'history/linearizability';

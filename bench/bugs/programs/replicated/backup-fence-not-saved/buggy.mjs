@@ -1,5 +1,5 @@
 // Bug: a server that restarts forgets the highest epoch, and accepts a deposed primary's copies.
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { primaryBackup } from '../primary_backup.mjs';
 
 export const isExpected = ({ id }) => id === 'history/linearizability';

@@ -1,5 +1,5 @@
 // Bug: the coordinator promotes a backup that may not have the primary's state yet.
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { primaryBackup } from '../primary_backup.mjs';
 
 export const isExpected = ({ id }) => id === 'history/linearizability';

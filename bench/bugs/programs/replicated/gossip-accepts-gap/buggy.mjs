@@ -1,5 +1,5 @@
 // Bug: a member that has restarted appends a delta that responds to a digest from before the restart.
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { gossip } from '../gossip.mjs';
 
 export const isExpected = ({ id }) => id === 'eventually/converged';

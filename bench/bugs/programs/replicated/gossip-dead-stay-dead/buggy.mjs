@@ -1,5 +1,5 @@
 // Bug: a member never contacts a peer that it has declared dead, so a partition may never heal.
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { gossip } from '../gossip.mjs';
 
 export const isExpected = ({ id }) => id === 'eventually/converged';

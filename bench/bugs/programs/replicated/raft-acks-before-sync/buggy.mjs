@@ -1,5 +1,5 @@
 // Bug: a follower acknowledges entries before it has synced them.
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { raft } from '../raft.mjs';
 
 export const isExpected = ({ id }) => ['history/linearizability', 'scenario/check'].includes(id);

@@ -1,5 +1,5 @@
 // Bug: a follower truncates its log even if the entries match, so a late message removes later ones.
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { raft } from '../raft.mjs';
 
 export const isExpected = ({ id }) => ['history/linearizability', 'scenario/check'].includes(id);

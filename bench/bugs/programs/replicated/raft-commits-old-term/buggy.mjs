@@ -1,5 +1,5 @@
 // Bug: a leader commits an entry of an earlier term by counting its copies (Raft paper, figure 8).
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { raft } from '../raft.mjs';
 
 export const isExpected = ({ id }) => ['history/linearizability', 'scenario/check'].includes(id);

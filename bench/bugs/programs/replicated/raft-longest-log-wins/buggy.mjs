@@ -1,5 +1,5 @@
 // Bug: a voter compares the lengths of the logs, and not their last terms.
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { raft } from '../raft.mjs';
 
 export const isExpected = ({ id }) => ['history/linearizability', 'scenario/check'].includes(id);

@@ -1,5 +1,5 @@
 // Bug: a leader serves reads without confirming that it still leads.
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { raft } from '../raft.mjs';
 
 export const isExpected = ({ id }) => ['history/linearizability', 'scenario/check'].includes(id);

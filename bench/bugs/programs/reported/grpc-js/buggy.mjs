@@ -1,4 +1,4 @@
-import { defineCase, isStuckAt, serverAndClient, worksAfterHealing } from '../../shared.mjs';
+import { defineCase, isStuckAt, serverAndClient, worksAfterHealing } from '../../shared.ts';
 
 export const isExpected = isStuckAt('stale');
 export const variant = defineCase(import.meta.url, (program) => ({

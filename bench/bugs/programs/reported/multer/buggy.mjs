@@ -1,4 +1,4 @@
-import { defineCase, isStuckAt, worksAfterHealing } from '../../shared.mjs';
+import { defineCase, isStuckAt, worksAfterHealing } from '../../shared.ts';
 
 export const isExpected = isStuckAt('other files');
 export const variant = defineCase(import.meta.url, (program) => ({

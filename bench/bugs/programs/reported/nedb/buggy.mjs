@@ -1,4 +1,4 @@
-import { defineCase, failsCheck, nothingWrong } from '../../shared.mjs';
+import { defineCase, failsCheck, nothingWrong } from '../../shared.ts';
 
 const documents = Array.from({ length: 100 }, (_, i) => `{"_id":"sensor-${i}","readings":0}\n`);
 

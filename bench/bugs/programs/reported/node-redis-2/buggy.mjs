@@ -1,5 +1,5 @@
 import { redis } from 'detcd';
-import { defineCase, failsCheck, isStuckAt, nothingWrong, worksAfterHealing } from '../../shared.mjs';
+import { defineCase, failsCheck, isStuckAt, nothingWrong, worksAfterHealing } from '../../shared.ts';
 
 /** The subscriber never becomes ready, until its reconnects have fed the parser enough bytes to fail. */
 export const isExpected = (violation) => isStuckAt('connected')(violation) || failsCheck(violation);

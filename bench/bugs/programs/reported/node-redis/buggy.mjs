@@ -1,5 +1,5 @@
 import { redis } from 'detcd';
-import { defineCase, isStuckAt, worksAfterHealing } from '../../shared.mjs';
+import { defineCase, isStuckAt, worksAfterHealing } from '../../shared.ts';
 
 export const isExpected = isStuckAt('ready');
 export const variant = defineCase(import.meta.url, (program) => ({

@@ -1,5 +1,5 @@
 // Bug: the head of a chain passes an entry on before it has synced it.
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { chain } from '../chain.mjs';
 
 export const isExpected = ({ id }) => id === 'history/linearizability';

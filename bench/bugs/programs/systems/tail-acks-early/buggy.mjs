@@ -1,5 +1,5 @@
 // Bug: the tail of a chain acknowledges an entry before it has synced it.
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 import { chain } from '../chain.mjs';
 
 export const isExpected = ({ id }) => id === 'history/linearizability';

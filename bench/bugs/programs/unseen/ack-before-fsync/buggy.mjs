@@ -1,6 +1,6 @@
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 
-export { failsCheck as isExpected } from '../../shared.mjs';
+export { failsCheck as isExpected } from '../../shared.ts';
 export const variant = defineCase(import.meta.url, (program) => ({
   machines: {
     server: program('app.cjs', { args: ['server'], mayFail: true, files: { '/data/log': '' } }),

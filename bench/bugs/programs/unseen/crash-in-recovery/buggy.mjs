@@ -1,7 +1,7 @@
 import { unique } from 'detcd';
-import { defineCase } from '../../shared.mjs';
+import { defineCase } from '../../shared.ts';
 
-export { failsCheck as isExpected } from '../../shared.mjs';
+export { failsCheck as isExpected } from '../../shared.ts';
 export const variant = defineCase(import.meta.url, (program) => ({
   machines: {
     app: program('app.cjs', { mayFail: true, files: { '/data/snapshot': '[0]', '/data/journal': '' } }),

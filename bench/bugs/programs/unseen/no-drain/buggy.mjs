@@ -1,6 +1,6 @@
-import { defineCase, nothingWrong } from '../../shared.mjs';
+import { defineCase, nothingWrong } from '../../shared.ts';
 
-export { failsCheck as isExpected } from '../../shared.mjs';
+export { failsCheck as isExpected } from '../../shared.ts';
 export const variant = defineCase(import.meta.url, (program) => ({
   machines: { app: program('app.cjs', { files: { '/data/events': '' } }) },
   check: nothingWrong,

@@ -1,4 +1,4 @@
-import { defineCase, logsAfterFaults, serverAndClient } from '../../shared.mjs';
+import { defineCase, logsAfterFaults, serverAndClient } from '../../shared.ts';
 
 export const isExpected = ({ id }) => id === 'eventually/news-arrives';
 export const variant = defineCase(import.meta.url, (program) => ({

@@ -2,10 +2,9 @@
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { conclude, listen } from './confirm.mjs';
+import { conclude, listen } from './confirm.ts';
 
-/** @type {string[]} */
-const bodies = [];
+const bodies: string[] = [];
 const server = createServer((request, response) => {
   void text(request).then((body) => {
     bodies.push(JSON.stringify(body));
