@@ -61,11 +61,11 @@ const summaryOf = (message: string) =>
     .join('\n    ');
 
 /** Runs vitest with DETCD_UPDATE=1, and describes each failure. */
-function runTests(name: string, args: string[], env: Record<string, string> = {}) {
+function runTests(name: string, args: string[]) {
   const path = join(logs, `${name}.json`);
   rmSync(path, { force: true });
   const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${path}`];
-  const { problems } = runLogged(name, [...args, ...reporters], { ...env, DETCD_UPDATE: '1' });
+  const { problems } = runLogged(name, [...args, ...reporters], { DETCD_UPDATE: '1' });
   if (!existsSync(path)) return problems;
   const report: JsonTestResults = JSON.parse(readFileSync(path, 'utf8'));
   const tests = report.testResults.flatMap(({ assertionResults }) => assertionResults);
@@ -150,7 +150,7 @@ const parts: Record<string, (names: string[]) => string[] | Promise<string[]>> =
     await build();
     const pattern = `${anyOf(names)}\\S* holds with its seed$`;
     const args = ['node_modules/vitest/vitest.mjs', 'run', ...pathsOf('seeds'), '-t', pattern];
-    return runTests('seeds', args, {});
+    return runTests('seeds', args);
   },
   reference: () => runLogged('reference', scriptArgs('reference')).problems,
   docs: (names) => runTests('docs', [...scriptArgs('test:package'), ...pathsOf('docs'), '-t', anyOf(names)]),
