@@ -16,7 +16,6 @@ interface HostModules {
 }
 
 interface HostProcess {
-  readonly versions: { readonly node: string };
   readonly execArgv: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly memoryUsage: { rss(): number };
@@ -31,6 +30,8 @@ export interface MemoryShortage {
 }
 
 export const mebibyte = 2 ** 20;
+/** The size of the young generation that Node gives its main thread. */
+const defaultYoungMebibytes = 96;
 /** The rest of the heap is for the checks and the report, which need about half as much again. */
 const heapShareMax = 0.6;
 const hostShareMax = 0.8;
@@ -107,8 +108,7 @@ class MemoryGauge {
   constructor(host: HostProcess) {
     this.host = host;
     this.v8 = host.getBuiltinModule('node:v8');
-    const major = Number.parseInt(host.versions.node, 10);
-    this.heap = new HeapGauge(youngBytesOf(major >= 26 ? 96 : major >= 23 ? 192 : 48));
+    this.heap = new HeapGauge(youngBytesOf(defaultYoungMebibytes));
     this.hostLimitBytes = Math.min(
       host.constrainedMemory() || Infinity,
       host.getBuiltinModule('node:os').totalmem(),

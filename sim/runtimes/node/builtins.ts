@@ -25,12 +25,8 @@ export function overrideBuiltin(name: string, make: (process: NodeProcess, real:
   overriders.set(name, [...(overriders.get(name) ?? []), make]);
 }
 
-/**
- * Whether a specifier names a built-in module. Node's own check also accepts its internals in this thread,
- * and Node 20 has no `node:sqlite`.
- */
+/** Whether a specifier names a built-in module. Node's own check also accepts its internals in this thread. */
 export function isBuiltin(specifier: string): boolean {
-  if (specifier === 'node:sqlite') return true;
   return isPublicOrInternal(specifier) && !/^(?:node:)?internal\//.test(specifier);
 }
 

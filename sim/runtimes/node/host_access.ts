@@ -105,7 +105,7 @@ export function installHostAccess(): void {
   overrideBuiltin('os', () => ({ getPriority: () => 0, ...ignored('os', ['setPriority']) }));
   overrideBuiltin('crypto', () => ({ ...unavailable('crypto', ['setEngine', 'setFips'], realProcess) }));
   overrideBuiltin('vm', () => unavailable('vm', ['measureMemory'], realProcess));
-  overrideBuiltin('util', (_, real) => ('setTraceSigInt' in real ? ignored('util', ['setTraceSigInt']) : {}));
+  overrideBuiltin('util', () => ignored('util', ['setTraceSigInt']));
   refuseZipArchives();
   installWebStorage();
   installRootCertificates();
@@ -132,7 +132,7 @@ export function installHostAccess(): void {
   overrideBuiltin('tty', () => ({ isatty: () => false }));
 }
 
-/** The experimental ZIP archives of Node 26 use the real disk and the real clock. */
+/** The experimental ZIP archives use the real disk and the real clock. */
 function refuseZipArchives(): void {
   const zlib = requireInternal('zlib') as object;
   for (const name of Object.keys(zlib).filter((each) => /^zip|Zip/.test(each)))
@@ -145,7 +145,6 @@ function refuseZipArchives(): void {
 
 /** Node's `sessionStorage` belongs to the thread, and its `localStorage` is a real file that a flag names. */
 function installWebStorage(): void {
-  if (!('sessionStorage' in globalThis)) return;
   defineGlobal('sessionStorage', () =>
     Reflect.get(instantiateBuiltin('internal/webstorage') as object, 'sessionStorage'),
   );
@@ -159,7 +158,6 @@ function installWebStorage(): void {
 /** A machine has only Node's bundled certificates, and each process has its own list of defaults. */
 function installRootCertificates(): void {
   const tls = requireInternal('tls') as { readonly rootCertificates: readonly string[] };
-  if (!('getCACertificates' in tls)) return;
   const storeOf = () => ({ defaults: tls.rootCertificates });
   replace(tls, 'getCACertificates', (real) => (type = 'default') => {
     if (type === 'default') return current().own(storeOf).defaults;

@@ -162,7 +162,7 @@ function createDomainModule(process: NodeProcess): object {
 
 /**
  * Keeps async hooks from swallowing errors. While any hook is enabled, Node routes the callbacks of native
- * code through a trampoline, which only makes the hooks faster. On Node 24 and 26, an error that passes
+ * code through a trampoline, which only makes the hooks faster. An error that passes
  * through it is lost if JavaScript has called that native code, as in every simulated read. A replay that
  * captures source lines has a hook, so it would also differ from its run.
  */

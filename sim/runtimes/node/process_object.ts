@@ -9,8 +9,7 @@ import { EventEmitter } from 'node:events';
 import type * as NodeFs from 'node:fs';
 import thread, { nextTick } from 'node:process';
 import { Readable, Writable } from 'node:stream';
-import { formatWithOptions } from 'node:util';
-import dotenv from 'dotenv';
+import { formatWithOptions, parseEnv } from 'node:util';
 import type { LogLevel } from '../../../core/ports.ts';
 import { hasFlag, valuesOf } from '../flags.ts';
 import { builtinOf, defineBuiltin, isBuiltin } from './builtins.ts';
@@ -18,7 +17,7 @@ import type { TaskCalls } from './tasks.ts';
 import { reach } from './isolation.ts';
 import { loopOf } from './event_loop.ts';
 import { evalFlags, nodeFlagsOf } from './launch/flags.ts';
-import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
+import { instantiateBuiltin, requireInternal } from './internals.ts';
 import { errnos, signals } from './linux_constants.ts';
 import {
   type ActiveHandle,
@@ -42,7 +41,6 @@ const { validateBoolean, validateInteger } = requireInternal('internal/validator
   'validateBoolean' | 'validateInteger',
   Callback
 >;
-const { natives } = internalBinding('builtins') as { readonly natives: object };
 
 const execPath = '/usr/bin/node';
 const userId = 1000;
@@ -188,12 +186,10 @@ function addExiting(process: NodeProcess): void {
         throw new codes.ERR_UNCAUGHT_EXCEPTION_CAPTURE_ALREADY_SET();
       process.captureUncaught = callback as Callback | null;
     },
-    ...('addUncaughtExceptionCaptureCallback' in thread && {
-      addUncaughtExceptionCaptureCallback(callback: unknown): void {
-        if (typeof callback !== 'function') throw new codes.ERR_INVALID_ARG_TYPE('fn', 'Function', callback);
-        process.addedCaptures.unshift(callback as Callback);
-      },
-    }),
+    addUncaughtExceptionCaptureCallback(callback: unknown): void {
+      if (typeof callback !== 'function') throw new codes.ERR_INVALID_ARG_TYPE('fn', 'Function', callback);
+      process.addedCaptures.unshift(callback as Callback);
+    },
   });
 }
 
@@ -270,13 +266,13 @@ function addMethods(process: NodeProcess, variables: Record<string, string>): vo
     _rawDebug: (text: string) => process.system.send.log('error', text),
     loadEnvFile(path = '.env'): void {
       const text = decodeText((builtinOf(process, 'fs') as typeof NodeFs).readFileSync(path), path);
-      Object.assign(variables, dotenv.parse(text), { ...variables });
+      Object.assign(variables, parseEnv(text), { ...variables });
     },
   };
-  const { wrapProcessMethods, hrtime, assert } = instantiateBuiltin('internal/process/per_thread', {
+  const { wrapProcessMethods, hrtime } = instantiateBuiltin('internal/process/per_thread', {
     process: api,
     bindings: { process_methods: methods },
-  }) as Record<'wrapProcessMethods' | 'hrtime' | 'assert', Callback>;
+  }) as Record<'wrapProcessMethods' | 'hrtime', Callback>;
   Object.assign(api, wrapProcessMethods(methods));
   addMembers(api, {
     hrtime: Object.assign(hrtime, { bigint: () => BigInt(process.nowNs) }),
@@ -290,22 +286,18 @@ function addMethods(process: NodeProcess, variables: Record<string, string>): vo
     ],
     _getActiveHandles: () => [],
     _getActiveRequests: () => [],
-    ...('assert' in thread && { assert }),
-    ...('execve' in thread && { execve: notSimulatedStub('process.execve') }),
-    ...('ref' in thread && {
-      ref: Reflect.get(thread, 'ref') as unknown,
-      unref: Reflect.get(thread, 'unref') as unknown,
-    }),
+    execve: notSimulatedStub('process.execve'),
+    ref: Reflect.get(thread, 'ref') as unknown,
+    unref: Reflect.get(thread, 'unref') as unknown,
   });
-  if ('internal/process/finalization' in natives)
-    defineLazily(api, 'finalization', () =>
-      (
-        instantiateBuiltin('internal/process/finalization', { process: api }) as Record<
-          'createFinalization',
-          Callback
-        >
-      ).createFinalization(),
-    );
+  defineLazily(api, 'finalization', () =>
+    (
+      instantiateBuiltin('internal/process/finalization', { process: api }) as Record<
+        'createFinalization',
+        Callback
+      >
+    ).createFinalization(),
+  );
 }
 
 function addWarnings(process: NodeProcess): void {

@@ -1,4 +1,4 @@
-/** The versions of Node that detcd is tested on. The runtime replaces internals, which each major changes. */
+/** The version of Node that detcd is tested on. The runtime replaces internals, which each major changes. */
 import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,8 +6,8 @@ import thread from 'node:process';
 import { isMainThread } from 'node:worker_threads';
 import { printUnbuffered } from '../../../core/host/printing.ts';
 
-/** Add a version once test/sim/runtimes/node passes on it, starting with contract.test.ts. */
-const testedMajors = [20, 22, 24, 26];
+/** Change it once test/sim/runtimes/node passes on the new version, starting with contract.test.ts. */
+const testedMajor = 26;
 
 /**
  * Whether another worker of the same test runner has warned. The runner itself does not load detcd, so its
@@ -28,11 +28,11 @@ function hasSiblingWarned(): boolean {
 /** Writes a warning to stderr if this major version is untested. Threads and children do not repeat it. */
 export function warnOfUntestedNode(): void {
   const major = Number.parseInt(thread.versions.node, 10);
-  if (testedMajors.includes(major) || thread.env['DETCD_UNTESTED_NODE'] === String(major)) return;
+  if (major === testedMajor || thread.env['DETCD_UNTESTED_NODE'] === String(major)) return;
   thread.env['DETCD_UNTESTED_NODE'] = String(major);
   if (hasSiblingWarned()) return;
   printUnbuffered(
     `warning: detcd is not tested on Node ${major}, so simulated programs may fail or not replay. ` +
-      `Use Node ${testedMajors.slice(0, -1).join(', ')} or ${testedMajors.at(-1)}.\n`,
+      `Use Node ${testedMajor}.\n`,
   );
 }

@@ -28,14 +28,11 @@ import { onProcessStart, signalNameOf } from '../process_object.ts';
 import { ChildPipe } from './pipe.ts';
 import type { ChildEvent, Redirection, TaskCalls } from '../tasks.ts';
 
-/** The options that Node passes to the native `spawn`. */
-interface SpawnOptions {
-  readonly file: string;
-  /** The first is the program's name. */
-  readonly args: readonly string[];
-  readonly cwd?: string;
-  readonly envPairs?: readonly string[];
-  readonly stdio: readonly { readonly type: string; readonly fd?: number; readonly handle?: ChildPipe }[];
+/** One of a child's streams, as Node passes it to the native `spawn`. */
+interface Stdio {
+  readonly type: string;
+  readonly fd?: number;
+  readonly handle?: ChildPipe;
 }
 
 const onlyNode = msg('node/advice-only-node', 'only Node can be started, without a shell');
@@ -59,15 +56,14 @@ class ProcessHandle implements ActiveHandle {
   private readonly process = current();
   private isRunning = false;
 
-  /** Node 24 passes the options one by one. */
-  spawn(given: SpawnOptions | string, ...others: unknown[]): number {
-    const [args, cwd, envPairs, stdio] = others;
-    return this.start(
-      typeof given === 'string' ? ({ file: given, args, cwd, envPairs, stdio } as SpawnOptions) : given,
-    );
-  }
-
-  private start({ file, args, cwd, envPairs = [], stdio }: SpawnOptions): number {
+  /** The first of `args` is the program's name. */
+  spawn(
+    file: string,
+    args: string[],
+    cwd: string | undefined,
+    envPairs: string[] | undefined,
+    stdio: Stdio[],
+  ): number {
     const { process } = this;
     const { flags, rest } = splitFlags(args.slice(1), nodeValueFlags);
     const [execArgv, source] = [flags.flatMap(({ words }) => words), evalSourceOf(flags)];
@@ -87,7 +83,7 @@ class ProcessHandle implements ActiveHandle {
       return port === undefined ? (from === 1 || from === 2 ? from : 'ignore') : { port };
     };
     const env = Object.fromEntries(
-      envPairs.map((pair) => [pair.replace(/=.*/s, ''), pair.replace(/^.*?=/s, '')]),
+      (envPairs ?? []).map((pair) => [pair.replace(/=.*/s, ''), pair.replace(/^.*?=/s, '')]),
     );
     const entry = posix.resolve(folder, source === undefined ? (rest.shift() as string) : evalName(source));
     const onEvent = process.bound((...event: ChildEvent) => {

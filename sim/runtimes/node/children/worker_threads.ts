@@ -225,7 +225,7 @@ function reportErrorsToParent(process: NodeProcess): void {
 function createModule(process: NodeProcess): object {
   const { members, environmentData } = process.own(threadOf);
   reach(process, 'worker classes', () => [Worker, MessageChannel, MessagePort, BroadcastChannel]);
-  const unsupported = ['moveMessagePortToContext', 'postMessageToThread'].filter((name) => name in real);
+  const unsupported = ['moveMessagePortToContext', 'postMessageToThread'];
   const functions = {
     ...Object.fromEntries(unsupported.map((name) => [name, notSimulatedStub(`worker_threads.${name}`)])),
     receiveMessageOnPort,
@@ -245,9 +245,8 @@ export function installWorkerThreads(): void {
     if (/^(?:get|start|cpu)/.test(name))
       Reflect.set(Worker.prototype, name, notSimulatedStub(`Worker.${name}`));
   // This is also `navigator.locks`. Its locks belong to the real process.
-  if ('locks' in real)
-    for (const name of ['request', 'query'])
-      replace(Object.getPrototypeOf(real.locks), name, () => notSimulatedStub(`locks.${name}`));
+  for (const name of ['request', 'query'])
+    replace(Object.getPrototypeOf(real.locks), name, () => notSimulatedStub(`locks.${name}`));
   defineBuiltin('worker_threads', createModule);
   onProcessStart(reportErrorsToParent);
   shapeLike(real.Worker, Worker);

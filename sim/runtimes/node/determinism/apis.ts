@@ -104,7 +104,7 @@ function installRandom(): void {
   );
   const webCrypto = Object.getPrototypeOf(crypto.webcrypto) as object;
   for (const holder of [crypto, webCrypto]) replace(holder, 'randomUUID', () => () => uuid(4));
-  if ('randomUUIDv7' in crypto) replace(crypto, 'randomUUIDv7', () => () => uuid(7));
+  replace(crypto, 'randomUUIDv7', () => () => uuid(7));
   replace(
     webCrypto,
     'getRandomValues',
@@ -168,14 +168,11 @@ const gzipUnix = 3;
 function installThreadPool(): void {
   const keyAgreements = ['diffieHellman', 'encapsulate', 'decapsulate'];
   for (const name of ['pbkdf2', 'scrypt', 'hkdf', 'argon2', 'verify', 'checkPrime', ...keyAgreements]) {
-    if (!(name in crypto)) continue;
     replace(crypto, name, (real) => (...args: unknown[]) => {
       if (typeof args.at(-1) !== 'function') return real(...args);
       let done: (results: unknown[]) => void;
       const result = new Promise<unknown[]>((resolve) => (done = resolve));
-      const returned = real(...args.slice(0, -1), (...results: unknown[]) => done(results));
-      // In older versions of Node, `diffieHellman` ignores a callback.
-      if (returned !== undefined) return returned;
+      real(...args.slice(0, -1), (...results: unknown[]) => done(results));
       // An error in the callback must not become a rejection.
       return void awaitRealWork(result).then((results) =>
         current().attempt(() => (args.at(-1) as Callback)(...results)),
@@ -350,9 +347,8 @@ function installMachine(): void {
     language: currentLocale,
     languages: () => [currentLocale()],
   };
-  if ('navigator' in globalThis)
-    for (const [name, get] of Object.entries(navigator))
-      Object.defineProperty(Object.getPrototypeOf(Reflect.get(globalThis, 'navigator')), name, { get });
+  for (const [name, get] of Object.entries(navigator))
+    Object.defineProperty(Object.getPrototypeOf(Reflect.get(globalThis, 'navigator')), name, { get });
 }
 
 /**

@@ -3,7 +3,6 @@
  * offsets and their neighbours would depend on other processes and earlier runs. Each process gets its own
  * pool instead. Uninitialized memory holds a byte that the seed chooses, so code that assumes zeros fails.
  */
-import buffers from 'node:buffer';
 import { types } from 'node:util';
 import { markAsUntransferable } from 'node:worker_threads';
 import { requireInternal } from '../internals.ts';
@@ -52,20 +51,10 @@ export function installBuffers(): void {
       const memory = currentOrNone()?.own(memoryOf);
       if (memory === undefined) return real(size, alignment);
       if (alignment === undefined && name === 'allocUnsafe') return memory.allocatePooled(size);
-      // Node 26 checks this argument. An offset of 0 suits every alignment.
+      // Node checks this argument. An offset of 0 suits every alignment.
       if (alignment !== undefined) real(size, alignment);
       return memory.allocate(size);
     });
-  if ('SlowBuffer' in buffers)
-    replace(
-      buffers,
-      'SlowBuffer',
-      (real) =>
-        new Proxy(real, {
-          apply: (_, __, [size]) => Buffer.allocUnsafeSlow(size),
-          construct: (_, [size]) => Buffer.allocUnsafeSlow(size),
-        }),
-    );
   const movingToOwnPool = (real: Callback) => (value: unknown, second: unknown, third: unknown) => {
     const [buffer, process] = [real(value, second, third) as Buffer, currentOrNone()];
     const isView = typeof value !== 'string' && types.isAnyArrayBuffer(value);
@@ -74,8 +63,5 @@ export function installBuffers(): void {
     copy.set(buffer);
     return copy;
   };
-  // Before Node 24, `concat` calls `Buffer.allocUnsafe`, and needs no second copy.
-  for (const name of ['from', 'copyBytesFrom', 'concat'])
-    if (!String(Reflect.get(Buffer, name)).includes('Buffer.allocUnsafe('))
-      replace(Buffer, name, movingToOwnPool);
+  for (const name of ['from', 'copyBytesFrom', 'concat']) replace(Buffer, name, movingToOwnPool);
 }

@@ -89,15 +89,14 @@ function createPerfHooks(process: NodeProcess): object {
   // `fetch` reports each request here, and Node warns once it has buffered 250.
   replace(Object.getPrototypeOf(hooks.performance), 'markResourceTiming', () => () => undefined);
   // Such a window would move with the real clock.
-  if ('createSlidingWindowHistogram' in hooks)
-    replace(
-      hooks,
-      'createSlidingWindowHistogram',
-      (real) => (options?: { chunkDuration?: number }) =>
-        options?.chunkDuration === undefined
-          ? real(options)
-          : notSimulatedStub('a histogram with chunkDuration')(),
-    );
+  replace(
+    hooks,
+    'createSlidingWindowHistogram',
+    (real) => (options?: { chunkDuration?: number }) =>
+      options?.chunkDuration === undefined
+        ? real(options)
+        : notSimulatedStub('a histogram with chunkDuration')(),
+  );
   return hooks;
 }
 
@@ -116,15 +115,14 @@ export function installPerformance(): void {
       },
   );
   // This estimate is computed on the thread pool.
-  if ('qrde' in histograms)
-    replace(
-      Object.getPrototypeOf(histograms),
-      'qrde',
-      (real) =>
-        function (this: object, options: unknown) {
-          return awaitRealWork(real.call(this, options) as Promise<unknown>);
-        },
-    );
+  replace(
+    Object.getPrototypeOf(histograms),
+    'qrde',
+    (real) =>
+      function (this: object, options: unknown) {
+        return awaitRealWork(real.call(this, options) as Promise<unknown>);
+      },
+  );
   replace(perfHooks.performance, 'now', () => () => currentOrNone()?.uptimeMs ?? 0);
   for (const name of Object.keys(perfHooks).filter(
     (each) => /^performance/i.test(each) && each in globalThis,

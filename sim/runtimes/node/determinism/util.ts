@@ -21,29 +21,22 @@ function debuglogOf({ api }: NodeProcess): Callback {
 /** Gives each process its own versions of these members. */
 export function installUtil(): void {
   // The thread's instances have loaded early, and hold the real timers.
-  for (const name of ['debounce', 'throttle'].filter((each) => each in util))
+  for (const name of ['debounce', 'throttle'])
     replace(util, name, () => instantiateBuiltin(`internal/util/${name}`) as Callback);
   // A lazy member that a process loads counts as its patch, and would be swapped at every switch.
   for (const name of ['parseArgs', 'setTraceSigInt']) Reflect.get(util, name);
   // V8's ids count the scripts of the whole thread. The wrapper adds a frame, and Node allows 200.
-  if ('getCallSites' in util)
-    replace(
-      internalBinding('util') as object,
-      'getCallSites',
-      (real) => (count: number) =>
-        (real(Math.min(count + 1, 200)) as object[])
-          .slice(1)
-          .map((site) => Object.assign(site, { scriptId: '0' })),
-    );
+  replace(
+    internalBinding('util') as object,
+    'getCallSites',
+    (real) => (count: number) =>
+      (real(Math.min(count + 1, 200)) as object[])
+        .slice(1)
+        .map((site) => Object.assign(site, { scriptId: '0' })),
+  );
   overrideBuiltin('util', (process) => {
     const debuglog = function (...args: unknown[]) {
       return process.own(debuglogOf)(...args);
-    };
-    const log = (...args: unknown[]): void => {
-      const [, day, month, , time] = new Date().toUTCString().split(' ');
-      (builtinOf(process, 'console') as Console).log(
-        `${Number(day)} ${month} ${time} - ${util.format(...args)}`,
-      );
     };
     return {
       parseArgs: (config?: util.ParseArgsConfig) =>
@@ -52,7 +45,6 @@ export function installUtil(): void {
         process.own(internalUtilOf).deprecate(original, message, code),
       debuglog,
       debug: debuglog,
-      ...('log' in util && { log }),
     };
   });
   defineBuiltin('sys', (process) => builtinOf(process, 'util'));

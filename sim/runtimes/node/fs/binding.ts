@@ -76,13 +76,6 @@ function native(pool: ThreadPool, name: string, request: (...args: never[]) => u
   };
 }
 
-/** The native side of a `FileHandle`. */
-export interface NativeFileHandle {
-  readonly fd: number;
-  /** Reads the next bytes of the file. */
-  read(into: Uint8Array): Promise<number>;
-}
-
 /** Creates the bindings of one process, by name. */
 export function bindingsOf(process: NodeProcess): Record<string, object> {
   const pool = new ThreadPool(process);
@@ -91,11 +84,10 @@ export function bindingsOf(process: NodeProcess): Record<string, object> {
   const fs: Record<string, unknown> = {};
   for (const name of Object.getOwnPropertyNames(Requests.prototype).slice(1))
     fs[name] = native(pool, name, (...args) => dispatch(requests, [name, args]));
-  // Node 26 calls this with `new`.
-  function fileHandleOf(fd: number): NativeFileHandle & Record<string, unknown> {
+  // Node calls this with `new`.
+  function fileHandleOf(fd: number): object {
     return {
       fd,
-      read: (into) => dispatch(fs, ['readBuffers', [fd, [into], -1, kUsePromises]]) as Promise<number>,
       close: () => dispatch(fs, ['close', [fd, kUsePromises]]),
       closeSync: () => requests.close(fd),
       getAsyncId: () => fd,
@@ -148,7 +140,7 @@ function refusingOthers(binding: string, members: object): object {
   });
 }
 
-/** The parts of `cpSync` that are native since Node 22. */
+/** The parts of `cpSync` that are native. */
 function copyHelpers(calls: FileCalls, requests: Requests, pool: ThreadPool): object {
   return {
     cpSyncCheckPaths(source: NativePath, target: NativePath, dereference: boolean, recursive: boolean): void {

@@ -1,5 +1,5 @@
 /**
- * The native jobs with which Node 26 reads or writes a whole file in one request to the thread pool. A job is
+ * The native jobs with which Node reads or writes a whole file in one request to the thread pool. A job is
  * not atomic. It makes the system calls that older versions request one by one, and time passes between them,
  * so other requests and faults can land there.
  */

@@ -11,12 +11,11 @@
  */
 import { Blob } from 'node:buffer';
 import type * as NodeFs from 'node:fs';
-import { ReadableStream } from 'node:stream/web';
 import { defineBuiltin } from '../builtins.ts';
 import { instantiateBuiltin, requireInternal } from '../internals.ts';
 import { type Callback, type NodeProcess, replace } from '../process.ts';
 import { dispatch } from '../protocol.ts';
-import { bindingsOf, type NativeFileHandle } from './binding.ts';
+import { bindingsOf } from './binding.ts';
 import { codedError, orUndefined } from './errors.ts';
 import { installFileResponses } from './http2_files.ts';
 
@@ -61,7 +60,6 @@ class FsModules {
    */
   private substitute(id: string): object | undefined {
     if (id === 'internal/blob') return { createBlobFromFilePath: this.readBlob.bind(this) };
-    if (id === 'internal/webstreams/adapters') return { newReadableStreamFromStreamBase: webStreamOf };
     if (id !== 'internal/util') return undefined;
     const defineLazyProperties = (target: object, from: string, names: readonly string[]): void => {
       for (const name of names) {
@@ -115,7 +113,7 @@ function adjust(id: string, exports: Exports): void {
       (convert) => (time: unknown, name: unknown) =>
         convert(typeof time === 'number' && Number.isFinite(time) && time < 0 ? new Date() : time, name),
     );
-  // With a filter, Node 22 and later copy a directory in JavaScript, as Node 20 always does.
+  // With a filter, Node copies a directory in JavaScript instead of native code.
   if (id.startsWith('internal/fs/cp/'))
     replace(
       exports,
@@ -123,30 +121,6 @@ function adjust(id: string, exports: Exports): void {
       (copy) => (from: unknown, to: unknown, options: Exports) =>
         copy(from, to, { ...options, filter: options['filter'] ?? (() => true) }),
     );
-}
-
-/** The stream of `FileHandle.readableWebStream` on Node 20, where it reads the native handle directly. */
-function webStreamOf(
-  handle: NativeFileHandle,
-  _: unknown,
-  { ondone }: { ondone: () => void },
-): ReadableStream {
-  let isDone = false;
-  const finish = (): void => {
-    if (!isDone) ondone();
-    isDone = true;
-  };
-  return new ReadableStream({
-    async pull(controller) {
-      const bytes = new Uint8Array(65_536);
-      const count = await handle.read(bytes);
-      if (isDone) return;
-      if (count > 0) return controller.enqueue(bytes.buffer.slice(0, count));
-      controller.close();
-      finish();
-    },
-    cancel: finish,
-  });
 }
 
 const modulesOf = (process: NodeProcess): FsModules => new FsModules(process);

@@ -364,7 +364,7 @@ export class Requests {
     this.#calls.as('unlink', path).unlink(textOf(path));
   }
 
-  /** Removes a tree. Node 24 has checked `force` and `recursive` before it calls this. */
+  /** Removes a tree. Node has checked `force` and `recursive` before it calls this. */
   rmSync(path: NativePath): void {
     const files = this.#calls.as('rm', path);
     const remove = (at: string, type: FileType | undefined): void => {
@@ -399,9 +399,8 @@ export class Requests {
   }
 
   /** Returns 0 for a file, 1 for a directory, and a negative number for an error. */
-  internalModuleStat(...args: unknown[]): number {
-    // Some releases of Node 22 pass the binding itself before the path.
-    const status = this.#calls.find(args.at(-1) as NativePath);
+  internalModuleStat(path: NativePath): number {
+    const status = this.#calls.find(path);
     return status === undefined ? -2 : Number(status.type === 'directory');
   }
 

@@ -41,7 +41,7 @@ export class ThreadPool {
     this.process = process;
     this.random = process.random.fork('thread pool');
     // libuv joins its threads at exit, so requests that were submitted still take effect. Their callbacks do
-    // not run, which is why `writeFile` followed by `process.exit` leaves an empty file before Node 26.
+    // not run.
     process.atExit.push(() => {
       for (const { steps } of [...this.running, ...this.queue]) {
         try {

@@ -12,6 +12,7 @@
  */
 import { isBuiltin } from 'node:module';
 import { join, posix, relative, resolve, sep } from 'node:path';
+import { parseEnv } from 'node:util';
 import dotenv from 'dotenv';
 import { hintFor } from '../../../base/near_name.ts';
 import { Mounts, packageOf } from '../../../host/mounts.ts';
@@ -55,6 +56,9 @@ import {
 import { expandText, expandWords, formatWords, splitLine, type Variables } from './shell.ts';
 import * as tools from './tools.ts';
 import { runWrapper, type Translator } from './wrappers.ts';
+
+/** Parses an env file. Node's parser and dotenv's differ, for example in escapes. */
+type EnvParser = (text: string) => NodeJS.Dict<string>;
 
 export type { ScriptPart, ScriptProblem };
 
@@ -217,8 +221,8 @@ class Planner implements Translator {
     return { ...loaded, ...this.fromEnvFiles, ...assigned, ...this.options.env };
   }
 
-  /** Returns the variables of an env file that the script names. */
-  readEnvFile(scope: Scope, name: string, isRequired: boolean): Variables {
+  /** Returns the variables of an env file that the script names. `parser` is dotenv's by default. */
+  readEnvFile(scope: Scope, name: string, isRequired: boolean, parser?: EnvParser): Variables {
     const path = this.realPath(scope, name);
     const text = this.givenText(path) ?? (isFile(path) ? readText(path) : undefined);
     // A checkout usually has only the example, which `envFile` then supplies.
@@ -226,11 +230,11 @@ class Planner implements Translator {
       throw new Rejection(
         `The env file ${path} does not exist. Create it, or name one to use instead, as in \`envFile: '.env.example'\`.`,
       );
-    return this.parse(text ?? '');
+    return this.parse(text ?? '', parser);
   }
 
-  private parse(text: string): Variables {
-    const variables = dotenv.parse(text);
+  private parse(text: string, parser: EnvParser = dotenv.parse): Variables {
+    const variables = parser(text) as Variables;
     this.envFiles.push(variables);
     return variables;
   }
@@ -479,7 +483,7 @@ class Planner implements Translator {
     );
     const fromFlags = flags
       .filter(({ name }) => envFileFlags.includes(name))
-      .map(({ name, value = '' }) => this.readEnvFile(scope, value, name === '--env-file'));
+      .map(({ name, value = '' }) => this.readEnvFile(scope, value, name === '--env-file', parseEnv));
     const env = isUsers ? (Object.assign({}, ...fromFlags, this.variablesOf(scope)) as Variables) : {};
     const execArgv = flags.flatMap(({ words }) => words);
     for (const specifier of valuesOf(nodeFlagsOf(env, execArgv), '--import', ...requireFlags))

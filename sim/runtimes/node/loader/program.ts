@@ -253,8 +253,18 @@ function compileImports(
   }
 }
 
+/** The classes of undici that `node:http` exports. */
+const socketClasses = ['WebSocket', 'CloseEvent', 'MessageEvent'];
 /** The global classes that undici implements. Node's own copy would share connection pools and timers. */
-const fetchGlobals = ['Headers', 'Request', 'Response', 'FormData', 'WebSocket', 'EventSource'];
+const fetchGlobals = [
+  ...socketClasses,
+  'ErrorEvent',
+  'EventSource',
+  'FormData',
+  'Headers',
+  'Request',
+  'Response',
+];
 
 /** A process's instance of undici. */
 export interface Undici extends Readonly<Record<string, unknown>> {
@@ -267,17 +277,33 @@ export interface Undici extends Readonly<Record<string, unknown>> {
   blocksPort(port: string): boolean;
 }
 
+/**
+ * Runs `load` as if undici were a part of Node. undici then sends the user agent `node`. It also gets a module
+ * cache of its own, because a program's `import 'undici'` may resolve to the same files.
+ */
+function loadAsBuiltIn<T>({ Module }: Loader, load: () => T): T {
+  const programCache = Module._cache;
+  Module._cache = Object.create(null);
+  Reflect.set(globalThis, '__UNDICI_IS_NODE__', true);
+  try {
+    return load();
+  } finally {
+    Reflect.deleteProperty(globalThis, '__UNDICI_IS_NODE__');
+    Module._cache = programCache;
+  }
+}
+
 /** Loads undici. Use it through `process.own`. */
 export function undiciOf(process: NodeProcess): Undici {
   const loader = loaderOf(process);
   const filename = loader.mounts.simulatedPathOf(requireReal.resolve('undici/index-fetch.js'));
   loader.fetchFolder = posix.dirname(filename);
-  const hadAgent = Reflect.get(globalThis, Symbol.for('undici.globalDispatcher.1')) !== undefined;
-  const undici = loader.Module._load(filename) as Undici;
+  const hadAgent = Reflect.get(globalThis, Symbol.for('undici.globalDispatcher.2')) !== undefined;
+  const [undici, { badPortsSet }] = loadAsBuiltIn(loader, () => [
+    loader.Module._load(filename),
+    loader.Module._load(`${loader.fetchFolder}/lib/web/fetch/constants.js`),
+  ]) as [Undici, { readonly badPortsSet: ReadonlySet<string> }];
   const agent = undici.getGlobalDispatcher();
-  const { badPortsSet } = loader.Module._load(`${loader.fetchFolder}/lib/web/fetch/constants.js`) as {
-    readonly badPortsSet: ReadonlySet<string>;
-  };
   return {
     ...undici,
     fetch: withAbortTracing(undici.fetch),
@@ -289,20 +315,21 @@ export function undiciOf(process: NodeProcess): Undici {
 /** Replaces the members of `node:http` that lead to Node's own copy of undici. */
 function hideUndiciInHttp(): void {
   const http = requireReal('node:http') as object;
-  const classOf = () => current().own(undiciOf)['WebSocket'] as Callback;
-  // A getter would load undici for every ES import of the module.
-  const WebSocket: Callback = new Proxy(function () {}, {
-    get: (_, key): unknown => currentOrNone() && Reflect.get(classOf(), key),
-    construct: (_, args, made) => Reflect.construct(classOf(), args, made),
-  });
-  if ('WebSocket' in http) Object.defineProperty(http, 'WebSocket', { get: () => WebSocket });
-  if ('setGlobalProxyFromEnv' in http)
-    replaceMembers(http, {
-      setGlobalProxyFromEnv: (env = thread.env) =>
-        Object.entries(env).some(([name, value]) => /^https?_proxy$/i.test(name) && value)
-          ? notSimulatedStub('http.setGlobalProxyFromEnv with a proxy')()
-          : () => undefined,
+  for (const name of socketClasses) {
+    const classOf = () => current().own(undiciOf)[name] as Callback;
+    // A getter would load undici for every ES import of the module.
+    const lazyClass: Callback = new Proxy(function () {}, {
+      get: (_, key): unknown => currentOrNone() && Reflect.get(classOf(), key),
+      construct: (_, args, made) => Reflect.construct(classOf(), args, made),
     });
+    Object.defineProperty(http, name, { get: () => lazyClass });
+  }
+  replaceMembers(http, {
+    setGlobalProxyFromEnv: (env = thread.env) =>
+      Object.entries(env).some(([name, value]) => /^https?_proxy$/i.test(name) && value)
+        ? notSimulatedStub('http.setGlobalProxyFromEnv with a proxy')()
+        : () => undefined,
+  });
 }
 
 /**
@@ -328,14 +355,11 @@ export function installModules(): void {
   defineBuiltin('module', (process) => loaderOf(process).Module);
   for (const name of ['process', 'console'])
     defineGlobal(name, (process) => builtinOf(process, name), Reflect.get(globalThis, name));
-  for (const name of fetchGlobals)
-    if (name in globalThis) defineGlobal(name, (process) => process.own(undiciOf)[name]);
+  for (const name of fetchGlobals) defineGlobal(name, (process) => process.own(undiciOf)[name]);
   // As in Node, `fetch` is a plain property that mocks can replace, and the first call loads undici.
   const undici = (): Undici => current().own(undiciOf);
   replaceMembers(globalThis, { fetch: (...args: Parameters<typeof fetch>) => undici().fetch(...args) });
   hideUndiciInHttp();
-  // Node loads its own undici when these are first inspected.
-  for (const name of ['MessageEvent', 'CloseEvent']) Reflect.get(globalThis, name);
   // Node's undici leaves its connection pool where a program's copy would find it.
   for (const key of Object.getOwnPropertySymbols(globalThis))
     if (key.description?.startsWith('undici.') === true) Reflect.set(globalThis, key, undefined);

@@ -62,7 +62,7 @@ export function installNetwork(): void {
   Object.assign(requireInternal('internal/util') as object, {
     guessHandleType: (descriptor: number) => (descriptor <= 2 ? 'FILE' : refuseDescriptor()),
   });
-  // The idle timeouts of sockets and of HTTP/2 sessions and streams. Node 24 uses the second function.
+  // The idle timeouts of sockets and of HTTP/2 sessions and streams.
   Object.assign(requireInternal('internal/timers') as object, {
     setUnrefTimeout: startSocketTimer,
     reuseOrCreateUnrefTimeout: (
@@ -75,8 +75,6 @@ export function installNetwork(): void {
   // The `date` header, which Node would cache for the whole thread.
   const utcDate = (): string => new Date(currentOrNone()?.wallMs ?? 0).toUTCString();
   Object.assign(requireInternal('internal/http') as object, {
-    utcDate,
-    // Node 24 uses this one.
     utcDateHeader: () => `Date: ${utcDate()}\r\n`,
   });
   loadAsOnLinux('net');

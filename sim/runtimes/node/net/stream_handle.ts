@@ -24,8 +24,8 @@ export interface Request {
 }
 
 /**
- * A write has one of two conventions. Older versions of Node pass a request, and get a status. Newer ones
- * pass null, and get a request instead of a status if the write is not over at once.
+ * A write's status, or its request if the write is not over at once. The IPC channel passes a request of its
+ * own, and always gets a status.
  */
 export type WriteResult = number | Request;
 
@@ -46,11 +46,13 @@ export interface NativeStream {
 
 /** Node passes the results of reads and writes in the shared array `streamBaseState`. */
 export const streamBinding = internalBinding('stream_wrap') as Readonly<
-  Record<'kReadBytesOrError' | 'kArrayBufferOffset' | 'kBytesWritten' | 'kLastWriteWasAsync', number> &
-    Record<'WriteWrap' | 'ShutdownWrap', new () => Request> & {
-      streamBaseState: Int32Array;
-      kLastWriteErr?: number;
-    }
+  Record<
+    'kReadBytesOrError' | 'kArrayBufferOffset' | 'kBytesWritten' | 'kLastWriteWasAsync' | 'kLastWriteErr',
+    number
+  > & {
+    ShutdownWrap: new () => Request;
+    streamBaseState: Int32Array;
+  }
 >;
 
 const { JSStream } = internalBinding('js_stream') as { readonly JSStream: new () => NativeStream };
@@ -61,14 +63,7 @@ const { symbols } = requireInternal('internal/async_hooks') as { readonly symbol
  * later.
  */
 export function writeTo(stream: NativeStream, bytes: Uint8Array, onComplete: Completion): number | null {
-  const { WriteWrap, streamBaseState, kLastWriteWasAsync, kLastWriteErr } = streamBinding;
-  if (kLastWriteErr === undefined) {
-    const status = stream.writeBuffer(
-      Object.assign(new WriteWrap(), { oncomplete: onComplete }),
-      bytes,
-    ) as number;
-    return status === 0 && streamBaseState[kLastWriteWasAsync] !== 0 ? null : status;
-  }
+  const { streamBaseState, kLastWriteErr } = streamBinding;
   const result = stream.writeBuffer(null, bytes);
   if (typeof result === 'number') return result;
   result.oncomplete = onComplete;
@@ -193,9 +188,9 @@ export abstract class StreamHandle extends JSStream {
     const request = given ?? { writeStatus: null };
     const status = this.write(bytes, this.completionOf(request));
     streamBaseState[kBytesWritten] = bytes.length;
-    // The IPC channel keeps the older convention in every version.
+    // The IPC channel reads this.
     streamBaseState[kLastWriteWasAsync] = Number(status === null);
-    if (kLastWriteErr !== undefined) streamBaseState[kLastWriteErr] = 0;
+    streamBaseState[kLastWriteErr] = 0;
     return status ?? (given === null ? request : 0);
   }
 

@@ -97,8 +97,6 @@ class NodeTest {
   private removeReporters(): void {
     const utils = this.require('internal/test_runner/utils') as { parseCommandLine(): object };
     const setup = (): Promise<void> => Promise.resolve();
-    // Node 20 calls the first, and later versions the second.
-    Object.assign(utils, { setupTestReporters: setup });
     Object.assign(utils.parseCommandLine(), { setup });
   }
 

@@ -43,7 +43,7 @@ const defaultHeaders = Object.entries({
   accept: '*/*',
   'accept-language': '*',
   'sec-fetch-mode': 'cors',
-  'user-agent': 'undici',
+  'user-agent': 'node',
   'accept-encoding': 'gzip, deflate',
 });
 
@@ -186,11 +186,22 @@ function dispatcherFor(undici: Undici, { head, body }: IncomingResponse): Pick<D
     dispatch(options, handler) {
       if (!isFirst) return undici.getGlobalDispatcher().dispatch(options, handler);
       isFirst = false;
-      const fields = head.headers.flat().map((text) => Buffer.from(text, 'latin1'));
-      handler.onConnect?.((cause) => body.destroy(new Error('the request was cancelled', { cause })));
-      handler.onHeaders?.(head.status, fields, () => body.resume(), statusTextOf(head));
-      body.on('data', (bytes: Buffer) => handler.onData?.(bytes) === false && body.pause());
-      finished(body, (error) => (error ? handler.onError?.(error) : handler.onComplete?.([])));
+      const controller: Dispatcher.DispatchController = {
+        aborted: false,
+        paused: false,
+        reason: null,
+        rawHeaders: head.headers.flat().map((text) => Buffer.from(text, 'latin1')),
+        abort: (cause) => void body.destroy(new Error('the request was cancelled', { cause })),
+        pause: () => void body.pause(),
+        resume: () => void body.resume(),
+      };
+      handler.onRequestStart?.(controller, null);
+      // `fetch` reads the raw headers instead of the parsed ones.
+      handler.onResponseStart?.(controller, head.status, {}, statusTextOf(head));
+      body.on('data', (bytes: Buffer) => handler.onResponseData?.(controller, bytes));
+      finished(body, (error) =>
+        error ? handler.onResponseError?.(controller, error) : handler.onResponseEnd?.(controller, {}),
+      );
       return true;
     },
   };

@@ -5,7 +5,6 @@
  * A thread compiles a program once, and reuses its instances. V8 frees a WebAssembly memory only in a major
  * GC, so with a new instance for each boot, a swarm would hold the memories of many finished runs.
  */
-import { versions } from 'node:process';
 import { setFlagsFromString } from 'node:v8';
 import { type Block, type LinearMemory, Memory } from './memory.ts';
 
@@ -72,13 +71,11 @@ const unwindBufferBytes = 4 * 2 ** 20;
 const reusedBytesMax = 512 * 2 ** 20;
 
 /**
- * From V8 13 (Node 24) on, dynamic tiering is not a setting of the module. The module still keeps its first
- * budget: how much a function must run before it is optimized. The largest one stops nearly all functions.
+ * A module keeps its first tiering budget: how much a function must run before it is optimized. The largest
+ * one stops nearly all functions.
  */
-const [baselineFlags, usualFlags] =
-  Number.parseInt(versions.v8) < 13
-    ? ['--no-wasm-tier-up --no-wasm-dynamic-tiering', '--wasm-dynamic-tiering']
-    : ['--wasm-tiering-budget=2000000000', '--wasm-tiering-budget=13000000'];
+const baselineFlags = '--wasm-tiering-budget=2000000000';
+const usualFlags = '--wasm-tiering-budget=13000000';
 
 /**
  * Compiles a module with V8's baseline compiler only. Optimizing Postgres takes about 10 s of CPU time, and

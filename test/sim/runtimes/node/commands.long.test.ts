@@ -93,7 +93,7 @@ it.for(nodes)('$name loads any TypeScript scenario, also in a CommonJS package',
 it.for(nodes)('under $name no two machines fetch through one pool', (engine, { skip }) => {
   const binary = binaryOf(engine) ?? skip('it could not be installed');
   const folder = project({
-    'a.js': `const pool = () => globalThis[Symbol.for('undici.globalDispatcher.1')];
+    'a.js': `const pool = () => globalThis[Symbol.for('undici.globalDispatcher.2')];
         require('assert').equal(pool(), undefined);
         fetch('http://c').catch(() => require('assert')(pool()));`,
     'run.mjs': `import { node } from 'detcd'; export default { machines: { a: node('a.js', { count: 2, absent: ['c:80'] }) }, durationMs: 100 }`,

@@ -15,7 +15,6 @@ const contract = parse(readFileSync(testdata('contract.yaml'), 'utf8')) as Recor
   string,
   Record<string, string>
 >;
-const major = Number.parseInt(process.versions.node, 10);
 
 /**
  * Node's modules that load before the timers are replaced. Programs get other instances of them, or a
@@ -33,18 +32,16 @@ const mayHoldRealTimers = [
 ];
 
 function declaredClassOf(heading: string, name: string): string | undefined {
-  const find = (word: string) =>
-    Object.entries(contract[heading] ?? {}).find(([, names]) => names.split(/\s+/).includes(word))?.[0];
-  const declared = find(`${name}@${major}`) ?? find(name);
+  const declared = Object.entries(contract[heading] ?? {}).find(([, names]) =>
+    names.split(/\s+/).includes(name),
+  )?.[0];
   // The survey sees only that the code is unchanged.
   return declared === 'simulated elsewhere' ? 'harmless' : declared;
 }
 
-/** The names that the contract refuses on this version of Node, as `heading: name`. */
+/** The names that the contract refuses, as `heading: name`. */
 const refused = Object.entries(contract).flatMap(([heading, classes]) =>
-  (classes['refused']?.split(/[\s@]+/) ?? [])
-    .filter((name) => declaredClassOf(heading, name) === 'refused')
-    .map((name) => `${heading}: ${name}`),
+  (classes['refused']?.split(/\s+/) ?? []).map((name) => `${heading}: ${name}`),
 );
 
 /** Runs contract_survey.cjs in the real Node, and passes its list to one of its exports in a program. */
@@ -97,11 +94,10 @@ type Shape = Readonly<Record<string, string | number | boolean>>;
 /** The accepted differences in shape, by reason. A pattern matches the start of `path: aspect`. */
 const shapeExceptions: Readonly<Record<string, RegExp>> = {
   'These modules consist of stubs.': /^(?:repl|wasi|trace_events)\./,
-  'It has the API of Node 24 on every version, so it has no original to take shapes from.': /^sqlite\./,
+  'It is written from scratch, and does not take the shapes of the original.': /^sqlite\./,
   'Each process has its own class, which a getter creates on first use.':
-    /^globalThis\.(?:Performance\w*|Headers|Request|Response|FormData|WebSocket|EventSource): property/,
-  "These come from the undici package, whose version is not that of Node's copy.":
-    /^(?:http\.WebSocket|globalThis\.(?:FormData: length|Re(?:quest|sponse)\.prototype\.textStream))/,
+    /^globalThis\.(?:Performance\w*|Headers|Request|Response|FormData|WebSocket|EventSource|(?:Close|Error|Message)Event): property/,
+  'These are proxies, which load undici on first use.': /^http\.(?:WebSocket|CloseEvent|MessageEvent)/,
   "Node's are native classes, which also need `new`.": /^\w+\.Message(?:Port|Channel): isClass/,
   'Instances have these as fields, or inherit them.':
     /^worker_threads\.\w+\.prototype\.(?:threadId|threadName|resourceLimits|name|\[nodejs util inspect custom\]):/,

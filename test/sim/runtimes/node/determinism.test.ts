@@ -106,7 +106,7 @@ it('`diffieHellman` calls back in virtual time, if this version of Node takes a 
   expect(simulated({ 'a.js': program }).lines).toEqual(real.trimEnd().split('\n'));
 });
 
-it.runIf('randomUUIDv7' in crypto)('a UUID of version 7 has the virtual time, and seeded bytes', () => {
+it('a UUID of version 7 has the virtual time, and seeded bytes', () => {
   const files = {
     'a.js': `console.log(require('crypto').randomUUIDv7(), Date.now().toString(16).padStart(12, '0'));`,
   };
@@ -115,7 +115,7 @@ it.runIf('randomUUIDv7' in crypto)('a UUID of version 7 has the virtual time, an
   expect(simulated(files).lines).toEqual(lines);
 });
 
-it.runIf('encapsulate' in crypto)('key encapsulation completes in virtual time, and gets a warning', () => {
+it('key encapsulation completes in virtual time, and gets a warning', () => {
   const program = `import crypto from 'node:crypto'; import { promisify } from 'node:util';
     async function timed(work, ...args) {
       const start = process.hrtime.bigint(), result = await work(...args);

@@ -170,8 +170,8 @@ describe('asynchronous calls', () => {
     const cwd = project({});
     execFileSync(process.execPath, ['-e', body], { cwd });
     expect(left).toEqual(['a', 'b'].map((name) => readFileSync(join(cwd, name), 'utf8')));
-    // In Node 26, `writeFile` is a single request.
-    expect(left).toEqual(['x'.repeat(9), Number.parseInt(process.versions.node, 10) < 26 ? '' : 'text']);
+    // `writeFile` is a single request.
+    expect(left).toEqual(['x'.repeat(9), 'text']);
   });
 });
 

@@ -1,16 +1,13 @@
-/** Tests what Node added after version 20, and the warning on an untested version. */
+/** Tests Node's newer APIs, and the warning on an untested version. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import util from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { DeterminismError, deterministic } from '../../../../sim/world/guard.ts';
 import { root } from '../../../tidy/sources.ts';
 import { project, simulated } from './project.ts';
 import { undecidedIn } from '../../run/support.ts';
-
-const major = Number.parseInt(process.versions.node, 10);
 
 /** Runs an ES module that also has `require` and `sleep`. */
 const run = (body: string) =>
@@ -28,16 +25,27 @@ it.runIf(process.platform === 'linux')('newer APIs and fast paths behave as in t
   expect(lines).toEqual(real.trimEnd().split('\n'));
 });
 
+it("`--env-file` and `process.loadEnvFile` use Node's parser", () => {
+  const text = String.raw`DRIVE="C:\reports"`;
+  const files = {
+    'a.cjs': `process.loadEnvFile('b.env'); console.log(JSON.stringify([process.env.DRIVE, process.env.B_DRIVE]));`,
+    'b.env': `B_${text}`,
+  };
+  const nodeArgs = [`--env-file=${join(project({ 'a.env': text }), 'a.env')}`];
+  const { lines } = simulated(files, (node) => ({ machines: { a: node('a.cjs', { nodeArgs }) } }));
+  expect(lines).toEqual([JSON.stringify([String.raw`C:\reports`, String.raw`C:\reports`])]);
+});
+
 it('newer APIs show nothing of the host or of an earlier run', () => {
   const values = [
     `Buffer.concat([Buffer.alloc(3)]).byteOffset`,
     `Buffer.copyBytesFrom(new Uint8Array(3)).byteOffset`,
-    `((global) => [global.Date?.now(), global.Math?.random()])(vm.createContext(vm.constants.DONT_CONTEXTIFY))`,
-    `globalThis.sessionStorage && (sessionStorage.runs += '+')`,
-    `tls.getCACertificates?.().length, tls.setDefaultCACertificates?.([])`,
-    `vm.compileFunction('return util.getCallSites?.(1)', ['util'])(require('util'))`,
-    `require('v8').getCppHeapStatistics?.()`,
-    `performance.nodeTiming.uvMetricsInfo, process.threadCpuUsage?.()`,
+    `((global) => [global.Date.now(), global.Math.random()])(vm.createContext(vm.constants.DONT_CONTEXTIFY))`,
+    `sessionStorage.runs += '+'`,
+    `tls.getCACertificates().length, tls.setDefaultCACertificates([])`,
+    `vm.compileFunction('return util.getCallSites(1)', ['util'])(require('util'))`,
+    `require('v8').getCppHeapStatistics()`,
+    `performance.nodeTiming.uvMetricsInfo, process.threadCpuUsage()`,
   ];
   const body = `const vm = require('vm'), tls = require('tls');
     ${values.map((each) => `console.log(JSON.stringify([${each}]));`).join('')}`;
@@ -56,19 +64,19 @@ it('the HTTP agent measures how long a socket was idle in virtual time', () => {
   expect(run(body).lines).toEqual(['false', 'true']);
 });
 
-it.runIf('throttle' in util)('`util.throttle` waits in virtual time', () => {
+it('`util.throttle` waits in virtual time', () => {
   const body = `const now = require('util').throttle(() => Math.round(performance.now() / 1000), 1, 1000);
     console.log(String(await Promise.all([now(), now(), now()])));`;
   expect(run(body).lines).toEqual(['0,1,2']);
 });
 
-it.runIf(major >= 26)("a histogram's estimate completes in virtual time", () => {
+it("a histogram's estimate completes in virtual time", () => {
   const body = `const histogram = require('perf_hooks').createHistogram();
     histogram.record(1), await histogram.qrde(), console.log(performance.now() > 0);`;
   expect(run(body).lines).toEqual(['true']);
 });
 
-it.runIf(major >= 26)('an ML-DSA signature gets a warning, because it is randomized', () => {
+it('an ML-DSA signature gets a warning, because it is randomized', () => {
   const { info } = run(`const { privateKey } = await crypto.subtle.generateKey('ML-DSA-44', false, ['sign']);
     await crypto.subtle.sign('ML-DSA-44', privateKey, new Uint8Array(1));`);
   expect(info.warnings?.at(-1)).toMatchObject({
@@ -77,20 +85,18 @@ it.runIf(major >= 26)('an ML-DSA signature gets a warning, because it is randomi
   });
 });
 
-it
-  .runIf(major >= 26)
-  .for([
-    `require('zlib').ZipFile.openSync('/etc/passwd')`,
-    `require('perf_hooks').createSlidingWindowHistogram({ chunks: 2, chunkDuration: 1 })`,
-    `require('http').setGlobalProxyFromEnv({ http_proxy: 'http://proxy' })`,
-    `process.execArgv.push('--localstorage-file=a'), localStorage`,
-  ])('%s leaves the run undecided', (body) => {
+it.for([
+  `require('zlib').ZipFile.openSync('/etc/passwd')`,
+  `require('perf_hooks').createSlidingWindowHistogram({ chunks: 2, chunkDuration: 1 })`,
+  `require('http').setGlobalProxyFromEnv({ http_proxy: 'http://proxy' })`,
+  `process.execArgv.push('--localstorage-file=a'), localStorage`,
+])('%s leaves the run undecided', (body) => {
   expect(undecidedIn(run(`try { ${body} } catch {}`).info.verdict)).toMatchObject([
     { id: 'process/fully-simulated' },
   ]);
 });
 
-describe.runIf('Temporal' in globalThis)('Temporal.Now', () => {
+describe('Temporal.Now', () => {
   it("is the machine's clock, also in a new context", () => {
     const check = `((Now, time) => [
       Now.timeZoneId() === time.timeZoneId, Now.instant().equals(time.toInstant()), Now.zonedDateTimeISO().equals(time),
@@ -136,14 +142,14 @@ describe('an untested major version', () => {
   }
 
   it('gets one warning from the library and its children, and a tested one gets none', () => {
-    expect([21, 26].map((version) => warningsOf(version, 'library.mjs'))).toEqual([
-      ['not tested on Node 21'],
+    expect([27, 26].map((version) => warningsOf(version, 'library.mjs'))).toEqual([
+      ['not tested on Node 27'],
       [],
     ]);
   });
 
   it('gets one warning from a command with threads', { tags: 'long' }, () => {
-    expect(warningsOf(21, join(root, 'cli/detcd.mjs'), 'swarm', 'scenario.mjs', '--seeds', '4')).toHaveLength(
+    expect(warningsOf(27, join(root, 'cli/detcd.mjs'), 'swarm', 'scenario.mjs', '--seeds', '4')).toHaveLength(
       1,
     );
   });
@@ -151,7 +157,7 @@ describe('an untested major version', () => {
   for (const pool of ['forks', 'threads'])
     it(`gets one warning from two files of simTest, in vitest's ${pool}`, { tags: 'long' }, () => {
       expect(
-        warningsOf(21, join(root, 'node_modules/vitest/vitest.mjs'), 'run', '--pool', pool),
+        warningsOf(27, join(root, 'node_modules/vitest/vitest.mjs'), 'run', '--pool', pool),
       ).toHaveLength(1);
     });
 });

@@ -1,4 +1,4 @@
-/** The shortcut of a workload's `fetch` must behave like undici. */
+/** The shortcut of a workload's `fetch` must behave like Node's. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -48,10 +48,7 @@ function evaluate(body: string, fields: Scenario = {}): unknown {
 }
 
 it('it sends and returns the same as the real fetch', { tags: 'long' }, () => {
-  // Node 24 has undici 7, whose details differ from the simulator's version.
-  const hasSameVersion = process.versions['undici']?.startsWith('6.') === true;
-  const script = `${hasSameVersion ? '' : `({ fetch, Response } = require('undici'));`}
-    require(process.argv[1]).observe().then((all) => process.stdout.write(JSON.stringify(all), () => process.exit()));`;
+  const script = `require(process.argv[1]).observe().then((all) => process.stdout.write(JSON.stringify(all), () => process.exit()));`;
   const real: unknown = JSON.parse(
     execFileSync(process.execPath, ['-e', script, casesFile], { encoding: 'utf8' }),
   );
@@ -123,7 +120,7 @@ describe.for([
 
 it.for(['', 'void Headers;'])("it uses the workload's own dispatcher %j", { tags: 'slow' }, (load) => {
   const body = `${load}
-    globalThis[Symbol.for('undici.globalDispatcher.1')] = { dispatch() { throw new Error('mine'); } };
+    globalThis[Symbol.for('undici.globalDispatcher.2')] = { dispatch() { throw new Error('mine'); } };
     return fetch('http://server').catch(({ cause }) => cause.message);`;
   expect(evaluate(body)).toBe('mine');
 });

@@ -1,12 +1,10 @@
-# The names of Node 20, 22, 24 and 26, and what a simulated program gets for each. contract.test.ts compares
+# The names of Node 26, and what a simulated program gets for each. contract.test.ts compares
 # each class with what it finds in a running program. Constants that are primitives are left out.
 #
 #   simulated            The runtime replaces it or some of its members, or each process has its own instance.
 #   simulated elsewhere  It is unchanged, and the runtime replaces what it calls or all that calls it.
 #   harmless             It is unchanged, and shows nothing of the host.
 #   refused              It throws ENOSYS, or it is missing.
-#
-# `name@24` is an exception for one major version.
 #
 # For a new name, read its source in Node before you add it. The test cannot tell whether unchanged code is
 # harmless: look for clocks, randomness, files, the thread pool and state that outlives a process. If Node's
@@ -49,7 +47,6 @@ global WebAssembly:
   harmless: Exception Global Instance JSTag Memory Module Suspending Table Tag promising validate
 global Buffer:
   simulated: allocUnsafe allocUnsafeSlow concat copyBytesFrom from
-  simulated elsewhere: concat@20 concat@22
   harmless: alloc byteLength compare fromBase64 fromHex isBuffer isEncoding of prototype stringLength
 global navigator:
   simulated: hardwareConcurrency language languages locks platform
@@ -66,8 +63,7 @@ modules:
     http http2 inspector inspector/promises module os perf_hooks process repl sqlite sys timers
     timers/promises tls trace_events tty util v8 vm wasi worker_threads zlib
   simulated elsewhere: _http_agent _http_client _http_incoming _http_outgoing _http_server _tls_common
-    _tls_wrap dgram diagnostics_channel dns dns/promises http@20 https net readline readline/promises tls@20
-    zlib@20 zlib@22 zlib@24
+    _tls_wrap dgram diagnostics_channel dns dns/promises https net readline readline/promises
   harmless: _stream_duplex _stream_passthrough _stream_readable _stream_transform _stream_wrap
     _stream_writable assert assert/strict constants events path path/posix path/win32 punycode querystring
     sea stream stream/consumers stream/promises stream/web string_decoder url util/types
@@ -169,7 +165,7 @@ module tls:
   harmless: checkServerIdentity convertALPNProtocols getCertificateCompressionAlgorithms getCiphers
     rootCertificates
 module inspector:
-  simulated: Session close console@20 console@22 console@24 url
+  simulated: Session close url
   harmless: DOMStorage Network NetworkResources console
   refused: open waitForDebugger
 module sqlite:

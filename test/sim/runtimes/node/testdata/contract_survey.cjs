@@ -17,7 +17,7 @@ function cached(compute, cache = new Map()) {
 const descriptorsOf = cached((object) => {
   if (roots.includes(object)) return { __proto__: null };
   const all = { __proto__: null, ...descriptorsOf(Object.getPrototypeOf(object)) };
-  // These are slots for the caller's values. In Node 20, it is unsafe to read `onread` from a prototype.
+  // These are slots for the caller's values.
   for (const name of Object.getOwnPropertyNames(object))
     if (!['constructor', 'onread', 'prepareStackTrace'].includes(name)) all[name] = Object.getOwnPropertyDescriptor(object, name);
   return all;

@@ -1,4 +1,4 @@
-// Prints what the APIs and fast paths of Node 22 to 26 do. Where one is missing, it prints the error's name.
+// Prints what Node's newer APIs and fast paths do, or the name of their error.
 import crypto from 'node:crypto';
 import dgram from 'node:dgram';
 import { once } from 'node:events';
