@@ -45,7 +45,7 @@ interface Session {
   readonly args: readonly string[];
   readonly flags: FleetFlags;
   readonly workspace: BuildWorkspace;
-  open(creates: boolean): Promise<Database>;
+  open(creates: boolean, usesQueue?: boolean): Promise<Database>;
   /** Installs SIGINT and SIGTERM handlers and returns a signal that they abort. */
   interruption(): AbortSignal;
 }
@@ -146,11 +146,12 @@ async function runSession(run: Handler, args: readonly string[], flags: FleetFla
     throw new UsageError('detcd fleet: got a URL as an argument; a database is named by --db.');
   const [workspace, ending] = [new BuildWorkspace(), new AbortController()];
   let db: Database | undefined;
-  const open = async (creates: boolean) =>
+  const open = async (creates: boolean, usesQueue = creates) =>
     (db = await Database.open({
       address: addressOf(flags),
       name: setting(flags, 'fleet') ?? 'main',
       creates,
+      usesQueue,
       // A dashboard may start before the first worker, as a user that can only read.
       waits: !creates && flags.listen !== undefined && addressOf(flags).includes('://'),
     }));
@@ -255,7 +256,7 @@ async function work(session: Session): Promise<void> {
   };
   if (!/^https?:\/\//.test(settings.webhook ?? 'http://'))
     throw new UsageError('--webhook: expected an address that begins with http:// or https://.');
-  const db = await session.open(isShared);
+  const db = await session.open(isShared, true);
   const untilDone = !((await listen(db, session)) || isShared) || flags.untilDone === true;
   const signal = session.interruption();
   print(`${settings.machine} works for the fleet ${db.name}, ${plural(settings.jobs, 'job')} at a time`);

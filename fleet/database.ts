@@ -10,14 +10,14 @@
  */
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type PgBoss from 'pg-boss';
+import type { Db, PgBoss } from 'pg-boss';
 import { DataLock, failureReason, findVersionProblem, storedFormats, UsageError } from '../cli/internal.ts';
+import { createQueue, migrateQueue, queueFormat } from './queue_schema.ts';
 
 /** Runs a statement. The prefix `fleet.` is replaced with the fleet's schema. */
 export type Sql = <Row = never>(text: string, ...values: unknown[]) => Promise<Row[]>;
 
 const postgresMin = 13;
-export const queueName = 'jobs';
 
 /** The statements that create a fleet's tables. */
 export const tables = `
@@ -141,7 +141,7 @@ const remedies: readonly (readonly [code: RegExp, words: string])[] = [
   [/^28/, 'Check the user and the password.'],
   [
     /^42501/,
-    'The user needs CREATE on the database to create a fleet, and privileges on its two schemas to use it (docs/how-to/fleet.md).',
+    'The user needs CREATE on the database to create a fleet, and privileges on its two schemas to use it. After an upgrade of detcd, the user that created the fleet must submit or work first (docs/how-to/fleet.md).',
   ],
   [
     /^53100/,
@@ -155,6 +155,11 @@ export interface DatabaseOptions {
   readonly name: string;
   /** Whether to create the fleet if it does not exist. */
   readonly creates: boolean;
+  /**
+   * Whether the caller adds or takes jobs, which migrates an older fleet. Otherwise opening writes nothing.
+   * Default: `creates`.
+   */
+  readonly usesQueue?: boolean;
   /** Whether to open a server that lacks the fleet, which another command may create. See `hasFleet`. */
   readonly waits?: boolean;
   readonly connections?: number;
@@ -162,6 +167,7 @@ export interface DatabaseOptions {
 
 export class Database {
   readonly name: string;
+  /** The queue. It is started only with `usesQueue`. */
   readonly boss: PgBoss;
   private readonly driver: Driver;
   private isPrepared = false;
@@ -172,9 +178,14 @@ export class Database {
     this.boss = new Boss({
       ...within(this.sql),
       schema: `detcd_${name}_queue`,
+      migrate: false,
+      // pg-boss's maintenance deletes a job that has waited for two weeks, and its seeds would never run.
       supervise: false,
       schedule: false,
+      registerInstance: false,
     });
+    // Only the refresh of its cache runs in the background. The next query reports the error.
+    this.boss.on('error', () => undefined);
   }
 
   /** Throws UsageError. */
@@ -182,19 +193,21 @@ export class Database {
     address,
     name,
     creates,
+    usesQueue = creates,
     waits = false,
     connections = 4,
   }: DatabaseOptions): Promise<Database> {
     if (!/^[a-z][a-z0-9]{0,29}$/.test(name))
       throw new UsageError('--fleet: expected lowercase letters and digits.');
-    const { default: Boss } = await import('pg-boss');
+    const { PgBoss: Boss } = await import('pg-boss');
     const driver = /:\/|:.*@|password=/.test(address)
       ? await serverAt(address, connections)
       : await embeddedIn(address, creates);
     const db = new Database(driver, name, Boss);
     try {
       if (waits) await db.hasFleet();
-      else await db.transaction((sql) => db.prepare(sql, creates ? Boss : null));
+      else await db.transaction((sql) => db.prepare(sql, { creates, usesQueue }));
+      if (usesQueue) await db.boss.start();
       return db;
     } catch (error) {
       await db.close();
@@ -205,7 +218,7 @@ export class Database {
   /** Whether the fleet exists by now. It only reads. Throws UsageError if the fleet cannot be used. */
   async hasFleet(): Promise<boolean> {
     try {
-      if (!this.isPrepared) await this.transaction((sql) => this.prepare(sql, null));
+      if (!this.isPrepared) await this.transaction((sql) => this.prepare(sql));
     } catch (error) {
       if (!(error instanceof MissingFleetError)) throw error;
     }
@@ -213,14 +226,15 @@ export class Database {
   }
 
   /**
-   * Creates a missing fleet, including its queue, in one transaction. Many workers may start at once, and any
-   * of them may crash.
+   * Creates a missing fleet or migrates an older one, in one transaction. Many workers may start at once, and
+   * any of them may crash.
    */
-  private async prepare(sql: Sql, Boss: typeof PgBoss | null): Promise<void> {
+  private async prepare(sql: Sql, { creates = false, usesQueue = false } = {}): Promise<void> {
     const {
       name,
       driver: { place },
     } = this;
+    const queueSchema = `detcd_${name}_queue`;
     const [server] = await sql<{ major: number }>(
       `select current_setting('server_version_num')::int / 10000 as major`,
     );
@@ -237,20 +251,21 @@ export class Database {
       );
     if (own === undefined) {
       const others = schemas.map((each) => each.name).join(', ') || 'none';
-      if (Boss === null)
+      if (!creates)
         throw new MissingFleetError(
           `${place} has no fleet "${name}" (it has: ${others}): \`detcd fleet submit\` creates one.`,
         );
-      await sql(
-        `create schema detcd_${name}; ${tables} ${Boss.getConstructionPlans(`detcd_${name}_queue`).replace(/^\s*BEGIN;|COMMIT;\s*$/g, '')}`,
-      );
-      await new Boss({ ...within(sql), schema: `detcd_${name}_queue` }).createQueue(queueName);
+      await sql(`create schema detcd_${name}; ${tables} create schema ${queueSchema}`);
+      await createQueue(sql, queueSchema);
     }
-    const [found] = await sql<{ format: number }>('select format from fleet.format');
-    const problem = findVersionProblem(storedFormats.fleet, found?.format);
+    const [{ format } = { format: NaN }] = await sql<{ format: number }>('select format from fleet.format');
+    const problem = findVersionProblem(storedFormats.fleet, format);
     if (problem !== null) throw new UsageError(`${place}: --fleet ${name}: ${problem.message}.`);
-    // An older fleet's rows are valid as they are. Only a submitted build adds results of today's version.
-    if (Boss !== null) await sql('update fleet.format set format = $1', storedFormats.fleet.version);
+    // An older fleet's rows can be read as they are.
+    if (usesQueue && format < storedFormats.fleet.version) {
+      await sql('update fleet.format set format = $1', storedFormats.fleet.version);
+      if (format < queueFormat) await migrateQueue(sql, queueSchema);
+    }
     this.isPrepared = true;
   }
 
@@ -288,13 +303,14 @@ export class Database {
     }
   }
 
-  close(): Promise<void> {
-    return this.driver.close();
+  async close(): Promise<void> {
+    await this.boss.stop({ graceful: false });
+    await this.driver.close();
   }
 }
 
 /** Returns the options that make a pg-boss call run in this transaction. */
-export function within(sql: Sql): { readonly db: PgBoss.Db } {
+export function within(sql: Sql): { readonly db: Db } {
   return {
     db: { executeSql: async (text, values?: unknown[]) => ({ rows: await sql(text, ...(values ?? [])) }) },
   };

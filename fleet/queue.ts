@@ -25,7 +25,8 @@ import {
 } from '../cli/internal.ts';
 import type { Build } from './builds.ts';
 import { closeFixed, lockFailures } from './closing.ts';
-import { type Database, queueName, type Sql, within } from './database.ts';
+import { type Database, type Sql, within } from './database.ts';
+import { queueName } from './queue_schema.ts';
 
 export interface Batch {
   readonly kind: 'seeds';
@@ -69,13 +70,13 @@ async function enqueue(
   sql: Sql,
   jobs: readonly (readonly [rank: number, data: Batch | FailureTask])[],
 ): Promise<void> {
-  const always = { name: queueName, expireInSeconds: jobLeaseSeconds, retryLimit: 2 ** 30 };
+  const always = { expireInSeconds: jobLeaseSeconds, retryLimit: 2 ** 30 };
   const all = jobs.map(([rank, data]) => ({
     ...always,
     data,
     priority: rank * 2 ** 28 + (data.kind === 'seeds' ? data.campaign : 0),
   }));
-  if (all.length > 0) await db.boss.insert(all, within(sql));
+  if (all.length > 0) await db.boss.insert(queueName, all, within(sql));
 }
 
 export function enqueueTasks(db: Database, sql: Sql, ...tasks: FailureTask[]): Promise<void> {
@@ -264,8 +265,7 @@ export async function countJobs(sql: Sql): Promise<{ readonly waiting: number; r
  * soon.
  */
 export async function take(db: Database): Promise<Job | 'done' | null> {
-  const fetch = async () =>
-    (await db.boss.fetch<Job['data']>(queueName, { includeMetadata: true }))[0] ?? null;
+  const fetch = async () => (await db.boss.fetch<Job['data']>(queueName))[0] ?? null;
   const job = await fetch();
   if (job !== null) return job;
   const isDone = await db.transaction(async (sql) => {
@@ -280,15 +280,19 @@ export async function take(db: Database): Promise<Job | 'done' | null> {
   return isDone ? 'done' : fetch();
 }
 
-/**
- * Renews job leases. pg-boss 10 has no API for this, so reset the start time from which it computes expiry.
- */
+/** Renews job leases. A lease lasts `expire_seconds` from `started_on`. pg-boss's `touch` does not extend it. */
 export async function renew(db: Database, jobs: readonly string[]): Promise<void> {
   await db.sql(
     `update fleet_queue.job set started_on = now() where name = $1 and id = any ($2::uuid[]) and state = 'active'`,
     queueName,
     jobs,
   );
+}
+
+/** Queues the jobs whose leases have expired again. */
+export async function expireLeases(db: Database): Promise<void> {
+  await db.sql(`update fleet_queue.job set state = 'retry'
+    where state = 'active' and started_on + expire_seconds * interval '1 second' < now()`);
 }
 
 /** Atomically deletes the job and writes its results. Returns false if another worker already finished it. */

@@ -5,7 +5,8 @@
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { copyFile, mkdir, readFile } from 'node:fs/promises';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
-import { create, extract, type ReadEntry } from 'tar';
+import { buffer } from 'node:stream/consumers';
+import { create, extract } from 'tar';
 import { grouped, plural, UsageError } from '../cli/internal.ts';
 
 type ExclusionReason = 'secret' | 'version control' | 'run output' | 'symbolic link';
@@ -109,7 +110,7 @@ export async function filterTarball(
     strip: 1,
     strict: true,
     filter(path, entry) {
-      if ((entry as ReadEntry).type !== 'SymbolicLink') return true;
+      if (entry.type !== 'SymbolicLink') return true;
       excluded.push({ path: path.slice(path.indexOf('/') + 1), reason: 'symbolic link' });
       return false;
     },
@@ -138,10 +139,12 @@ export async function filterTarball(
 
   if (excluded.length === 0 && included.size === 0) return { tarball: await readFile(file), files, excluded };
   // With a fixed mtime, the same files always have the same hash.
-  const tarball = await create(
-    { cwd: scratch, gzip: true, portable: true, mtime: new Date('2000-01-01') },
-    files.map((path) => `package/${path}`),
-  ).concat();
+  const tarball = await buffer(
+    create(
+      { cwd: scratch, gzip: true, portable: true, mtime: new Date('2000-01-01') },
+      files.map((path) => `package/${path}`),
+    ),
+  );
   return { tarball, files, excluded: excluded.sort((a, b) => (a.path < b.path ? -1 : 1)) };
 }
 

@@ -12,7 +12,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Build, BuildHashMismatchError, type UnpackedBuild, type BuildWorkspace } from './builds.ts';
 import { closeFixed, lockFailures } from './closing.ts';
-import { type Database, DatabaseError, queueName, type Sql } from './database.ts';
+import { type Database, DatabaseError, type Sql } from './database.ts';
 import {
   type Batch,
   type FailureTask,
@@ -23,12 +23,14 @@ import {
   renew,
   type Result,
   enqueueTasks,
+  expireLeases,
   stop,
   storable,
   type SeedRange,
   seedRangeOf,
   take,
 } from './queue.ts';
+import { queueName } from './queue_schema.ts';
 import { failureLines, failuresOf } from './report.ts';
 import { exitCodes, failureReason, UsageError } from '../cli/internal.ts';
 
@@ -98,10 +100,10 @@ export class FleetWorker {
   private async runMaintenance(): Promise<void> {
     await renew(this.db, [...this.leasedJobs]);
     // Only one worker at a time needs to expire old leases.
-    const due = await this.db.sql(`update fleet_queue.version set maintained_on = now()
-      where maintained_on is null or maintained_on < now() - interval '${jobLeaseSeconds / 4} seconds' returning 1`);
+    const due = await this.db.sql(`update fleet_queue.queue set maintain_on = now()
+      where maintain_on is null or maintain_on < now() - interval '${jobLeaseSeconds / 4} seconds' returning 1`);
     if (due.length > 0) {
-      await this.db.boss.expire();
+      await expireLeases(this.db);
       await this.db.sql(
         `delete from fleet.batches where ended < (select max(ended) from fleet.batches) - interval '1 day'`,
       );

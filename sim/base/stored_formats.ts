@@ -58,7 +58,7 @@ export const storedFormats = {
     version: ownRelease,
     reader: 'serve',
   },
-  fleet: { noun: msg('format/fleet', 'fleet'), oldest: 6, version: 7, reader: 'Database' },
+  fleet: { noun: msg('format/fleet', 'fleet'), oldest: 6, version: 8, reader: 'Database' },
 } as const satisfies Record<string, StoredFormat>;
 
 /**

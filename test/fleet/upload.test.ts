@@ -2,7 +2,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { create } from 'tar';
+import { createSync } from 'tar';
 import { expect, it, onTestFinished } from 'vitest';
 import { BuildWorkspace } from '../../fleet/builds.ts';
 import { detcdIn } from '../cli/run_here.ts';
@@ -31,7 +31,7 @@ function createTarball(files: Record<string, string>): string {
   const cwd = project({});
   write(join(cwd, 'package'), files);
   if (hasLinks) symlinkSync('/etc/passwd', join(cwd, 'package/link'));
-  create({ cwd, file: join(cwd, 'build.tgz'), gzip: true, sync: true }, ['package']);
+  createSync({ cwd, file: join(cwd, 'build.tgz'), gzip: true }, ['package']);
   return join(cwd, 'build.tgz');
 }
 
