@@ -6,7 +6,7 @@ import { fleetTarball, sh, tarball, typeScriptProject, write } from './installed
 
 it.for([
   ['newest', 'pg@latest pg-boss@latest @electric-sql/pglite@latest vitest@latest'],
-  ['older', 'pg@7 pg-boss@9 @electric-sql/pglite@0.2 vitest@3'],
+  ['older', 'pg@7 pg-boss@9 @electric-sql/pglite@0.2 vitest@4'],
 ] as const)('installs and runs beside the %s pg, pg-boss, PGlite and vitest', async ([name, packages]) => {
   const folder = join(dirname(tarball()), name);
   const run = async (command: string): Promise<string> => {

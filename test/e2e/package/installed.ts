@@ -18,8 +18,7 @@ export const fleetTarball = (): string => join(home(), `detcd-fleet-${version}.t
 export const alone = (): string => join(home(), 'alone');
 export const equipped = (): string => join(home(), 'equipped');
 
-const extraPackages =
-  'etcd3 vitest@4 @vitest/coverage-v8@4 c8@10 jest@30 typescript@5.9 @types/node@20 zod@4.1';
+const extraPackages = 'etcd3 vitest @vitest/coverage-v8 c8@10 jest@30 typescript@5.9 @types/node@26 zod@4.1';
 
 /** A TypeScript scenario that passes only if its TypeScript program ran. */
 export const typeScriptProject = {

@@ -95,7 +95,7 @@ describe.concurrent('a Node program is tested on several workers', () => {
     });`;
 
   it.for([
-    ['vitest', 'vitest@4', 'npx vitest run --maxWorkers=2'],
+    ['vitest', 'vitest', 'npx vitest run --maxWorkers=2'],
     ['node:test', '', 'node --test --test-concurrency=2'],
     [
       'Jest',

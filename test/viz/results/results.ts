@@ -7,7 +7,7 @@ export const session: SessionLine = {
   version: 2,
   stamp: '',
   defaults: {},
-  build: '0.1.0',
+  build: '0.2.0',
   bugs: [],
   sources: {},
   scenarios: [],

@@ -20,7 +20,7 @@ const session: SessionLine = {
   version: 2,
   stamp: '',
   defaults: {},
-  build: '0.1.0',
+  build: '0.2.0',
   bugs: [],
   sources: {},
   scenarios: [],
@@ -157,7 +157,7 @@ describe('merged results files', () => {
   });
 
   it('are inconclusive if they are of several versions of detcd', () => {
-    const files = ['0.1.0', '9.0.0'].map((build) =>
+    const files = ['0.2.0', '9.0.0'].map((build) =>
       readResults(written(`${build}.jsonl`, [result('a', 1)], { ...session, build })),
     );
     expect(collect(files).verdict.reasons).toMatchObject([{ fields: { names: 'the build of detcd' } }]);
