@@ -16,8 +16,6 @@ import {
 interface Port {
   /** The files that join it. */
   readonly linux: string;
-  /** The files that join it in the releases that have them. */
-  readonly newer?: string;
   /** Its files that lose declarations. */
   readonly wasi: string;
   /** The declarations that stay as they are on wasip1. */
@@ -38,8 +36,8 @@ const ports: Readonly<Record<string, Port>> = {
     removed: 'errorstr init setDefaultMode',
   },
   'internal/syscall/unix': {
-    linux: 'at at_fstatat at_sysnum_linux at_sysnum_newfstatat_linux renameat_sysnum_linux utimes',
-    newer: 'fchmodat_linux',
+    linux:
+      'at at_fstatat at_sysnum_linux at_sysnum_newfstatat_linux fchmodat_linux renameat_sysnum_linux utimes',
     wasi: 'at_wasip1 utimes_wasip1',
   },
   'internal/poll': {
@@ -58,7 +56,6 @@ const words = (list = ''): string[] => list.match(/\S+/g) ?? [];
 
 /** The standard library's sources, by path below GOROOT/src. */
 export interface Library {
-  has(file: string): boolean;
   read(file: string): string;
   write(file: string, source: string): void;
   /** Returns the names that the overlay declares or has hooked in a package. They stay. */
@@ -72,8 +69,7 @@ export function portToLinux(library: Library): void {
     const removed = [...declared, ...words(port.removed)];
     const notFromLinux = new Set([...removed, ...hooked, ...words(port.kept)]);
     const notFromWasi = new Set(removed);
-    const newer = words(port.newer).filter((name) => library.has(`${folder}/${name}.go`));
-    for (const name of [...words(port.linux), ...newer]) {
+    for (const name of words(port.linux)) {
       const source = withoutDeclarations(library.read(`${folder}/${name}.go`), notFromLinux);
       for (const each of declaredNames(source)) notFromWasi.add(each);
       library.write(`${folder}/${name}_detcd.go`, withMappingsKeyedByStart(withoutConstraint(source)));

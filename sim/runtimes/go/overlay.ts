@@ -132,7 +132,7 @@ export function standardOverlay(
         pathOf(`${folder}/${name}_${addedName}`),
         overlayFile(`${name}.go`).replace(/^package \w+/m, `package ${posix.basename(folder)}`),
       );
-  // Go 1.27 marks and escapes parts of a test's log for `go tool test2json`, which does not read it here.
+  // Go marks and escapes parts of a test's log for `go tool test2json`, which does not read it here.
   edit('testing/testing.go', /^func \(o \*outputWriter\) writeLine[^]*?^\}/m, (body) =>
     body.replaceAll('o.c.chatty.json', 'false'),
   );
@@ -161,7 +161,6 @@ export function standardOverlay(
   for (const folder of ['runtime', 'syscall', 'net', 'os/signal'])
     overlay.set(pathOf(`${folder}/${addedName}`), overlayFile(`${folder.replace('os/', '')}.go`));
   portToLinux({
-    has: (file) => find(file) !== undefined,
     read(file) {
       edit(file, /^package /m, (same) => same);
       return overlay.get(pathOf(file)) as string;

@@ -6,7 +6,7 @@ import { UsageError } from '../../base/input.ts';
 
 /** One release of Go on this computer. */
 export interface Toolchain {
-  /** Such as `go1.26.8`. */
+  /** Such as `go1.27.5`. */
   readonly version: string;
   /** GOROOT. */
   readonly root: string;
@@ -17,11 +17,11 @@ export interface Toolchain {
 /** A `go` command that exited with an error. The message is what it printed. */
 export class GoCommandError extends Error {}
 
-/** The overlay edits Go's own sources, so it fits only the releases that it was written for. */
-const supportedReleases = ['1.26', '1.27'];
+/** The overlay edits Go's own sources, so it fits only the release that it was written for. */
+const supportedRelease = '1.27';
 
-/** Names them in messages. */
-export const supportedGo = `Go ${supportedReleases.join(' or ')}`;
+/** Names it in messages. */
+export const supportedGo = `Go ${supportedRelease}`;
 
 /** These replace the user's settings. */
 const settings = { GOOS: 'wasip1', GOARCH: 'wasm', GOWASM: '', CGO_ENABLED: '0' };
@@ -62,9 +62,9 @@ export function findToolchain(directory: string, env: Readonly<Record<string, st
     directory,
     env,
   ).split(/\r?\n/);
-  if (!supportedReleases.includes(/^go(\d+\.\d+)/.exec(version)?.[1] ?? ''))
+  if (/^go(\d+\.\d+)/.exec(version)?.[1] !== supportedRelease)
     throw new UsageError(
-      `Go programs need ${supportedGo}, but \`go\` is ${version}. Install one from https://go.dev/dl, or let Go download it: set GOTOOLCHAIN=go${supportedReleases.at(-1)}.0 or a later patch release.`,
+      `Go programs need ${supportedGo}, but \`go\` is ${version}. Install it from https://go.dev/dl, or let Go download it: set GOTOOLCHAIN=go${supportedRelease}.0 or a later patch release.`,
     );
   return { version, root, moduleCache };
 }

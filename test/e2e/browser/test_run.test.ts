@@ -10,7 +10,7 @@ import { describePage } from './viewer_fixture.ts';
 describePage('the report of a test run', (stage) => {
   it.runIf(hasGo)('shows the waiting lines of a hang and the tests, and links to the timeline', async () => {
     const cwd = folderWith({
-      'go.mod': 'module example.com/a\ngo 1.26\n',
+      'go.mod': 'module example.com/a\ngo 1.27\n',
       'a_test.go': `package a
         import "testing"
         func TestFine(t *testing.T) {}

@@ -176,7 +176,7 @@ func main() {
 `;
 
 it.skipIf(!hasGo)('warns of the leaks of a Go program, and of nothing else', { tags: 'long' }, () => {
-  const folder = folderWith({ 'go.mod': 'module example.com/leaks\n\ngo 1.26\n', 'main.go': goSource });
+  const folder = folderWith({ 'go.mod': 'module example.com/leaks\n\ngo 1.27\n', 'main.go': goSource });
   const leaksIn = (mode: string) => {
     const machines = { server: go(folder), sink: go(folder), app: go(folder, { args: [mode] }) };
     return leaksOf(goScenarioOf({ ...resets, machines }));

@@ -159,7 +159,7 @@ it.skipIf(!hasGo())('--watch builds a Go program again', async () => {
   const folder = project({
     ...common,
     'go.test.mjs': testOf(`go('./app')`),
-    'app/go.mod': 'module app\ngo 1.26\n',
+    'app/go.mod': 'module app\ngo 1.27\n',
     'app/main.go': 'package main\nimport "app/words"\nfunc main() { words.Print() }',
     'app/words/words.go': `package words
 import ("embed"; "fmt")
@@ -175,7 +175,7 @@ func Print() { entries, _ := data.ReadDir("data"); for _, each := range entries 
   expect(await after('app/words/data/wrong', '')).toBe('go failed');
   expect(await after('app/words/data/wrong', null)).toBe('go passed');
   expect(await after('app/go.mod', 'a syntax error')).toBe('go failed');
-  expect(await after('app/go.mod', 'module app\ngo 1.26\n')).toBe('go passed');
+  expect(await after('app/go.mod', 'module app\ngo 1.27\n')).toBe('go passed');
   expect(await after('app/words/new.go', 'package words\nfunc init() { println("wrong") }')).toBe(
     'go failed',
   );

@@ -1,6 +1,6 @@
 module example.com/compatibility
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/cockroachdb/pebble v1.1.5

@@ -28,10 +28,10 @@ const invariants = ['always', 'odd details', 'numeric', 'boolean', 'unreachable'
 /** Writes the program's module. Returns a function that gives the machines of an experiment. */
 function createProgram(version = 'v0.7.2-default-no-op', isVendored = false) {
   const folder = folderWith({
-    'go.mod': `module example.com/app\ngo 1.26\nrequire ${sdkModule} ${version}
+    'go.mod': `module example.com/app\ngo 1.27\nrequire ${sdkModule} ${version}
       require example.com/library v1.0.0\nreplace example.com/library => ./library\n`,
     'main.go': source,
-    'library/go.mod': 'module example.com/library\ngo 1.26\n',
+    'library/go.mod': 'module example.com/library\ngo 1.27\n',
     'library/library.go': library,
   });
   runGo(['get', '.'], folder);

@@ -15,7 +15,7 @@ import { project } from '../node/project.ts';
 import { folderWith, hasGo, simulated } from './support.ts';
 import { undecidedIn } from '../../run/support.ts';
 
-const goMod = 'module example.com/app\ngo 1.26\n';
+const goMod = 'module example.com/app\ngo 1.27\n';
 
 describe.runIf(hasGo)('a program that does not build', () => {
   it.each([
@@ -27,6 +27,19 @@ describe.runIf(hasGo)('a program that does not build', () => {
     const folder = folderWith({ 'go.mod': goMod, 'main.go': source });
     expect(() => buildGo(folder)).toThrow(message);
   });
+});
+
+it.runIf(hasGo)('a module with older `go` and `toolchain` lines builds, in its language version', () => {
+  // Before Go 1.22, the iterations of a loop share its variable.
+  const folder = folderWith({
+    'go.mod': 'module example.com/app\ngo 1.21\ntoolchain go1.21.3\n',
+    'main.go': `package main
+      import "fmt"
+      func main() { var all []*int; for i := 0; i < 2; i++ { all = append(all, &i) }; fmt.Println("first", *all[0]) }`,
+  });
+  vi.stubEnv('GOTOOLCHAIN', 'auto');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(simulated({ machines: { app: go(folder) } }).state.logs()).toMatchObject([{ text: 'first 2' }]);
 });
 
 describe.runIf(hasGo)('a build error', () => {
@@ -138,7 +151,7 @@ describe.runIf(hasGo)('the files of a package', () => {
 
 it.runIf(hasGo)('a module that is named like a standard package has its own lines', () => {
   const folder = folderWith({
-    'go.mod': 'module database\ngo 1.26\n',
+    'go.mod': 'module database\ngo 1.27\n',
     'main.go': 'package main\nfunc main() { panic("here") }',
   });
   const [violation] = simulated({ machines: { app: go(folder) } }).violations;
@@ -146,9 +159,9 @@ it.runIf(hasGo)('a module that is named like a standard package has its own line
 });
 
 const workspace = {
-  'go.work': 'go 1.26\nuse ./server\n',
+  'go.work': 'go 1.27\nuse ./server\n',
   'server/go.mod': `module example.com/server
-    go 1.26
+    go 1.27
     require (
       example.com/names v0.0.0
       go.etcd.io/bbolt v1.4.3
@@ -167,7 +180,7 @@ const workspace = {
         return tx.Bucket([]byte("b")).ForEach(func(k, v []byte) error { fmt.Println(string(k), len(v)); return nil })
       })
     }`,
-  'names/go.mod': 'module example.com/names\ngo 1.26\n',
+  'names/go.mod': 'module example.com/names\ngo 1.27\n',
   'names/names.go': 'package names\nconst Key = "first"\n',
 };
 
@@ -185,13 +198,13 @@ function contentsOf(folder: string): string[] {
 
 it.runIf(hasGo)('a program is built again if its go.work changes', () => {
   const folder = folderWith({
-    'go.work': 'go 1.26\nuse .\n',
-    'go.mod': 'module example.com/app\ngo 1.26\n',
+    'go.work': 'go 1.27\nuse .\n',
+    'go.mod': 'module example.com/app\ngo 1.27\n',
     'main.go': 'package main\nfunc main() { defer func() { println(recover() == nil) }(); panic(nil) }',
   });
   const logged = (): unknown => simulated({ machines: { app: go(folder) } }).state.logs()[0]?.text;
   expect(logged()).toBe('false');
-  writeFileSync(join(folder, 'go.work'), 'go 1.26\ngodebug panicnil=1\nuse .\n');
+  writeFileSync(join(folder, 'go.work'), 'go 1.27\ngodebug panicnil=1\nuse .\n');
   expect(logged()).toBe('true');
 });
 

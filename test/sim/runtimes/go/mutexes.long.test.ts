@@ -35,7 +35,7 @@ const placeOf = (comment: string): string =>
   `example.com/locks/main.go:${source.split('\n').findIndex((line) => line.endsWith(`// ${comment}`)) + 1}`;
 
 it.runIf(hasGo)('names the Lock that returned last, but neither a reader nor an idle listener', () => {
-  const folder = folderWith({ 'go.mod': 'module example.com/locks\ngo 1.26\n', 'main.go': source });
+  const folder = folderWith({ 'go.mod': 'module example.com/locks\ngo 1.27\n', 'main.go': source });
   const notes = ['queued', 'writer', 'reader', 'shared'].map((name) => {
     const scenario = scenarioOf({
       machines: { app: go(folder, { args: [name] }) },

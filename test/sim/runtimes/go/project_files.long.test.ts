@@ -6,7 +6,7 @@ import { go } from '../../../../sim/runtimes/go/go.ts';
 import { folderWith, hasGo, outputOf, simulated } from './support.ts';
 
 const module = {
-  'go.mod': 'module example.com/app\ngo 1.26\n',
+  'go.mod': 'module example.com/app\ngo 1.27\n',
   'config.yaml': 'hello',
   'unread.txt': '',
   'migrations/1.sql': '',

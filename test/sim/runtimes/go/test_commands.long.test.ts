@@ -8,7 +8,7 @@ import { folderWith, hasGo } from './support.ts';
 const source = (name: string, body: string): string => `package ${name}\nimport ("fmt"; "testing")\n${body}`;
 const project = (): string =>
   folderWith({
-    'go.mod': 'module example.com/a\ngo 1.26\n',
+    'go.mod': 'module example.com/a\ngo 1.27\n',
     'mixed/a_test.go': source(
       'mixed',
       `func TestA(t *testing.T) { t.Log("quiet"); fmt.Println("printed") }
@@ -70,7 +70,7 @@ describe.runIf(hasGo)('a Go package', () => {
 
   it('passes a test in which a refused request is the point, and reports no service', () => {
     const cwd = folderWith({
-      'go.mod': 'module example.com/a\ngo 1.26\n',
+      'go.mod': 'module example.com/a\ngo 1.27\n',
       'a_test.go': `package a
         import ("net/http"; "net/http/httptest"; "testing")
         func TestRefused(t *testing.T) {
@@ -99,7 +99,7 @@ describe.runIf(hasGo)('a Go package', () => {
 
   it('passes the variables of --env, and repeats them before the flags of go test', () => {
     const cwd = folderWith({
-      'go.mod': 'module example.com/a\ngo 1.26\n',
+      'go.mod': 'module example.com/a\ngo 1.27\n',
       'a_test.go': `package a
         import ("os"; "testing")
         func TestA(t *testing.T) { t.Error("level", os.Getenv("LEVEL")) }`,
@@ -111,7 +111,7 @@ describe.runIf(hasGo)('a Go package', () => {
 
   it('groups the waiting lines of a hang', () => {
     const cwd = folderWith({
-      'go.mod': 'module example.com/a\ngo 1.26\n',
+      'go.mod': 'module example.com/a\ngo 1.27\n',
       'a_test.go': `package a
         import ("sync"; "testing")
         func work(mutex *sync.Mutex, jobs chan int) {
@@ -137,7 +137,7 @@ describe.runIf(hasGo)('a Go package', () => {
 
   it('names the stall that a failure needs, and the goroutine that it holds', () => {
     const cwd = folderWith({
-      'go.mod': 'module example.com/a\ngo 1.26\n',
+      'go.mod': 'module example.com/a\ngo 1.27\n',
       'a_test.go': `package a
         import ("testing"; "time")
         func TestLate(t *testing.T) {

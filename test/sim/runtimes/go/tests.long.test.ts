@@ -253,7 +253,7 @@ describe.runIf(hasGo)("a package's tests", () => {
 
   it('are built again after an edit, which changes the fingerprint', () => {
     const source = (body: string) => `package a_test\nimport "testing"\nfunc TestA(t *testing.T) { ${body} }`;
-    const folder = folderWith({ 'go.mod': 'module example.com/a\ngo 1.26\n', 'a_test.go': source('') });
+    const folder = folderWith({ 'go.mod': 'module example.com/a\ngo 1.27\n', 'a_test.go': source('') });
     const scenario = loader.loadObject({ workload: tests(folder) }, join(folder, 'suite.ts'));
     const runWith = (body: string): RunInfo => {
       writeFileSync(join(folder, 'a_test.go'), source(body));

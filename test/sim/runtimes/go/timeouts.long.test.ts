@@ -44,7 +44,7 @@ func main() {
 `;
 
 function timeoutsOf(...args: string[]): number[] {
-  const folder = folderWith({ 'go.mod': 'module example.com/app\ngo 1.26\n', 'main.go': source });
+  const folder = folderWith({ 'go.mod': 'module example.com/app\ngo 1.27\n', 'main.go': source });
   const run = openRun({ scenario: scenarioOf({ machines: { app: go(folder, { args }) } }), seed: '1' });
   run.close();
   return run.world.timeouts.allMs;

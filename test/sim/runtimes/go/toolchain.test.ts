@@ -20,9 +20,9 @@ describe('the toolchain', () => {
 
   it.skipIf(process.platform === 'win32')('must be a supported release', () => {
     const folder = folderWith({});
-    writeFileSync(join(folder, 'go'), '#!/bin/sh\necho go1.21.3\n', { mode: 0o755 });
+    writeFileSync(join(folder, 'go'), '#!/bin/sh\necho go1.26.8\n', { mode: 0o755 });
     vi.stubEnv('PATH', folder);
-    expect(() => buildGo(folder)).toThrow(/need Go 1\.\d+ or 1\.\d+, but `go` is go1\.21\.3.*GOTOOLCHAIN/);
+    expect(() => buildGo(folder)).toThrow(/need Go 1\.27, but `go` is go1\.26\.8.*GOTOOLCHAIN=go1\.27/);
   });
 
   it.skipIf(process.platform === 'win32')(
@@ -44,8 +44,8 @@ describe('the toolchain', () => {
   });
 
   it('must have the sources that the overlay edits', () => {
-    const toolchain = { version: 'go1.26.0', root: folderWith({}), moduleCache: '' };
-    expect(() => standardOverlay(toolchain)).toThrow(/cannot adapt the standard library of go1\.26\.0/);
+    const toolchain = { version: 'go1.27.0', root: folderWith({}), moduleCache: '' };
+    expect(() => standardOverlay(toolchain)).toThrow(/cannot adapt the standard library of go1\.27\.0/);
   });
 });
 

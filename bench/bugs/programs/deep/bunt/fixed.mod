@@ -1,6 +1,6 @@
 module example.com/bunt
 
-go 1.26
+go 1.27
 
 require github.com/tidwall/buntdb v1.2.3
 

@@ -1,6 +1,6 @@
 module example.com/log-cache
 
-go 1.26
+go 1.27
 
 require github.com/hashicorp/raft v1.3.0
 

@@ -1,6 +1,6 @@
 module example.com/rollback
 
-go 1.26
+go 1.27
 
 require go.etcd.io/bbolt v1.3.3
 

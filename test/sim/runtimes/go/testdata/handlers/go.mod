@@ -1,6 +1,6 @@
 module example.com/handlers
 
-go 1.26
+go 1.27
 
 require example.com/library v1.0.0
 

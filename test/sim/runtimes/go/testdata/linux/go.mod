@@ -1,5 +1,5 @@
 module example.com/linux
 
-go 1.26.0
+go 1.27.0
 
 require golang.org/x/sys v0.49.0

@@ -1,6 +1,6 @@
 module example.com/suites
 
-go 1.26
+go 1.27
 
 require (
 	github.com/lib/pq v1.12.3
