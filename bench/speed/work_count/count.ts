@@ -12,11 +12,11 @@
 //
 // No count sees the inside of WebAssembly, a built-in function that allocates nothing, or V8's compilers.
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import type { HeapProfiler } from 'node:inspector';
-import { SourceMap } from 'node:module';
+import { SourceMap, stripTypeScriptTypes } from 'node:module';
 import { tmpdir } from 'node:os';
-import { isAbsolute, join } from 'node:path';
+import { basename, dirname, isAbsolute, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 export interface Count {
@@ -58,8 +58,21 @@ const nodeOptions = [
   '--single-threaded-gc',
   '--expose-gc',
   '--sampling-heap-profiler-suppress-randomness',
-  `--import=${new URL('sample_heap.ts', import.meta.url).href}`,
 ];
+
+/**
+ * Copies a TypeScript module and the siblings that it imports to `folder` as JavaScript, and returns the
+ * copy's path. Otherwise Node's type stripper would run in the counted process, and add its own work.
+ */
+function withoutTypes(path: string, folder: string): string {
+  const code = stripTypeScriptTypes(readFileSync(path, 'utf8')).replaceAll(
+    /(?<= from '\.\/)\w+\.ts(?=')/g,
+    (name) => basename(withoutTypes(join(dirname(path), name), folder)),
+  );
+  const copy = join(folder, `${basename(path, '.ts')}.mjs`);
+  writeFileSync(copy, code);
+  return copy;
+}
 
 /**
  * Runs `node ARGS`, and returns its work. `bundle` is the directory of detcd's scripts and their source maps.
@@ -69,12 +82,18 @@ export function countWork(args: string[], bundle: string): Work {
   const out = mkdtempSync(join(tmpdir(), 'detcd-work-'));
   const read = (name: string) => JSON.parse(readFileSync(join(out, name), 'utf8'));
   try {
-    const { status, stdout, stderr } = spawnSync(process.execPath, [...nodeOptions, ...args], {
-      // A whole test runs under node:test, even if vitest has started this count.
-      env: { ...process.env, VITEST: undefined, NODE_OPTIONS: '', NODE_V8_COVERAGE: out },
-      maxBuffer: Infinity,
-      encoding: 'utf8',
-    });
+    const sampler = pathToFileURL(withoutTypes(join(import.meta.dirname, 'sample_heap.ts'), out));
+    const command = args.map((each) => (each.endsWith('.ts') ? withoutTypes(each, out) : each));
+    const { status, stdout, stderr } = spawnSync(
+      process.execPath,
+      [...nodeOptions, `--import=${sampler.href}`, ...command],
+      {
+        // A whole test runs under node:test, even if vitest has started this count.
+        env: { ...process.env, VITEST: undefined, NODE_OPTIONS: '', NODE_V8_COVERAGE: out },
+        maxBuffer: Infinity,
+        encoding: 'utf8',
+      },
+    );
     if (status !== 0) throw new Error(`node ${args.join(' ')} failed:\n${stderr}`);
     const sourceAt = sourceLookup(bundle);
     const { head, bufferBytes } = read('heap.json');

@@ -170,6 +170,7 @@ function calibrate() {
 }
 
 const options = parseOptions();
+process.chdir(root);
 if (options.help) print(usage);
 else if (options.calibrate) calibrate();
 else checkRecord();

@@ -1,7 +1,7 @@
 // The fixed runs whose work is recorded: at least one for each runtime. They are short, because counting makes a
 // process several times slower.
-import { join } from 'node:path';
-import { root } from '../../../tools/setup.ts';
+// Their paths are relative to the working directory, which must be the repository's root.
+import { resolve } from 'node:path';
 
 export type Detcd = typeof import('detcd');
 
@@ -14,8 +14,8 @@ interface FixedRun {
   needs?: 'go' | 'postgres';
 }
 
-const probe = join(root, 'test/sim/runtimes/go/testdata/probe');
-const subscription = join(root, 'bench/bugs/programs/classic/half-open/app.cjs');
+const probe = resolve('test/sim/runtimes/go/testdata/probe');
+const subscription = resolve('bench/bugs/programs/classic/half-open/app.cjs');
 
 /** A busy program with a slow timer. A long outage has to outlast that timer, within its budget of events. */
 const sendHeartbeats: Parameters<Detcd['callback']>[0] = (machine) => {
@@ -38,11 +38,11 @@ export const fixedRuns: Record<string, FixedRun> = {
     scenario: ({ etcd, node }) => ({
       machines: {
         etcd: etcd({ members: 3 }),
-        worker: node(join(root, 'bench/speed/verdict/billing/worker.mjs'), {
+        worker: node(resolve('bench/speed/verdict/billing/worker.mjs'), {
           count: 2,
           env: { ETCD: 'etcd:2379' },
         }),
-        journal: node(join(root, 'bench/bugs/programs/classic/two-appends/app.cjs'), { mayFail: true }),
+        journal: node(resolve('bench/bugs/programs/classic/two-appends/app.cjs'), { mayFail: true }),
       },
       recoveryMs: 1000,
     }),
@@ -64,8 +64,8 @@ export const fixedRuns: Record<string, FixedRun> = {
   posix: {
     scenario: ({ node, postgres }) => ({
       machines: {
-        db: postgres({ setup: join(root, 'examples/write-skew/schema.sql') }),
-        doctor: node(join(root, 'examples/write-skew/doctor.ts'), {
+        db: postgres({ setup: resolve('examples/write-skew/schema.sql') }),
+        doctor: node(resolve('examples/write-skew/doctor.ts'), {
           count: 2,
           env: { DATABASE_URL: 'postgres://postgres@db/postgres', ISOLATION: 'serializable' },
         }),

@@ -11,7 +11,7 @@ if (isMainThread) {
   threads.Worker = class extends threads.Worker {
     constructor(...[file, options]: ConstructorParameters<typeof threads.Worker>) {
       const env = typeof options?.env === 'object' ? options.env : process.env;
-      super(file, { ...options, env: { ...env, NODE_V8_COVERAGE: process.env.NODE_V8_COVERAGE } });
+      super(file, { ...options, env: { ...env, NODE_V8_COVERAGE: process.env['NODE_V8_COVERAGE'] } });
     }
   };
   syncBuiltinESMExports();
@@ -36,7 +36,7 @@ if (isMainThread) {
     session.post('HeapProfiler.stopSampling', (error, result) => {
       if (error !== null) throw error;
       writeFileSync(
-        `${process.env.NODE_V8_COVERAGE}/heap.json`,
+        `${process.env['NODE_V8_COVERAGE']}/heap.json`,
         JSON.stringify({ head: result.profile.head, bufferBytes }),
       );
     });
