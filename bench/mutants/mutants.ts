@@ -60,7 +60,7 @@ async function mutantsIn(file: string): Promise<SampledMutant[]> {
   const { Instrumenter } = await import('@stryker-mutator/instrumenter');
   const silent = { debug: () => undefined, info: () => undefined, isDebugEnabled: () => false };
   const content = sourceOf(file);
-  const options = { plugins: null, excludedMutations: [], ignorers: [] };
+  const options = { plugins: null, excludedMutations: [], ignorers: [], legacyDecorators: false };
   const { mutants } = await new Instrumenter(silent as never).instrument(
     [{ name: file, content, mutate: true }],
     options,

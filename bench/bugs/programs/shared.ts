@@ -60,7 +60,7 @@ export const failsCheck = ({ id }: Violation) => id === 'scenario/check';
 export const throws =
   (name: string): ((violation: Violation) => boolean) =>
   (violation) =>
-    violation.subject?.kind === 'uncaughtError' && violation.fields.name === name;
+    violation.subject?.kind === 'uncaughtError' && violation.fields['name'] === name;
 
 /**
  * An `eventually` property: a program logs `topic` 5 s or more after the faults were healed. The deadline is
@@ -93,4 +93,4 @@ export const isStuckAt =
   (topic: string): ((violation: Violation) => boolean) =>
   (violation) =>
     violation.subject?.kind === 'missedDeadline' &&
-    (violation.fields.reason as { message?: string } | undefined)?.message === describeLastLog(topic);
+    (violation.fields['reason'] as { message?: string } | undefined)?.message === describeLastLog(topic);

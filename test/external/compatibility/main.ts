@@ -30,7 +30,7 @@ function build({ directory, build: command, server }: App, version: string) {
   if (!existsSync(stamp)) {
     cpSync(join(here, 'apps', directory), cwd, { recursive: true });
     writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }');
-    const PATH = [join(here, 'node_modules/.bin'), dirname(process.execPath), process.env.PATH].join(
+    const PATH = [join(here, 'node_modules/.bin'), dirname(process.execPath), process.env['PATH']].join(
       delimiter,
     );
     const env = {
@@ -74,7 +74,7 @@ function scenarioOf({
     check(state) {
       const response: HttpResponse | undefined = state
         .logs('result')
-        .find(({ machine }) => machine === 'c1')?.response;
+        .find(({ machine }) => machine === 'c1')?.['response'];
       if (response === undefined) return 'the request got no response';
       if (response.status !== 200 || !response.body.includes('hello'))
         return `the response is ${response.status} ${response.body.slice(0, 200)}`;
@@ -102,7 +102,7 @@ const cases = Object.values(groups)
 if (cases.length === 0)
   fail(`no package matches "${pattern.source}": see test/external/compatibility/cases.ts.`);
 
-const updates = process.env.DETCD_UPDATE === '1';
+const updates = process.env['DETCD_UPDATE'] === '1';
 const commit = updates ? measuredCommit() : '';
 const resultsPath = join(here, 'results.json');
 const documentPath = join(root, 'docs/reference/compatibility.md');

@@ -56,7 +56,7 @@ const cases = Object.values(groups)
 if (cases.length === 0)
   fail(`no case matches "${pattern.source}": see test/external/go_compatibility/cases.ts.`);
 
-const updates = process.env.DETCD_UPDATE === '1';
+const updates = process.env['DETCD_UPDATE'] === '1';
 const commit = updates ? measuredCommit() : '';
 const resultsPath = join(here, 'results.json');
 const documentPath = join(root, 'docs/reference/go-compatibility.md');
