@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+import './require_node.mjs';
 import { existsSync } from 'node:fs';
 import module from 'node:module';
 import { fileURLToPath } from 'node:url';
@@ -19,9 +20,7 @@ Install it again with scripts allowed (no --ignore-scripts), or install the tarb
   );
   process.exit(2);
 }
-// Node 22.1 and later can cache compiled code between starts. The cache is next to the program, not in a
-// shared temporary directory, where another user could replace it.
-/** @type {{ name: string, enableCompileCache?: (directory: string) => void }} */
-const { enableCompileCache } = module;
-enableCompileCache?.(fileURLToPath(at('dist/compile_cache')));
+// The cache is next to the program, not in a shared temporary directory, where another user could replace it.
+// An older Node lacks this export, so a named import would fail before the check of the version.
+module.enableCompileCache(fileURLToPath(at('dist/compile_cache')));
 await import(at('dist/program/main.js').href);

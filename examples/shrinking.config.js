@@ -1,4 +1,4 @@
-// The configuration of the repository's `npm run test:examples`. It runs the examples as a user does. Then it
+// The configuration of the repository's `npm run suite -- examples`. It runs the examples as a user does. Then it
 // runs shrinking.ts in place of each test file that `finds` a bug, so that a file's name selects both.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

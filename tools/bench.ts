@@ -7,17 +7,18 @@ import { fail, root, run } from './setup.ts';
 const suite = { targets: ['bench'], entry: 'dist/speed/main.js', takesName: true };
 const withViewer = ['program', 'viewer'];
 
-/**
- * The benchmarks, by name:
- *
- *     purpose     its line in the usage text
- *     targets     the targets of build_targets.ts to build first
- *     entry       the script that receives the options
- *     takesName   whether that script also receives the benchmark's name, as its first argument
- *
- * @type {Record<string, { purpose: string, targets: string[], entry: string, takesName?: boolean }>}
- */
-const benchmarks = {
+interface Benchmark {
+  /** Its line in the usage text. */
+  purpose: string;
+  /** The targets of build_targets.ts to build first. */
+  targets: string[];
+  /** The script that receives the options. */
+  entry: string;
+  /** Whether that script also receives the benchmark's name, as its first argument. */
+  takesName?: boolean;
+}
+
+const benchmarks: Record<string, Benchmark> = {
   sim: { purpose: 'speed and memory of the simulator', ...suite },
   checkers: { purpose: 'speed of the history checkers, including elle', ...suite },
   elle: { purpose: 'speed of the transaction checker', ...suite },

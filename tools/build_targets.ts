@@ -10,35 +10,35 @@ import { basename, dirname, join, posix, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { writeSbom } from './sbom.ts';
 import { updateScenarioIndex } from './scenario_index.ts';
-import { fail, install, requireNode, root, run } from './setup.ts';
+import { fail, install, root, run } from './setup.ts';
 
 const simulator = ['core', 'sim', 'scenarios'];
 const programConfig = 'tools/program.vite.config.ts';
 const licensing = ['tools/license_texts.ts', 'tools/sbom.ts'];
 const program = {
-  sources: [...simulator, 'cli', programConfig, ...licensing],
+  sources: [...simulator, 'cli', programConfig, 'tools/library_guard.ts', ...licensing],
   outputs: ['dist/program', 'dist/bundled/program'],
 };
 const viewerConfig = 'viz/vite.config.ts';
 
-/**
- * @typedef {{ label: string, sources: string[], outputs: string[], build: () => unknown }} Recipe
- * @typedef {Partial<Record<keyof Recipe, undefined>>} NoRecipe
- * @typedef {(Recipe | NoRecipe) & { needs?: string[], replaces?: string }} Target
- */
+interface Recipe {
+  /** Names the target in the progress line. */
+  label: string;
+  /** The files and directories that it is built from. */
+  sources: string[];
+  /** The files and directories that it writes, which are removed first. */
+  outputs: string[];
+  build: () => unknown;
+}
 
-/**
- * The targets, by name:
- *
- *     label      names the target in the progress line
- *     needs      the targets to build first
- *     sources    the files and directories that it is built from
- *     outputs    the files and directories that it writes, which are removed first
- *     replaces   a target with the same outputs, for which this one can stand in
- *
- * @type {Record<string, Target>}
- */
-const targets = {
+type Target = (Recipe | Partial<Record<keyof Recipe, undefined>>) & {
+  /** The targets to build first. */
+  needs?: string[];
+  /** A target with the same outputs, for which this one can stand in. */
+  replaces?: string;
+};
+
+const targets: Record<string, Target> = {
   'quick-program': { ...program, label: 'detcd', build: () => bundle(programConfig, 'quick') },
   program: {
     ...program,
@@ -95,23 +95,13 @@ const targets = {
   },
 };
 
-/** @param {string} path */
-const at = (path) => join(root, path);
-/** @param {string} name */
-const stampOf = (name) => at(`dist/stamps/${name}`);
+const at = (path: string) => join(root, path);
+const stampOf = (name: string) => at(`dist/stamps/${name}`);
 
-/**
- * Installs the dependencies, and builds those of the named targets that are missing or stale.
- * @param {string[]} names
- */
-export const build = (...names) => buildTargets(names, { installs: true });
+/** Installs the dependencies, and builds those of the named targets that are missing or stale. */
+export const build = (...names: string[]) => buildTargets(names, { installs: true });
 
-/**
- * @param {string[]} names
- * @param {{ installs: boolean }} options
- */
-export async function buildTargets(names, { installs }) {
-  requireNode();
+export async function buildTargets(names: string[], { installs }: { installs: boolean }) {
   const unknown = names.find((name) => !Object.hasOwn(targets, name));
   if (unknown !== undefined)
     fail(`there is no build target "${unknown}". The targets are ${Object.keys(targets).join(', ')}.`);
@@ -120,7 +110,7 @@ export async function buildTargets(names, { installs }) {
   updateScenarioIndex();
   const fingerprints = removeStaleStamps();
   for (const name of new Set(names.flatMap(withNeeds))) {
-    const { label, outputs, replaces, build: buildTarget } = /** @type {Target} */ targets[name];
+    const { label, outputs, replaces, build: buildTarget } = targets[name] as Target;
     if (buildTarget === undefined || existsSync(stampOf(name))) continue;
     const done = announce(`building ${label} ...`);
     for (const each of [name, replaces ?? name]) rmSync(stampOf(each), { force: true });
@@ -132,14 +122,10 @@ export async function buildTargets(names, { installs }) {
   unlock();
 }
 
-/** @type {(name: string) => string[]} */
-const withNeeds = (name) => [...(targets[name]?.needs ?? []).flatMap(withNeeds), name];
+const withNeeds = (name: string): string[] => [...(targets[name]?.needs ?? []).flatMap(withNeeds), name];
 
-/**
- * Prints a progress line. On a terminal, the returned function erases it, so that only results remain.
- * @param {string} text
- */
-function announce(text) {
+/** Prints a progress line. On a terminal, the returned function erases it, so that only results remain. */
+function announce(text: string) {
   process.stderr.write(process.stderr.isTTY ? text : `${text}\n`);
   return () => process.stderr.isTTY && process.stderr.write('\r\u001b[2K');
 }
@@ -153,7 +139,7 @@ async function lock() {
       writeFileSync(path, String(process.pid), { flag: 'wx' });
       break;
     } catch (error) {
-      if (/** @type {NodeJS.ErrnoException} */ error.code !== 'EEXIST') throw error;
+      if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
     }
     const owner = ownerOf(path);
     if (owner === null) rmSync(path, { force: true });
@@ -169,11 +155,8 @@ async function lock() {
   return unlock;
 }
 
-/**
- * Returns the id of the process that holds the lock, or null if that process has ended.
- * @param {string} path
- */
-function ownerOf(path) {
+/** Returns the id of the process that holds the lock, or null if that process has ended. */
+function ownerOf(path: string) {
   try {
     const pid = Number(readFileSync(path, 'utf8'));
     // No build takes this long, and after a reboot another process may have the id.
@@ -183,15 +166,14 @@ function ownerOf(path) {
     // In a container, a new process often gets the id of a killed one.
     return pid !== process.pid && process.kill(pid, 0) ? pid : null;
   } catch (error) {
-    return /** @type {NodeJS.ErrnoException} */ error.code === 'ESRCH' ? null : 0;
+    return (error as NodeJS.ErrnoException).code === 'ESRCH' ? null : 0;
   }
 }
 
 /** Removes the stamps of the targets whose sources or outputs have changed. Returns each target's fingerprint. */
 function removeStaleStamps() {
   const listings = new Map();
-  /** @param {string} source */
-  const listingOf = (source) => {
+  const listingOf = (source: string) => {
     if (!listings.has(source)) {
       const lines = filesOf(source).map((path) => {
         const { size, mtimeMs } = statSync(at(path));
@@ -223,20 +205,15 @@ function removeStaleStamps() {
 /** The names in a source directory that no target reads. Editors keep their temporary files in dot files. */
 const notSources = /^(?:dist|node_modules|testdata|\..*|.*\.test\.ts)$/;
 
-/**
- * Returns the source files at or below a path, relative to the root.
- * @param {string} path
- * @returns {string[]}
- */
-function filesOf(path) {
+/** Returns the source files at or below a path, relative to the root. */
+function filesOf(path: string): string[] {
   if (!statSync(at(path)).isDirectory()) return [path];
   return readdirSync(at(path), { withFileTypes: true })
     .filter(({ name }) => !notSources.test(name))
     .flatMap((entry) => (entry.isDirectory() ? filesOf(`${path}/${entry.name}`) : `${path}/${entry.name}`));
 }
 
-/** @param {string} config */
-async function bundle(config, mode = 'production') {
+async function bundle(config: string, mode = 'production') {
   const vite = await import('vite');
   const { NODE_ENV } = process.env;
   // Vite builds for production unless this variable says otherwise, as it does under a test runner.
@@ -276,7 +253,7 @@ async function compileFleet() {
           version: 3,
           sources,
           names: [],
-          mappings: /** @type {{ mappings: string }} */ map.mappings,
+          mappings: (map as { mappings: string }).mappings,
         }),
       );
     }),
@@ -291,8 +268,9 @@ function copyTypes() {
   run(process.execPath, [at('node_modules/typescript/bin/tsc'), '-b', 'sim/api'], {
     stdio: ['ignore', 2, 2],
   });
-  /** @type {{ exports: Record<string, { types?: string }> }} */
-  const { exports } = JSON.parse(readFileSync(at('package.json'), 'utf8'));
+  const { exports }: { exports: Record<string, { types?: string }> } = JSON.parse(
+    readFileSync(at('package.json'), 'utf8'),
+  );
   const paths = new Set(
     Object.values(exports).flatMap(({ types }) => types?.replace('./dist/types/', '') ?? []),
   ).add('sim/api/nested_types.d.ts');

@@ -3,10 +3,12 @@
 import { allScenarios } from '../scenarios/catalogue.ts';
 import { runScenario } from '../sim/run/run.ts';
 
-/** @param {{ machines: object }} scenario */
-const short = ({ machines }) => ({ members: 3, clients: 3, durationMs: 'etcd' in machines ? 6000 : 15_000 });
-/** @type {Record<string, string[]>} */
-const digests = {};
+const short = ({ machines }: { machines: object }) => ({
+  members: 3,
+  clients: 3,
+  durationMs: 'etcd' in machines ? 6000 : 15_000,
+});
+const digests: Record<string, string[]> = {};
 for (const scenario of allScenarios) {
   digests[scenario.name] = ['1', '2', '3'].map(
     (seed) => runScenario({ scenario, seed, ...short(scenario) }).info.digest,

@@ -14,9 +14,8 @@ const blocks = readFileSync(join(root, 'docs/tutorials/test-your-service.md'), '
 );
 // Without its own configuration, vitest would use the repository's. It would also transform all of detcd,
 // which is not in node_modules here, and that slows down every run.
-/** @type {[name: string, text: string][]} */
-const files = [
-  ...[...blocks].map(([, text, name]) => /** @type {[string, string]} */ ([name, text])),
+const files: [name: string, text: string][] = [
+  ...[...blocks].map(([, text, name]) => [name, text] as [string, string]),
   [
     'vitest.config.js',
     `import { detcd } from 'detcd/vitest-plugin';

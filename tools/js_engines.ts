@@ -5,29 +5,19 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { fileURLToPath } from 'node:url';
 import { root } from './setup.ts';
 
-/** @typedef {{ name: string, package: string, version: string, binary: string }} Engine */
-/** @typedef {Record<string, readonly string[]>} Digests The digests of three seeds, by scenario name. */
+export type Engine = { name: string; package: string; version: string; binary: string };
+/** The digests of three seeds, by scenario name. */
+export type Digests = Record<string, readonly string[]>;
 
-const platform = process.platform === 'win32' ? 'win' : process.platform;
 const suffix = process.platform === 'win32' ? '.exe' : '';
 
-/** The major versions of Node to test, except the version that runs this script. */
-const nodeVersions = ['20', '22', '24', '26'].filter(
-  (version) => version !== process.versions.node.split('.')[0],
-);
-export const engines = [
-  ...nodeVersions.map((version) => ({
-    name: `Node.js ${version}`,
-    package: `node-${platform}-${process.arch}`,
-    version,
-    binary: `bin/node${suffix}`,
-  })),
+export const engines: Engine[] = [
   {
     name: 'Bun',
-    package: `@oven/bun-${process.platform === 'win32' ? 'windows' : platform}-${process.arch === 'arm64' ? 'aarch64' : process.arch}`,
+    package: `@oven/bun-${process.platform === 'win32' ? 'windows' : process.platform}-${process.arch === 'arm64' ? 'aarch64' : process.arch}`,
     version: '1',
     binary: `bin/bun${suffix}`,
   },
@@ -35,11 +25,8 @@ export const engines = [
 
 export const defaultFolder = join(tmpdir(), 'detcd-engines');
 
-/**
- * Returns the path of the engine's binary, and installs it if necessary. Returns null if that fails.
- * @param {Engine} engine
- */
-export function binaryOf(engine, folder = defaultFolder) {
+/** Returns the path of the engine's binary, and installs it if necessary. Returns null if that fails. */
+export function binaryOf(engine: Engine, folder = defaultFolder) {
   const own = join(folder, engine.name.replaceAll(/[^\w]/g, '-'));
   const binary = join(own, 'node_modules', ...engine.package.split('/'), engine.binary);
   if (!existsSync(binary)) {
@@ -60,37 +47,26 @@ export function binaryOf(engine, folder = defaultFolder) {
   return existsSync(binary) && spawnSync(binary, ['--version']).status === 0 ? binary : null;
 }
 
-/**
- * Runs corpus_digests.ts with this engine and returns the trace digests by scenario. Requires `npm run
- * build`.
- * @param {string} binary
- * @returns {Digests}
- */
-export function digestsWith(binary) {
+/** Runs corpus_digests.ts with this engine and returns the trace digests by scenario. */
+export function digestsWith(binary: string): Digests {
   const script = fileURLToPath(new URL('corpus_digests.ts', import.meta.url));
   const { status, stdout, stderr } = spawnSync(binary, [script], { cwd: root, encoding: 'utf8' });
   if (status !== 0) throw new Error(`${binary} exited with ${status}: ${stderr.slice(-2000)}`);
   return JSON.parse(stdout);
 }
 
-/**
- * Returns the scenarios whose digests differ from the stored (`pinned`) ones, with both values.
- * @param {Digests} found
- * @param {Digests} pinned
- */
-export function differences(found, pinned) {
+/** Returns the scenarios whose digests differ from the stored (`pinned`) ones, with both values. */
+export function differences(found: Digests, pinned: Digests) {
   return Object.entries(pinned)
     .filter(([name, digests]) => JSON.stringify(found[name]) !== JSON.stringify(digests))
     .map(([name, digests]) => ({ scenario: name, found: found[name] ?? [], pinned: digests }));
 }
 
-/** @returns {Digests} */
-export function pinnedDigests() {
+export function pinnedDigests(): Digests {
   return JSON.parse(readFileSync(join(root, 'test/sim/services/etcd/testdata/digests.json'), 'utf8'));
 }
 
-/** @param {string} [folder] */
-function main(folder) {
+function main(folder?: string) {
   let differ = false;
   for (const engine of engines) {
     const binary = binaryOf(engine, folder);
@@ -113,4 +89,4 @@ function main(folder) {
   process.exitCode = differ ? 1 : 0;
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) main(process.argv[2]);
+if (import.meta.main) main(process.argv[2]);

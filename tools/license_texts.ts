@@ -1,14 +1,11 @@
 // Vite's list of bundled licences has no text for a package without a licence file. This Vite plugin adds it.
 import { readFileSync } from 'node:fs';
+import type { Plugin } from 'vite';
 
-/**
- * The file that has the licence in its first comment, for each such package.
- * @type {Record<string, string>}
- */
-const licensedFiles = { omggif: 'omggif.js', seedrandom: 'seedrandom.js' };
+/** The file that has the licence in its first comment, for each such package. */
+const licensedFiles: Record<string, string> = { omggif: 'omggif.js', seedrandom: 'seedrandom.js' };
 
-/** @param {string} name */
-function licenseOf(name) {
+function licenseOf(name: string) {
   const file = licensedFiles[name];
   const source = file && readFileSync(new URL(`../node_modules/${name}/${file}`, import.meta.url), 'utf8');
   const text = source?.replaceAll(/^\/\/ ?/gm, '').match(/^(?:Copyright|\(c\)) [^]*?IN THE SOFTWARE\./m)?.[0];
@@ -17,8 +14,7 @@ function licenseOf(name) {
   return text;
 }
 
-/** @type {import('vite').Plugin} */
-export const licenseTexts = {
+export const licenseTexts: Plugin = {
   name: 'license-texts',
   generateBundle: {
     order: 'post',

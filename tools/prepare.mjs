@@ -8,6 +8,7 @@ const root = realpathSync(process.cwd());
 const project = process.env.npm_config_local_prefix;
 const isForThisClone = project !== undefined && (realpathSync(project) + sep).startsWith(root + sep);
 if (!isForThisClone && !existsSync(join(root, 'dist/program'))) {
+  await import('../cli/require_node.mjs');
   const { buildTargets } = await import('./build_targets.ts');
   await buildTargets(['package'], { installs: !existsSync(join(root, 'node_modules')) });
 }

@@ -6,15 +6,32 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { decode, encode } from '@jridgewell/sourcemap-codec';
-import { build, defineConfig, minifySync } from 'vite';
+import {
+  build,
+  defineConfig,
+  minifySync,
+  type Plugin,
+  type PluginOption,
+  type Rolldown,
+  type UserConfig,
+} from 'vite';
 import { licenseTexts } from './license_texts.ts';
 import { recordPackages } from './sbom.ts';
 
-/** @import { Plugin, PluginOption, Rolldown, UserConfig } from 'vite' */
-
 const root = fileURLToPath(new URL('..', import.meta.url));
-/** @param {string} path */
-const at = (path) => `${root}${path}`;
+const at = (path: string) => `${root}${path}`;
+
+/** The package's exports that Node loads. Each imports library_guard.ts first. */
+const libraries = {
+  etcd: at('scenarios/api.ts'),
+  lab: at('scenarios/lab/api.ts'),
+  extend: at('sim/api/extend.ts'),
+  checkers: at('sim/api/checkers.ts'),
+  vitest: at('sim/api/vitest.ts'),
+  vitest_plugin: at('sim/api/vitest_plugin.ts'),
+  library: at('sim/api/library.ts'),
+  internal: at('cli/internal.ts'),
+};
 
 const program = {
   main: at('cli/main.ts'),
@@ -25,23 +42,16 @@ const program = {
   lab_sandbox: at('cli/lab/sandbox_main.ts'),
   bundler: at('sim/runtimes/node/bundler_main.ts'),
   hash_thread: at('core/serve/security/hash_thread.ts'),
-  etcd: at('scenarios/api.ts'),
-  lab: at('scenarios/lab/api.ts'),
   browser: at('sim/api/browser.ts'),
-  extend: at('sim/api/extend.ts'),
-  checkers: at('sim/api/checkers.ts'),
-  vitest: at('sim/api/vitest.ts'),
-  vitest_plugin: at('sim/api/vitest_plugin.ts'),
-  library: at('sim/api/library.ts'),
-  internal: at('cli/internal.ts'),
+  library_guard: at('tools/library_guard.ts'),
+  ...libraries,
 };
 
 /**
  * A plugin that embeds the scenario list in the bundle as plain data. `detcd list` loads that in a tenth of
  * the time that loading the scenarios would take.
- * @type {Plugin}
  */
-const listedScenarios = {
+const listedScenarios: Plugin = {
   name: 'listed-scenarios',
   async load(id) {
     if (!id.endsWith('/cli/shared/listed_scenarios.ts')) return null;
@@ -82,7 +92,6 @@ const bundled = [
   /^@protobufjs\//,
   'lodash.camelcase',
   'long',
-  'hpack',
   // These packages generate the certificates of `serve --auto-tls`.
   'selfsigned',
   /^@peculiar\//,
@@ -97,30 +106,8 @@ const bundled = [
   'tsyringe',
 ];
 
-/**
- * hpack calls `new Buffer()`. Node warns about that in any file outside node_modules, such as a clone's
- * bundle.
- * @type {Plugin}
- */
-const hpackBuffers = {
-  name: 'hpack-buffers',
-  transform: {
-    filter: { id: /node_modules[\\/]hpack[\\/]/, code: 'new Buffer(' },
-    handler: (code) => ({
-      code: `${code.replaceAll('new Buffer(', 'toBuffer(')}
-function toBuffer(value, encoding) {
-  return typeof value === 'number' ? Buffer.alloc(value) : Buffer.from(value, encoding);
-}`,
-      map: null,
-    }),
-  },
-};
-
-/**
- * zod exports its messages in 50 languages, and detcd uses only the default.
- * @type {Plugin}
- */
-const zodWithoutLocales = {
+/** zod exports its messages in 50 languages, and detcd uses only the default. */
+const zodWithoutLocales: Plugin = {
   name: 'zod-without-locales',
   load: {
     filter: { id: /node_modules[\\/]zod[\\/]v4[\\/]locales[\\/]index\.js$/ },
@@ -131,9 +118,8 @@ const zodWithoutLocales = {
 /**
  * The bundled CommonJS packages `require` Node's modules through rolldown's runtime chunk. Browsers load that
  * chunk too (`detcd/checkers`), so it must not import `node:module` statically.
- * @type {Plugin}
  */
-const requireOnlyInNode = {
+const requireOnlyInNode: Plugin = {
   name: 'require-only-in-node',
   renderChunk: (code, { name }) =>
     name === 'rolldown-runtime'
@@ -160,8 +146,7 @@ const assets = {
   'sqlite3.LICENSE.md': '@sqlite.org/sqlite-wasm/dist/LICENSE.md',
 };
 
-/** @type {Plugin} */
-const copiedAssets = {
+const copiedAssets: Plugin = {
   name: 'copied-assets',
   generateBundle() {
     for (const [fileName, path] of Object.entries(assets))
@@ -177,14 +162,13 @@ const copiedAssets = {
 /**
  * A stack trace needs only files and lines, so the maps lose their columns and names. The sources are emptied and not
  * omitted, because vitest warns about each map whose sources it cannot find if a project links to detcd.
- * @type {Plugin}
  */
-const compactMaps = {
+const compactMaps: Plugin = {
   name: 'compact-maps',
   generateBundle(_, bundle) {
-    for (const file of /** @type {{ source: string }[]} */ Object.values(bundle).filter(({ fileName }) =>
-      fileName.endsWith('.map'),
-    )) {
+    for (const file of Object.values(bundle).filter(({ fileName }) => fileName.endsWith('.map')) as {
+      source: string;
+    }[]) {
       const map = JSON.parse(file.source);
       // A segment is [column, source, line in the source, column in the source, name].
       const lines = decode(map.mappings).map((segments) =>
@@ -193,7 +177,7 @@ const compactMaps = {
             ([, source, line], index) =>
               source !== segments[index - 1]?.[1] || line !== segments[index - 1]?.[2],
           )
-          .map((segment) => /** @type {typeof segment} */ segment.slice(0, 4)),
+          .map((segment) => segment.slice(0, 4) as typeof segment),
       );
       file.source = JSON.stringify({
         ...map,
@@ -208,9 +192,8 @@ const compactMaps = {
 /**
  * Compacts the chunks that hold almost only libraries, and deletes their maps, which saves 2 MB. Their
  * functions and classes keep their names for stack traces.
- * @type {Plugin}
  */
-const compactLibraries = {
+const compactLibraries: Plugin = {
   name: 'compact-libraries',
   generateBundle(_, bundle) {
     for (const chunk of Object.values(bundle)) {
@@ -225,24 +208,29 @@ const compactLibraries = {
   },
 };
 
-/**
- * Returns the configuration for one bundle. `input` maps the names of its files to their entry points, and
- * `chunks` is the directory for the code that they share.
- * @param {object} options
- * @param {Record<string, string>} options.input
- * @param {string} [options.outDir]
- * @param {string} [options.chunks]
- * @param {Rolldown.CodeSplittingGroup[]} options.groups
- * @param {PluginOption[]} [options.plugins]
- * @param {string} options.mode
- * @returns {UserConfig}
- */
-function configOf({ input, outDir = 'dist/program', chunks = 'parts', groups, plugins = [], mode }) {
+interface BundleOptions {
+  /** The entry points, by the names of their files in the bundle. */
+  input: Record<string, string>;
+  outDir?: string;
+  /** The directory for the code that the entry points share. */
+  chunks?: string;
+  groups: Rolldown.CodeSplittingGroup[];
+  plugins?: PluginOption[];
+  mode: string;
+}
+
+function configOf({
+  input,
+  outDir = 'dist/program',
+  chunks = 'parts',
+  groups,
+  plugins = [],
+  mode,
+}: BundleOptions): UserConfig {
   return {
     root,
     publicDir: false,
     plugins: [
-      hpackBuffers,
       zodWithoutLocales,
       requireOnlyInNode,
       compactMaps,
@@ -257,7 +245,8 @@ function configOf({ input, outDir = 'dist/program', chunks = 'parts', groups, pl
       outDir: at(outDir),
       // Two bundles share the directory. tools/build_targets.ts empties it.
       emptyOutDir: false,
-      target: 'node26',
+      // Node parses every module before it runs the first. With `using`, an older one would not reach the guard.
+      target: 'es2025',
       minify: false,
       sourcemap: mode !== 'quick',
       license: mode !== 'quick' && input === program && { fileName: 'LICENSES.md' },
@@ -269,6 +258,7 @@ function configOf({ input, outDir = 'dist/program', chunks = 'parts', groups, pl
         checks: { pluginTimings: false },
         output: {
           entryFileNames: '[name].js',
+          banner: ({ isEntry, name }) => (isEntry && name in libraries ? 'import "./library_guard.js";' : ''),
           chunkFileNames: `${chunks}/[name].js`,
           // V8 would scan the comments at every start.
           comments: { legal: true, annotation: false, jsdoc: false },
@@ -307,9 +297,8 @@ const groups = [
 /**
  * The thread that runs Node programs gets a bundle of its own. It needs a small part of the simulator, and
  * would spend half of its startup on loading the rest.
- * @type {(mode: string) => Plugin}
  */
-const programThread = (mode) => ({
+const programThread = (mode: string): Plugin => ({
   name: 'program-thread',
   async closeBundle() {
     const input = { program_thread: at('sim/api/program_thread.ts') };
@@ -321,9 +310,8 @@ const programThread = (mode) => ({
 /**
  * Large libraries that few runs need get CommonJS bundles, which sim/workloads/http/libraries.ts and
  * sim/host/parsers.ts load synchronously and only on demand.
- * @type {Plugin}
  */
-const librariesOnDemand = {
+const librariesOnDemand: Plugin = {
   name: 'libraries-on-demand',
   async closeBundle() {
     await build({

@@ -2,9 +2,10 @@
 // bundles nor the sources of an engine, so an audit needs these lists. They have no date, to be reproducible.
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Plugin } from 'vite';
 import { root } from './setup.ts';
 
-/** @typedef {{ name: string, version: string, license?: string }} Manifest */
+export type Manifest = { name: string; version: string; license?: string };
 
 /** Holds a file for each build target, with the directory of a bundled package on each line. */
 const lists = join(root, 'dist/bundled');
@@ -12,10 +13,8 @@ const lists = join(root, 'dist/bundled');
 /**
  * Returns a Vite plugin that adds the packages in a bundle to its target's list. Vite's own list of licences
  * leaves out web workers and copied files.
- * @param {string} target
- * @returns {import('vite').Plugin}
  */
-export function recordPackages(target) {
+export function recordPackages(target: string): Plugin {
   return {
     name: 'record-packages',
     generateBundle(_, bundle) {
@@ -30,13 +29,10 @@ export function recordPackages(target) {
   };
 }
 
-/**
- * Writes detcd's SBOM, with the packages that these targets have recorded.
- * @param {string[]} targets
- */
-export function writeSbom(targets) {
-  /** @type {(directory: string) => Manifest} */
-  const manifestIn = (directory) => JSON.parse(readFileSync(join(root, directory, 'package.json'), 'utf8'));
+/** Writes detcd's SBOM, with the packages that these targets have recorded. */
+export function writeSbom(targets: string[]) {
+  const manifestIn = (directory: string): Manifest =>
+    JSON.parse(readFileSync(join(root, directory, 'package.json'), 'utf8'));
   const components = targets
     .flatMap((target) => readFileSync(join(lists, target), 'utf8').match(/.+/g) ?? [])
     .map((directory) => npmComponent(manifestIn(directory)))
@@ -45,12 +41,11 @@ export function writeSbom(targets) {
   writeFileSync(join(root, 'dist/sbom.cdx.json'), sbomOf(manifestIn('.'), components));
 }
 
-/**
- * Returns the SBOM of an engine's package.
- * @param {Manifest} manifest
- * @param {readonly { title: string, version: string, url: string, sha256?: string }[]} sources
- */
-export function engineSbom(manifest, sources) {
+/** Returns the SBOM of an engine's package. */
+export function engineSbom(
+  manifest: Manifest,
+  sources: readonly { title: string; version: string; url: string; sha256?: string }[],
+) {
   return sbomOf(
     manifest,
     sources.map(({ title, version, url, sha256 }) => ({
@@ -64,14 +59,12 @@ export function engineSbom(manifest, sources) {
   );
 }
 
-/** @param {Manifest} manifest */
-function npmComponent({ name, version, license }) {
+function npmComponent({ name, version, license }: Manifest) {
   const purl = `pkg:npm/${name.replace('@', '%40')}@${version}`;
   return { type: 'library', name, version, purl, licenses: license && [{ expression: license }] };
 }
 
-/** @type {(manifest: Manifest, components: object[]) => string} */
-function sbomOf({ name, version }, components) {
+function sbomOf({ name, version }: Manifest, components: object[]): string {
   const metadata = { component: npmComponent({ name, version }) };
   return `${JSON.stringify({ bomFormat: 'CycloneDX', specVersion: '1.5', version: 1, metadata, components }, null, 2)}\n`;
 }

@@ -25,10 +25,9 @@ function findScenarios() {
  */
 export function renderScenarioIndex() {
   const found = findScenarios();
-  /** @type {string[]} */
-  const listed = readFileSync(index, 'utf8').split('= [')[1]?.match(/\w+/g) ?? [];
-  /** @param {{ name: string }} scenario */
-  const place = ({ name }) => (listed.includes(name) ? listed.indexOf(name) : listed.length);
+  const listed: string[] = readFileSync(index, 'utf8').split('= [')[1]?.match(/\w+/g) ?? [];
+  const place = ({ name }: { name: string }) =>
+    listed.includes(name) ? listed.indexOf(name) : listed.length;
   const inOrder = found.toSorted((a, b) => place(a) - place(b));
   return [
     "import { type EtcdScenario, withEtcdOptions } from '../../sim/services/etcd/service.ts';",

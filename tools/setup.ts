@@ -1,6 +1,7 @@
 // Helpers that the repository's scripts share: they check Node's version, run commands and install
 // dependencies. This module imports no package, because it runs before any is installed.
-import { spawnSync } from 'node:child_process';
+import '../cli/require_node.mjs';
+import { spawnSync, type SpawnSyncOptions, type StdioOptions } from 'node:child_process';
 import { existsSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
@@ -12,41 +13,25 @@ export const root = dirname(dirname(fileURLToPath(import.meta.url)));
 export const cacheDirectory =
   process.env.DETCD_CACHE_DIR || join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'detcd');
 
-/** The build needs `require` of ES modules, which Node 21 and early versions of 22 lack. */
-export function requireNode() {
-  const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-  if (major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19)) return;
-  fail(`detcd needs Node.js 20 (from 20.19), or 22.12 or later; this is ${process.versions.node}.`);
-}
-
-/**
- * @param {string} message
- * @returns {never}
- */
-export function fail(message) {
+export function fail(message: string): never {
   process.stderr.write(`${message}\n`);
   process.exit(2);
 }
 
-/**
- * Runs a command with inherited output. Exits with the command's code unless it is one of `okCodes`.
- * @param {string} command
- * @param {string[]} args
- * @param {import('node:child_process').SpawnSyncOptions & { okCodes?: (number | null)[] }} [options]
- */
-export function run(command, args, { okCodes = [0], ...options } = {}) {
+/** Runs a command with inherited output. Exits with the command's code unless it is one of `okCodes`. */
+export function run(
+  command: string,
+  args: string[],
+  { okCodes = [0], ...options }: SpawnSyncOptions & { okCodes?: (number | null)[] } = {},
+) {
   const result = spawnSync(command, args, { cwd: root, stdio: 'inherit', ...options });
   if (result.error) fail(`could not run ${command}: ${result.error.message}`);
   if (!okCodes.includes(result.status)) process.exit(result.status ?? 1);
 }
 
-/**
- * @param {string[]} args
- * @param {string} cwd
- */
-function npm(args, cwd) {
-  /** @type {import('node:child_process').StdioOptions} The caller's stdout may be JSON. */
-  const stdio = ['inherit', 2, 2];
+function npm(args: string[], cwd: string) {
+  /** The caller's stdout may be JSON. */
+  const stdio: StdioOptions = ['inherit', 2, 2];
   // npm sets npm_execpath for the scripts it runs; without it, npm is looked up on the PATH.
   const script = process.env.npm_execpath;
   if (script?.endsWith('npm-cli.js')) run(process.execPath, [script, ...args], { cwd, stdio });
@@ -75,7 +60,6 @@ export function install(folder = root) {
   );
 }
 
-/** @param {string} name */
-export const bin = (name) =>
+export const bin = (name: string) =>
   join(root, 'node_modules', '.bin', process.platform === 'win32' ? `${name}.cmd` : name);
 export const shell = process.platform === 'win32';

@@ -1,4 +1,4 @@
-// `npm run test:examples [-- OPTIONS]`: builds detcd, installs the dependencies of the examples and runs
+// `npm run suite -- examples [-- OPTIONS]`: builds detcd, installs the dependencies of the examples and runs
 // their tests.
 import { join } from 'node:path';
 import { build } from './build_targets.ts';

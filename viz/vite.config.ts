@@ -118,7 +118,7 @@ function catalogueModule(language: string): string {
  * page's elements exist.
  */
 function inlineScript(html: string, fileName: string, code: string): string {
-  const tag = new RegExp(`\\s*<script[^>]*src="\\./${escaped(fileName)}"[^>]*></script>`);
+  const tag = new RegExp(`\\s*<script[^>]*src="\\./${RegExp.escape(fileName)}"[^>]*></script>`);
   if (!tag.test(html)) throw new Error(`standalone page: no script tag for ${fileName} in ${page}`);
   // Only these two sequences are special to HTML inside a script element. In JavaScript they occur only in
   // strings and regular expressions, where the backslash changes nothing.
@@ -127,13 +127,9 @@ function inlineScript(html: string, fileName: string, code: string): string {
 }
 
 function inlineStyle(html: string, fileName: string, css: string): string {
-  const tag = new RegExp(`<link[^>]*href="\\./${escaped(fileName)}"[^>]*>`);
+  const tag = new RegExp(`<link[^>]*href="\\./${RegExp.escape(fileName)}"[^>]*>`);
   if (!tag.test(html)) throw new Error(`standalone page: no link tag for ${fileName} in ${page}`);
   return html.replace(tag, () => `<style>${css.replaceAll('</', '<\\/')}</style>`);
-}
-
-function escaped(text: string): string {
-  return text.replaceAll(/[.*+?^${}()|[\]\\]/g, '\\$&');
 }
 
 function check(html: string): void {

@@ -20,7 +20,7 @@ jobs:
     outputs:
       suites: ${{ steps.list.outputs.suites }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - id: list
         run: echo "suites=$(node tools/suites/main.ts --no-cache --json)" >>"$GITHUB_OUTPUT"
@@ -38,12 +38,12 @@ jobs:
       image: node:26-bookworm
       options: --init --shm-size=2g
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: ./.github/actions/conformance
         with:
           url: ${{ vars.DETCD_CONFORMANCE_URL }}
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
           go-version: '1.27'
           cache: false
@@ -63,57 +63,36 @@ jobs:
           DETCD_REQUIRE_ORACLES: 1
           DETCD_TEST_SEED: ${{ inputs.seed || github.run_number }}
       - if: matrix.name == 'release'
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: packages
           path: runs/release.tar
           if-no-files-found: error
           overwrite: true
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: runs-${{ matrix.name }}
           path: ${{ job.status == 'success' && 'runs/test-full' || 'runs' }}
           if-no-files-found: ignore
           overwrite: true
-  # The oldest and the newest Go that detcd supports. The overlay edits their sources, so a patch release can break it.
+  # The latest patch of Go. The overlay edits its sources, so a patch release can break it.
   go-releases:
-    strategy:
-      fail-fast: false
-      matrix:
-        go: ['1.26.0', '1.27.x']
     timeout-minutes: 90
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
-          go-version: ${{ matrix.go }}
+          go-version: '1.27'
           check-latest: true
           cache: false
       - run: npm run test:long -- test/sim/runtimes/go test/sim/services/etcd/upstream/etcd.long.test.ts
         env:
           DETCD_REQUIRE_ORACLES: 1
-  older-node:
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24]
-    timeout-minutes: 40
-    runs-on: ubuntu-latest
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
-        with:
-          node-version: ${{ matrix.node }}
-          check-latest: true
-      - run: npm test
-      - run: npm run test:slow
-      # The oldest supported and the newest release of each test runner.
-      - run: npm run test:long -- test/sim/testing/runner_versions.long.test.ts
   soak:
     needs: prepare
     timeout-minutes: 120
@@ -122,26 +101,26 @@ jobs:
       image: node:26-bookworm
       options: --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: ./.github/actions/engines
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         with:
           path: |
             runs/soak/ledger.jsonl
             runs/fuzz
           key: soak-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: soak-
-      - run: npm run soak -- --time 90m
+      - run: npm run suite -- soak --time 90m
       - if: always()
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v6
         with:
           path: |
             runs/soak/ledger.jsonl
             runs/fuzz
           key: soak-${{ github.run_id }}-${{ github.run_attempt }}
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: runs-soak
           path: runs

@@ -161,7 +161,7 @@ export const measurements: Record<string, Measurement> = {
     view: mutantTotals,
   },
   soak: {
-    command: 'npm run soak -- --time 30m',
+    command: 'npm run suite -- soak --time 30m',
     lines: [/^(?:PASSED|FAILED|INCONCLUSIVE|\S+ +[\d,]+ runs? from seed) .*/gm],
     showsFailures: true,
   },
@@ -173,7 +173,7 @@ export const measurements: Record<string, Measurement> = {
     lines: [/^first detection .*/gm, /^false positives, .*/gm],
   },
   'node-suite': {
-    command: 'npm run node-suite',
+    command: 'npm run suite -- node-suite',
     table: { columns: ['Module', 'Passing'], row: /^(\w+) +(\d+ of \d+)/gm },
   },
 };

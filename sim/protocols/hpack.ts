@@ -1,5 +1,5 @@
 /**
- * Decompresses the headers of HTTP/2 (HPACK, RFC 7541). The package `hpack` cannot serve here: it
+ * Encodes and decodes the headers of HTTP/2 (HPACK, RFC 7541). The package `hpack` cannot serve here: it
  * needs Node, and it trusts the lengths in its input. The leading bits of a field give its form:
  *
  *     1     the index of a name with its value
@@ -17,6 +17,20 @@ export type HeaderList = readonly Header[];
 /** Returns the first value of a header. `name` is in lower case. */
 export function headerOf(headers: HeaderList, name: string): string | undefined {
   return headers.find(([each]) => each.toLowerCase() === name)?.[1];
+}
+
+/** Returns a block of literal headers. It uses no table, so it needs no state. */
+export function encodeHeaders(headers: HeaderList): Uint8Array {
+  return Uint8Array.from(headers.flatMap((header) => [0, ...header.flatMap(encodeString)]));
+}
+
+/** Returns a string's length and bytes. From 127 on, the length continues in base 128 (section 5.1). */
+function encodeString(text: string): number[] {
+  const bytes = [Math.min(text.length, 127)];
+  let rest = text.length - 127;
+  for (; rest >= 128; rest >>= 7) bytes.push(128 | (rest & 127));
+  if (rest >= 0) bytes.push(rest);
+  return [...bytes, ...Array.from(text, (character) => character.charCodeAt(0))];
 }
 
 /** Appendix A. */

@@ -1,4 +1,4 @@
-/** `npm run soak`: searches for bugs and false positives on new seeds, for a given time. */
+/** `npm run suite -- soak`: searches for bugs and false positives on new seeds, for a given time. */
 import { spawnSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { Command } from 'commander';
@@ -12,7 +12,7 @@ import { catalogueGoals, searchesOf, shell } from './searches.ts';
 import { soak } from './soak.ts';
 
 const directory = 'runs/soak';
-const command: Command = new Command('npm run soak --')
+const command: Command = new Command('npm run suite -- soak')
   .description(
     `Replays the open failures of ${directory}/ledger.jsonl, then searches on new seeds and appends the results. Exits with 0 if it passed, 1 if it failed, 2 on a usage error, and 3 if it is inconclusive.`,
   )

@@ -84,7 +84,7 @@ async function fuzz(seed: number, timeMs: number): Promise<SearchOutcome> {
   // The fuzzer saves no input for a failure that needs several, so the whole seed is replayed too.
   const failures = [...saved, options].map((args) => ({
     message: `the fuzzer failed on seed ${seed}`,
-    reproduce: `npm run fuzz -- ${args}`,
+    reproduce: `npm run suite -- fuzz ${args}`,
   }));
   return { ...outcome, failures };
 }

@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { changesBetween, inputsOf, testsOf, type Tree, workingTree } from '../../tools/suites/inputs.ts';
-import { probes, subjects, suites } from '../../tools/suites/suites.ts';
+import { probes, runners, subjects, suites } from '../../tools/suites/suites.ts';
 import { write } from '../e2e/package/installed.ts';
 import { root } from './sources.ts';
 
@@ -37,7 +37,7 @@ describe.runIf(canRun)('the suites of this repository', { tags: 'slow' }, () => 
   }
 
   it('run each test file once', () => {
-    const run = Object.values(suites).flatMap((suite) => (suite.repeats ? [] : testsOf(suite, tree)));
+    const run = Object.values(suites).flatMap((suite) => testsOf(suite, tree));
     const all = [...tree.keys()].filter((path) => /^(?:test|examples)\/.*\.test\.[jt]s$/.test(path));
     expect([new Set(run), run.length]).toEqual([new Set(all), all.length]);
   });
@@ -60,6 +60,15 @@ describe.runIf(canRun)('the suites of this repository', { tags: 'slow' }, () => 
     ];
     const paths = [...tree.keys()];
     expect(prefixes.filter((prefix) => !paths.some((path) => path.startsWith(prefix)))).toEqual([]);
+  });
+
+  it('have runners whose files exist, as has every mention of one', () => {
+    const files = Object.values(runners).flatMap(({ args }) =>
+      args.map((arg) => arg.replace('--config=', '')),
+    );
+    expect(files.filter((path) => !tree.has(path))).toEqual([]);
+    const named = [...tree.values()].flatMap((text) => text.match(/(?<=\bsuite -- )[a-z][\w-]*/g) ?? []);
+    expect(new Set(named)).toEqual(new Set(Object.keys(runners)));
   });
 
   it('run no simulation after an edit to prose', () => {
@@ -101,7 +110,13 @@ describe.runIf(canRun)('npm run test:full', { tags: 'slow' }, () => {
 
   beforeEach(() => {
     cwd = mkdtempSync(join(tmpdir(), 'detcd-suites-'));
-    for (const path of ['tools/suites', 'tools/setup.ts', '.gitignore'])
+    for (const path of [
+      'tools/suites',
+      'tools/setup.ts',
+      'cli/require_node.mjs',
+      'cli/node_version.mjs',
+      '.gitignore',
+    ])
       cpSync(join(root, path), join(cwd, path), { recursive: true });
     write(cwd, {
       'runs/empty': '',

@@ -9,11 +9,13 @@ import { root } from '../tidy/sources.ts';
 const copy = mkdtempSync(join(tmpdir(), 'detcd-bench-'));
 for (const name of readdirSync(join(root, 'tools')).filter((each) => /\.(?:ts|mjs)$/.test(each)))
   cpSync(join(root, 'tools', name), join(copy, 'tools', name));
+for (const path of ['cli/require_node.mjs', 'cli/node_version.mjs'])
+  cpSync(join(root, path), join(copy, path));
 afterAll(() => rmSync(copy, { recursive: true }));
 
 function bench(...args: string[]) {
   const result = spawnSync(process.execPath, ['tools/bench.ts', ...args], { cwd: copy, encoding: 'utf8' });
-  expect(readdirSync(copy)).toEqual(['tools']);
+  expect(readdirSync(copy)).toEqual(['cli', 'tools']);
   return result;
 }
 

@@ -14,9 +14,11 @@ it.for([
 ] as const)('`prepare` builds only what %s lacks', { tags: 'slow' }, ([, prefix, files, built]) => {
   const folder = project({
     'detcd/tools/prepare.mjs': readFileSync(join(root, 'tools/prepare.mjs'), 'utf8'),
+    'detcd/package.json': '{ "type": "module" }',
+    'detcd/cli/require_node.mjs': '',
     'detcd/tools/build_targets.ts':
       'export const buildTargets = (names) => process.stdout.write(names.join());',
-    [`${prefix}/package.json`]: '{}',
+    [`${prefix}/package.json`]: '{ "type": "module" }',
     ...files,
   });
   const env = { ...process.env, npm_config_local_prefix: join(folder, prefix) };

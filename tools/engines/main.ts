@@ -4,7 +4,7 @@ import { mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { parseArgs, type ParseArgsConfig } from 'node:util';
-import { fail, requireNode, run } from '../setup.ts';
+import { fail, run } from '../setup.ts';
 import { createCompiler } from './compiler.ts';
 import { postgres } from './postgres.ts';
 import { addLocalSource, fetchSource } from './sources.ts';
@@ -69,7 +69,6 @@ async function build(
   await removeSupersededStages();
 }
 
-requireNode();
 const { values, positionals } = readArguments();
 if (values.help) {
   print(usage);

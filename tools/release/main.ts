@@ -1,4 +1,4 @@
-// `npm run release [-- OPTIONS]`: rehearses a release. It publishes the packages to a registry on loopback, and
+// `npm run suite -- release [-- OPTIONS]`: rehearses a release. It publishes the packages to a registry on loopback, and
 // runs test/e2e/release against that. Other options go to vitest.
 //
 // If the tests pass, runs/release.tar has the packages. The release workflow gives it to publish.ts.

@@ -6,6 +6,7 @@ import { parseArgs, stripVTControlCharacters } from 'node:util';
 import type { JsonTestResults } from 'vitest/node';
 import { build } from '../build_targets.ts';
 import { fail, root } from '../setup.ts';
+import { runners } from '../suites/suites.ts';
 import { reviewChanges, takeSnapshot } from './changes.ts';
 import { findUpdaters } from './updaters.ts';
 
@@ -49,8 +50,8 @@ function runLogged(name: string, args: string[], env: Record<string, string> = {
 const { scripts }: { scripts: Record<string, string> } = JSON.parse(
   readFileSync(join(root, 'package.json'), 'utf8'),
 );
-/** Returns the arguments of Node in a script of package.json. */
-const scriptArgs = (name: string) => `${scripts[name]}`.split(' ').slice(1);
+/** Returns the arguments of Node for a suite's runner, or else for a script of package.json. */
+const scriptArgs = (name: string) => runners[name]?.args ?? `${scripts[name]}`.split(' ').slice(1);
 
 /** Returns the start of a test's failure, without its stack. */
 const summaryOf = (message: string) =>
@@ -79,7 +80,7 @@ function runTests(name: string, args: string[]) {
   return problems.length > 0 || report.numPassedTests > 0 ? problems : ['no test has run. Check the NAME.'];
 }
 
-type Group = 'seeds' | 'docs' | 'test' | 'test:long' | 'test:oracle' | 'test:engines' | 'browser' | 'script';
+type Group = 'seeds' | 'docs' | 'test' | 'test:long' | 'oracle' | 'engines' | 'browser' | 'script';
 
 /** Returns the part or the npm script that runs an updater. */
 function groupOf(path: string, text: string): Group {
@@ -87,8 +88,8 @@ function groupOf(path: string, text: string): Group {
   if (path.includes('/browser/')) return 'browser';
   if (path.includes('/package/')) return 'docs';
   if (/^ *itHoldsWithSeeds\(/m.test(text)) return 'seeds';
-  if (path.endsWith('.oracle.test.ts')) return 'test:oracle';
-  if (path.endsWith('.engine.test.ts')) return 'test:engines';
+  if (path.endsWith('.oracle.test.ts')) return 'oracle';
+  if (path.endsWith('.engine.test.ts')) return 'engines';
   return path.endsWith('.long.test.ts') ? 'test:long' : 'test';
 }
 
@@ -153,7 +154,7 @@ const parts: Record<string, (names: string[]) => string[] | Promise<string[]>> =
     return runTests('seeds', args);
   },
   reference: () => runLogged('reference', scriptArgs('reference')).problems,
-  docs: (names) => runTests('docs', [...scriptArgs('test:package'), ...pathsOf('docs'), '-t', anyOf(names)]),
+  docs: (names) => runTests('docs', [...scriptArgs('package'), ...pathsOf('docs'), '-t', anyOf(names)]),
   pins: renewPins,
   work: renewWork,
 };

@@ -11,24 +11,20 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { root } from '../setup.ts';
-import { subjects, suites } from './suites.ts';
+import { subjects, type Suite, suites } from './suites.ts';
 
-/** @import { Suite } from './suites.ts' */
-/** @typedef {Map<string, string>} Tree The bytes of each file as Latin-1, by its path from the root. */
+/** The bytes of each file as Latin-1, by its path from the root. */
+export type Tree = Map<string, string>;
 
-/** @param {string[]} args */
-const git = (...args) => execFileSync('git', args, { cwd: root, maxBuffer: 2 ** 30, stdio: 'pipe' });
-/** @type {(command: string, ...args: string[]) => string[]} */
-const gitPaths = (command, ...args) =>
+const git = (...args: string[]) =>
+  execFileSync('git', args, { cwd: root, maxBuffer: 2 ** 30, stdio: 'pipe' });
+const gitPaths = (command: string, ...args: string[]): string[] =>
   String(git(command, '-z', ...args))
     .split('\0')
     .filter(Boolean);
 
-/**
- * Returns the files that git does not ignore, committed or not.
- * @returns {Tree}
- */
-export function workingTree() {
+/** Returns the files that git does not ignore, committed or not. */
+export function workingTree(): Tree {
   return new Map(
     gitPaths('ls-files', '--cached', '--others', '--exclude-standard')
       // git also lists deleted files, and nested repositories.
@@ -37,11 +33,8 @@ export function workingTree() {
   );
 }
 
-/**
- * Returns the files of a commit. Throws if there is no such commit.
- * @type {(commit: string, working: Tree) => Tree}
- */
-export function treeAt(commit, working) {
+/** Returns the files of a commit. Throws if there is no such commit. */
+export function treeAt(commit: string, working: Tree): Tree {
   const paths = gitPaths('ls-tree', '-r', '--name-only', commit);
   const changed = new Set(gitPaths('diff', '--name-only', '--no-renames', commit, '--'));
   return new Map(
@@ -58,15 +51,13 @@ const prefixes = Object.entries(subjects)
 
 const ownSubject =
   /^(?:test(?:\/(?:core|scenarios|e2e|external|support|sim(?:\/(?:runtimes|services|workloads))?))?|bench(?:\/bugs|\/speed)?|tools|examples)\/[^/]+/;
-/** @type {Map<string, string>} */
-const knownSubjects = new Map();
+const knownSubjects: Map<string, string> = new Map();
 
 /**
  * Returns a file's subject. Each part of `test`, `bench`, `tools` and `examples` is a subject of its own, so that
  * helpers bring their programs and data with them.
- * @param {string} path
  */
-function subjectOf(path) {
+function subjectOf(path: string) {
   const subject =
     knownSubjects.get(path) ??
     prefixes.find(({ prefix }) => path.startsWith(prefix))?.subject ??
@@ -76,30 +67,25 @@ function subjectOf(path) {
   return subject;
 }
 
-/** @param {string} path */
-const isTest = (path) => /^(?:test\/.*\.test\.ts|examples\/.*\.test\.[jt]s)$/.test(path);
+const isTest = (path: string) => /^(?:test\/.*\.test\.ts|examples\/.*\.test\.[jt]s)$/.test(path);
 
-/** @type {(suite: Suite, tree: Tree) => string[]} */
-export function testsOf(suite, tree) {
-  /** @type {(suite: Suite, path: string) => boolean} */
-  const matches = ({ tests = [] }, path) =>
+export function testsOf(suite: Suite, tree: Tree): string[] {
+  const matches = ({ tests = [] }: Suite, path: string): boolean =>
     tests.some((each) => (typeof each === 'string' ? path.startsWith(each) : each.test(path)));
-  const candidates = suite.repeats ? [suite] : Object.values(suites).filter(({ repeats }) => !repeats);
   return [...tree.keys()]
     .filter(
       (path) =>
-        isTest(path) && matches(suite, path) && candidates.find((each) => matches(each, path)) === suite,
+        isTest(path) &&
+        matches(suite, path) &&
+        Object.values(suites).find((each) => matches(each, path)) === suite,
     )
     .sort();
 }
 
 const relativeImport = /^(?:import|export) (?!type )(?:[^;']*? from )?'(\.[^']+)'|\bimport\('(\.[^']+)'\)/gm;
 
-/**
- * Returns the part of a tree on which a suite depends, sorted by path.
- * @type {(suite: Suite, tree: Tree) => Tree}
- */
-export function inputsOf(suite, tree) {
+/** Returns the part of a tree on which a suite depends, sorted by path. */
+export function inputsOf(suite: Suite, tree: Tree): Tree {
   const paths = [...tree.keys()].sort();
   const declared = suite.inputs.filter((input) => !Object.hasOwn(subjects, input));
   const reached = new Set([
@@ -125,9 +111,6 @@ export function inputsOf(suite, tree) {
   return inputs;
 }
 
-/**
- * Returns the paths that were added, removed or edited.
- * @type {(before: Tree, after: Tree) => string[]}
- */
-export const changesBetween = (before, after) =>
+/** Returns the paths that were added, removed or edited. */
+export const changesBetween = (before: Tree, after: Tree): string[] =>
   [...new Set([...before.keys(), ...after.keys()])].filter((path) => before.get(path) !== after.get(path));

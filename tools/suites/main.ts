@@ -8,19 +8,18 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { cacheDirectory, fail, requireNode, root } from '../setup.ts';
-import { changesBetween, inputsOf, testsOf, treeAt, workingTree } from './inputs.ts';
-import { probes, suites } from './suites.ts';
+import { cacheDirectory, fail, root } from '../setup.ts';
+import { changesBetween, inputsOf, testsOf, type Tree, treeAt, workingTree } from './inputs.ts';
+import { probes, type Suite, suites } from './suites.ts';
 
-/** @import { Tree } from './inputs.ts' */
-/** @import { Suite } from './suites.ts' */
-/**
- * @typedef {object} Result
- * @property {boolean} passed
- * @property {number} wallSeconds
- * @property {number} cpuSeconds It leaves out a process that outlives its parent, as Chromium's do.
- * @property {string[]} skipped The tests that vitest skipped.
- */
+interface Result {
+  passed: boolean;
+  wallSeconds: number;
+  /** It leaves out a process that outlives its parent, as Chromium's do. */
+  cpuSeconds: number;
+  /** The tests that vitest skipped. */
+  skipped: string[];
+}
 
 const usage = `usage: npm run test:full [-- SUITE... OPTIONS]
 
@@ -33,33 +32,29 @@ Prints the suites that have not passed on their current inputs, with their cost,
 
 The suites, whose tests tools/suites/suites.ts lists: ${Object.keys(suites).sort().join(', ')}`;
 
-/** @param {string} line */
-const print = (line) => process.stdout.write(`${line}\n`);
+const print = (line: string) => process.stdout.write(`${line}\n`);
 const seed = process.env.DETCD_TEST_SEED || '1';
 const env = { ...process.env, DETCD_TEST_SEED: seed };
 const resultsDirectory = join(root, 'runs/test-full');
 const passesDirectory = join(cacheDirectory, 'tests');
 
 function parseOptions() {
-  const flag = /** @type {const} */ ({ type: 'boolean' });
+  const flag = { type: 'boolean' } as const;
   try {
     return parseArgs({
       allowPositionals: true,
       options: { plan: flag, json: flag, since: { type: 'string' }, 'no-cache': flag, help: flag },
     });
   } catch (error) {
-    return fail(`${/** @type {Error} */ (error).message.split('. ')[0]}\n\n${usage}`);
+    return fail(`${(error as Error).message.split('. ')[0]}\n\n${usage}`);
   }
 }
 
 /** The output of each probe that has run since the last suite, which may have built an engine. */
 const versions = new Map();
 
-/**
- * Returns the file that records a pass of a suite on these inputs.
- * @type {(suite: Suite, inputs: Tree) => string}
- */
-function passFileOf({ command }, inputs) {
+/** Returns the file that records a pass of a suite on these inputs. */
+function passFileOf({ command }: Suite, inputs: Tree): string {
   // The variables that are left out name directories, whose contents the probes cover.
   const variables = Object.entries(env)
     .filter(
@@ -78,24 +73,21 @@ function passFileOf({ command }, inputs) {
   return join(passesDirectory, hash.digest('hex'));
 }
 
-/**
- * @param {string} path A report of vitest's JSON reporter.
- * @param {boolean} hasLongTier Whether the long cases were to run.
- */
-function skippedIn(path, hasLongTier) {
+/** Returns the skipped tests in a report of vitest's JSON reporter. */
+function skippedIn(path: string): string[] {
   if (!existsSync(path)) return [];
-  /** @type {{ testResults: { name: string, assertionResults: { status: string, fullName: string, tags: string[] }[] }[] }} */
-  const { testResults } = JSON.parse(readFileSync(path, 'utf8'));
+  const {
+    testResults,
+  }: { testResults: { name: string; assertionResults: { status: string; fullName: string }[] }[] } =
+    JSON.parse(readFileSync(path, 'utf8'));
   return testResults.flatMap(({ name, assertionResults }) =>
     assertionResults
       .filter(({ status }) => status !== 'passed' && status !== 'failed')
-      .filter(({ tags }) => hasLongTier || !tags.includes('long'))
       .map(({ fullName }) => `${name.slice(root.length + 1)}: ${fullName}`),
   );
 }
 
-/** @type {(name: string, suite: Suite, tests: string[]) => Result} */
-function execute(name, { command = 'npm run test:long --' }, tests) {
+function execute(name: string, { command = 'npm run test:long --' }: Suite, tests: string[]): Result {
   print(`\n=== ${name}: ${command}${tests.length === 0 ? '' : ` (${tests.length} of the test files)`}`);
   const report = join(resultsDirectory, `${name}.vitest.json`);
   rmSync(report, { force: true });
@@ -114,12 +106,11 @@ function execute(name, { command = 'npm run test:long --' }, tests) {
     passed: status === 0,
     wallSeconds: Math.round((performance.now() - startMs) / 1000),
     cpuSeconds: Math.round(times.reduce((sum, [, min, s]) => sum + 60 * Number(min) + Number(s), 0)),
-    skipped: skippedIn(report, !command.includes('npm test ')),
+    skipped: skippedIn(report),
   };
 }
 
-/** @type {(name: string, suite: Suite) => Result} */
-function runAndCache(name, suite) {
+function runAndCache(name: string, suite: Suite): Result {
   const tree = workingTree();
   const inputs = inputsOf(suite, tree);
   // A run without the cache may disprove an earlier pass.
@@ -134,30 +125,24 @@ function runAndCache(name, suite) {
   return result;
 }
 
-/** @type {(name: string, result: Result) => string} */
-const describe = (name, { passed, wallSeconds, cpuSeconds, skipped }) =>
+const describe = (name: string, { passed, wallSeconds, cpuSeconds, skipped }: Result): string =>
   `${name.padEnd(18)}${passed ? 'passed' : 'FAILED'} in ${wallSeconds} s (${cpuSeconds} CPU s)` +
   (skipped.length === 0 ? '' : `, ${skipped.length} skipped (runs/test-full/${name}.json)`);
 
-/**
- * Returns the cost of a suite's last run in this clone if that passed, and otherwise its estimate.
- * @type {(name: string, suite: Suite) => number}
- */
-function cpuMinutesOf(name, suite) {
+/** Returns the cost of a suite's last run in this clone if that passed, and otherwise its estimate. */
+function cpuMinutesOf(name: string, suite: Suite): number {
   const path = join(resultsDirectory, `${name}.json`);
-  /** @type {Result | null} */
-  const last = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : null;
+  const last: Result | null = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : null;
   return last?.passed ? Math.ceil(last.cpuSeconds / 60) : suite.cpuMinutes;
 }
 
-/**
- * Returns each chosen suite with its status, cheapest first.
- * @param {ReturnType<typeof parseOptions>} options
- */
-function createPlan({ positionals: names, values: { since, 'no-cache': isUncached } }) {
+/** Returns each chosen suite with its status, cheapest first. */
+function createPlan({
+  positionals: names,
+  values: { since, 'no-cache': isUncached },
+}: ReturnType<typeof parseOptions>) {
   const tree = workingTree();
-  /** @type {Tree | undefined} */
-  let base;
+  let base: Tree | undefined;
   try {
     if (since !== undefined) base = treeAt(since, tree);
   } catch {
@@ -175,7 +160,6 @@ function createPlan({ positionals: names, values: { since, 'no-cache': isUncache
     .sort((a, b) => a.cpuMinutes - b.cpuMinutes);
 }
 
-requireNode();
 const options = parseOptions();
 if (options.values.help) {
   print(usage);

@@ -1,12 +1,11 @@
-// The suites of `npm run test:full`, and the inputs that each one declares. inputs.ts turns them into cache keys.
-// Every path here is a prefix.
+// The suites of `npm run test:full`, the runners that start them, and the inputs that each suite declares. inputs.ts
+// turns those into cache keys. Every path here is a prefix.
 
 /**
  * The parts of the product that only some suites use. A file belongs to the subject with the longest matching
  * prefix. A file without a subject is an input of every suite, so a new directory is safe by default.
- * @type {Record<string, string[]>}
  */
-export const subjects = {
+export const subjects: Record<string, string[]> = {
   etcd: ['core/', 'sim/services/etcd/', 'scenarios/'],
   node: ['sim/runtimes/node/'],
   go: ['sim/runtimes/go/', 'sim/services/etcd/upstream/', 'scenarios/upstream/'],
@@ -20,9 +19,13 @@ export const subjects = {
   // These files are exceptions from the subjects above, or build and start every suite.
   shared: [
     ...below('core', 'base/ host/ bugs limits ports version raft/message_names'),
+    ...below('cli', 'node_version require_node'),
     'sim/services/etcd/faults/index',
     ...below('sim/runtimes/node', 'bundler tsconfig'),
-    ...below('tools', 'build license_texts prepare program.vite sbom scenario_index setup test.'),
+    ...below(
+      'tools',
+      'build library_guard license_texts prepare program.vite sbom scenario_index setup suites/run test.',
+    ),
     ...below('test/support', 'compile_cache long/ native_sources quiet seed testdata/ tiers timeouts'),
   ],
 };
@@ -46,21 +49,86 @@ export const probes = {
   'test/external/node_suite/main.ts': 'cat "$DETCD_NODE_SOURCE"/test/parallel/*.js | cksum',
 };
 
-/**
- * @typedef {object} Suite
- * @property {number} cpuMinutes An estimate of the cost, for a clone in which the suite has not passed yet.
- * @property {string} [command] A shell command (default: `npm run test:long --`). It receives the test files.
- * @property {(string | RegExp)[]} [tests] A test file belongs to the first suite that matches it.
- * @property {true} [repeats] Set if the suite runs its tests although they belong to other suites.
- * @property {string[]} inputs Subjects and paths, besides `shared` and the subjects that the tests import.
- * @property {Record<string, RegExp>} [pages] The parts of Markdown files that the suite reads, by path.
- * @property {true} [needsEngines] Set if it skips tests, or fails, without the database engines.
- */
+export interface Suite {
+  /** An estimate of the cost, for a clone in which the suite has not passed yet. */
+  cpuMinutes: number;
+  /** A shell command (default: `npm run test:long --`). It receives the test files. */
+  command?: string;
+  /** A test file belongs to the first suite that matches it. */
+  tests?: (string | RegExp)[];
+  /** Subjects and paths, besides `shared` and the subjects that the tests import. */
+  inputs: string[];
+  /** The parts of Markdown files that the suite reads, by path. */
+  pages?: Record<string, RegExp>;
+  /** Set if it skips tests, or fails, without the database engines. */
+  needsEngines?: true;
+}
 
-/** @type {(directory: string, names: string) => string[]} */
-function below(directory, names) {
+function below(directory: string, names: string): string[] {
   return names.split(' ').map((name) => `${directory}/${name}`);
 }
+
+/** A program that `npm run suite -- NAME` starts. */
+interface Runner {
+  /** Its line in the usage text. */
+  purpose: string;
+  /** Node's arguments, which the user's follow. */
+  args: string[];
+  /** The targets of build_targets.ts to build first, unless the program builds its own. */
+  targets?: string[];
+}
+
+const vitestIn = (directory: string): string[] => ['tools/test.ts', `--config=${directory}/vitest.config.ts`];
+const withViewer = ['program', 'viewer'];
+
+export const runners: Record<string, Runner> = {
+  browser: { purpose: 'the viewer in Chromium', args: vitestIn('test/e2e/browser') },
+  oracle: {
+    purpose: 'comparisons with a real etcd and a real kernel',
+    args: vitestIn('test/external/oracle'),
+  },
+  engines: { purpose: 'the tests that need a database engine', args: vitestIn('test/e2e/engines') },
+  package: {
+    purpose: 'the packed package, and the commands in the docs',
+    args: vitestIn('test/e2e/package'),
+  },
+  examples: { purpose: 'the tests of the examples', args: ['tools/test_examples.ts'] },
+  translations: {
+    purpose: 'missing and unused translations',
+    args: [...vitestIn('test/e2e/release'), 'test/e2e/release/translations.test.ts'],
+  },
+  release: { purpose: 'a rehearsal of a release, on a local registry', args: ['tools/release/main.ts'] },
+  conformance: {
+    purpose: "the transcripts of etcd's Raft library",
+    args: ['test/core/raft/conformance_cli.ts'],
+    targets: [],
+  },
+  'node-suite': {
+    purpose: "Node's own tests, simulated",
+    args: ['test/external/node_suite/main.ts'],
+    targets: withViewer,
+  },
+  compatibility: {
+    purpose: 'widely used npm packages, simulated',
+    args: ['test/external/compatibility/main.ts'],
+    targets: ['program'],
+  },
+  'compatibility-go': {
+    purpose: 'widely used Go modules, simulated',
+    args: ['test/external/go_compatibility/main.ts'],
+    targets: ['program'],
+  },
+  fuzz: {
+    purpose: 'generated inputs for the servers and the file readers',
+    args: ['test/soak/fuzz/main.ts'],
+    targets: withViewer,
+  },
+  soak: {
+    purpose: 'a search on new seeds, for a given time',
+    args: ['test/soak/main.ts'],
+    targets: withViewer,
+  },
+};
 
 const everything = /[^]+/g;
 const tableRows = /^\|.*/gm;
@@ -72,24 +140,15 @@ const protocolTutorial = 'docs/tutorials/write-a-protocol.md';
 
 /** The subjects that a scenario of Node programs and etcd uses, when a command runs it. */
 const usual = ['etcd', 'node', 'cli'];
-const packageTests = 'npm run test:package --';
+const packageTests = 'npm run suite -- package';
 const exampleInputs = [
   'node',
   'cli',
   'tools/test_examples',
   ...below('examples', 'package shrinking vitest'),
 ];
-/**
- * The other versions of Node are exact, because a command is part of its suite's key. The nightly workflow also
- * tries the latest ones.
- * @type {Record<number, string>}
- */
-const nodeVersions = { 20: '20.20.2', 22: '22.24.0', 24: '24.24.0', 26: '26.15.1' };
-/** @type {(major: number, command: string) => string} */
-const onNode = (major, command) => `npx --yes -p node@${nodeVersions[major]} ${command}`;
 
-/** @type {Record<string, Suite>} */
-export const suites = {
+export const suites: Record<string, Suite> = {
   // These three read all files, including the prose.
   lint: { cpuMinutes: 3, command: 'npm run lint', inputs: [''], pages: { '': everything } },
   docs: {
@@ -106,7 +165,7 @@ export const suites = {
   },
   site: {
     cpuMinutes: 2,
-    command: `npm run test:browser -- test/e2e/browser/docs.test.ts && ${packageTests}`,
+    command: `npm run suite -- browser test/e2e/browser/docs.test.ts && ${packageTests}`,
     tests: ['test/e2e/package/site', 'test/e2e/package/reference', 'test/e2e/browser/docs.'],
     inputs: [...Object.keys(subjects), 'examples/', 'tools/site/', 'tools/reference/'],
     pages: { '': everything },
@@ -115,7 +174,7 @@ export const suites = {
   // Suites that need another program.
   engines: {
     cpuMinutes: 27,
-    command: 'npm run engines && npm run test:engines --',
+    command: 'npm run engines && npm run suite -- engines',
     tests: [/\.engine\./],
     inputs: ['engines', 'node', 'cli'],
     pages: { 'docs/reference/postgres.md': /^\| `[^|]*/gm },
@@ -123,19 +182,19 @@ export const suites = {
   },
   'oracle-programs': {
     cpuMinutes: 1,
-    command: 'DETCD_THOROUGH=1 npm run test:oracle --',
+    command: 'DETCD_THOROUGH=1 npm run suite -- oracle',
     tests: [/^test\/(?:sim\/runtimes|external\/(?:kernel|oracle\/real_bugs)).*\.oracle\./],
     inputs: [...usual, 'go', 'bench/bugs/programs/'],
   },
   oracle: {
     cpuMinutes: 11,
-    command: 'DETCD_THOROUGH=1 npm run test:oracle --',
+    command: 'DETCD_THOROUGH=1 npm run suite -- oracle',
     tests: [/\.oracle\./],
     inputs: ['etcd', 'cli'],
   },
   browser: {
     cpuMinutes: 14,
-    command: 'npm run test:browser --',
+    command: 'npm run suite -- browser',
     tests: ['test/e2e/browser/'],
     inputs: [...usual, 'viewer', 'lab', 'fleet', 'examples/'],
     // The tour's test compares the page's quotations with the viewer.
@@ -205,13 +264,13 @@ export const suites = {
   },
   translations: {
     cpuMinutes: 1,
-    command: 'npm run translations --',
+    command: 'npm run suite -- translations',
     tests: ['test/e2e/release/translations'],
     inputs: [...usual, 'go', 'engines', 'viewer', 'lab'],
   },
   release: {
     cpuMinutes: 14,
-    command: 'npm run release --',
+    command: 'npm run suite -- release',
     tests: ['test/e2e/release/'],
     inputs: [...usual, 'engines', 'fleet', 'tools/release/'],
     pages: {
@@ -299,13 +358,13 @@ export const suites = {
 
   'examples-go': {
     cpuMinutes: 14,
-    command: 'npm run test:examples --',
+    command: 'npm run suite -- examples',
     tests: below('examples', 'confd-go/ memberlist/ nats/ raft-store/'),
     inputs: [...exampleInputs, 'etcd', 'go'],
   },
   'examples-engines': {
     cpuMinutes: 13,
-    command: 'npm run test:examples --',
+    command: 'npm run suite -- examples',
     tests: below(
       'examples',
       'cache/ lost-update/ outbox/ own-tests/ queue/ redis-lock/ stale-replica/ write-skew/',
@@ -315,56 +374,34 @@ export const suites = {
   },
   examples: {
     cpuMinutes: 10,
-    command: 'npm run test:examples --',
+    command: 'npm run suite -- examples',
     tests: ['examples/'],
     inputs: [...exampleInputs, 'etcd', 'test/support/etcd_process'],
   },
 
-  // Other versions of Node, and other projects' code.
-  ...Object.fromEntries(
-    [22, 24].map((major) => [
-      `node-${major}`,
-      {
-        cpuMinutes: 1,
-        command: onNode(major, 'npm test --'),
-        tests: ['test/sim/runtimes/node/'],
-        repeats: true,
-        inputs: usual,
-      },
-    ]),
-  ),
-  'node-20': {
-    cpuMinutes: 12,
-    command: onNode(20, 'npm run test:long --'),
-    tests: ['test/sim/runtimes/node/'],
-    repeats: true,
-    inputs: usual,
-    pages: { [firstTutorial]: codeBlocks },
-  },
+  // Other projects' code.
   'node-suite': {
     cpuMinutes: 35,
-    // The tests are those of Node 20.
-    command: ['', ' -- --separate'].map((options) => onNode(20, `npm run node-suite${options}`)).join(' && '),
+    command: 'npm run suite -- node-suite && npm run suite -- node-suite --separate',
     inputs: ['node', 'test/external/node_suite/'],
   },
   compatibility: {
     cpuMinutes: 13,
-    // Several of the packages require Node 22 or later. Node 24 goes first, so that it builds their apps.
-    command: [24, 26, 22, 20].map((major) => onNode(major, 'npm run compatibility')).join(' && '),
+    command: 'npm run suite -- compatibility',
     inputs: [...usual, 'engines', 'test/external/compatibility/'],
     pages: { 'docs/reference/compatibility.md': tableRows },
     needsEngines: true,
   },
   'compatibility-go': {
     cpuMinutes: 7,
-    command: 'npm run compatibility:go',
+    command: 'npm run suite -- compatibility-go',
     inputs: [...usual, 'go', 'engines', 'test/external/go_compatibility/'],
     pages: { 'docs/reference/go-compatibility.md': tableRows },
     needsEngines: true,
   },
   'fuzz-corpus': {
     cpuMinutes: 1,
-    command: 'npm run fuzz -- test/soak/fuzz/corpus/*',
+    command: 'npm run suite -- fuzz test/soak/fuzz/corpus/*',
     inputs: ['etcd', 'cli', 'test/soak/fuzz/'],
   },
 };

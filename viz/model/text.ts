@@ -68,7 +68,7 @@ export function t(pieces: TemplateStringsArray, ...values: readonly (string | nu
   return english;
 }
 
-/** Marks a string for translation, so that `npm run translations` finds it. */
+/** Marks a string for translation, so that `npm run suite -- translations` finds it. */
 export const translatable = <Text extends string>(english: Text): Text => english;
 
 /** Translates a string. Returns it unchanged if the catalogue has no entry. */

@@ -7,11 +7,11 @@ runs:
         sudo=$(command -v sudo || true)
         $sudo apt-get -qq update && $sudo apt-get -qq install -y bison flex make perl bzip2 xz-utils
       shell: bash
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
     # The build skips each stage that the cache has, including the installation of Emscripten.
-    - uses: actions/cache@v4
+    - uses: actions/cache@v6
       with:
         path: ~/.cache/detcd/engines
         key: engines-${{ github.workflow }}-${{ hashFiles('tools/engines/**', 'core/version.ts') }}

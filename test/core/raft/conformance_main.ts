@@ -1,7 +1,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { filesBelow, playFile } from './conformance.ts';
 
-const usage = `usage: npm run conformance -- [--update] DIR...
+const usage = `usage: npm run suite -- conformance [--update] DIR...
 
 Plays every raft transcript below the folders (interaction, quorum or confchange: detected from its commands) and prints
 what passed, what failed, and the first difference of each failure. --update writes the actual output into the files.`;

@@ -3,7 +3,7 @@ import { defineConfig } from 'vitest/config';
 import { nativeSources } from '../../support/native_sources.ts';
 import { patientExpect } from '../../support/timeouts.ts';
 
-/** The tests that need the database engines (`npm run engines`): `npm run test:engines`. */
+/** The tests that need the database engines (`npm run engines`): `npm run suite -- engines`. */
 export default defineConfig({
   root: fileURLToPath(new URL('../../..', import.meta.url)),
   test: {

@@ -56,7 +56,7 @@ const instancesOf = (path: string): Command[] => {
 /** Returns the line to run for a command, or null if a test tier runs it or its program is missing. */
 function lineOf(command: Command): string | null {
   const line = shortened(command);
-  const isInTier = /^npm (?:start|test|run (?:example|fuzz))$/.test(line.split(' -- ')[0] ?? '');
+  const isInTier = /^npm (?:(?:start|test|run example)(?: -- |$)|run suite -- fuzz\b)/.test(line);
   return isInTier || (line.startsWith('etcd ') && !hasEtcd) ? null : line;
 }
 
@@ -157,7 +157,7 @@ export async function runDocument(path: string): Promise<void> {
     ).toMatchObject({ code: 0 });
 }
 
-/** The documents that have something to run, except those that `npm run release` follows. */
+/** The documents that have something to run, except those that `npm run suite -- release` follows. */
 export const toFollow = documents
   .filter((path) => !installsEngine(path))
   .filter(

@@ -1,7 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 
-/** Tests the packed package, installed as a user would install it: `npm run test:package`. */
+/** Tests the packed package, installed as a user would install it: `npm run suite -- package`. */
 export default defineConfig({
   root: fileURLToPath(new URL('../../..', import.meta.url)),
   test: {

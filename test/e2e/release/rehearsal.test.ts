@@ -10,7 +10,8 @@ import { home, type Job, sh, write } from '../package/installed.ts';
 import { root } from '../../tidy/sources.ts';
 
 const registry = process.env['npm_config_registry'] ?? '';
-if (!registry.startsWith('http://127.0.0.1:')) throw new Error('Run these tests with `npm run release`.');
+if (!registry.startsWith('http://127.0.0.1:'))
+  throw new Error('Run these tests with `npm run suite -- release`.');
 
 // The caches of the package managers would keep an earlier rehearsal's packages, which have the same version.
 Object.assign(process.env, {

@@ -1,5 +1,5 @@
 /**
- * `npm run translations`. Only a release needs every translation, because the viewer falls back to English.
+ * `npm run suite -- translations`. Only a release needs every translation, because the viewer falls back to English.
  */
 import { expect, it } from 'vitest';
 import { missingBugs, injectedBugs } from '../../../scenarios/bugs/registry.ts';

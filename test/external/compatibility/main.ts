@@ -1,4 +1,4 @@
-// `npm run compatibility [-- PATTERN]`: runs each case of cases.ts under detcd, and compares the outcome with
+// `npm run suite -- compatibility [-- PATTERN]`: runs each case of cases.ts under detcd, and compares the outcome with
 // results.json, which has the outcomes for each major version of Node. With DETCD_UPDATE=1 it records them
 // instead, and regenerates docs/reference/compatibility.md. A failing run is saved in runs/compatibility.
 // Once detcd is built, you can run this file directly.

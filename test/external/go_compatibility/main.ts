@@ -1,4 +1,4 @@
-// `npm run compatibility:go [-- PATTERN]`: runs each case of cases.ts under detcd, and compares the outcome
+// `npm run suite -- compatibility-go [-- PATTERN]`: runs each case of cases.ts under detcd, and compares the outcome
 // with results.json. With DETCD_UPDATE=1 it records the outcomes instead, and regenerates
 // docs/reference/go-compatibility.md. Once detcd is built, you can run this file directly.
 import { readFileSync, writeFileSync } from 'node:fs';

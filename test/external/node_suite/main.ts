@@ -1,4 +1,4 @@
-/** `npm run node-suite`: runs Node's own tests in the simulator, and compares with the expected failures. */
+/** `npm run suite -- node-suite`: runs Node's own tests in the simulator, and compares with the expected failures. */
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -16,7 +16,7 @@ import {
   type TestResult,
 } from './suite.ts';
 
-const command: Command = new Command('npm run node-suite --')
+const command: Command = new Command('npm run suite -- node-suite')
   .description("Runs Node's own tests in the simulator. DETCD_NODE_SOURCE names Node's source directory.")
   .argument('[pattern]', 'a regular expression that selects tests by name', '')
   .option('--separate', 'run each test in a process of its own')

@@ -4,7 +4,7 @@ import { nativeSources } from '../../support/native_sources.ts';
 import '../../support/etcd_process.ts';
 import { patientExpect, testMsMax } from '../../support/timeouts.ts';
 
-/** Slow tests that use a real etcd as the oracle: `npm run test:oracle`. */
+/** Slow tests that use a real etcd as the oracle: `npm run suite -- oracle`. */
 export default defineConfig({
   root: fileURLToPath(new URL('../../..', import.meta.url)),
   test: {

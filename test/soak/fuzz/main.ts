@@ -1,5 +1,5 @@
 /**
- * `npm run fuzz` attacks the built program's servers and file readers with inputs generated from a seed.
+ * `npm run suite -- fuzz` attacks the built program's servers and file readers with inputs generated from a seed.
  *
  * Each round starts a cluster or a reader process, splits the time between entry points and ends with final
  * checks. After a failure, it retries the suspect inputs one by one on a new cluster and saves the culprit to
@@ -16,7 +16,7 @@ import { type ClusterIds, type EntryPoint, entryPoints } from './entry_points.ts
 import { anyFile, type FileKind, ReaderProcess, readers, Samples } from './files.ts';
 import { type Attack, type Failure, Target } from './target.ts';
 
-const usage = `usage: npm run fuzz [-- TARGETS... | FILES...] [--time T] [--seed N] [--number N] [--members N]
+const usage = `usage: npm run suite -- fuzz [-- TARGETS... | FILES...] [--time T] [--seed N] [--number N] [--members N]
 
 Attacks members of the built program and checks that a normal client gets timely responses, memory is bounded and no data is lost.
 TARGETS: ${Object.keys(entryPoints).join(', ')}, files (default: all of these); kill (kill -9 on three members under load).
@@ -67,7 +67,7 @@ function keep(entryPoint: string, seed: string, number: number, ending: string, 
   const path = join(found, `${seed}-${number}.${ending}`);
   writeFileSync(path, bytes);
   print(
-    `  ${path}    reproduce: npm run fuzz -- ${path}    or: npm run fuzz -- ${entryPoint} --seed ${seed} --number ${number}`,
+    `  ${path}    reproduce: npm run suite -- fuzz ${path}    or: npm run suite -- fuzz ${entryPoint} --seed ${seed} --number ${number}`,
   );
 }
 

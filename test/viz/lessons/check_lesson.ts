@@ -37,7 +37,7 @@ const numerals = { two: '两二', three: '三', four: '四', five: '五', ten: '
 function checkChinese(text: LessonText, scene: Scene): void {
   if (!isThorough) return;
   const [english, chinese] = [renderText(text, scene), inChinese(() => renderText(text, scene))];
-  // Skip text that is not fully translated. `npm run translations` lists it.
+  // Skip text that is not fully translated. `npm run suite -- translations` lists it.
   if (chinese === english || hasEnglish(chinese)) return;
   expect.soft(sentencesOf(chinese).map(factsIn), chinese).toEqual(sentencesOf(english).map(factsIn));
   const lost = sentencesOf(english).flatMap((sentence, at) =>

@@ -8,9 +8,9 @@
  * Like grpc-go, it sends no call before the server's SETTINGS. A call that ends before then has certainly had
  * no effect.
  */
-import HPACK from 'hpack';
 import type { Connection, ConnectionEvents } from '../../../../core/client/balancer.ts';
 import { GrpcDecoder } from '../../../protocols/grpc.ts';
+import { encodeHeaders, type HeaderList, HpackDecoder } from '../../../protocols/hpack.ts';
 import {
   FrameFlag,
   frameHeaderBytes,
@@ -74,10 +74,10 @@ export class GrpcCall {
   credit = Infinity;
   /** The server's status, which waits for the unread messages. */
   end: CallEnd | null = null;
-  readonly fields: readonly (readonly [string, string])[];
+  readonly fields: HeaderList;
   readonly handler: CallHandler;
 
-  constructor(fields: GrpcCall['fields'], handler: CallHandler) {
+  constructor(fields: HeaderList, handler: CallHandler) {
     this.fields = fields;
     this.handler = handler;
   }
@@ -88,7 +88,7 @@ export class GrpcConnection implements Connection {
   events: ConnectionEvents | null = null;
   private readonly stream: TcpStream;
   private readonly authority: string;
-  private readonly hpack = new HPACK();
+  private readonly hpack = new HpackDecoder();
   private readonly calls = new Set<GrpcCall>();
   private state: 'connecting' | 'ready' | 'draining' | 'closed' = 'connecting';
   private nextId = 1;
@@ -241,7 +241,12 @@ export class GrpcConnection implements Connection {
     call.id = this.nextId;
     call.sendWindow = this.initialSendWindow;
     this.nextId += 2;
-    this.queueFrame(FrameType.headers, FrameFlag.endHeaders, call.id, this.hpack.encode(call.fields));
+    this.queueFrame(
+      FrameType.headers,
+      FrameFlag.endHeaders,
+      call.id,
+      Buffer.from(encodeHeaders(call.fields)),
+    );
   }
 
   // --- Receiving
@@ -315,9 +320,11 @@ export class GrpcConnection implements Connection {
     const { headerBlock } = this;
     headerBlock.bytes = Buffer.concat([headerBlock.bytes, fragment]);
     if ((flags & FrameFlag.endHeaders) === 0) return;
-    const fields = new Map(this.hpack.decode(headerBlock.bytes));
+    const fields = this.hpack.decode(headerBlock.bytes);
+    // The compression state is lost, so no later block could be read.
+    if (fields === null) return this.close();
     if (call === undefined || !headerBlock.endsStream) return;
-    call.end = statusOf(fields);
+    call.end = statusOf(new Map(fields));
     this.deliver(call);
   }
 

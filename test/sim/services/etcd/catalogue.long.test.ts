@@ -4,7 +4,7 @@ import { runScenario } from '../../../../sim/run/run.ts';
 import type { RunInfo } from '../../../../sim/trace/run_info.ts';
 import { testSeed } from '../../../support/seed.ts';
 
-// corpus.test.ts has three short runs of each scenario. `npm run soak` tries further seeds, and checks the goals.
+// corpus.test.ts has three short runs of each scenario. `npm run suite -- soak` tries further seeds, and checks the goals.
 it.each(catalogue)('$name passes at its full size and duration', (scenario) => {
   const { verdict } = runScenario({ scenario, seed: String(testSeed) }).info;
   expect(verdict).toMatchObject({ passed: true, violations: [] });
