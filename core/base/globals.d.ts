@@ -1,4 +1,4 @@
-/** Declarations that are more exact than the compiler's own. tsconfig.base.json adds them to every project. */
+/** More exact declarations than the compiler's own. tsconfig.base.json adds them to every project. */
 interface MapConstructor {
   /** No group is empty. */
   groupBy<Key, Item>(

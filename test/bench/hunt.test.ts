@@ -10,7 +10,7 @@ import { root } from '../tidy/sources.ts';
 const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' });
 
 describe('a hunt', () => {
-  it('writes its record in the format of the committed one', async () => {
+  it('writes its record in the format of the committed one', { tags: 'slow' }, async () => {
     const cases = hunted.findings.map(({ bug, found, runs, wallMs }) => ({
       name: bug,
       runs,

@@ -7,7 +7,7 @@ import { root } from '../tidy/sources.ts';
 
 const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8' });
 
-it('a measured process has its exit code, its CPU time and its memory', () => {
+it('a measured process has its exit code, its CPU time and its memory', { tags: 'slow' }, () => {
   const script = `const { measure } = await import('./bench/speed/verdict/measure.ts');
 console.log(JSON.stringify(await measure('.', ['-e', 'process.exit(3)'])));`;
   const { code, cpuSeconds, peakMegabytes } = JSON.parse(node('--input-type=module', '-e', script).stdout);

@@ -232,7 +232,7 @@ describe('detcd', () => {
     }
   });
 
-  it('reports why it cannot write its output', () => {
+  it('reports why it cannot write its output', { tags: 'slow' }, () => {
     writeFileSync(join(folder, 'in-the-way'), '');
     const { code, err } = detcdHere('run', 'split-vote', ...short, '--out', join(folder, 'in-the-way'));
     expect(err.replace(folder + sep, '')).toMatch(/^--out in-the-way: can't write there: /);

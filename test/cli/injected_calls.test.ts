@@ -29,7 +29,7 @@ describe('detcd replay --at with calls', () => {
     expect(replayed.same).toBe(true);
   });
 
-  it('rejects an invalid call with an error that names the field', () => {
+  it('rejects an invalid call with an error that names the field', { tags: 'slow' }, () => {
     const refused = (request: string): string =>
       detcdHere('replay', trace, '--at', '2s', '--inject', request).err;
     expect(refused(put.replace('"client":1', '"client":9'))).toContain(

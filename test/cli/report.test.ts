@@ -48,7 +48,7 @@ describe('the report of a run', () => {
     expect(reportLines(info, trace).length).toBeLessThanOrEqual(16);
   });
 
-  it('states the first violation, and names each other property once', () => {
+  it('states the first violation, and names each other property once', { tags: 'slow' }, () => {
     const { info } = runScenario({ scenario: leaderFailover, seed: '1', durationMs: 1000 });
     const violations = ['a/x', 'b/y', 'a/x', 'b/y', 'c/z'].map((id) =>
       createViolation({ id }, verbatim('wrong\nPASSED'), 0),

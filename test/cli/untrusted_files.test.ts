@@ -69,7 +69,7 @@ function expectSafeOutput(work: () => CliResult): CliResult {
 }
 
 describe('an untrusted file', () => {
-  it('that is a damaged trace is read, or rejected in one line', async () => {
+  it('that is a damaged trace is read, or rejected in one line', { tags: 'slow' }, async () => {
     const forms = {
       columns: encodeRunFile(run),
       lines: new TextEncoder().encode([...jsonLines(run)].join('')),

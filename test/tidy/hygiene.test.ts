@@ -87,7 +87,9 @@ describe('repository hygiene', () => {
 
   it('no compiler output is among the sources', () => {
     expect(
-      sources(/\.(js|map)$|(?<!seedrandom|picomatch|hpack|v8_coverage)\.d\.ts$/).map((source) => source.path),
+      sources(/\.(js|map)$|(?<!seedrandom|picomatch|hpack|v8_coverage|globals)\.d\.ts$/).map(
+        (source) => source.path,
+      ),
     ).toEqual([]);
   });
 

@@ -208,7 +208,7 @@ describe('the challenge', () => {
   });
 });
 
-it("a client's short menu sends requests, cuts it off and heals it", () => {
+it("a client's short menu sends requests, cuts it off and heals it", { tags: 'slow' }, () => {
   const { lanes } = finished({ scenario: 'challenge-two-holders', seed: '1', options: { durationMs: 100 } });
   const acts = actsOn({ kind: 'client', endpoint: 4 }, shapeOf(lanes));
   expect(acts.filter(({ group }) => group === commonGroup).map(({ id }) => id)).toEqual([
@@ -302,7 +302,7 @@ describe('a score', () => {
     expect(scoreOf(challenge, attempt(challenge, [['c1', 'call-delete']])).status).toBe('forbidden fault');
   });
 
-  it('is not given for a link that adds a bug or changes the cluster', () => {
+  it('is not given for a link that adds a bug or changes the cluster', { tags: 'slow' }, () => {
     const challenge = byId('no-leader');
     for (const options of [{ bugs: ['local-reads'] }, { members: 3 }]) {
       const info = finished({
@@ -315,23 +315,27 @@ describe('a score', () => {
   });
 });
 
-it('the headline of a live run leaves out the effect of a lying disk, of which it has only the id', () => {
-  const faultSchedule: ScheduledFault[] = [
-    { atNs: 2e9, kind: 'diskFaults', member: 1, faults: { lyingSync: true } },
-    { atNs: 4.5e9, kind: 'crash', member: 1, mode: 'drop' },
-    { atNs: 4.6e9, kind: 'restart', member: 1 },
-  ];
-  const file = runScenario(
-    requestOf({
-      scenario: byId('lost-write').scenario,
-      seed: '1',
-      options: { durationMs: 5000 },
-      faultSchedule,
-    }),
-  );
-  const verdict = { passed: true, checks: [], violations: [] };
-  const model = modelOf({ ...file, info: { ...file.info, verdict } });
-  const atNs = model.flags.find(({ label }) => label === 'raft/durable-state')?.atNs ?? 0;
-  expect(atNs).toBeGreaterThan(0);
-  expect(newsAt(model, atNs, null)).toBe(newsAt(model, atNs - 1, null));
-});
+it(
+  'the headline of a live run leaves out the effect of a lying disk, of which it has only the id',
+  { tags: 'slow' },
+  () => {
+    const faultSchedule: ScheduledFault[] = [
+      { atNs: 2e9, kind: 'diskFaults', member: 1, faults: { lyingSync: true } },
+      { atNs: 4.5e9, kind: 'crash', member: 1, mode: 'drop' },
+      { atNs: 4.6e9, kind: 'restart', member: 1 },
+    ];
+    const file = runScenario(
+      requestOf({
+        scenario: byId('lost-write').scenario,
+        seed: '1',
+        options: { durationMs: 5000 },
+        faultSchedule,
+      }),
+    );
+    const verdict = { passed: true, checks: [], violations: [] };
+    const model = modelOf({ ...file, info: { ...file.info, verdict } });
+    const atNs = model.flags.find(({ label }) => label === 'raft/durable-state')?.atNs ?? 0;
+    expect(atNs).toBeGreaterThan(0);
+    expect(newsAt(model, atNs, null)).toBe(newsAt(model, atNs - 1, null));
+  },
+);

@@ -169,7 +169,7 @@ describe('chapters', () => {
     );
   });
 
-  it('are few for any number of faults, and contain each fault once', () => {
+  it('are few for any number of faults, and contain each fault once', { tags: 'slow' }, () => {
     const pauses = Array.from({ length: 400 }, (_, at) => [
       fault(25 * at, { kind: 'pause', member: 1 }),
       fault(25 * at + 5, { kind: 'resume', member: 1 }),
@@ -195,7 +195,7 @@ describe('chapters', () => {
     expect(lines(model)).toEqual([['1000 kill n1, for 300 ms', '1500 n1 goes down for 2 s']]);
   });
 
-  it("count a delay as a fault, and the scenario's own links as its repair", () => {
+  it("count a delay as a fault, and the scenario's own links as its repair", { tags: 'slow' }, () => {
     const links = { delayMeanNs: 40 * ms };
     const model = runOf(
       [

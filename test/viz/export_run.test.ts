@@ -27,7 +27,7 @@ describe('a run that is saved as a test', () => {
     expect(essentialsOf(runExported(info))).toEqual({ ...essentialsOf(info), outcome: 'failed' });
   });
 
-  it('may be shorter and smaller than its scenario allows', () => {
+  it('may be shorter and smaller than its scenario allows', { tags: 'slow' }, () => {
     const request = { scenario: known('minority-partition'), seed: '1', members: 1, durationMs: 300 };
     const { info } = runScenario({ ...request, faultSchedule: [] });
     expect(exported(info, 'scenario').text).toContain('etcd({ members: 1');
@@ -50,7 +50,7 @@ describe('a run that is saved as a test', () => {
     expect(essentialsOf(runExported(info))).toEqual(essentialsOf(info));
   });
 
-  it('keeps a fault during the boot, and the time at which the clients started', () => {
+  it('keeps a fault during the boot, and the time at which the clients started', { tags: 'slow' }, () => {
     const faultSchedule = [{ atNs: 300_500_000, kind: 'kill', member: 2 }] as const;
     const { info } = runScenario({
       scenario: known('leader-failover'),
@@ -61,7 +61,7 @@ describe('a run that is saved as a test', () => {
     expect(essentialsOf(runExported(info))).toEqual(essentialsOf(info));
   });
 
-  it('includes manual client requests, even for a scenario without a workload', () => {
+  it('includes manual client requests, even for a scenario without a workload', { tags: 'slow' }, () => {
     const scenario = findScenario('empty-cluster');
     if (scenario === undefined) throw new Error('no empty cluster');
     const faultSchedule: readonly ScheduledFault[] = [
@@ -73,7 +73,7 @@ describe('a run that is saved as a test', () => {
     expect(essentialsOf(runExported(info))).toEqual({ ...essentialsOf(info), outcome: 'passed' });
   });
 
-  it("has the same digest for any order of a fault's keys", () => {
+  it("has the same digest for any order of a fault's keys", { tags: 'slow' }, () => {
     const [from, to] = [[1, 2], [3]];
     const one = infoWith([
       { atNs: 800e6, kind: 'link', from, to, settings: { lossPer10k: 1000, delayMinNs: 250_000 } },

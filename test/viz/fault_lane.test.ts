@@ -35,7 +35,7 @@ function frameOf(flags: readonly Flag[], height: number, violations: readonly un
   return { frame, lane: rows.list[0] as Row, lines };
 }
 
-it('covers every fault in view with one bar, and lets nothing overlap', async () => {
+it('covers every fault in view with one bar, and lets nothing overlap', { tags: 'slow' }, async () => {
   const span = fc.tuple(fc.integer({ min: -300, max: width }), fc.oneof(fc.nat(5), fc.nat(1500)));
   const spans = fc.array(span, { maxLength: 400, size: 'max' });
   await fc.assert(

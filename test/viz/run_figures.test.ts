@@ -82,7 +82,7 @@ const pausing = (atMs: number, ...machines: number[]): FaultScript =>
   };
 
 describe('the figures of two stores', () => {
-  it('without a fault', () => {
+  it('without a fault', { tags: 'slow' }, () => {
     const info = stores(function* () {});
     const { service, metrics = {} } = info.summary;
     expect([countFaults(info), service, outageOf(info)]).toEqual([0, { attempts: 80, served: 80 }, 'none']);

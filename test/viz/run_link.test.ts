@@ -102,7 +102,7 @@ describe('a link to a run', () => {
     expect(linkMismatch(address, again.info)).toBe(null);
   });
 
-  it('identifies the same run from any view, and restores the view', async () => {
+  it('identifies the same run from any view, and restores the view', { tags: 'slow' }, async () => {
     const scenario = catalogue.find(({ name }) => name === 'calm-days');
     if (scenario === undefined) throw new Error('no such scenario');
     const model = modelOf(runScenario({ scenario, seed: '1', durationMs: 1000 }));
@@ -154,7 +154,7 @@ describe('a link to a run', () => {
     );
   });
 
-  it('is not offered for runs that the viewer cannot replay', () => {
+  it('is not offered for runs that the viewer cannot replay', { tags: 'slow' }, () => {
     const { info } = runScenario({
       scenario: catalogue[0] as (typeof catalogue)[0],
       seed: '1',

@@ -28,21 +28,25 @@ describe('the stage', () => {
     expect(revisionsInSight(1086, 56, 6)).toEqual([56, 57, 58, null, 1085, 1086]);
   });
 
-  it('shows a violation from the time at which it occurred, although it was found at the end', () => {
-    const faultSchedule = [
-      { atNs: 32e8, kind: 'partition', from: [2], to: [1, 3] },
-      { atNs: 32e8, kind: 'partition', from: [1, 3], to: [2] },
-    ] as const;
-    const options = { durationMs: 6000, bugs: ['local-reads'] };
-    const model = modelOf(
-      runScenario(requestOf({ scenario: 'challenge-stale-read', seed: '1', options, faultSchedule })),
-    );
-    const flags = model.flags.filter(({ isFailure }) => isFailure);
-    const { atNs = 0, occurredNs = 0 } = flags[0] ?? {};
-    expect(occurredNs).toBeLessThan(atNs);
-    const [before, then] = [occurredNs - 1, occurredNs].map((ns) => newsAt(model, ns, null));
-    expect([before, then].map((news) => news?.includes('stale'))).toEqual([false, true]);
-  });
+  it(
+    'shows a violation from the time at which it occurred, although it was found at the end',
+    { tags: 'slow' },
+    () => {
+      const faultSchedule = [
+        { atNs: 32e8, kind: 'partition', from: [2], to: [1, 3] },
+        { atNs: 32e8, kind: 'partition', from: [1, 3], to: [2] },
+      ] as const;
+      const options = { durationMs: 6000, bugs: ['local-reads'] };
+      const model = modelOf(
+        runScenario(requestOf({ scenario: 'challenge-stale-read', seed: '1', options, faultSchedule })),
+      );
+      const flags = model.flags.filter(({ isFailure }) => isFailure);
+      const { atNs = 0, occurredNs = 0 } = flags[0] ?? {};
+      expect(occurredNs).toBeLessThan(atNs);
+      const [before, then] = [occurredNs - 1, occurredNs].map((ns) => newsAt(model, ns, null));
+      expect([before, then].map((news) => news?.includes('stale'))).toEqual([false, true]);
+    },
+  );
 
   it('narrates faults in its headline, and has the simulator’s words for the others only outside lessons', () => {
     const faultSchedule = [

@@ -101,7 +101,7 @@ describe('the sides of a partition', () => {
     ]);
   });
 
-  it('give a client that reaches no machine a side of its own', () => {
+  it('give a client that reaches no machine a side of its own', { tags: 'slow' }, () => {
     expect(sidesAt('lesson-transfer-etcd', 4100)).toEqual([
       { machines: [], clients: [4] },
       { machines: [1, 2, 3], clients: [5] },

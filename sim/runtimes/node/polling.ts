@@ -12,7 +12,7 @@ import type { NamedCall } from './protocol.ts';
  * A turn polls once it has repeated one call this often without progress. An endless recursion overflows the
  * stack sooner.
  */
-export const repeatsMax = 100_000;
+const defaultRepeatsMax = 100_000;
 /** The first calls of a turn are not examined, so that an ordinary turn costs nothing. */
 const freeCalls = 1000;
 
@@ -24,6 +24,11 @@ export class PollCounter {
   private traceLength = 0;
   private readonly seen = new Set<string>();
   private readonly repeats = new Map<string, number>();
+  private readonly repeatsMax: number;
+
+  constructor(repeatsMax = defaultRepeatsMax) {
+    this.repeatsMax = repeatsMax;
+  }
 
   /** Counts a call that has returned `result`, after which the trace has `traceLength` events. */
   count([name, args]: NamedCall, result: unknown, traceLength: number): void {
@@ -33,7 +38,7 @@ export class PollCounter {
     if (key !== undefined && this.seen.has(key)) {
       const count = (this.repeats.get(key) ?? 0) + 1;
       this.repeats.set(key, count);
-      this.isPolling ||= count >= repeatsMax;
+      this.isPolling ||= count >= this.repeatsMax;
       return;
     }
     this.isPolling = false;

@@ -153,7 +153,7 @@ describe('a report', () => {
   });
 });
 
-it('a crash, an endless loop and a missing verdict fail only their own run', async () => {
+it('a crash, an endless loop and a missing verdict fail only their own run', { tags: 'slow' }, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'detcd-library-'));
   const library = join(folder, 'library.mjs');
   writeFileSync(

@@ -185,7 +185,7 @@ describe('requests on the wire', () => {
 });
 
 describe('responses on the wire', () => {
-  it('round-trip for any response of the store', async () => {
+  it('round-trip for any response of the store', { tags: 'slow' }, async () => {
     await fc.assert(
       fc.property(fc.array(requestOp({ revisionMax: 8 }), { maxLength: 12 }), (requests) => {
         const store = newStore();

@@ -74,7 +74,7 @@ describe('traffic on the v2 API', () => {
     expect(checkV2Traffic(logsOf(wrong))).toEqual(checkV2Traffic(logsOf(lines)));
   });
 
-  it('a search that runs out of steps is not a pass', () => {
+  it('a search that runs out of steps is not a pass', { tags: 'slow' }, () => {
     const check: typeof v2Keys.check = (observed) => [
       checkV2Store(observed, (operations) => checkV2(operations, { stepsMax: 1 })),
     ];

@@ -178,7 +178,7 @@ describe('watches of the v2 API in a cluster with faults', () => {
     expect(JSON.stringify(linesOf({ ...short, faultSchedule }))).toBe(JSON.stringify(lines));
   });
 
-  it('fail the check if a recorded event is removed', () => {
+  it('fail the check if a recorded event is removed', { tags: 'slow' }, () => {
     const at = lines.findIndex(({ topic, data }) => topic === 'v2-watch-event' && isInside(data, lines));
     expect(broken(lines.toSpliced(at, 1))).toEqual(['v2-watch/reliable']);
     // The gap is allowed if a snapshot skipped that event.

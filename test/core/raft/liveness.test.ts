@@ -45,7 +45,7 @@ function turnsToCommit(cluster: RaftCluster): number {
 }
 
 describe('liveness', () => {
-  it('the cluster commits again after faults stop, from any state', async () => {
+  it('the cluster commits again after faults stop, from any state', { tags: 'slow' }, async () => {
     const arbitrary = fc.record({
       async: fc.boolean(),
       messageBytesMax: fc.constantFrom(0, 40, 1_000_000),

@@ -15,7 +15,7 @@ const options: fc.Arbitrary<RaftClusterOptions> = fc.record({
 });
 const decisions = fc.array(fc.nat({ max: 2 ** 31 - 1 }), { minLength: 500, maxLength: 3000, size: 'max' });
 
-describe("the paper's five safety properties", () => {
+describe("the paper's five safety properties", { tags: 'vital' }, () => {
   it('hold under message loss, duplication, reordering, crashes and membership changes', async () => {
     const sums = { elections: 0, commits: 0, crashes: 0, snapshots: 0, joint: 0, simple: 0 };
     await fc.assert(

@@ -19,7 +19,7 @@ const mine = scenario({
   },
 });
 
-it('run() gives the same run as the CLI', () => {
+it('run() gives the same run as the CLI', { tags: 'slow' }, () => {
   const { out } = detcdHere(
     ...'run split-vote --seed 3 --duration 1s --members 3 --no-out --json'.split(' '),
   );

@@ -75,7 +75,7 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true }));
 
 describe('detcd check FILE...', () => {
-  it('prints a line per file and a total, and exits with the worst result', () => {
+  it('prints a line per file and a total, and exits with the worst result', { tags: 'slow' }, () => {
     const one = detcdHere('check', file('good.jsonl'));
     expect(one).toMatchObject({ code: 0, err: '' });
     expect(one.out).toMatch(

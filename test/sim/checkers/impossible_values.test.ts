@@ -113,7 +113,7 @@ describe('an impossible value is named in the explanation', () => {
     });
   });
 
-  it("etcd's store", () => {
+  it("etcd's store", { tags: 'slow' }, () => {
     forHistories((draw, label) => {
       const shape = {
         operations: 10 + draw(190),

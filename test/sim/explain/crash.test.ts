@@ -42,7 +42,7 @@ describe('a crash', () => {
     expect(notesOf(explanation)).toEqual(['crash/peer app.cjs:1']);
   });
 
-  it('names the child process that threw', () => {
+  it('names the child process that threw', { tags: 'slow' }, () => {
     const source = `require('child_process').spawn('node', ['-e', 'null.field']);`;
     const { explanation } = explain({ scenario: scenarioOf({ 'app.cjs': source }) }, quickly);
     expect(explanation.violation.details[0]?.fields).toEqual({ process: 'main#1' });

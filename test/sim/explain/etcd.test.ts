@@ -15,7 +15,7 @@ function explainBug(bug: BugId): Explanation {
 const figureRows = ({ figures = [] }: Explanation): string[][] =>
   figures.map((figure) => formatFigure(figure).slice(1));
 
-it('draws a failpoint when it fires, before the restart', () => {
+it('draws a failpoint when it fires, before the restart', { tags: 'slow' }, () => {
   const { steps, faults } = explainBug('compaction-forgets-revision');
   const at = steps.findIndex(({ kind }) => kind === 'fault');
   expect(steps[at]?.label.fields).toEqual({ machine: 'n1', site: 'compactBeforeSetFinishedCompact' });
@@ -23,7 +23,7 @@ it('draws a failpoint when it fires, before the restart', () => {
   expect(steps[at + 1]?.label.fields['loaded']).toMatchObject({ messageId: 'etcd-step/recovers-other' });
 });
 
-it('names the decisive fault, but compares no steps with the passing run', () => {
+it('names the decisive fault, but compares no steps with the passing run', { tags: 'slow' }, () => {
   const bug = 'compaction-forgets-revision';
   const { scenario, seed } = injectedBugs.find(({ id }) => id === bug)?.script ?? expect.unreachable(bug);
   const { passing } = explain({ scenario, seed, bugs: [bug] }, { replays: 1 }).explanation;

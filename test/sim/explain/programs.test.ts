@@ -134,7 +134,7 @@ it('keeps hostile text inert in Markdown and Mermaid', { tags: 'slow' }, () => {
   expect(lines.filter((line) => line.startsWith('`'))).toEqual(['````text', '````', '```mermaid', '```']);
 });
 
-it('shows the write that a power loss undoes', () => {
+it('shows the write that a power loss undoes', { tags: 'slow' }, () => {
   const store = `const fs = require('fs');
     if (fs.existsSync('/data/state')) console.log('found', fs.readFileSync('/data/state', 'utf8'));
     else {
@@ -166,25 +166,29 @@ it('shows the write that a power loss undoes', () => {
   expect(explanation.steps.map(({ label }) => label.messageId)).toContain('explain/lost-data');
 });
 
-it('shows the half-open connection of a silent program when a liveness property fails', () => {
-  const files = {
-    'feed.cjs': `require('net').createServer((socket) => setInterval(() => socket.write('price'), 500)).listen(7);`,
-    'reader.cjs': `setTimeout(() => require('net').connect(7, 'feed').on('data', () => console.log('received')), 100);`,
-  };
-  const scenario = scenarioOf(files, {
-    durationMs: 2000,
-    recoveryMs: 0,
-    eventually: {
-      fresh: { withinMs: 4000, holds: ({ logs }) => logs('received').some(({ atMs }) => atMs > 3000) },
-    },
-  });
-  const { explanation } = explain(
-    { scenario, faultSchedule: [{ atNs: 1400e6, kind: 'crash', member: 1, mode: 'keep' }] },
-    { replays: 1 },
-  );
-  expect(outline(explanation).slice(0, 2)).toEqual(['reader: received', 'fault']);
-  expect(notesOf(explanation)).toEqual(['wait/dead-connection reader.cjs:1']);
-});
+it(
+  'shows the half-open connection of a silent program when a liveness property fails',
+  { tags: 'slow' },
+  () => {
+    const files = {
+      'feed.cjs': `require('net').createServer((socket) => setInterval(() => socket.write('price'), 500)).listen(7);`,
+      'reader.cjs': `setTimeout(() => require('net').connect(7, 'feed').on('data', () => console.log('received')), 100);`,
+    };
+    const scenario = scenarioOf(files, {
+      durationMs: 2000,
+      recoveryMs: 0,
+      eventually: {
+        fresh: { withinMs: 4000, holds: ({ logs }) => logs('received').some(({ atMs }) => atMs > 3000) },
+      },
+    });
+    const { explanation } = explain(
+      { scenario, faultSchedule: [{ atNs: 1400e6, kind: 'crash', member: 1, mode: 'keep' }] },
+      { replays: 1 },
+    );
+    expect(outline(explanation).slice(0, 2)).toEqual(['reader: received', 'fault']);
+    expect(notesOf(explanation)).toEqual(['wait/dead-connection reader.cjs:1']);
+  },
+);
 
 it('decodes HTTP/2 and TLS, and shows a kill inside a turn', { tags: 'long' }, () => {
   const files = {
@@ -281,7 +285,7 @@ it('blames a proxy, and not the peer, for the close before a crash', { tags: 'sl
   expect(JSON.stringify(explain({ scenario }, quickly).explanation)).toContain('"crash/proxy"');
 });
 
-it('shows a UDP datagram as text, or by its length', () => {
+it('shows a UDP datagram as text, or by its length', { tags: 'slow' }, () => {
   const files = {
     'sender.mjs': `import { createSocket } from 'node:dgram';
       const socket = createSocket('udp4');

@@ -81,7 +81,7 @@ const killAt = (filter: BoundaryFilter, skip = 0) =>
   };
 
 describe.each(systems)('%s', (_, machines, path) => {
-  it('a kill between truncate and write leaves an empty file, and nothing follows', () => {
+  it('a kill between truncate and write leaves an empty file, and nothing follows', { tags: 'slow' }, () => {
     const { file, logs, faults, info } = play(machines, killAt({ kind: 'truncate' }), path);
     expect({ file, logs }).toEqual({ file: '', logs: [] });
     expect(faults).toMatchObject([{ kind: 'kill', trigger: { machine: 2, kind: 'truncate', target: path } }]);

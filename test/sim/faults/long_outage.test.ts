@@ -132,7 +132,7 @@ describe('a failure after a long outage', () => {
     return { request, file: runScenario(request) };
   };
 
-  it('replays from its fault schedule', () => {
+  it('replays from its fault schedule', { tags: 'slow' }, () => {
     const { request, file } = failing();
     const { faultSchedule, digest } = file.info;
     expect(runScenario({ ...request, faultSchedule }).info.digest).toBe(digest);

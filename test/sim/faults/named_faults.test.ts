@@ -74,16 +74,20 @@ describe.each(builtInFaults.all.map(({ kind }) => kind))('a scripted %s', { tags
 const runScript = (script: (nemesis: EtcdNemesis) => Script) =>
   runScenario({ scenario: scenarioWith(script), seed: '1' });
 
-it.each(['kill', 'stop', 'pause'] as const)('a %s keeps a starting member from running', (signal) => {
-  const indexes: number[] = [];
-  const { info } = runScript(function* (nemesis) {
-    yield* nemesis.bounce(2, 0);
-    nemesis[signal](2);
-    yield* nemesis.sleep(300);
-    indexes.push(nemesis.commitIndex(2));
-  });
-  expect([indexes, info.verdict.passed]).toEqual([[0], true]);
-});
+it.each(['kill', 'stop', 'pause'] as const)(
+  'a %s keeps a starting member from running',
+  { tags: 'slow' },
+  (signal) => {
+    const indexes: number[] = [];
+    const { info } = runScript(function* (nemesis) {
+      yield* nemesis.bounce(2, 0);
+      nemesis[signal](2);
+      yield* nemesis.sleep(300);
+      indexes.push(nemesis.commitIndex(2));
+    });
+    expect([indexes, info.verdict.passed]).toEqual([[0], true]);
+  },
+);
 
 it('suspend freezes the clock of a member that is paused already', () => {
   const file = runScript(function* (nemesis) {
@@ -122,7 +126,7 @@ describe('an impossible fault', () => {
     expect([kindsOf(file), file.info.warnings]).toEqual([['diskFaults'], undefined]);
   });
 
-  it('does not hide an earlier failure', () => {
+  it('does not hide an earlier failure', { tags: 'slow' }, () => {
     const scenario = scenarioWith(
       function* (nemesis) {
         yield* nemesis.sleep(200);
@@ -139,7 +143,7 @@ describe('an impossible fault', () => {
   const [atNs, wipe] = [2000 * nsPerMs, { kind: 'diskWipe', member: 2 } as const];
   const lie = { kind: 'diskFaults', member: 2, faults: { lyingSync: true } } as const;
 
-  it('is an error in a fork, whereas an intolerable one is injected', () => {
+  it('is an error in a fork, whereas an intolerable one is injected', { tags: 'slow' }, () => {
     const request = { scenario: scenarioWith(function* () {}), seed: '1' };
     const fork = (action: FaultAction) =>
       forkRun(request, [], { atNs, rest: 'nothing', faultSchedule: [{ atNs, ...action }] });

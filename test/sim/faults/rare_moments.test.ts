@@ -42,7 +42,7 @@ describe('`rare-moment`', () => {
       ({ number, send }) => send(5 - number, 'x'),
       { kind: 'send', machine: 2, target: 'group-3' },
     ],
-  ])('lands faults at a reaction that shows only as %s', (_, react, trigger) => {
+  ])('lands faults at a reaction that shows only as %s', { tags: 'slow' }, (_, react, trigger) => {
     const scenario = scenarioOf({ machines: { group: follower(react) }, nemesis });
     const triggers = seedsUpTo(18)
       .flatMap((seed) => runScenario({ scenario, seed }).info.faultSchedule)
@@ -51,42 +51,50 @@ describe('`rare-moment`', () => {
     expect(triggers).toContainEqual(expect.objectContaining(trigger));
   });
 
-  it('ends the fault phase with its last fault, never before `durationMs`, and replays', () => {
-    const scenario = scenarioOf({ machines: { group: follower(({ log }) => log('timeout')) }, nemesis });
-    for (const seed of ['1', '6', '7', '12']) {
-      const { faultSchedule, digest } = runScenario({ scenario, seed }).info;
-      const endNs = faultsEndNsOf(8000, faultSchedule);
-      const [repair, last] = faultSchedule.slice(-2);
-      expect([repair?.kind, last?.kind]).toEqual([expect.stringMatching(/resume|restart/), 'extendFaults']);
-      expect(endNs).toBe(Math.max(8 * nsPerSecond, (last?.atNs ?? 0) + 300 * nsPerMs));
-      expect(runScenario({ scenario, seed, faultSchedule }).info.digest).toBe(digest);
-    }
-  });
+  it(
+    'ends the fault phase with its last fault, never before `durationMs`, and replays',
+    { tags: 'slow' },
+    () => {
+      const scenario = scenarioOf({ machines: { group: follower(({ log }) => log('timeout')) }, nemesis });
+      for (const seed of ['1', '6', '7', '12']) {
+        const { faultSchedule, digest } = runScenario({ scenario, seed }).info;
+        const endNs = faultsEndNsOf(8000, faultSchedule);
+        const [repair, last] = faultSchedule.slice(-2);
+        expect([repair?.kind, last?.kind]).toEqual([expect.stringMatching(/resume|restart/), 'extendFaults']);
+        expect(endNs).toBe(Math.max(8 * nsPerSecond, (last?.atNs ?? 0) + 300 * nsPerMs));
+        expect(runScenario({ scenario, seed, faultSchedule }).info.digest).toBe(digest);
+      }
+    },
+  );
 
-  it('finds by default a bug that needs a restart during a reaction, and that the next reaction cures', () => {
-    const failures = (hasBug: boolean) => {
-      const group = follower(
-        ({ disk, log }) => {
-          log('state', { value: 'none' });
-          disk.write('state', hasBug ? 'half' : 'whole');
-          disk.sync('state', () => disk.write('state', 'whole'));
-        },
-        ({ disk, log }) => disk.readText('state') === 'half' && log('state', { value: 'half' }),
-      );
-      const scenario = scenarioOf({
-        machines: { group },
-        nemesis: { faults: ['pause', 'kill'] },
-        check: ({ logs }) => logs('state').at(-1)?.['value'] !== 'half',
-      });
-      return seedsUpTo(36)
-        .map((seed) => runScenario({ scenario, seed }).info)
-        .filter(({ verdict }) => verdict.violations.length > 0);
-    };
-    expect(failures(true).filter(({ strategies }) => strategies?.at(-1) === 'rare-moment')).not.toEqual([]);
-    expect(failures(false)).toEqual([]);
-  });
+  it(
+    'finds by default a bug that needs a restart during a reaction, and that the next reaction cures',
+    { tags: 'slow' },
+    () => {
+      const failures = (hasBug: boolean) => {
+        const group = follower(
+          ({ disk, log }) => {
+            log('state', { value: 'none' });
+            disk.write('state', hasBug ? 'half' : 'whole');
+            disk.sync('state', () => disk.write('state', 'whole'));
+          },
+          ({ disk, log }) => disk.readText('state') === 'half' && log('state', { value: 'half' }),
+        );
+        const scenario = scenarioOf({
+          machines: { group },
+          nemesis: { faults: ['pause', 'kill'] },
+          check: ({ logs }) => logs('state').at(-1)?.['value'] !== 'half',
+        });
+        return seedsUpTo(36)
+          .map((seed) => runScenario({ scenario, seed }).info)
+          .filter(({ verdict }) => verdict.violations.length > 0);
+      };
+      expect(failures(true).filter(({ strategies }) => strategies?.at(-1) === 'rare-moment')).not.toEqual([]);
+      expect(failures(false)).toEqual([]);
+    },
+  );
 
-  it('seldom disturbs a program without replicas', () => {
+  it('seldom disturbs a program without replicas', { tags: 'slow' }, () => {
     const alone = callback(
       ({ after, log }) => {
         const work = (): unknown => (log('work'), after(500, work));

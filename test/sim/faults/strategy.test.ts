@@ -28,7 +28,7 @@ const namesIn = (scenario: Scenario): string[] =>
   [...new Set(seeds.flatMap((seed) => run(scenario, { seed }).strategies))].sort();
 
 describe('`nemesis.strategies`', () => {
-  it('selects strategies, or leaves them out', () => {
+  it('selects strategies, or leaves them out', { tags: 'slow' }, () => {
     expect(namesIn({ ...pinging, nemesis: { strategies: ['storm'] } })).toEqual(['storm']);
     const all = namesIn(pinging);
     expect(all).toEqual(expect.arrayContaining(['degrade', 'outage', 'storm']));
@@ -69,7 +69,7 @@ describe("a service's row", () => {
     run: () => nap(nemesis, 1),
   }));
 
-  it('takes all turns of one seed in six if it needs repetition', () => {
+  it('takes all turns of one seed in six if it needs repetition', { tags: 'slow' }, () => {
     for (const seed of [4, 10, 1006]) {
       const { strategies, faultSchedule } = run(napping, { seed });
       expect([strategies, faultSchedule.length > 200]).toEqual([['nap'], true]);
@@ -97,7 +97,7 @@ describe("a service's row", () => {
     expect(() => run(scenario)).toThrow(new RegExp(`machines.peer: strategies.*\`${field}\``));
   });
 
-  it('is left out if its family is', () => {
+  it('is left out if its family is', { tags: 'slow' }, () => {
     expect(namesIn({ ...napping, nemesis: { faults: ['kill'] } })).not.toContain('nap');
   });
 

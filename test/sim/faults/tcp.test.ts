@@ -46,23 +46,27 @@ it.for([
   ['exits with an error', 'process.exit(1)', []],
   ['ends for good', '', ['process/keeps-running']],
   ['has a bug', 'null.retry()', ['process/no-failure']],
-] as const)("the verdict on a subscriber that %s after a proxy's close", ([, onEnd, ids]) => {
-  const { lines, violations } = simulated(
-    {
-      'server.js': `require('net').createServer((socket) => setInterval(() => socket.write('x'), 100, socket.on('error', () => {}))).listen(7)`,
-      'client.js': `setTimeout(() => require('net').connect(7, 'server').resume().on('end', () => { console.log('end'); ${onEnd} }), 100)`,
-    },
-    {
-      durationMs: 2000,
-      *nemesis(nemesis) {
-        yield* nemesis.sleep(1000);
-        nemesis.closeConnections('client', 'server');
+] as const)(
+  "the verdict on a subscriber that %s after a proxy's close",
+  { tags: 'slow' },
+  ([, onEnd, ids]) => {
+    const { lines, violations } = simulated(
+      {
+        'server.js': `require('net').createServer((socket) => setInterval(() => socket.write('x'), 100, socket.on('error', () => {}))).listen(7)`,
+        'client.js': `setTimeout(() => require('net').connect(7, 'server').resume().on('end', () => { console.log('end'); ${onEnd} }), 100)`,
       },
-    },
-  );
-  expect(lines).toContain('end');
-  expect(violations.map(({ id }) => id)).toEqual(ids);
-});
+      {
+        durationMs: 2000,
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(1000);
+          nemesis.closeConnections('client', 'server');
+        },
+      },
+    );
+    expect(lines).toContain('end');
+    expect(violations.map(({ id }) => id)).toEqual(ids);
+  },
+);
 
 it.for([
   [true, 'unknown'],
@@ -103,21 +107,25 @@ it('a stall delays one connection until the recovery phase', () => {
   expect(logs.map(({ atMs }) => atMs > 3000)).toEqual([false, true]);
 });
 
-it('nothing revives a blackholed connection, and the recovery phase does not wait for it', () => {
-  const client = `${twoConnections}; setTimeout(() => require('net').connect(7, 'server').end('new'), 2000);
+it(
+  'nothing revives a blackholed connection, and the recovery phase does not wait for it',
+  { tags: 'slow' },
+  () => {
+    const client = `${twoConnections}; setTimeout(() => require('net').connect(7, 'server').end('new'), 2000);
     setTimeout(console.log, 4400, 'late')`;
-  const run = (inject: (nemesis: Nemesis) => unknown) =>
-    withFault(client, inject, { durationMs: 3200, recoveryMs: 1000 }).lines;
-  const lines = run((nemesis) => {
-    nemesis.stallConnections('client', 'server', 0);
-    nemesis.blackholeConnections('client', 'server', 0);
-    nemesis.stallConnections('client', 'server', 0);
-    nemesis.release('client', 'server');
-    nemesis.heal();
-  });
-  expect(lines).toEqual(['got b', 'got new']);
-  expect(run((nemesis) => nemesis.stallConnections('client', 'server', 0))).toContain('late');
-});
+    const run = (inject: (nemesis: Nemesis) => unknown) =>
+      withFault(client, inject, { durationMs: 3200, recoveryMs: 1000 }).lines;
+    const lines = run((nemesis) => {
+      nemesis.stallConnections('client', 'server', 0);
+      nemesis.blackholeConnections('client', 'server', 0);
+      nemesis.stallConnections('client', 'server', 0);
+      nemesis.release('client', 'server');
+      nemesis.heal();
+    });
+    expect(lines).toEqual(['got b', 'got new']);
+    expect(run((nemesis) => nemesis.stallConnections('client', 'server', 0))).toContain('late');
+  },
+);
 
 it('a forgotten connection is reset only for the end that sends', () => {
   const { lines, logs } = withFault(twoConnections, (nemesis) => {

@@ -63,7 +63,7 @@ it('hits a rare message far more often than its share of the traffic', () => {
   expect(sends('saved')).toBeGreaterThan(sends('ping') / 5);
 });
 
-it('cuts the power after an output that precedes its fsync', () => {
+it('cuts the power after an output that precedes its fsync', { tags: 'slow' }, () => {
   const only = { ...scenario, nemesis: { strategies: ['missing-sync'] } };
   const crashes = ['1', '2', '3']
     .flatMap((seed) => runScenario({ scenario: only, seed }).info.faultSchedule)

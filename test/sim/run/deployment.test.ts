@@ -199,7 +199,7 @@ describe('versions()', () => {
     expect(namesOf(simulate(scenario, { faultSchedule: [] }).starts)).toBe('v1 v1 v1');
   });
 
-  it('rolls back in some runs, if asked to', () => {
+  it('rolls back in some runs, if asked to', { tags: 'slow' }, () => {
     const scenario = { machines: { store: store({ rollout: 'rollback' }) } };
     const runs = Array.from({ length: 16 }, (_, seed) =>
       namesOf(simulate(scenario, { seed: `${seed}` }).starts),

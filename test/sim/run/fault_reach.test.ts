@@ -53,7 +53,7 @@ it('a slow disk does not reach a blocking sync, which takes no time', { tags: 's
   expect(activityOf(slowDisk, 3000, source).faults).toEqual({});
 });
 
-it('a test whose faults all reached nothing is inconclusive', () => {
+it('a test whose faults all reached nothing is inconclusive', { tags: 'slow' }, () => {
   const activity = { ...activityOf((nemesis) => nemesis.dns('a', 'fail'), 1500), expectsFaults: true };
   const runs = ['1', '2', '3'].map((seed) => ({ scenario: 'a', seed, activity }));
   expect(inconclusiveReasons(runs, 'test')).toMatchObject([

@@ -27,7 +27,7 @@ function triesOf(nemesis: NonNullable<Scenario['nemesis']>) {
   return info.activity?.tries?.map(([family, machine, count]) => `${count} ${family} ${machine}`);
 }
 
-it('counts the faults of each family on each machine', () => {
+it('counts the faults of each family on each machine', { tags: 'slow' }, () => {
   const tries = triesOf(function* (nemesis) {
     yield* nemesis.sleep(1000);
     nemesis.pause('store');
@@ -42,17 +42,21 @@ it('counts the faults of each family on each machine', () => {
   expect(tries).toEqual(['1 pause store', '1 crash cache', '2 crash store']);
 });
 
-it('counts a partition once, for its smaller side, and only if it reached something', () => {
-  const tries = triesOf(function* (nemesis) {
-    for (const machine of ['cache', 'api']) {
-      yield* nemesis.sleep(500);
-      nemesis.partition([machine], ['store', ...nemesis.clientEndpoints]);
-      yield* nemesis.sleep(500);
-      nemesis.heal();
-    }
-  });
-  expect(tries).toEqual(['1 partition api']);
-});
+it(
+  'counts a partition once, for its smaller side, and only if it reached something',
+  { tags: 'slow' },
+  () => {
+    const tries = triesOf(function* (nemesis) {
+      for (const machine of ['cache', 'api']) {
+        yield* nemesis.sleep(500);
+        nemesis.partition([machine], ['store', ...nemesis.clientEndpoints]);
+        yield* nemesis.sleep(500);
+        nemesis.heal();
+      }
+    });
+    expect(tries).toEqual(['1 partition api']);
+  },
+);
 
 it('counts a failpoint only if it has fired', { tags: 'slow' }, () => {
   const triesAfter = (skip: number) =>

@@ -126,7 +126,7 @@ it('advises a line for a lost write that excuses no route below it', { tags: 'sl
   expect(verdictFor(['/notes/1', '/swallowed/1/pay'], { incompleteWrites: 'accept' }).outcome).toBe('passed');
 });
 
-it('does not pass `incompleteWrites: fail` if it can see no statement', () => {
+it('does not pass `incompleteWrites: fail` if it can see no statement', { tags: 'slow' }, () => {
   const source = "require('node:http').createServer((_, response) => response.end()).listen(3000)";
   expect(verdictFor(['/'], { incompleteWrites: 'fail' }, source).outcome).toBe('inconclusive');
 });
@@ -144,7 +144,7 @@ it(
   },
 );
 
-it('says so if it cannot tell the requests of a server apart', () => {
+it('says so if it cannot tell the requests of a server apart', { tags: 'slow' }, () => {
   const source = `${server.replace('3000', '3001')}
     require('node:net').createServer((socket) => socket.once('data', () => {
       insert('notes', 'a');
@@ -156,7 +156,7 @@ it('says so if it cannot tell the requests of a server apart', () => {
 describe('a pass', () => {
   const exemptsLocked: Scenario = { operationKind: (_, kind) => (kind === 'POST /locked' ? null : kind) };
 
-  it('lists its routes and the tables that were written', () => {
+  it('lists its routes and the tables that were written', { tags: 'slow' }, () => {
     const verdict = verdictFor(['/login', '/notes/1', '/locked'], exemptsLocked);
     expect(verdict.outcome).toBe('passed');
     expect(noteLines(verdict).slice(2, 5)).toEqual([
@@ -166,7 +166,7 @@ describe('a pass', () => {
     ]);
   });
 
-  it('may only read', () => {
+  it('may only read', { tags: 'slow' }, () => {
     expect(verdictFor(['/login']).outcome).toBe('passed');
   });
 
@@ -181,6 +181,7 @@ describe('a pass', () => {
 
   it.each([[['/health']], [['/login', '/health', '/locked']], [['/swallowed']]])(
     'is not earned by %j',
+    { tags: 'slow' },
     (paths) => {
       expect(verdictFor(paths, { ...exemptsLocked, incompleteWrites: 'warn' }).reasons).toMatchObject([
         { id: 'workload/uses-data', outcome: 'inconclusive' },

@@ -52,7 +52,7 @@ const printedFor = (scenario: Scenario): KnownFailure[] =>
   entriesFor(run(scenario).violations).map((entry) => ({ reason: 'r', ...entry }));
 
 describe('a known crash at every start', () => {
-  it('excuses the failed recovery, and ends the run before the deadline', () => {
+  it('excuses the failed recovery, and ends the run before the deadline', { tags: 'slow' }, () => {
     const scenario = scenarioWith({
       eventually: { 'it is back': () => false },
     });

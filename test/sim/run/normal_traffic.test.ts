@@ -62,7 +62,7 @@ describe('an endless exchange', () => {
     expect(secondsOf(info)).toBe(32);
   });
 
-  it('fails long before the deadline if it is fast, and skips the other checks', () => {
+  it('fails long before the deadline if it is fast, and skips the other checks', { tags: 'slow' }, () => {
     const info = run(repeat, { links: {}, eventually: { never: () => false }, check: () => false });
     expect(info.verdict.violations).toMatchObject([livelock]);
     expect(info.verdict.checks.map(({ status }) => status)).toEqual(['violated', 'unknown']);

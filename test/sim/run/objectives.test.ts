@@ -64,24 +64,28 @@ describe('measure', () => {
     },
   );
 
-  it.each([200, 5000])('weighs the availability by time, with a timeout of %i ms', (timeoutMs) => {
-    const { summary } = run({
-      ...store(0),
-      *nemesis(nemesis) {
-        yield* nemesis.sleep(500);
-        nemesis.pause(1);
-        yield* nemesis.sleep(1000);
-        nemesis.resume(1);
-      },
-      *workload(client) {
-        for (;;) {
-          yield* client.request(1, 'get', { timeoutMs });
-          yield* client.sleep(10);
-        }
-      },
-    });
-    expect(summary.metrics?.['availability']).toBeCloseTo(0.5, 1);
-  });
+  it.each([200, 5000])(
+    'weighs the availability by time, with a timeout of %i ms',
+    { tags: 'slow' },
+    (timeoutMs) => {
+      const { summary } = run({
+        ...store(0),
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(500);
+          nemesis.pause(1);
+          yield* nemesis.sleep(1000);
+          nemesis.resume(1);
+        },
+        *workload(client) {
+          for (;;) {
+            yield* client.request(1, 'get', { timeoutMs });
+            yield* client.sleep(10);
+          }
+        },
+      });
+      expect(summary.metrics?.['availability']).toBeCloseTo(0.5, 1);
+    },
+  );
 
   it('tells HTTP writes from reads, and leaves out the setup', () => {
     const { summary } = run({

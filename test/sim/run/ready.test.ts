@@ -122,6 +122,7 @@ describe('the boot phase', () => {
 describe('after the faults', () => {
   it.each<ReadyCondition>([{ port: 3000 }, { url: 'http://localhost:3000/' }, { log: 'serving' }])(
     'a restarted process must meet %o again',
+    { tags: 'slow' },
     (ready) => {
       const { violations } = simulated(files, (program) => ({
         machines: { api: program('api.mjs', { ready, env: { ONCE: '1' } }) },
@@ -140,7 +141,7 @@ describe('after the faults', () => {
     expect(detailOf(violations[0], 'ready/last-probe')).toEqual({ outcome: 'status 500' });
   });
 
-  it('the condition of the installed version counts', () => {
+  it('the condition of the installed version counts', { tags: 'slow' }, () => {
     const violationsWith = (port: number) =>
       simulated(files, (program) => ({
         machines: {

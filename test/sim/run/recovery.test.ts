@@ -70,21 +70,25 @@ describe('the default deadline', () => {
   });
 });
 
-it("`always` and `sometimes` see a Node program's logs and a stub's state after every event", () => {
-  const { violations, info } = withApi(backingOff, {
-    durationMs: 3000,
-    nemesis: partition,
-    always: { 'no-long-delay': ({ logs }) => logs('retry').every(({ delayMs }) => delayMs < 400) },
-    sometimes: {
-      'exactly one retry': ({ logs }) => logs('retry').length === 1,
-      'a request': ({ services }) => (services['api'] as { requests: unknown[] }).requests.length > 0,
-      'a hundred retries': ({ logs }) => logs('retry').length === 100,
-    },
-  });
-  expect(violations).toMatchObject([{ id: 'always/no-long-delay' }]);
-  expect(info.sometimes).toEqual([
-    { goal: 'exactly one retry', reached: true },
-    { goal: 'a request', reached: true },
-    { goal: 'a hundred retries', reached: false },
-  ]);
-});
+it(
+  "`always` and `sometimes` see a Node program's logs and a stub's state after every event",
+  { tags: 'slow' },
+  () => {
+    const { violations, info } = withApi(backingOff, {
+      durationMs: 3000,
+      nemesis: partition,
+      always: { 'no-long-delay': ({ logs }) => logs('retry').every(({ delayMs }) => delayMs < 400) },
+      sometimes: {
+        'exactly one retry': ({ logs }) => logs('retry').length === 1,
+        'a request': ({ services }) => (services['api'] as { requests: unknown[] }).requests.length > 0,
+        'a hundred retries': ({ logs }) => logs('retry').length === 100,
+      },
+    });
+    expect(violations).toMatchObject([{ id: 'always/no-long-delay' }]);
+    expect(info.sometimes).toEqual([
+      { goal: 'exactly one retry', reached: true },
+      { goal: 'a request', reached: true },
+      { goal: 'a hundred retries', reached: false },
+    ]);
+  },
+);

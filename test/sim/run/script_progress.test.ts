@@ -49,7 +49,7 @@ const leftOpen = (text: RegExp) => [
 ];
 
 describe('a wait without a timeout', () => {
-  it('that never matches is reported with its line and the nearest events', () => {
+  it('that never matches is reported with its line and the nearest events', { tags: 'slow' }, () => {
     expect(
       undecided(function* (n) {
         yield* n.untilBoundary({ machine: 2, kind: 'write', target: 'jornal' });

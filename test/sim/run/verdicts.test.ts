@@ -46,7 +46,7 @@ describe('does not pass', () => {
     expect(inconclusive(result)).toEqual(['workload/operations-succeed']);
   });
 
-  it('a run that ends before its nemesis starts', () => {
+  it('a run that ends before its nemesis starts', { tags: 'slow' }, () => {
     expect(inconclusive(run({ machines: { etcd: etcd(), echo }, durationMs: 500, nemesis: bounce }))).toEqual(
       ['scenario/fault-phase'],
     );

@@ -55,7 +55,7 @@ describe('under a runner that declares all tests first', () => {
     expect(outcome).toEqual(isOwned ? undefined : expect.stringContaining('no test is called'));
   });
 
-  it('the entries of a renamed file are an error', async () => {
+  it('the entries of a renamed file are an error', { tags: 'slow' }, async () => {
     const left = { 'testdata/old.seeds.json': storing('s > a') };
     await expect(runFile(left)).rejects.toThrow('old.seeds.json: no test file has this name');
     await expect(runFile({ ...left, 'old.mjs': "log('a');" })).rejects.toThrow('no test file has this name');

@@ -129,7 +129,7 @@ describe('simTest', () => {
     expect(existsSync(failuresPathOf(testPath))).toBe(false);
   });
 
-  it('fails when it has no seed to run', async () => {
+  it('fails when it has no seed to run', { tags: 'slow' }, async () => {
     expect(await failureOf({ seeds: 0 })).toContain('there is nothing to run: `seeds` is 0');
     await failureOf({ seeds: 1, from: 3 });
     expect(await failureOf({ seeds: 0 })).toContain('there was a three');
@@ -216,7 +216,7 @@ describe('simTest', () => {
     );
   });
 
-  it('demands that some seed reaches each goal', async () => {
+  it('demands that some seed reaches each goal', { tags: 'slow' }, async () => {
     expect(await failureOf({ seeds: 2, goals: true })).toBe('none of 2 seeds reached this goal: a seven');
     expect(await failureOf({ seeds: 2, from: 6, goals: true })).toBe('');
     expect(await failureOf({ seeds: 9, from: 14, goals: true })).toBe('');

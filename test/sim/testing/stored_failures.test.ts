@@ -187,7 +187,7 @@ describe('a new failure', () => {
     expect(entries()).toMatchObject([{ steps: expect.any(Array) }]);
   });
 
-  it.each([0, 50])('quotes no credential (%i attempts)', async (shrinkAttempts) => {
+  it.each([0, 50])('quotes no credential (%i attempts)', { tags: 'slow' }, async (shrinkAttempts) => {
     const scenario: Scenario = {
       durationMs: 2000,
       machines: {
@@ -605,7 +605,7 @@ describe.each([{ violation: 'scenario/check', seed: '40', steps: [] }, '40'])(
   },
 );
 
-it('says that the faults of a bare seed are unknown, in a test with faults', async () => {
+it('says that the faults of a bare seed are unknown, in a test with faults', { tags: 'slow' }, async () => {
   store('1');
   const output = await outputOf(billing({ isFixed: true }));
   expect(output).toMatch(/its faults are unknown/);

@@ -139,7 +139,7 @@ describe('trace file', () => {
 });
 
 describe('digest', () => {
-  it('depends on every column', () => {
+  it('depends on every column', { tags: 'slow' }, () => {
     const base: Row = { kind: 1, lane: 1, gapNs: 5, back: 0, args: [1, 2, 3] };
     const variants: Row[] = [
       { ...base, lane: 2 },

@@ -41,17 +41,21 @@ it.for<[string, string[]]>([
 const leaksOf = (secret: string, output: string) =>
   Array.from(secret.slice(7), (_, at) => secret.slice(at, at + 8)).filter((run) => output.includes(run));
 
-it.for(['', 'EC ', 'OPENSSH '])('redacts a %sPRIVATE KEY that is cut at any place', (kind) => {
-  const pem = keyOf(`${kind}PRIVATE KEY`).join('\n');
-  const secret = pem.replaceAll(/-----.*|\n/g, '');
-  for (const width of [12, 20, 33, 80, 150])
-    for (let shift = 0; shift < width; shift++) {
-      const chunks = (' '.repeat(shift) + pem).match(new RegExp(`[^]{1,${width}}`, 'g')) ?? [];
-      const texts = [...chunks.map((chunk) => `INFO ${JSON.stringify(chunk)}`), 'after'];
-      const { lines } = saved(texts.map((text) => [1, text]));
-      expect([leaksOf(secret, lines.join('\n')), lines.at(-1)], texts.join('\n')).toEqual([[], 'after']);
-    }
-});
+it.for(['', 'EC ', 'OPENSSH '])(
+  'redacts a %sPRIVATE KEY that is cut at any place',
+  { tags: 'slow' },
+  (kind) => {
+    const pem = keyOf(`${kind}PRIVATE KEY`).join('\n');
+    const secret = pem.replaceAll(/-----.*|\n/g, '');
+    for (const width of [12, 20, 33, 80, 150])
+      for (let shift = 0; shift < width; shift++) {
+        const chunks = (' '.repeat(shift) + pem).match(new RegExp(`[^]{1,${width}}`, 'g')) ?? [];
+        const texts = [...chunks.map((chunk) => `INFO ${JSON.stringify(chunk)}`), 'after'];
+        const { lines } = saved(texts.map((text) => [1, text]));
+        expect([leaksOf(secret, lines.join('\n')), lines.at(-1)], texts.join('\n')).toEqual([[], 'after']);
+      }
+  },
+);
 
 it('redacts a wrapped key in output that is printed at once', () => {
   const wrapped = `${'.'.repeat(65)} ${keyOf().join(' ')}`.match(/.{1,80}/g) ?? [];
@@ -60,7 +64,7 @@ it('redacts a wrapped key in output that is printed at once', () => {
   expect(shown.at(-1)).toBe('after');
 });
 
-it('redacts a key in base64, and the private member of a JSON web key', () => {
+it('redacts a key in base64, and the private member of a JSON web key', { tags: 'slow' }, () => {
   for (const label of ['PRIVATE KEY', 'RSA PRIVATE KEY', 'OPENSSH PRIVATE KEY', 'EC PRIVATE KEY'])
     expect(redactText(`tls ${btoa(keyOf(label).join('\n'))} loaded`)).toBe('tls [redacted] loaded');
   const key = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ format: 'jwk' });

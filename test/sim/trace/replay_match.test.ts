@@ -48,7 +48,7 @@ it.for([
   expect(isSameLine(traceOf(recorded), 0, traceOf(`info:new ${replayed}`), 1)).toBe(isSame);
 });
 
-it('finds each event in a replay with other log lines', () => {
+it('finds each event in a replay with other log lines', { tags: 'slow' }, () => {
   const recorded = traceOf('write:a info:x info:x info:gone write:b');
   const replayed = traceOf('info:new write:a info:x info:new info:x write:b');
   expect([0, 1, 2, 3, 4].map((event) => eventInReplay(recorded, replayed, event))).toEqual([1, 2, 4, 1, 5]);

@@ -46,7 +46,7 @@ describe('a trace of c9e1ce23 in which all members crash', () => {
     expect(metrics?.['availability']).toBeCloseTo(0.6677, 4);
   });
 
-  it('has the same summary in the viewer, and after an export in either form', () => {
+  it('has the same summary in the viewer, and after an export in either form', { tags: 'slow' }, () => {
     const file = read(name);
     const { info, columns } = decodeColumns(bytesOf(name));
     const model = modelOfColumns(columnsOf(info, columns));

@@ -72,12 +72,12 @@ describe('a missing yield* late in a script', () => {
     ['ends', ''],
     ['goes on', 'for (;;) yield* client.sleep(1);'],
     ['is cut off', 'yield* client.sleep(1e6);'],
-  ])('is reported at its line if the script %s', (_, rest) => {
+  ])('is reported at its line if the script %s', { tags: 'slow' }, (_, rest) => {
     const { code, err } = detcdHere('run', fileOf(rest), '--no-out');
     expect([code, err]).toEqual([2, expect.stringMatching(/a\.mjs:4:\d+: put\(...\) does nothing/)]);
   });
 
-  it('is still a usage error if a replay does not repeat it', () => {
+  it('is still a usage error if a replay does not repeat it', { tags: 'slow' }, () => {
     onTestFinished(() => void Reflect.deleteProperty(process, 'slips'));
     const file = fileOf('', '(process.slips = (process.slips ?? 0) + 1) === 1');
     const { code, err } = detcdHere('run', file, '--no-out');

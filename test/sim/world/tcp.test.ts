@@ -275,7 +275,7 @@ describe("data beyond the peer's window", () => {
     expect(drain(ends.server, ends.wait)).toEqual(outcome);
   });
 
-  it('arrives in order on a link that loses and reorders', () => {
+  it('arrives in order on a link that loses and reorders', { tags: 'slow' }, () => {
     const { wait, client, server } = connected({ ...defaultLinks, lossPer10k: 2000, reorderPer10k: 5000 });
     const text = Array.from({ length: 100_000 }, (_, i) => i).join();
     client.write(bytesOf(text));

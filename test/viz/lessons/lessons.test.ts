@@ -79,7 +79,7 @@ describe('lessons', () => {
     );
   });
 
-  it('throw an error that names the step if they do not match their run', () => {
+  it('throw an error that names the step if they do not match their run', { tags: 'slow' }, () => {
     const runs = simulateRuns(election);
     const [first] = election.steps;
     if (first === undefined) throw new Error('no step');

@@ -25,7 +25,7 @@ function* contents(etcd: EtcdClient, prefix: string): Task<string[]> {
 }
 
 describe('queues', () => {
-  it('are FIFO, and redeliver an unacknowledged item only to the same consumer', () => {
+  it('are FIFO, and redeliver an unacknowledged item only to the same consumer', { tags: 'slow' }, () => {
     const seen: string[] = [];
     together('queue', function* ({ etcd }) {
       const queue = new Queue(etcd, bytes('q'));
@@ -44,7 +44,7 @@ describe('queues', () => {
     expect(seen).toEqual(['a', 'b', 'a', 'true', 'false', 'c', 'timeout']);
   });
 
-  it('a dequeue waits for an item', () => {
+  it('a dequeue waits for an item', { tags: 'slow' }, () => {
     const seen: string[] = [];
     together(
       'waits',
@@ -59,27 +59,31 @@ describe('queues', () => {
     expect(seen).toEqual(['late']);
   });
 
-  it('a priority queue delivers the most urgent item first, and is FIFO within a priority', () => {
-    const seen: string[] = [];
-    together('priority', function* ({ etcd }) {
-      const queue = new PriorityQueue(etcd, bytes('q'));
-      for (const [value, priority] of [
-        ['x', 10],
-        ['a', 2],
-        ['b', 2],
-        ['c', 2],
-        ['now', 0],
-      ] as const) {
-        ok(yield* queue.enqueue(bytes(value), priority));
-      }
-      for (let i = 0; i < 5; i++) {
-        const claim = ok(yield* queue.dequeue(bytes('one'), 1000));
-        seen.push(text(claim.value));
-        ok(yield* queue.acknowledge(claim, 1000));
-      }
-    });
-    expect(seen).toEqual(['now', 'a', 'b', 'c', 'x']);
-  });
+  it(
+    'a priority queue delivers the most urgent item first, and is FIFO within a priority',
+    { tags: 'slow' },
+    () => {
+      const seen: string[] = [];
+      together('priority', function* ({ etcd }) {
+        const queue = new PriorityQueue(etcd, bytes('q'));
+        for (const [value, priority] of [
+          ['x', 10],
+          ['a', 2],
+          ['b', 2],
+          ['c', 2],
+          ['now', 0],
+        ] as const) {
+          ok(yield* queue.enqueue(bytes(value), priority));
+        }
+        for (let i = 0; i < 5; i++) {
+          const claim = ok(yield* queue.dequeue(bytes('one'), 1000));
+          seen.push(text(claim.value));
+          ok(yield* queue.acknowledge(claim, 1000));
+        }
+      });
+      expect(seen).toEqual(['now', 'a', 'b', 'c', 'x']);
+    },
+  );
 });
 
 describe('transactions', () => {
@@ -209,43 +213,47 @@ describe('a namespace', () => {
 });
 
 describe('followers', () => {
-  it('report a snapshot, then one step per revision, and a new snapshot after a compaction', () => {
-    const seen: string[] = [];
-    together('follow', function* ({ etcd }) {
-      yield* etcd.put(bytes('p/a'), bytes('1'));
-      const follower = new Follower(etcd, bytes('p/'));
-      const show = function* (): Task {
-        const step = yield* follower.next(3000);
-        const changes = step?.changes.map(({ key, after }) => `${key}=${after?.value ?? 'gone'}`) ?? [];
-        seen.push(`${step?.kind} ${changes.join(' ')}`);
-      };
-      yield* show();
-      yield* publish(
-        etcd,
-        bytes('p/'),
-        new Map([
-          [bytes('b'), bytes('2')],
-          [bytes('a'), null],
-        ]),
-      );
-      yield* etcd.put(bytes('p/b'), bytes('3'));
-      yield* show();
-      yield* show();
-      yield* follower.stop();
-      yield* etcd.put(bytes('p/b'), bytes('4'));
-      const last = yield* etcd.put(bytes('p/c'), bytes('5'));
-      if (last.status === 'ok') yield* etcd.compact(last.response.header.revision);
-      yield* show();
-      seen.push(String((yield* follower.next(300)) === null));
-    });
-    expect(seen).toEqual([
-      'snapshot p/a=1',
-      'events p/b=2 p/a=gone',
-      'events p/b=3',
-      'snapshot p/b=4 p/c=5',
-      'true',
-    ]);
-  });
+  it(
+    'report a snapshot, then one step per revision, and a new snapshot after a compaction',
+    { tags: 'slow' },
+    () => {
+      const seen: string[] = [];
+      together('follow', function* ({ etcd }) {
+        yield* etcd.put(bytes('p/a'), bytes('1'));
+        const follower = new Follower(etcd, bytes('p/'));
+        const show = function* (): Task {
+          const step = yield* follower.next(3000);
+          const changes = step?.changes.map(({ key, after }) => `${key}=${after?.value ?? 'gone'}`) ?? [];
+          seen.push(`${step?.kind} ${changes.join(' ')}`);
+        };
+        yield* show();
+        yield* publish(
+          etcd,
+          bytes('p/'),
+          new Map([
+            [bytes('b'), bytes('2')],
+            [bytes('a'), null],
+          ]),
+        );
+        yield* etcd.put(bytes('p/b'), bytes('3'));
+        yield* show();
+        yield* show();
+        yield* follower.stop();
+        yield* etcd.put(bytes('p/b'), bytes('4'));
+        const last = yield* etcd.put(bytes('p/c'), bytes('5'));
+        if (last.status === 'ok') yield* etcd.compact(last.response.header.revision);
+        yield* show();
+        seen.push(String((yield* follower.next(300)) === null));
+      });
+      expect(seen).toEqual([
+        'snapshot p/a=1',
+        'events p/b=2 p/a=gone',
+        'events p/b=3',
+        'snapshot p/b=4 p/c=5',
+        'true',
+      ]);
+    },
+  );
 
   it('read more than one page', { tags: 'slow' }, () => {
     let size = 0;
@@ -368,7 +376,7 @@ describe('a mirror', () => {
     expect(seen).toEqual([['d/a=1'], ['d/b=2'], 0, 'lost', null]);
   });
 
-  it('rereads everything after a compaction, and splits writes that exceed one txn', () => {
+  it('rereads everything after a compaction, and splits writes that exceed one txn', { tags: 'slow' }, () => {
     const seen: unknown[] = [];
     together('mirror pages', function* ({ etcd }) {
       yield* etcd.put(bytes('s/gone'), bytes('1'));

@@ -139,39 +139,43 @@ describe('a fenced register', () => {
 });
 
 describe('an election', () => {
-  it('has one leader, whose proclamations are observed, and which cannot proclaim after resigning', () => {
-    const seen: string[] = [];
-    const statuses: string[] = [];
-    together(
-      'election',
-      function* ({ etcd }) {
-        const observer = new LeaderObserver(etcd, bytes('who'));
-        while (!seen.includes('two')) {
-          const leader = yield* observer.next(1000);
-          if (leader !== null) seen.push(text(leader.value));
-        }
-      },
-      function* ({ etcd }) {
-        const session = ok(yield* openSession(etcd, 5, 5000));
-        const election = new Election(session, bytes('who'));
-        const leadership = ok(yield* election.campaign(bytes('one'), 5000));
-        yield* etcd.sleep(3000);
-        ok(yield* election.proclaim(leadership, bytes('one more')));
-        yield* etcd.sleep(500);
-        statuses.push(String(ok(yield* election.resign(leadership, 3000))));
-        statuses.push((yield* election.proclaim(leadership, bytes('nobody'))).status);
-      },
-      function* ({ etcd }) {
-        yield* etcd.sleep(2500);
-        const session = ok(yield* openSession(etcd, 5, 5000));
-        const election = new Election(session, bytes('who'));
-        ok(yield* election.campaign(bytes('two'), 20_000));
-        yield* etcd.sleep(1500);
-      },
-    );
-    expect(seen).toEqual(['one', 'one more', 'two']);
-    expect(statuses).toEqual(['true', 'lost']);
-  });
+  it(
+    'has one leader, whose proclamations are observed, and which cannot proclaim after resigning',
+    { tags: 'slow' },
+    () => {
+      const seen: string[] = [];
+      const statuses: string[] = [];
+      together(
+        'election',
+        function* ({ etcd }) {
+          const observer = new LeaderObserver(etcd, bytes('who'));
+          while (!seen.includes('two')) {
+            const leader = yield* observer.next(1000);
+            if (leader !== null) seen.push(text(leader.value));
+          }
+        },
+        function* ({ etcd }) {
+          const session = ok(yield* openSession(etcd, 5, 5000));
+          const election = new Election(session, bytes('who'));
+          const leadership = ok(yield* election.campaign(bytes('one'), 5000));
+          yield* etcd.sleep(3000);
+          ok(yield* election.proclaim(leadership, bytes('one more')));
+          yield* etcd.sleep(500);
+          statuses.push(String(ok(yield* election.resign(leadership, 3000))));
+          statuses.push((yield* election.proclaim(leadership, bytes('nobody'))).status);
+        },
+        function* ({ etcd }) {
+          yield* etcd.sleep(2500);
+          const session = ok(yield* openSession(etcd, 5, 5000));
+          const election = new Election(session, bytes('who'));
+          ok(yield* election.campaign(bytes('two'), 20_000));
+          yield* etcd.sleep(1500);
+        },
+      );
+      expect(seen).toEqual(['one', 'one more', 'two']);
+      expect(statuses).toEqual(['true', 'lost']);
+    },
+  );
 });
 
 describe('barriers', () => {

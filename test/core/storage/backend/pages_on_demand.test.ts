@@ -47,22 +47,26 @@ function* writtenBy(steps: readonly Round[], write: (written: Uint8Array | Bytes
   return disk.sizeBytes(path) < 0 ? 0 : crc32c(0, bench.file());
 }
 
-it('lazy and eager page serialization give the same bytes, also after a crash', async () => {
-  await fc.assert(
-    fc.property(rounds, (steps) => {
-      const atOnce: number[] = [];
-      const onDemand: (Uint8Array | BytesOnDemand)[] = [];
-      const first = writtenBy(steps, (written) => atOnce.push(written.length, crc32c(0, bytesOf(written))));
-      const second = writtenBy(steps, (written) => onDemand.push(written));
-      for (const [, serialized] of steps) {
-        first.next();
-        second.next();
-        if (serialized !== null) bytesOf(onDemand[serialized % onDemand.length] as BytesOnDemand);
-      }
-      expect(second.next().value).toBe(first.next().value);
-      const made = onDemand.flatMap((written) => [written.length, crc32c(0, bytesOf(written))]);
-      expect(made).toEqual(atOnce);
-    }),
-    { numRuns: runs(15, 500) },
-  );
-});
+it(
+  'lazy and eager page serialization give the same bytes, also after a crash',
+  { tags: 'slow' },
+  async () => {
+    await fc.assert(
+      fc.property(rounds, (steps) => {
+        const atOnce: number[] = [];
+        const onDemand: (Uint8Array | BytesOnDemand)[] = [];
+        const first = writtenBy(steps, (written) => atOnce.push(written.length, crc32c(0, bytesOf(written))));
+        const second = writtenBy(steps, (written) => onDemand.push(written));
+        for (const [, serialized] of steps) {
+          first.next();
+          second.next();
+          if (serialized !== null) bytesOf(onDemand[serialized % onDemand.length] as BytesOnDemand);
+        }
+        expect(second.next().value).toBe(first.next().value);
+        const made = onDemand.flatMap((written) => [written.length, crc32c(0, bytesOf(written))]);
+        expect(made).toEqual(atOnce);
+      }),
+      { numRuns: runs(15, 500) },
+    );
+  },
+);

@@ -93,7 +93,7 @@ class Run {
   }
 }
 
-it('recovers every acknowledged record and no unwritten one, after any crash', async () => {
+it('recovers every acknowledged record and no unwritten one, after any crash', { tags: 'slow' }, async () => {
   const seen = { lost: 0, cut: 0, segments: 0, vanished: 0 };
   await fc.assert(
     fc.property(

@@ -229,7 +229,7 @@ describe('a leader change', () => {
     expect(lessor.takeExpired(1010 * second + electionNs)).toEqual([1n]);
   });
 
-  it('promote spreads simultaneous expiries to stay below the revoke rate', () => {
+  it('promote spreads simultaneous expiries to stay below the revoke rate', { tags: 'slow' }, () => {
     const { lessor } = new LeaseBench();
     const count = 5000;
     for (let id = 1; id <= count; id++) lessor.grant(BigInt(id), id <= 4000 ? 10 : 11, 0);

@@ -50,24 +50,28 @@ describe('the MVCC store compared with a model', () => {
     );
   });
 
-  it('gives two histories different digests exactly if their live pairs differ', async () => {
-    const run = (txns: readonly (readonly Change[])[]): { digest: number; live: string } => {
-      const store = newStore();
-      for (const changes of txns) applyTo(store, changes);
-      const live = store.range(keyRange('\0' as ByteString, '\0' as ByteString)).kvs;
-      return {
-        digest: store.digest,
-        live: JSON.stringify(live.map((kv) => ({ ...kv, lease: Number(kv.lease) }))),
+  it(
+    'gives two histories different digests exactly if their live pairs differ',
+    { tags: 'slow' },
+    async () => {
+      const run = (txns: readonly (readonly Change[])[]): { digest: number; live: string } => {
+        const store = newStore();
+        for (const changes of txns) applyTo(store, changes);
+        const live = store.range(keyRange('\0' as ByteString, '\0' as ByteString)).kvs;
+        return {
+          digest: store.digest,
+          live: JSON.stringify(live.map((kv) => ({ ...kv, lease: Number(kv.lease) }))),
+        };
       };
-    };
-    await fc.assert(
-      fc.property(historyOfWrites, historyOfWrites, (one, other) => {
-        const first = run(one);
-        const second = run(other);
-        expect(first.digest === second.digest).toBe(first.live === second.live);
-      }),
-    );
-  });
+      await fc.assert(
+        fc.property(historyOfWrites, historyOfWrites, (one, other) => {
+          const first = run(one);
+          const second = run(other);
+          expect(first.digest === second.digest).toBe(first.live === second.live);
+        }),
+      );
+    },
+  );
 
   it('hashes every field of a pair', () => {
     const pair: KeyValue = {

@@ -51,7 +51,7 @@ describe('range tree against a list', () => {
     },
   );
 
-  it('stays shallow when ranges come in order', () => {
+  it('stays shallow when ranges come in order', { tags: 'slow' }, () => {
     const tree = new RangeTree<number>();
     const count = 20_000;
     const at = (i: number): ByteString => String(i).padStart(6, '0') as ByteString;

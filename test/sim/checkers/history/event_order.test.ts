@@ -199,7 +199,7 @@ describe('two processes that both call again at one time', () => {
     });
   }
 
-  it('get the verdict of a brute-force search', () => {
+  it('get the verdict of a brute-force search', { tags: 'slow' }, () => {
     const seen = { passed: 0, failed: 0, byTies: 0 };
     for (let seed = 0; seed < 1500; seed++) {
       const draw = drawFrom(seed);

@@ -86,7 +86,7 @@ function mangled(text: string, pick: (count: number) => number): string {
 }
 
 describe('a mangled history', () => {
-  it('is checked, or rejected with a message that names the line', async () => {
+  it('is checked, or rejected with a message that names the line', { tags: 'slow' }, async () => {
     let refused = 0;
     const numRuns = runs(400, 40_000);
     await fc.assert(

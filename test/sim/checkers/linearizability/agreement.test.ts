@@ -198,6 +198,7 @@ describe('many clients on one register with repeated values', () => {
     [20, 20, 400_000],
   ])(
     'are decided in few steps: %i values, %i of 1000 without a response',
+    { tags: 'slow' },
     (values, unknownPer1000, steps) => {
       const history = realHistory({ ...crowd, values, unknownPer1000 }, drawFrom(1));
       expect(checkLinearizability(history, { stepsMax: steps }).verdict).toBe('linearizable');

@@ -68,7 +68,7 @@ describe('a counterexample in a long history has a few operations', () => {
     expect(explain(stale, object)).toMatchObject({ culprit: last.id, summarized: expect.any(Number) });
   });
 
-  it('a lock with two holders, after the state that the earlier operations leave', () => {
+  it('a lock with two holders, after the state that the earlier operations leave', { tags: 'slow' }, () => {
     const legal = legalHistory(sampleLock, { ...shape, operations: 60, overlap: 0 }, drawFrom(1));
     const explanation = explain(legal.toSpliced(57, 1), sampleLock);
     expect(explanation).toMatchObject({ culprit: 58, summarized: 54, contradiction: [55, 56, 58] });

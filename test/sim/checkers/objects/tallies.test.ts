@@ -229,7 +229,7 @@ describe('small histories get the verdict that the definition of the guarantee g
    * The brute-force reference requires that a single log explains all responses. Each sender's messages are
    * in order, consumers see no gaps, and no message before a polled one is missed.
    */
-  it('kafka', () => {
+  it('kafka', { tags: 'slow' }, () => {
     expectSame(histories, (draw) => {
       const sent = upTo(2 + draw(3)).map((at) => ({ process: draw(2), offset: at, value: at }));
       const polled = [2, 3].flatMap((process) =>

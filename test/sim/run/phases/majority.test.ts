@@ -89,13 +89,13 @@ const notesOf = (infos: RunInfo[]) =>
 const statusOf = ({ verdict }: RunInfo) => verdict.checks.find((each) => each.id === id)?.status;
 
 describe.each(['down', 'paused', 'partitioned', 'mute', 'deaf'] as const)('with a minority %s', (state) => {
-  it('passes a group that fails over', () => {
+  it('passes a group that fails over', { tags: 'slow' }, () => {
     const infos = checkedWith(state, {});
     expect(idsOf(infos)).toEqual([]);
     expect(infos.map(statusOf)).toEqual(seeds.map(() => 'passed'));
   });
 
-  it('fails a group that needs all members, and names the one that was left out', () => {
+  it('fails a group that needs all members, and names the one that was left out', { tags: 'slow' }, () => {
     const [{ verdict, faultSchedule }] = checkedWith(state, { quorum: 3 }) as [RunInfo];
     expect(verdict.violations).toMatchObject([
       {
@@ -111,12 +111,12 @@ describe.each(['down', 'paused', 'partitioned', 'mute', 'deaf'] as const)('with 
 });
 
 describe('the goal', () => {
-  it('is missed by a deaf leader that does not step down', () => {
+  it('is missed by a deaf leader that does not step down', { tags: 'slow' }, () => {
     expect(idsOf(checkedWith('deaf', { checksQuorum: false }))).toEqual([id]);
     expect(idsOf(checkedWith('partitioned', { checksQuorum: false }))).toEqual([]);
   });
 
-  it('must be met again without the leader of that time', () => {
+  it('must be met again without the leader of that time', { tags: 'slow' }, () => {
     const leftOutOf = ({ faultSchedule }: RunInfo) =>
       faultSchedule.flatMap((each) => (each.inRecovery && each.kind === 'kill' ? each.member : []));
     // Member 1 leads whenever it is up.
@@ -126,25 +126,26 @@ describe('the goal', () => {
     expect(checkedWith('down', {}).map((each) => new Set(leftOutOf(each)).size)).toEqual(seeds.map(() => 2));
   });
 
-  it('is checked with a deadline that ends before any operation counts', () => {
+  it('is checked with a deadline that ends before any operation counts', { tags: 'slow' }, () => {
     const short = { recoverWithinMs: 1500 };
     const infos = checkedWith('down', {}, short);
     expect([infos.map(statusOf), notesOf(infos)]).toEqual([seeds.map(() => 'passed'), []]);
     expect(checkedWith('down', { quorum: 3 }, short).map(statusOf)).toEqual(seeds.map(() => 'violated'));
   });
 
-  it('is not met by another kind of operation', () => {
+  it('is not met by another kind of operation', { tags: 'slow' }, () => {
     const workload = through([1, 2, 3], ['write', 'status']);
     expect(idsOf(checkedWith('down', { quorum: 3 }, { workload }))).toEqual([id]);
   });
 
-  it('is not met by rejections, although they are the usual outcome', () => {
+  it('is not met by rejections, although they are the usual outcome', { tags: 'slow' }, () => {
     expect(idsOf(checkedWith('down', { quorum: 3, otherwise: { ok: false } }))).toEqual([id]);
     expect(idsOf(checkedWith('down', { otherwise: { ok: false } }))).toEqual([]);
   });
 
   it.each([[[1]], [[1, 3]]])(
     'is unchecked if the clients know only %j, and not the new leader',
+    { tags: 'slow' },
     (members) => {
       const infos = checkedWith('down', { publishes: 'epoch' }, { workload: through(members) });
       expect(idsOf(infos)).toEqual([]);
@@ -157,7 +158,7 @@ describe('the goal', () => {
     expect([idsOf(infos), notesOf(infos)]).toEqual([[], ['majority/never-served']]);
   });
 
-  it('is a leader if there is no workload', () => {
+  it('is a leader if there is no workload', { tags: 'slow' }, () => {
     const idle = { workload: undefined, clients: 0 } as never;
     expect(checkedWith('down', { publishes: 'epoch' }, idle).map(statusOf)).toEqual(
       seeds.map(() => 'passed'),
@@ -177,7 +178,7 @@ describe('the default nemesis', () => {
     ['a group that publishes only a role', 'role', {}, [id], []],
     ['an undeclared group', undefined, {}, [], ['majority/undeclared']],
     ['a group that is set to false', 'epoch', { store: false }, [], []],
-  ] as const)('with %s that needs all members', (_, publishes, failover, ids, notes) => {
+  ] as const)('with %s that needs all members', { tags: 'slow' }, (_, publishes, failover, ids, notes) => {
     const infos = runAll({ quorum: 3, ...(publishes && { publishes }) }, { nemesis, failover });
     expect([idsOf(infos), notesOf(infos)]).toEqual([ids, notes]);
     expect(infos.some(({ verdict }) => verdict.passed)).toBe(true);
@@ -185,12 +186,12 @@ describe('the default nemesis', () => {
     expect(kinds.filter(({ kind }) => kind !== 'pause')).toEqual([]);
   });
 
-  it('leaves a group alone that has an exempt member', () => {
+  it('leaves a group alone that has an exempt member', { tags: 'slow' }, () => {
     const more = { nemesis: { ...nemesis, exempt: ['store-3'] }, failover: { store: true } };
     expect(idsOf(runAll({ quorum: 3 }, more))).toEqual([]);
   });
 
-  it('records the check, so that a replay has it under any seed', () => {
+  it('records the check, so that a replay has it under any seed', { tags: 'slow' }, () => {
     const scenario = scenarioOf({ quorum: 3 }, { nemesis, failover: { store: true } });
     const failed = seeds
       .map((seed) => runScenario({ scenario, seed }).info)

@@ -43,7 +43,7 @@ describe('a cluster under faults', () => {
     ]);
   });
 
-  it('the children end with the supervised process', () => {
+  it('the children end with the supervised process', { tags: 'slow' }, () => {
     const { logs } = simulated(files, {
       *nemesis(nemesis) {
         yield* nemesis.sleep(500);

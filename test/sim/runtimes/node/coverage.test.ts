@@ -102,7 +102,7 @@ it('counts a seed once, although the test repeats it', { tags: 'slow' }, () => {
   expect(lcovCounts(formatLcov(coverage.total))).toEqual(expectedCounts(files));
 });
 
-it('leaves the digest as it is, and counts no other run', () => {
+it('leaves the digest as it is, and counts no other run', { tags: 'slow' }, () => {
   const files = {
     'app.cjs': `require('node:async_hooks').createHook({ init() {} }).enable(); // 1
 console.log(Math.random(), new Error().stack, Object.getOwnPropertyNames(globalThis).length);

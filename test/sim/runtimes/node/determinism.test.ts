@@ -14,6 +14,7 @@ it
   .runIf(process.platform === 'linux')
   .for([{}, { TZ: 'America/New_York' }, { TZ: 'Asia/Kathmandu', LANG: 'en_IN.UTF-8' }])(
   'dates and locales match real Node with %j',
+  { tags: 'slow' },
   (env) => {
     const file = testdata('dates.cjs');
     const options = { encoding: 'utf8', env: { TZ: 'UTC', LANG: 'en_US.UTF-8', ...env } } as const;
@@ -57,6 +58,7 @@ it('memory, ids, measurements and new contexts are the same in every run of a se
 
 it.skipIf(process.platform === 'win32')(
   'Node’s modules use the machine’s clock and environment, as in real Node',
+  { tags: 'slow' },
   () => {
     const program = `const [os, util, { PassThrough }] = ['os', 'util', 'stream'].map((name) => require(name));
     console.log(os.homedir(), os.tmpdir(), \`\${os.platform}\`.length > 20, require('sys') === util);

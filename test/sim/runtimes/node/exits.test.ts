@@ -202,7 +202,7 @@ describe('a job, which ends without faults', { tags: 'slow' }, () => {
   });
 });
 
-it('counts the distinct errors that a program logs', () => {
+it('counts the distinct errors that a program logs', { tags: 'slow' }, () => {
   const app = `for (const id of [1, 2, 3]) try { throw new Error('no row ' + id); } catch (error) { console.log(error); }
     try { null.x; } catch (error) {}
     process.stdout.write(JSON.stringify({ stack: new Error('postgres://app:hunter22@db is down').stack }));`;

@@ -215,14 +215,18 @@ describe('faults', () => {
     },
   );
 
-  it('`openFilesMax` fails `open` until a descriptor is closed, which is then reused', () => {
-    const body = `await sleep(1000);
+  it(
+    '`openFilesMax` fails `open` until a descriptor is closed, which is then reused',
+    { tags: 'slow' },
+    () => {
+      const body = `await sleep(1000);
       let last;
       try { for (;;) last = fs.openSync('/data'); } catch (error) { console.log(last, error.code); }
       fs.closeSync(5);
       console.log(fs.openSync('/data'));`;
-    expect(run(body, withDisk({ openFilesMax: 10 }))).toEqual(['9 EMFILE', '5']);
-  });
+      expect(run(body, withDisk({ openFilesMax: 10 }))).toEqual(['9 EMFILE', '5']);
+    },
+  );
 
   it.each([
     [{}, 'false'],

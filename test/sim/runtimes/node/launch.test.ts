@@ -78,7 +78,7 @@ describe('a chain', () => {
     expect([lines, exits, violations]).toMatchObject([[], [{ code: 3 }], [{ id: 'process/no-failure' }]]);
   });
 
-  it('runs again at each start, and SIGTERM reaches the command that is running', () => {
+  it('runs again at each start, and SIGTERM reaches the command that is running', { tags: 'slow' }, () => {
     const slow = `process.on('SIGTERM', () => { console.log('stopped'); process.exit(0) }); setTimeout(() => {}, 500)`;
     const files = withScripts(
       { start: 'node say.js one && node slow.js && node serve.js' },

@@ -99,7 +99,7 @@ describe('TLS', () => {
     expect(lines).toEqual(['2.0']);
   });
 
-  it('reaches a stub, except on its port 80', () => {
+  it('reaches a stub, except on its port 80', { tags: 'slow' }, () => {
     const app = `for (const url of ['https://api/', 'https://api:80/']) console.log(await fetch(url).then(({ ok }) => ok, ({ cause }) => cause.code))`;
     const { lines } = simulated({ 'app.mjs': app }, (program) => ({
       machines: { api: httpStub(), app: program('app.mjs') },
@@ -163,12 +163,12 @@ describe("a database's usual port on localhost", () => {
     return [...lines, ...violations.map(({ id }) => id)];
   };
 
-  it('reaches the only such database', () => {
+  it('reaches the only such database', { tags: 'slow' }, () => {
     expect(outputWith(get, { store: etcd() })).toEqual([expect.stringContaining('etcdserver')]);
     expect(outputWith(get, {})).toEqual(['refused', 'process/fully-simulated']);
   });
 
-  it("reaches the machine's own listener first", () => {
+  it("reaches the machine's own listener first", { tags: 'slow' }, () => {
     const own = `require('http').createServer((_, it) => it.end('own')).listen(2379, () => ${get})`;
     expect(outputWith(own, { store: etcd() })).toEqual(['own']);
   });

@@ -1,10 +1,12 @@
 import { expect, it } from 'vitest';
-import { PollCounter, repeatsMax } from '../../../../sim/runtimes/node/polling.ts';
+import { PollCounter } from '../../../../sim/runtimes/node/polling.ts';
 
 type Call = readonly [path: string, result: unknown, traceLength?: number];
 
+const repeatsMax = 2000;
+
 function pollsAfter(callAt: (index: number) => Call, count = 3 * repeatsMax): PollCounter {
-  const counter = new PollCounter();
+  const counter = new PollCounter(repeatsMax);
   for (let index = 0; index < count; index++) {
     const [path, result, traceLength = 0] = callAt(index);
     counter.count(['call', [path]], result, traceLength);

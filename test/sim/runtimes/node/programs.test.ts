@@ -31,20 +31,24 @@ it
   },
 );
 
-it('time and randomness depend only on the seed, and processes do not share globals', () => {
-  const files = {
-    'a.js': `const crypto = require('crypto'), os = require('os');
+it(
+  'time and randomness depend only on the seed, and processes do not share globals',
+  { tags: 'slow' },
+  () => {
+    const files = {
+      'a.js': `const crypto = require('crypto'), os = require('os');
       console.log(globalThis.seen, os.seen, Date(), performance.now(), process.hrtime(), Math.random(), crypto.randomUUID(), crypto.randomBytes(4),
         crypto.getRandomValues(new Uint32Array(1)), crypto.randomInt(1e9), __dirname, new Error('here'));
       globalThis.seen = os.seen = 'taken';`,
-  };
-  const [one, other, repeated] = ['1', '2', '1'].map((seed) =>
-    simulated(files, (program) => ({ machines: { a: program('a.js', { count: 2 }) } }), { seed }),
-  );
-  expect(repeated?.info.digest).toBe(one?.info.digest);
-  expect(new Set([one, other].flatMap((run) => run?.lines)).size).toBe(4);
-  expect(repeated?.lines.join()).not.toContain('taken');
-});
+    };
+    const [one, other, repeated] = ['1', '2', '1'].map((seed) =>
+      simulated(files, (program) => ({ machines: { a: program('a.js', { count: 2 }) } }), { seed }),
+    );
+    expect(repeated?.info.digest).toBe(one?.info.digest);
+    expect(new Set([one, other].flatMap((run) => run?.lines)).size).toBe(4);
+    expect(repeated?.lines.join()).not.toContain('taken');
+  },
+);
 
 /** A nemesis that calls `begin` at 1 s and `end` at 4 s. */
 const between = (begin: (nemesis: Nemesis) => unknown, end: typeof begin = () => undefined): Scenario => ({
@@ -65,7 +69,7 @@ describe('faults', () => {
   it.each([
     ['drop', 'synced'],
     ['keep', 'synced,written'],
-  ] as const)('a crash (%s) leaves: %s', (mode, left) => {
+  ] as const)('a crash (%s) leaves: %s', { tags: 'slow' }, (mode, left) => {
     expect(
       simulated(
         { 'a.js': writer },
@@ -170,7 +174,7 @@ describe('faults', () => {
     ]);
   });
 
-  it('held segments arrive when they are let through, in stream order', () => {
+  it('held segments arrive when they are let through, in stream order', { tags: 'slow' }, () => {
     const files = {
       ...echoFiles,
       'server.js': `require('tls').createServer((socket) => socket.on('data', (text) => console.log(String(text)))).listen(7)`,
@@ -187,27 +191,37 @@ describe('faults', () => {
     );
   });
 
-  it('a killed process leaves its unfinished line, and its pending call has an unknown outcome', () => {
-    const files = {
-      'server.js': `require('http').createServer((request, response) => request.url === '/fast' && response.end()).listen(80)`,
-      'client.js': `process.stdout.write('unfinished'); for (const path of ['fast', 'slow']) require('http').get('http://server/' + path, (response) => response.resume())`,
-    };
-    const { lines, info } = simulated(
-      files,
-      between((nemesis) => nemesis.kill('client')),
-    );
-    // The recovery starts it again, and that process still waits at the end.
-    expect([lines[0], info.summary.operations]).toEqual(['unfinished', { ok: 2, fail: 0, unknown: 1 }]);
-  });
+  it(
+    'a killed process leaves its unfinished line, and its pending call has an unknown outcome',
+    { tags: 'slow' },
+    () => {
+      const files = {
+        'server.js': `require('http').createServer((request, response) => request.url === '/fast' && response.end()).listen(80)`,
+        'client.js': `process.stdout.write('unfinished'); for (const path of ['fast', 'slow']) require('http').get('http://server/' + path, (response) => response.resume())`,
+      };
+      const { lines, info } = simulated(
+        files,
+        between((nemesis) => nemesis.kill('client')),
+      );
+      // The recovery starts it again, and that process still waits at the end.
+      expect([lines[0], info.summary.operations]).toEqual(['unfinished', { ok: 2, fail: 0, unknown: 1 }]);
+    },
+  );
 
-  it('SIGTERM reaches its handler, and the timer that keeps the process alive until SIGKILL is logged', () => {
-    const files = { 'a.js': `process.on('SIGTERM', () => console.log('bye'));\nsetInterval(() => {}, 100);` };
-    const { logs, violations } = simulated(
-      files,
-      between((nemesis) => nemesis.stop(1)),
-    );
-    expect([logs, violations]).toMatchObject([[{ text: 'bye' }, { handles: ['timer (a.js:2)'] }], []]);
-  });
+  it(
+    'SIGTERM reaches its handler, and the timer that keeps the process alive until SIGKILL is logged',
+    { tags: 'slow' },
+    () => {
+      const files = {
+        'a.js': `process.on('SIGTERM', () => console.log('bye'));\nsetInterval(() => {}, 100);`,
+      };
+      const { logs, violations } = simulated(
+        files,
+        between((nemesis) => nemesis.stop(1)),
+      );
+      expect([logs, violations]).toMatchObject([[{ text: 'bye' }, { handles: ['timer (a.js:2)'] }], []]);
+    },
+  );
 });
 
 it('logs() parses logged objects and JSON lines, and a violation lists the lines involved', () => {

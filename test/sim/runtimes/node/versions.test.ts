@@ -141,12 +141,16 @@ describe('an untested major version', () => {
     return stderr.match(/not tested on Node \d+/g) ?? [];
   }
 
-  it('gets one warning from the library and its children, and a tested one gets none', () => {
-    expect([27, 26].map((version) => warningsOf(version, 'library.mjs'))).toEqual([
-      ['not tested on Node 27'],
-      [],
-    ]);
-  });
+  it(
+    'gets one warning from the library and its children, and a tested one gets none',
+    { tags: 'slow' },
+    () => {
+      expect([27, 26].map((version) => warningsOf(version, 'library.mjs'))).toEqual([
+        ['not tested on Node 27'],
+        [],
+      ]);
+    },
+  );
 
   it('gets one warning from a command with threads', { tags: 'long' }, () => {
     expect(warningsOf(27, join(root, 'cli/detcd.mjs'), 'swarm', 'scenario.mjs', '--seeds', '4')).toHaveLength(

@@ -45,7 +45,7 @@ it.for([
   [{}, ['dns', 'tcpSegmentation']],
   [{ exempt: ['c1'] }, []],
   [{ machines: ['store'] }, []],
-] as const)('with %j, the default nemesis gives a client %j', ([options, kinds]) => {
+] as const)('with %j, the default nemesis gives a client %j', { tags: 'slow' }, ([options, kinds]) => {
   const folder = project({ 'store.cjs': store, 'clients.cjs': 'module.exports = () => {}' });
   const { faultSchedule } = runScenario({
     seed: '1',
@@ -84,7 +84,7 @@ const killAt = (ms: number): Scenario => ({
   },
 });
 
-it('an operation is ok, refused, or unknown after an error or a timeout', () => {
+it('an operation is ok, refused, or unknown after an error or a timeout', { tags: 'slow' }, () => {
   const { result, data } = runClients(`module.exports = async (client) => {
     let signal;
     client.log('result', await write(client, 1));
@@ -107,7 +107,7 @@ it('an operation is ok, refused, or unknown after an error or a timeout', () => 
   });
 });
 
-it('an operation that opens a WebSocket is served, unless that fails', () => {
+it('an operation that opens a WebSocket is served, unless that fails', { tags: 'slow' }, () => {
   const { result } = runClients(
     `const headers = { connection: 'Upgrade', upgrade: 'websocket' };
     const open = () => once(require('http').get('http://store', { headers }), 'upgrade')

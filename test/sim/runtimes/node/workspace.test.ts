@@ -38,7 +38,7 @@ it.each(['{}', '{ "workspaces": ["*"] }', '{ "workspaces": ["packages/*", "!pack
   },
 );
 
-it('starts a worker thread', () => {
+it('starts a worker thread', { tags: 'slow' }, () => {
   const folder = project({
     'package.json': '{ "workspaces": ["packages/*"] }',
     'packages/api/package.json': '{}',

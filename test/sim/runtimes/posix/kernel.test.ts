@@ -166,7 +166,7 @@ describe('signals', () => {
     expect(lines).toEqual([result]);
   });
 
-  it('end a process that has no handler', () => {
+  it('end a process that has no handler', { tags: 'slow' }, () => {
     const { lines } = run((guest) => {
       for (const signal of [Signal.SIGTERM, Signal.SIGKILL]) {
         const child = guest.fork(() => guest.sleep(1000));

@@ -86,7 +86,7 @@ function shrunkWithoutScript(given: Scenario) {
 const crashesIn = (kinds: string[]): number => kinds.filter((kind) => kind === 'crash').length;
 
 describe('none', () => {
-  it('of a whole topic moves to the start, in drafts that are never published', () => {
+  it('of a whole topic moves to the start, in drafts that are never published', { tags: 'slow' }, () => {
     const { violation, kinds, runs, drafts, published } = shrunkWithoutScript(neverBroken);
     expect(violation.atNs).toBeLessThan(3e9);
     expect(kinds.slice(0, 3)).toEqual(['crash', 'restart', 'crash']);
@@ -95,7 +95,7 @@ describe('none', () => {
     for (const { trace } of published) expect(drafts.some((each) => each.trace === trace)).toBe(false);
   });
 
-  it('of a filtered list keeps its time, even if the filter kept every line', () => {
+  it('of a filtered list keeps its time, even if the filter kept every line', { tags: 'slow' }, () => {
     const { kept, after } = shrunkWithoutScript({
       check: ({ logs }) => none(logs('broken').filter(() => true)),
     });
@@ -105,7 +105,7 @@ describe('none', () => {
 });
 
 describe('a hang', () => {
-  it('waits out the whole deadline only in the runs that verify it', () => {
+  it('waits out the whole deadline only in the runs that verify it', { tags: 'slow' }, () => {
     const { drafts, file, kinds } = shrunk(worksAgain);
     expect(crashesIn(kinds)).toBe(2);
     const hung = drafts.filter(({ info }) => !info.verdict.passed);
@@ -113,7 +113,7 @@ describe('a hang', () => {
     for (const { info } of hung) expect(info.summary.virtualNs).toBeLessThan(file.info.summary.virtualNs / 2);
   });
 
-  it('is not mistaken for a recovery that is too slow for a draft', () => {
+  it('is not mistaken for a recovery that is too slow for a draft', { tags: 'slow' }, () => {
     const { drafts, kinds, published } = shrunk({
       ...worksAgain,
       machines: { app: worker({ lagMs: 30_000 }) },
@@ -149,44 +149,48 @@ describe('a fault that only hands the work to another copy', () => {
   ];
   const machines = { app: { ...pair, hasRoles: false } };
 
-  it('is removed', () => {
+  it('is removed', { tags: 'slow' }, () => {
     const { after, kinds } = shrunk({ ...neverBroken, machines, nemesis: {} }, schedule);
     expect(kinds).not.toContain('pause');
     expect(after.faultSchedule[0]).toMatchObject({ kind: 'kill', member: 1 });
   });
 
-  it('stays under a script, which may spare that copy', () => {
+  it('stays under a script, which may spare that copy', { tags: 'slow' }, () => {
     const always: Scenario['always'] = { works: ({ logs }) => none(logs('broken')) };
     expect(shrunk({ always, machines }, schedule).kinds).toContain('pause');
   });
 });
 
-it('triggers a fault by the cited line, instead of keeping the fault that made it land there', () => {
-  const app = callback(
-    ({ disk, after, log }) => {
-      const charge = (): void => {
-        const invoice = Number(disk.readText('charged')) + 1;
-        log('charged', { invoice });
-        after(2, () => disk.write('charged', String(invoice)));
-        after(700, charge);
-      };
-      charge();
-      return {};
-    },
-    { count: 1 },
-  );
-  const { after, kinds } = shrunk(
-    { machines: { app }, nemesis: {}, check: ({ logs }) => unique(logs('charged'), 'invoice') },
-    [
-      { atNs: 3e9, kind: 'pause', member: 1 },
-      { atNs: 5.3e9, kind: 'resume', member: 1 },
-      { atNs: 5.301e9, kind: 'kill', member: 1 },
-      { atNs: 5.5e9, kind: 'restart', member: 1 },
-    ],
-  );
-  expect(kinds).not.toContain('pause');
-  expect(after.faultSchedule[0]).toMatchObject({ kind: 'kill', trigger: { kind: 'log' } });
-});
+it(
+  'triggers a fault by the cited line, instead of keeping the fault that made it land there',
+  { tags: 'slow' },
+  () => {
+    const app = callback(
+      ({ disk, after, log }) => {
+        const charge = (): void => {
+          const invoice = Number(disk.readText('charged')) + 1;
+          log('charged', { invoice });
+          after(2, () => disk.write('charged', String(invoice)));
+          after(700, charge);
+        };
+        charge();
+        return {};
+      },
+      { count: 1 },
+    );
+    const { after, kinds } = shrunk(
+      { machines: { app }, nemesis: {}, check: ({ logs }) => unique(logs('charged'), 'invoice') },
+      [
+        { atNs: 3e9, kind: 'pause', member: 1 },
+        { atNs: 5.3e9, kind: 'resume', member: 1 },
+        { atNs: 5.301e9, kind: 'kill', member: 1 },
+        { atNs: 5.5e9, kind: 'restart', member: 1 },
+      ],
+    );
+    expect(kinds).not.toContain('pause');
+    expect(after.faultSchedule[0]).toMatchObject({ kind: 'kill', trigger: { kind: 'log' } });
+  },
+);
 
 it('spends little on simplifying an expensive run, once its faults are minimal', { tags: 'slow' }, () => {
   const busy = callback(({ after }) => {

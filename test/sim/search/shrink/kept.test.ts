@@ -74,24 +74,28 @@ describe('a workload that expects no refusal', () => {
   });
 });
 
-it("removes any operation for a duplicate in a service's logs, and the script sees `refused`", () => {
-  const statuses = new Set<string>();
-  const { file, kept } = shrunk({
-    ...base,
-    machines: {
-      app: callback(({ log }) => ({ onRequest: (id, respond) => (log('paid', { id }), respond('ok')) }), {
-        count: 1,
-      }),
-    },
-    *workload(client: Client) {
-      for (const id of [1, 2, 3, 4, 2]) statuses.add((yield* client.request(1, id)).status);
-    },
-    check: ({ logs }) => unique(logs('paid'), 'id'),
-  });
-  expect(file.info.summary.operations.ok).toBe(2);
-  expect(kept).toEqual([]);
-  expect(statuses).toEqual(new Set(['ok', 'refused']));
-});
+it(
+  "removes any operation for a duplicate in a service's logs, and the script sees `refused`",
+  { tags: 'slow' },
+  () => {
+    const statuses = new Set<string>();
+    const { file, kept } = shrunk({
+      ...base,
+      machines: {
+        app: callback(({ log }) => ({ onRequest: (id, respond) => (log('paid', { id }), respond('ok')) }), {
+          count: 1,
+        }),
+      },
+      *workload(client: Client) {
+        for (const id of [1, 2, 3, 4, 2]) statuses.add((yield* client.request(1, id)).status);
+      },
+      check: ({ logs }) => unique(logs('paid'), 'id'),
+    });
+    expect(file.info.summary.operations.ok).toBe(2);
+    expect(kept).toEqual([]);
+    expect(statuses).toEqual(new Set(['ok', 'refused']));
+  },
+);
 
 describe('an input whose check fails with idle clients', () => {
   const storing = (holds: (stored: number[], input: number[]) => boolean) =>
@@ -112,7 +116,7 @@ describe('an input whose check fails with idle clients', () => {
       check: ({ input, services }) => holds(services.api.state.stored, input),
     });
 
-  it('is shrunk if the check compares with it', () => {
+  it('is shrunk if the check compares with it', { tags: 'slow' }, () => {
     const { file, kept } = shrunk(storing((stored, input) => input.every((each) => stored.includes(each))));
     expect(file.info.input).toBe('[1000]');
     expect(kept).toEqual(['time', 'operations']);

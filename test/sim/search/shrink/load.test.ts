@@ -49,12 +49,12 @@ describe('a client with a partial workload', () => {
     },
   );
 
-  it('stops after the last kept operation', () => {
+  it('stops after the last kept operation', { tags: 'slow' }, () => {
     const left = callsOf([{ client: 2, operations: numbered(2, [1, 2, 3]) }], 2);
     expect(left).toEqual(of(2).slice(0, 3));
   });
 
-  it('does nothing if no operation is kept', () => {
+  it('does nothing if no operation is kept', { tags: 'slow' }, () => {
     expect(callsOf([{ client: 1, operations: [] }], 1)).toEqual([]);
   });
 

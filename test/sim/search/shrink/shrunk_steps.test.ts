@@ -57,7 +57,7 @@ describe('the healing of all faults', () => {
     expect(healingSteps(failsAtOnce, [pause])).toEqual([]);
   });
 
-  it("is not confused with etcd's check of a partitioned quorum", () => {
+  it("is not confused with etcd's check of a partitioned quorum", { tags: 'slow' }, () => {
     const cluster = { ...failsAtEnd, machines: { etcd: etcd({ members: 3 }) } };
     expect(healingSteps(cluster, [pause, resume])).toEqual([]);
     expect(healingSteps(cluster, [pause])).toHaveLength(1);

@@ -100,7 +100,7 @@ describe('a lack of progress', () => {
     },
   );
 
-  it('of a Node program names the crash', () => {
+  it('of a Node program names the crash', { tags: 'slow' }, () => {
     const app = `const fs = require('node:fs');
       const isStuck = fs.existsSync('/data/mark');
       fs.writeFileSync('/data/mark', '');
@@ -121,7 +121,7 @@ describe('a lack of progress', () => {
   });
 });
 
-it('keeps the string that a check returned, whatever its numbers are', () => {
+it('keeps the string that a check returned, whatever its numbers are', { tags: 'slow' }, () => {
   const { violation, after } = shrunk({
     ...base,
     check({ logs, summary }) {

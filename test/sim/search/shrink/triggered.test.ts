@@ -34,12 +34,16 @@ const app: Service = {
   },
 };
 
-it("takes a delay of all links for a fault, and the scenario's links for its repair", () => {
-  const faultSchedule = rounds.flatMap((round): ScheduledFault[] => [
-    { atNs: round * 1e8, kind: 'links', ...slowLinks, trigger: { machine: 1, kind: 'log', text: 'round' } },
-    { atNs: round * 1e8 + 5e7, kind: 'links', ...links },
-  ]);
-  const scenario = completeScenario({ machines: { app }, links, durationMs: 1000, recoveryMs: 0 }, 'a.ts');
-  const { after } = shrink({ scenario, seed: '1', faultSchedule }, { attempts: 100 });
-  expect(after.faultSchedule).toMatchObject([slowLinks, { kind: 'links' }]);
-});
+it(
+  "takes a delay of all links for a fault, and the scenario's links for its repair",
+  { tags: 'slow' },
+  () => {
+    const faultSchedule = rounds.flatMap((round): ScheduledFault[] => [
+      { atNs: round * 1e8, kind: 'links', ...slowLinks, trigger: { machine: 1, kind: 'log', text: 'round' } },
+      { atNs: round * 1e8 + 5e7, kind: 'links', ...links },
+    ]);
+    const scenario = completeScenario({ machines: { app }, links, durationMs: 1000, recoveryMs: 0 }, 'a.ts');
+    const { after } = shrink({ scenario, seed: '1', faultSchedule }, { attempts: 100 });
+    expect(after.faultSchedule).toMatchObject([slowLinks, { kind: 'links' }]);
+  },
+);

@@ -47,7 +47,7 @@ const pingers = (hasBug: boolean, limit: number) =>
   );
 
 describe('a forbidden line', () => {
-  it("does not join a script's short outages into a long one", () => {
+  it("does not join a script's short outages into a long one", { tags: 'slow' }, () => {
     expectTwinToPass((hasBug) => ({
       ...noErrors,
       machines: { app: pingers(hasBug, 10) },
@@ -116,7 +116,7 @@ describe('a fault at the cited line', () => {
     return {};
   }, one);
 
-  it('spares a service that the default nemesis does not kill, such as a stub', () => {
+  it('spares a service that the default nemesis does not kill, such as a stub', { tags: 'slow' }, () => {
     const pay: typeof charger = {
       ...charger,
       create: (context) => Object.assign(charger.create(context), { exempt: true }),
@@ -138,16 +138,20 @@ describe('a fault at the cited line', () => {
   });
 });
 
-it('stores short steps for an outage that outlasts the scenario, after an earlier extension', () => {
-  const result = shrunk({ ...noErrors, machines: { app: pingers(false, 80) } }, [
-    ...outage(2000, 2100),
-    ...outage(4000, 4100),
-    { atNs: 15e9, kind: 'extendFaults', forNs: 80e9, pace: 'normal' },
-    ...outage(18_000, 80_000),
-  ]);
-  const steps = stepsOfShrunk(result.seeded, result, String)?.steps ?? [];
-  expect(steps.filter((step) => 'inject' in step && step.inject.kind === 'kill')).toHaveLength(1);
-});
+it(
+  'stores short steps for an outage that outlasts the scenario, after an earlier extension',
+  { tags: 'slow' },
+  () => {
+    const result = shrunk({ ...noErrors, machines: { app: pingers(false, 80) } }, [
+      ...outage(2000, 2100),
+      ...outage(4000, 4100),
+      { atNs: 15e9, kind: 'extendFaults', forNs: 80e9, pace: 'normal' },
+      ...outage(18_000, 80_000),
+    ]);
+    const steps = stepsOfShrunk(result.seeded, result, String)?.steps ?? [];
+    expect(steps.filter((step) => 'inject' in step && step.inject.kind === 'kill')).toHaveLength(1);
+  },
+);
 
 it('removes a fault that only made a timeout expire earlier', () => {
   const { after } = shrunk({ ...noErrors, machines: { app: pingers(false, 10) } }, [

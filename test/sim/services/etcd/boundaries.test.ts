@@ -50,23 +50,27 @@ it.each<BoundaryFilter>([
 it.each([
   ['write', true],
   ['synced', false],
-])("a crash at the WAL's %s drops data: %s", (kind, dropsData) => {
+])("a crash at the WAL's %s drops data: %s", { tags: 'slow' }, (kind, dropsData) => {
   const complete = completeScenario(crashAt({ kind, target: 'wal' }), import.meta.filename);
   const { trace } = runScenario({ scenario: complete, seed: '1' });
   const dropped = trace.arg(trace.kinds.indexOf(Kind.crash), argument('crash', 'droppedSectors'));
   expect(dropped > 0).toBe(dropsData);
 });
 
-it('a scheduled fault whose `sync` trigger names no file lands at its recorded time', () => {
-  const complete = completeScenario(crashAt({ kind: 'sync', target: 'wal' }), import.meta.filename);
-  const request = { scenario: complete, seed: '1' };
-  const [recorded] = runScenario(request).info.faultSchedule;
-  if (recorded?.trigger === undefined) return expect.unreachable('the crash has no trigger');
-  const bare = { ...recorded, trigger: { machine: recorded.trigger.machine, kind: 'sync' } };
-  const [replayed] = runScenario({ ...request, faultSchedule: [bare] }).info.faultSchedule;
-  expect(replayed).toEqual(recorded);
-  expect(replayed).toMatchObject({ kind: 'crash' });
-});
+it(
+  'a scheduled fault whose `sync` trigger names no file lands at its recorded time',
+  { tags: 'slow' },
+  () => {
+    const complete = completeScenario(crashAt({ kind: 'sync', target: 'wal' }), import.meta.filename);
+    const request = { scenario: complete, seed: '1' };
+    const [recorded] = runScenario(request).info.faultSchedule;
+    if (recorded?.trigger === undefined) return expect.unreachable('the crash has no trigger');
+    const bare = { ...recorded, trigger: { machine: recorded.trigger.machine, kind: 'sync' } };
+    const [replayed] = runScenario({ ...request, faultSchedule: [bare] }).info.faultSchedule;
+    expect(replayed).toEqual(recorded);
+    expect(replayed).toMatchObject({ kind: 'crash' });
+  },
+);
 
 it('whole-api crashes members during the fsyncs of the WAL and of the database', { tags: 'slow' }, () => {
   const wholeApi = findScenario('whole-api') ?? expect.unreachable();

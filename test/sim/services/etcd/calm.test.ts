@@ -82,18 +82,22 @@ it('a membership change disturbs everyone at once', () => {
   expect(calmAfter(0)).toEqual([]);
 });
 
-it('counts a peer as connected only after the health interval, and after its old connections have timed out', () => {
-  const { directed, nemesis } = start();
-  const connectedAfter = (ms: number): number => {
-    directed.sleep(ms);
-    return directed.cluster.calm.connectivity(1).connected;
-  };
-  expect([connectedAfter(0), connectedAfter(10_000)]).toEqual([1, 3]);
-  nemesis.kill(3);
-  expect(connectedAfter(500)).toBe(2);
-  nemesis.restart(3);
-  expect([connectedAfter(10_000), connectedAfter(3000)]).toEqual([2, 3]);
-});
+it(
+  'counts a peer as connected only after the health interval, and after its old connections have timed out',
+  { tags: 'slow' },
+  () => {
+    const { directed, nemesis } = start();
+    const connectedAfter = (ms: number): number => {
+      directed.sleep(ms);
+      return directed.cluster.calm.connectivity(1).connected;
+    };
+    expect([connectedAfter(0), connectedAfter(10_000)]).toEqual([1, 3]);
+    nemesis.kill(3);
+    expect(connectedAfter(500)).toBe(2);
+    nemesis.restart(3);
+    expect([connectedAfter(10_000), connectedAfter(3000)]).toEqual([2, 3]);
+  },
+);
 
 it('fails a run in which a member ignores a request while another one is down', () => {
   const { run, directed, nemesis } = start();

@@ -25,7 +25,7 @@ const short = ({ machines }: CompleteScenario) => ({
   durationMs: 'etcd' in machines ? 6000 : 15_000,
 });
 
-it.for(scenarios)('$name passes, with its pinned digests', (scenario, { skip }) => {
+it.for(scenarios)('$name passes, with its pinned digests', { tags: 'vital' }, (scenario, { skip }) => {
   const runs = seeds.map((seed) => runScenario({ scenario, seed, ...short(scenario) }).info);
   expect(
     runs.filter(({ verdict }) => !verdict.passed).map(({ seed, verdict }) => ({ seed, verdict })),

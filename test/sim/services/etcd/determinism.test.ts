@@ -17,7 +17,7 @@ function run(request: Pick<RunRequest, 'scenario' | 'seed'> & Partial<RunRequest
 /** `npm test` runs a sample of the catalogue, and the long checks run all of it. */
 const tried = sample(catalogue, 40);
 
-describe.each(tried)('$name', (scenario) => {
+describe.each(tried)('$name', { tags: 'vital' }, (scenario) => {
   it('gives the same file for the same seed, and a different one for a different seed', () => {
     const first = run({ scenario, seed: '11' });
     const second = run({ scenario, seed: '11' });
@@ -45,7 +45,7 @@ const calm: EtcdScenario = {
   *nemesis() {},
 };
 
-describe('a run', () => {
+describe('a run', { tags: 'vital' }, () => {
   it('passes through the wire codec as well as with messages passed by reference', () => {
     const seeds = Array.from({ length: 12 }, (_, seed) => String(seed));
     const inWireMode = (seed: string): boolean =>

@@ -33,7 +33,7 @@ function injectedCalls({ trace, info }: RunFile): string[] {
 }
 
 describe('an injected call', () => {
-  it('is executed, recorded, checked and replayed', () => {
+  it('is executed, recorded, checked and replayed', { tags: 'slow' }, () => {
     const scenario = quiet(function* (nemesis) {
       nemesis.call(1, { kind: 'put', key: 'a', value: '1' });
       yield* nemesis.sleep(100);
@@ -77,7 +77,7 @@ describe('an injected call', () => {
     expectExactReplay(scenario, file);
   });
 
-  it('exposes a stale read from an isolated leader', () => {
+  it('exposes a stale read from an isolated leader', { tags: 'slow' }, () => {
     const scenario = quiet(
       function* (nemesis) {
         const old = nemesis.leader();
@@ -113,7 +113,7 @@ describe('an injected lease', () => {
       { durationMs: 11_500 },
     );
 
-  it('is renewed until stopKeeping, and then expires with its keys', () => {
+  it('is renewed until stopKeeping, and then expires with its keys', { tags: 'slow' }, () => {
     const file = runScenario({ scenario: keeping(true), seed: '1' });
     const lines = injectedCalls(file);
     expect(lines[0]).toBe(
@@ -141,7 +141,7 @@ describe('an injected lease', () => {
 });
 
 describe('an injected watch', () => {
-  it('receives events across a crash, and is checked', () => {
+  it('receives events across a crash, and is checked', { tags: 'slow' }, () => {
     const scenario = quiet(
       function* (nemesis) {
         nemesis.call(1, { kind: 'watch', key: 'job/', prefix: true });

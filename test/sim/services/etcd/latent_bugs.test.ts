@@ -95,7 +95,7 @@ describe('a member that makes no progress', () => {
   });
 });
 
-it('a leader without a quorum need not step down while old responses are replayed', () => {
+it('a leader without a quorum need not step down while old responses are replayed', { tags: 'slow' }, () => {
   const run = openRun({ scenario: calm, seed: '1' });
   run.runUntil(2 * nsPerSecond);
   const cluster = clusterOf(run);
@@ -164,7 +164,7 @@ describe('the invariants detect a latent bug', () => {
       .join('\n');
   }
 
-  it('a huge revision, whose trace can still be saved', () => {
+  it('a huge revision, whose trace can still be saved', { tags: 'slow' }, () => {
     const onReturn = Reflect.get(CallRecorder.prototype, 'onReturn');
     vi.spyOn(CallRecorder.prototype, 'onReturn').mockImplementation(function (
       this: CallRecorder,
@@ -209,7 +209,7 @@ describe('the invariants detect a latent bug', () => {
   it.each([
     ['votes in term', (ready: Ready) => ready.entries.length === 0],
     ['acknowledges entry', (ready: Ready) => (ready.entries[0]?.term ?? 0) > 1],
-  ])('a member that %s without a sync', (action, skipsSync) => {
+  ])('a member that %s without a sync', { tags: 'slow' }, (action, skipsSync) => {
     const ready = Reflect.get(RawNode.prototype, 'ready');
     vi.spyOn(RawNode.prototype, 'ready').mockImplementation(function (this: RawNode) {
       const result = ready.call(this);
@@ -241,7 +241,7 @@ describe('the invariants detect a latent bug', () => {
     );
   });
 
-  it('a leader that renews a lease right after a pause', () => {
+  it('a leader that renews a lease right after a pause', { tags: 'slow' }, () => {
     const pausedLeader = scenarioWith(
       function* (nemesis) {
         const leader = nemesis.leader();
@@ -330,7 +330,7 @@ describe('the invariants detect a latent bug', () => {
       }
     };
 
-    it('that invents a cancellation', () => {
+    it('that invents a cancellation', { tags: 'slow' }, () => {
       expect(found(4, { workload })).toBe('');
       vi.spyOn(Watches.prototype, 'next').mockImplementationOnce(() => ({ kind: 'canceled', reason: '' }));
       expect(found(4, { workload })).toMatch(

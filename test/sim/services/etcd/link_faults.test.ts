@@ -26,7 +26,7 @@ function transitsNs(
 const ms = 1_000_000;
 
 describe('one directed link', () => {
-  it('is slow and lossy in one direction only, until its override is removed', () => {
+  it('is slow and lossy in one direction only, until its override is removed', { tags: 'slow' }, () => {
     let [leader, other] = [0, 0];
     const file = passed(
       scenarioWith(function* (nemesis) {
@@ -52,7 +52,7 @@ describe('one directed link', () => {
     expect(dropsFor(file, 'loss').every((row) => file.trace.lanes[row] === other)).toBe(true);
   });
 
-  it('delivers messages only after a clog ends', () => {
+  it('delivers messages only after a clog ends', { tags: 'slow' }, () => {
     let [leader, other] = [0, 0];
     const file = passed(
       scenarioWith(function* (nemesis) {

@@ -12,7 +12,7 @@ import { fsyncLoss, limitsOf, lostDataCases, runScript } from './lost_data.ts';
 
 it.for(Object.entries(lostDataCases))('%s', { tags: 'slow' }, ([, test]) => test({}));
 
-it('the trace marks the loss of acknowledged writes', () => {
+it('the trace marks the loss of acknowledged writes', { tags: 'slow' }, () => {
   const file = runScenario({ scenario: scenarioWith(fsyncLoss([1, 2]), { durationMs: 10_000 }), seed: '1' });
   expect(rows(file, 'violation').map((row) => file.trace.text(row, 0))).toContain('etcd/acknowledged-writes');
 });

@@ -16,7 +16,7 @@ const busy = { clients: 4, workload: registers({ ...mixedRegisters, pauseMeanMs:
 const longer = { durationMs: 4000 };
 
 describe('a graceful stop', () => {
-  it('ends the process after syncing everything, and is traced', () => {
+  it('ends the process after syncing everything, and is traced', { tags: 'slow' }, () => {
     let leader = 0;
     const file = passed(
       scenarioWith(function* (nemesis) {
@@ -63,7 +63,7 @@ describe('a graceful stop', () => {
     [['pause', 'stop'], 1, false],
     [['stop', 'restart', 'stop'], 1, false],
     [['stop', 'restart', 'kill'], 0, false],
-  ] as const)('of a leader with %j', (steps, cleanExits, endsUp) => {
+  ] as const)('of a leader with %j', { tags: 'slow' }, (steps, cleanExits, endsUp) => {
     let isUp: boolean | undefined;
     const file = passed(
       scenarioWith(function* (nemesis) {
@@ -84,7 +84,7 @@ describe('a graceful stop', () => {
     [{ members: 1 }, 0, 20],
     [{ exitMs: 0, startMs: 700 }, 0, 700],
     [{ members: 1, exitMs: 300 }, 300, 20],
-  ])('with %j takes %i ms to exit, and %i ms to start', (options, exitMs, startMs) => {
+  ])('with %j takes %i ms to exit, and %i ms to start', { tags: 'slow' }, (options, exitMs, startMs) => {
     let exitedNs = 0;
     const file = passed(
       scenarioWith(
@@ -101,21 +101,25 @@ describe('a graceful stop', () => {
     expect((lastNs('boot') - exitedNs) / 1e6).toBe(startMs);
   });
 
-  it.each(['kill', 'crash', 'pause'] as const)('can meet a %s while the process exits', (fault) => {
-    const states: boolean[] = [];
-    const file = passed(
-      scenarioWith(function* (nemesis) {
-        const [member = 1] = nemesis.others(nemesis.leader());
-        nemesis.stop(member);
-        yield* nemesis.sleep(300);
-        states.push(nemesis.isUp(member));
-        nemesis[fault](member);
-        yield* nemesis.sleep(1000);
-        states.push(nemesis.isUp(member));
-      }, longer),
-    );
-    expect([rows(file, 'stopped').length, ...states]).toEqual([1, true, fault === 'pause']);
-  });
+  it.each(['kill', 'crash', 'pause'] as const)(
+    'can meet a %s while the process exits',
+    { tags: 'slow' },
+    (fault) => {
+      const states: boolean[] = [];
+      const file = passed(
+        scenarioWith(function* (nemesis) {
+          const [member = 1] = nemesis.others(nemesis.leader());
+          nemesis.stop(member);
+          yield* nemesis.sleep(300);
+          states.push(nemesis.isUp(member));
+          nemesis[fault](member);
+          yield* nemesis.sleep(1000);
+          states.push(nemesis.isUp(member));
+        }, longer),
+      );
+      expect([rows(file, 'stopped').length, ...states]).toEqual([1, true, fault === 'pause']);
+    },
+  );
 
   it('that is pending at the end of a run completes, and the member restarts', () => {
     const file = passed(
@@ -131,7 +135,7 @@ describe('a graceful stop', () => {
     expect(rows(file, 'boot')).toHaveLength(4);
   });
 
-  it('waits for a stalled disk, and is skipped for a member that is down', () => {
+  it('waits for a stalled disk, and is skipped for a member that is down', { tags: 'slow' }, () => {
     const file = passed(
       scenarioWith(function* (nemesis) {
         const [member = 1] = nemesis.others(nemesis.leader());

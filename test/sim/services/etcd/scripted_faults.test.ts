@@ -16,7 +16,7 @@ const sentType = argument('send', 'type');
 const sentTo = argument('send', 'to');
 
 describe('link faults for some message types', () => {
-  it('partition drops only those types', () => {
+  it('partition drops only those types', { tags: 'slow' }, () => {
     const file = passed(
       scenarioWith(function* (nemesis) {
         const leader = nemesis.leader();
@@ -37,7 +37,7 @@ describe('link faults for some message types', () => {
     expect(during.length).toBeGreaterThan(5);
   });
 
-  it('hold keeps only those types, and letThrough reverses or drops them', () => {
+  it('hold keeps only those types, and letThrough reverses or drops them', { tags: 'slow' }, () => {
     let link: number[] = [];
     const file = passed(
       scenarioWith(function* (nemesis) {
@@ -83,7 +83,7 @@ describe('link faults for some message types', () => {
     expect(file.trace.causes[lost[0] ?? 0]).toBe(first[0]);
   });
 
-  it('repeat delivers the last messages again', () => {
+  it('repeat delivers the last messages again', { tags: 'slow' }, () => {
     const file = passed(
       scenarioWith(function* (nemesis) {
         const leader = nemesis.leader();

@@ -28,7 +28,7 @@ describe('after many lost responses', () => {
     expect(checks).toMatchObject([{ id: 'history/linearizability', status: 'unknown' }]);
   });
 
-  it('a late bug is found', () => {
+  it('a late bug is found', { tags: 'slow' }, () => {
     const { info } = runScenario({ scenario: lostResponses, seed: '1', bugs: ['watch-starts-late'] });
     expect(info.verdict.violations.map(({ id }) => id)).toEqual(['watch/resumable']);
   });

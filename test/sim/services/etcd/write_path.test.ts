@@ -83,6 +83,6 @@ function checkOrder(scenario: EtcdScenario): void {
   expect(checked).toContain(putRevisions.size > 0 ? 'apply, respond' : 'commit, apply');
 }
 
-it('the first run traces its writes in causal order', () => checkOrder(leaderFailover));
+it('the first run traces its writes in causal order', { tags: 'slow' }, () => checkOrder(leaderFailover));
 
 it.for(sample(catalogue, 16))('$name traces its writes in causal order', { tags: 'slow' }, checkOrder);

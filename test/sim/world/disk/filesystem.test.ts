@@ -288,7 +288,7 @@ describe('the sync of a range of a mapping', () => {
   it.each([
     ['leaves out the other pages', [], 'ono'],
     ['persists a new size, without the truncated bytes', [0, 4], '0n00'],
-  ])('%s', (_, sizes, expected) => {
+  ])('%s', { tags: 'slow' }, (_, sizes, expected) => {
     const act = (process: Process): void => {
       const { files, bench } = process;
       process.writeDurably('/data/a', 'o'.repeat(3 * 4096));

@@ -126,7 +126,7 @@ describe("a state's digest", () => {
 });
 
 describe('exhaustive search', () => {
-  it('finds no violation, and reports how much it explored', () => {
+  it('finds no violation, and reports how much it explored', { tags: 'slow' }, () => {
     const found = explore(small);
     expect(found.violation).toBe(null);
     expect(found).toMatchObject({ depth: 6, states: 446, transitions: 1098, duplicates: 653, frontier: 248 });

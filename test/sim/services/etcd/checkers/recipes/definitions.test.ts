@@ -82,25 +82,29 @@ describe('the checker agrees with the definition on small histories', () => {
     );
   });
 
-  it('of a priority queue, whose rules miss some violations but report no false one', () => {
-    const draw = drawFrom(histories);
-    let rejected = 0;
-    for (let i = 0; i < histories; i++) {
-      const history = smallHistory(priorityQueue, draw, 2);
-      const priorities = new Map(history.map(({ input }) => [input?.value, input?.priority]));
-      const operations = history.map(({ input, output, callNs, returnNs }): PriorityOperation => {
-        const value = input?.value ?? output ?? null;
-        const kind = input === null ? 'dequeue' : 'enqueue';
-        const priority = priorities.get(value ?? undefined) ?? 0;
-        return { kind, value, priority, callNs, returnNs: output === undefined ? null : returnNs };
-      });
-      const taken = checkQueue(operations, false).filter(({ rule }) => rule !== 'first in, first out');
-      if (checkPriorities(operations).length + taken.length === 0) continue;
-      expect(hasOrder(priorityQueue, history), JSON.stringify(history)).toBe(false);
-      rejected++;
-    }
-    expect(rejected).toBeGreaterThan(histories / 20);
-  });
+  it(
+    'of a priority queue, whose rules miss some violations but report no false one',
+    { tags: 'slow' },
+    () => {
+      const draw = drawFrom(histories);
+      let rejected = 0;
+      for (let i = 0; i < histories; i++) {
+        const history = smallHistory(priorityQueue, draw, 2);
+        const priorities = new Map(history.map(({ input }) => [input?.value, input?.priority]));
+        const operations = history.map(({ input, output, callNs, returnNs }): PriorityOperation => {
+          const value = input?.value ?? output ?? null;
+          const kind = input === null ? 'dequeue' : 'enqueue';
+          const priority = priorities.get(value ?? undefined) ?? 0;
+          return { kind, value, priority, callNs, returnNs: output === undefined ? null : returnNs };
+        });
+        const taken = checkQueue(operations, false).filter(({ rule }) => rule !== 'first in, first out');
+        if (checkPriorities(operations).length + taken.length === 0) continue;
+        expect(hasOrder(priorityQueue, history), JSON.stringify(history)).toBe(false);
+        rejected++;
+      }
+      expect(rejected).toBeGreaterThan(histories / 20);
+    },
+  );
 
   it('of a lock with fencing tokens', () => {
     const tokens: Sample<number, null, number> = {

@@ -189,7 +189,7 @@ describe('the checker agrees with the definition on small histories', () => {
     });
   });
 
-  it('of appendable strings', () => {
+  it('of appendable strings', { tags: 'slow' }, () => {
     const texts: Sample<string, TextInput, string | null> = {
       initial: '',
       transitions: (held, { kind, value }) => [

@@ -104,16 +104,20 @@ describe('a right or wrong commit order', { tags: 'slow' }, () => {
   });
 });
 
-it('the commit order decides a history in which most responses are lost, with or without its revisions', () => {
-  const { operations, store } = record(
-    { ...mix, keys: 8, operations: 1000, unknownPer1000: 800 },
-    drawFrom(1),
-  );
-  const verdicts = [store.log, withoutRevisions(store.log), []].map(
-    (persisted) => checkStore({ operations, watches: [], persisted }, { stepsMax: 3000 }).verdict,
-  );
-  expect(verdicts).toEqual(['linearizable', 'linearizable', 'unknown']);
-});
+it(
+  'the commit order decides a history in which most responses are lost, with or without its revisions',
+  { tags: 'slow' },
+  () => {
+    const { operations, store } = record(
+      { ...mix, keys: 8, operations: 1000, unknownPer1000: 800 },
+      drawFrom(1),
+    );
+    const verdicts = [store.log, withoutRevisions(store.log), []].map(
+      (persisted) => checkStore({ operations, watches: [], persisted }, { stepsMax: 3000 }).verdict,
+    );
+    expect(verdicts).toEqual(['linearizable', 'linearizable', 'unknown']);
+  },
+);
 
 /** Builds a history of operations that follow each other. Those without a response stay open. */
 function sequential(...calls: readonly (readonly [EtcdRequest, EtcdResponse?])[]): EtcdOperation[] {
