@@ -42,7 +42,7 @@ interface Regression {
 /** Declares a test for each case. With every seed, the run must reach the condition and pass. */
 export function testRegressions(cases: readonly Regression[]): void {
   for (const { condition, etcd: options, scenario: settings, reach } of cases)
-    it(`a run passes if ${condition}`, () => {
+    it(`a run passes if ${condition}`, { tags: 'slow' }, () => {
       const scenario: EtcdScenario = {
         name: 'directed',
         description: condition,
