@@ -280,7 +280,7 @@ export async function take(db: Database): Promise<Job | 'done' | null> {
   return isDone ? 'done' : fetch();
 }
 
-/** Renews job leases. A lease lasts `expire_seconds` from `started_on`. pg-boss's `touch` does not extend it. */
+/** Renews job leases. They last `expire_seconds` from `started_on`, which pg-boss cannot reset. */
 export async function renew(db: Database, jobs: readonly string[]): Promise<void> {
   await db.sql(
     `update fleet_queue.job set started_on = now() where name = $1 and id = any ($2::uuid[]) and state = 'active'`,

@@ -12,10 +12,12 @@ const named = /(?<![\w/.-])((?:core|sim|scenarios|cli|fleet|viz|test|tools|docs)
 const product = sources().filter(({ path }) => !/^(?:test|tools)\//.test(path));
 
 describe('repository hygiene', () => {
-  it("core/version.ts and the fleet's manifest match package.json", () => {
+  it("core/version.ts and the other packages' manifests match package.json", () => {
     const read = (path: string): unknown => JSON.parse(readFileSync(join(root, path), 'utf8'));
     expect(read('package.json')).toMatchObject({ version });
     expect(read('fleet/package.json')).toMatchObject({ version, peerDependencies: { detcd: version } });
+    for (const engine of ['postgres', 'valkey'])
+      expect(read(`tools/engines/${engine}/package.json`)).toMatchObject({ version });
   });
 
   it('there are no unfinished markers, focused tests or suppressed type errors', () => {
