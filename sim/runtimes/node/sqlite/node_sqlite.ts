@@ -1,7 +1,4 @@
-/**
- * `node:sqlite` on the simulated SQLite. It has the API of Node 24 on every version of Node, so that a seed
- * gives the same run on each. Errors have Node's codes.
- */
+/** `node:sqlite` on the simulated SQLite. Errors have Node's codes. */
 import { isAnyArrayBuffer } from 'node:util/types';
 import { msg } from '../../../base/message.ts';
 import { defineBuiltin } from '../builtins.ts';
@@ -149,7 +146,7 @@ class StatementSync {
   get(...args: unknown[]): unknown {
     const statement = this.#start(args);
     const row = statement.next();
-    statement.abandon();
+    statement.reset();
     return row === null ? undefined : this.#rowShaper()(row);
   }
 
@@ -231,7 +228,7 @@ class StatementSync {
     const bind = (index: number, given: unknown): void => {
       const value = isAnyArrayBuffer(given)
         ? new Uint8Array(given)
-        : toSql(typeof given === 'boolean' ? BigInt(given) : given);
+        : toSql(typeof given === 'boolean' ? BigInt(given) : (given ?? null));
       if (value === undefined)
         throw invalidType(`Provided value cannot be bound to SQLite parameter ${index}.`);
       if (isTooBig(value))
@@ -638,7 +635,6 @@ const constants = [
 
 /** Makes `node:sqlite` available to programs. */
 export function installNodeSqlite(): void {
-  // Node 26 adds these methods, and the names without `Sync`.
   Object.assign(DatabaseSync.prototype, { createModule: notSimulatedStub('Database.createModule') });
   for (const name of ['stat', 'resetStats'])
     Reflect.set(StatementSync.prototype, name, notSimulatedStub(`Statement.${name}`));

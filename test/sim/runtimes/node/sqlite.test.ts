@@ -11,22 +11,11 @@ import { sample } from '../../../support/runs.ts';
 
 const testdata = (name: string): string => readFileSync(new URL(`testdata/${name}`, import.meta.url), 'utf8');
 
-describe('node:sqlite', () => {
+it('node:sqlite gives the results and errors of the real Node', { tags: 'slow' }, () => {
   const files = { 'probe.mjs': testdata('node_sqlite.mjs') };
-  const expected = testdata('node_sqlite.txt').trimEnd().split('\n');
-
-  it('gives the results and errors of the real Node', { tags: 'long' }, () => {
-    expect(simulated(files)).toMatchObject({ lines: expected, violations: [] });
-  });
-
-  it.runIf(process.versions.node.startsWith('24.'))('is compared with a true recording', () => {
-    const cwd = project(files);
-    const output = execFileSync(process.execPath, ['--no-warnings', join(cwd, 'probe.mjs')], {
-      cwd,
-      env: { TZ: 'UTC' },
-    });
-    expect(String(output).trimEnd().split('\n')).toEqual(expected);
-  });
+  const options = { cwd: project(files), env: { TZ: 'UTC' }, encoding: 'utf8' } as const;
+  const real = execFileSync(process.execPath, ['--no-warnings', 'probe.mjs'], options);
+  expect(simulated(files)).toMatchObject({ lines: real.trimEnd().split('\n'), violations: [] });
 });
 
 it('traces each statement with its parameters and its result', () => {

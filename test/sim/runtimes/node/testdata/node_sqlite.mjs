@@ -1,4 +1,4 @@
-// Prints what `node:sqlite` does. node_sqlite.txt is its output on the real Node 24, in an empty directory.
+// Prints what `node:sqlite` does. Run it in an empty directory.
 import { existsSync } from 'node:fs';
 import { backup, constants, DatabaseSync, StatementSync } from 'node:sqlite';
 import { inspect } from 'node:util';
