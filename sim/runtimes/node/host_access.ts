@@ -163,8 +163,18 @@ function installRootCertificates(): void {
     if (type === 'default') return current().own(storeOf).defaults;
     return type === 'system' || type === 'extra' ? [] : real(type);
   });
-  replace(tls, 'setDefaultCACertificates', () => (certificates: readonly (string | Uint8Array)[]) => {
-    current().own(storeOf).defaults = certificates.map((each) => Buffer.from(each).toString());
+  const { codes } = requireInternal('internal/errors') as {
+    readonly codes: Record<'ERR_INVALID_ARG_TYPE', new (...args: unknown[]) => Error>;
+  };
+  const textOf = (given: unknown, i: number): string => {
+    if (typeof given === 'string') return given;
+    if (ArrayBuffer.isView(given))
+      return Buffer.from(given.buffer, given.byteOffset, given.byteLength).toString();
+    throw new codes.ERR_INVALID_ARG_TYPE(`certs[${i}]`, ['string', 'ArrayBufferView'], given);
+  };
+  replace(tls, 'setDefaultCACertificates', () => (certificates: unknown) => {
+    if (!Array.isArray(certificates)) throw new codes.ERR_INVALID_ARG_TYPE('certs', 'Array', certificates);
+    current().own(storeOf).defaults = [...new Set(certificates.map(textOf))];
   });
 }
 

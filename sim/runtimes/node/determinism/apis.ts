@@ -111,7 +111,7 @@ function installRandom(): void {
     (real) => (target: ArrayBufferView) => (real.call(crypto.webcrypto, target), fill(target)),
   );
   for (const name of ['pseudoRandomBytes', 'prng', 'rng'])
-    if (name in crypto) replace(crypto, name, () => crypto.randomBytes as Callback);
+    replace(crypto, name, () => crypto.randomBytes as Callback);
   overrideBuiltin('crypto', () => ({
     getRandomValues: crypto.webcrypto.getRandomValues.bind(crypto.webcrypto),
   }));
@@ -189,8 +189,8 @@ function installThreadPool(): void {
           awaitRealWork(real.apply(subtle, args) as Promise<unknown>),
     );
   for (const name of ['Gzip', 'BrotliCompress', 'BrotliDecompress', 'ZstdCompress', 'ZstdDecompress']) {
-    const sample = (Reflect.get(zlib, `create${name}`) as (() => { _handle: object }) | undefined)?.();
-    if (sample !== undefined) compressInTurns(Object.getPrototypeOf(sample._handle));
+    const sample = (Reflect.get(zlib, `create${name}`) as () => { _handle: object })();
+    compressInTurns(Object.getPrototypeOf(sample._handle));
   }
   if (zlib.gzipSync('')[9] !== gzipUnix) setGzipSystem(internalBinding('zlib') as ZlibBinding, gzipUnix);
   installWebAssembly();

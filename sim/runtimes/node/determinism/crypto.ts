@@ -333,21 +333,20 @@ function installWebCrypto(): void {
   );
 }
 
-/** OpenSSL chooses the secret of a key encapsulation. Older versions of Node lack these functions. */
+/** OpenSSL chooses the secret of a key encapsulation. */
 function installEncapsulation(): void {
   for (const [holder, prefix, name] of [
     [crypto, 'crypto', 'encapsulate'],
     [subtle, 'crypto.subtle', 'encapsulateBits'],
     [subtle, 'crypto.subtle', 'encapsulateKey'],
   ] as const)
-    if (name in holder)
-      replace(
-        holder === subtle ? subtleMethods : holder,
-        name,
-        (real) =>
-          (...args: unknown[]) =>
-            orUnseeded(`${prefix}.${name}`, null, () => real.apply(holder, args)),
-      );
+    replace(
+      holder === subtle ? subtleMethods : holder,
+      name,
+      (real) =>
+        (...args: unknown[]) =>
+          orUnseeded(`${prefix}.${name}`, null, () => real.apply(holder, args)),
+    );
 }
 
 /** Copies Web Crypto's data, which the caller may change at once. Node's function rejects anything else. */

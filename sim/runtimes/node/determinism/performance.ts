@@ -71,9 +71,7 @@ function createPerfHooks(process: NodeProcess): object {
     loopIdleTime: now,
     uvMetricsInfo: () => [0, 0, 0],
     setupObservers: noop,
-    installGarbageCollectionTracking: noop,
     updateGarbageCollectionTracking: noop,
-    removeGarbageCollectionTracking: noop,
   };
   const modules = (id: string): object | undefined => {
     if (id === 'timers') return builtinOf(process, id);

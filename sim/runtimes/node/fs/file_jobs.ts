@@ -1,7 +1,6 @@
 /**
  * The native jobs with which Node reads or writes a whole file in one request to the thread pool. A job is
- * not atomic. It makes the system calls that older versions request one by one, and time passes between them,
- * so other requests and faults can land there.
+ * not atomic. Time passes between its system calls, so other requests and faults can land there.
  */
 import type { FileErrorCode } from '../../../world/disk/inodes.ts';
 import type { Callback } from '../process.ts';

@@ -8,7 +8,6 @@ import { blockBytes } from '../../../world/disk/disk.ts';
 import type { FileStatus, FileSystem } from '../../../world/disk/filesystem.ts';
 import type { FileAttributes, FileType } from '../../../world/disk/inodes.ts';
 import { OpenFlag, openOptionsOf, syncsWrites } from '../../../world/disk/open_flags.ts';
-import { internalBinding } from '../internals.ts';
 import { fileConstants as constants } from '../linux_constants.ts';
 import { locationOf, type NodeProcess } from '../process.ts';
 import { createProxy } from '../protocol.ts';
@@ -33,7 +32,6 @@ const pieceBytes = 256 * 1024;
 const pieceNs = 150_000;
 const nsPerSecond = 1_000_000_000n;
 const ext4Magic = 0xef53;
-const { statFsValues } = internalBinding('fs') as { readonly statFsValues: Float64Array };
 
 /** The bits of `st_mode` that give a file's type. */
 export const typeBits: Readonly<Record<FileType, number>> = {
@@ -429,9 +427,11 @@ export class Requests {
   statfs(path: NativePath, bigint: unknown): object {
     const { totalBytes, freeBytes } = this.#calls.as('statfs', path).statfs(textOf(path));
     const [blocks, free] = [totalBytes / blockBytes, Math.floor(freeBytes / blockBytes)];
-    // Later releases added the fragment size, between the block size and the counts.
-    const sizes = Array.from({ length: statFsValues.length - 6 }, () => blockBytes);
-    return packFields([ext4Magic, ...sizes, blocks, free, free, blocks, blocks].map(BigInt), bigint);
+    // The second size is that of a fragment.
+    return packFields(
+      [ext4Magic, blockBytes, blockBytes, blocks, free, free, blocks, blocks].map(BigInt),
+      bigint,
+    );
   }
 
   readdir(path: NativePath, encoding: Encoding, withTypes: boolean): unknown[] {

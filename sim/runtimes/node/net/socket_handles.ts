@@ -386,6 +386,9 @@ export class TcpHandle extends SocketHandle {
   }
 }
 
+/** The size of `sun_path` in Linux. */
+const socketPathBytesMax = 108;
+
 /**
  * A Unix socket or listener (unix(7)). Closing a listener removes its file,
  * so a process that is killed leaves it behind, and its successor gets EADDRINUSE.
@@ -425,6 +428,7 @@ export class PipeHandle extends SocketHandle {
   }
 
   bind(path: string): number {
+    if (Buffer.byteLength(path) > socketPathBytesMax) return errno('EINVAL');
     this.setPath(path);
     const mode = 0o777 & ~(this.process.api.umask?.() ?? 0o022);
     const create = (): unknown =>
@@ -449,6 +453,7 @@ export class PipeHandle extends SocketHandle {
   }
 
   connect(request: Request, path: string): number {
+    if (Buffer.byteLength(path) > socketPathBytesMax) return errno('EINVAL');
     const { process } = this;
     this.setPath(path);
     const status = this.attempt(() => (this.address = this.files.findSocket(path)));

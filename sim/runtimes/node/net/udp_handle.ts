@@ -22,9 +22,12 @@ import type { UdpEvent } from '../network_calls.ts';
 const { newAsyncId } = requireInternal('internal/async_hooks') as { readonly newAsyncId: () => number };
 const uv = internalBinding('uv') as { getErrorMap(): Map<number, [code: string, message: string]> };
 
-/** The flags of `bind`, from uv.h. */
-const ipv6Only = 1;
-const reuseAddressOrPort = 4 | 256;
+/** The flags of `bind`. Their values differ between releases of libuv. */
+const { constants } = internalBinding('udp_wrap') as {
+  readonly constants: Readonly<Record<`UV_UDP_${'IPV6ONLY' | 'REUSEADDR' | 'REUSEPORT'}`, number>>;
+};
+const ipv6Only = constants.UV_UDP_IPV6ONLY;
+const reuseAddressOrPort = constants.UV_UDP_REUSEADDR | constants.UV_UDP_REUSEPORT;
 
 const inRange = (value: number, min: number, max: number): number =>
   value >= min && value <= max ? 0 : errno('EINVAL');

@@ -104,7 +104,7 @@ const shapeExceptions: Readonly<Record<string, RegExp>> = {
   'Libraries probe for these features of the inspector.': /^console\.(?:context|createTask): missing/,
   'It lacks the members that the contract refuses.': /^module\.Module: keys/,
   "Node wraps these for a deprecation warning, for its threads or for the inspector, and detcd doesn't.":
-    /^(?:fs\.(?:Stats|\w+Stream\.prototype\.open): name|process\.chdir: name|(?:process\.assert|sys\.log): isOwnConstructor|console\.trace: isConstructor)/,
+    /^(?:fs\.(?:Stats|\w+Stream\.prototype\.open): name|process\.chdir: name|console\.trace: isConstructor)/,
 };
 
 const isRefused = ([module, name]: readonly string[]): boolean =>

@@ -64,18 +64,17 @@ modules:
     timers/promises tls trace_events tty util v8 vm wasi worker_threads zlib
   simulated elsewhere: _http_agent _http_client _http_incoming _http_outgoing _http_server _tls_common
     _tls_wrap dgram diagnostics_channel dns dns/promises https net readline readline/promises
-  harmless: _stream_duplex _stream_passthrough _stream_readable _stream_transform _stream_wrap
-    _stream_writable assert assert/strict constants events path path/posix path/win32 punycode querystring
-    sea stream stream/consumers stream/promises stream/web string_decoder url util/types
+  harmless: assert assert/strict constants events path path/posix path/win32 punycode querystring sea stream
+    stream/consumers stream/promises stream/web string_decoder url util/types
   refused: ffi test test/reporters
 module process:
   simulated: _events _getActiveHandles _getActiveRequests _kill _rawDebug abort
-    addUncaughtExceptionCaptureCallback argv assert availableMemory binding chdir constrainedMemory cpuUsage
-    cwd dlopen emitWarning env execArgv exit features finalization getActiveResourcesInfo getBuiltinModule
-    getegid geteuid getgid getgroups getuid hasUncaughtExceptionCaptureCallback hrtime initgroups kill
-    loadEnvFile mainModule memoryUsage openStdin reallyExit release report resourceUsage
-    setSourceMapsEnabled setUncaughtExceptionCaptureCallback setegid seteuid setgid setgroups setuid stderr
-    stdin stdout threadCpuUsage umask uptime versions
+    addUncaughtExceptionCaptureCallback argv availableMemory binding chdir constrainedMemory cpuUsage cwd
+    dlopen emitWarning env execArgv exit features finalization getActiveResourcesInfo getBuiltinModule getegid
+    geteuid getgid getgroups getuid hasUncaughtExceptionCaptureCallback hrtime initgroups kill loadEnvFile
+    mainModule memoryUsage openStdin reallyExit release report resourceUsage setSourceMapsEnabled
+    setUncaughtExceptionCaptureCallback setegid seteuid setgid setgroups setuid stderr stdin stdout
+    threadCpuUsage umask uptime versions
   harmless: allowedNodeEnvironmentFlags config nextTick ref unref
   refused: _debugEnd _debugProcess _fatalException _linkedBinding _preload_modules
     _startProfilerIdleNotifier _stopProfilerIdleNotifier _tickCallback execve moduleLoadList
@@ -91,11 +90,11 @@ module crypto:
     randomBytes randomFill randomFillSync randomInt randomUUID randomUUIDv7 rng scrypt sign subtle verify
     webcrypto
   simulated elsewhere: createDiffieHellmanGroup createECDH createSign getDiffieHellman
-  harmless: Certificate Cipher Cipheriv Decipher Decipheriv Hash Hmac KeyObject Verify X509Certificate
-    argon2Sync checkPrimeSync constants createCipher createCipheriv createDecipher createDecipheriv
-    createHash createHmac createMac createPrivateKey createPublicKey createSecretKey createVerify
-    getCipherInfo getCiphers getCurves getFips getHashes getMacs hash hkdfSync parsePKCS12 pbkdf2Sync
-    privateDecrypt privateEncrypt publicDecrypt scryptSync secureHeapUsed timingSafeEqual
+  harmless: Certificate Cipheriv Decipheriv Hash Hmac KeyObject Verify X509Certificate argon2Sync
+    checkPrimeSync constants createCipheriv createDecipheriv createHash createHmac createMac createPrivateKey
+    createPublicKey createSecretKey createVerify getCipherInfo getCiphers getCurves getFips getHashes getMacs
+    hash hkdfSync parsePKCS12 pbkdf2Sync privateDecrypt privateEncrypt publicDecrypt scryptSync secureHeapUsed
+    timingSafeEqual
   refused: setEngine setFips
 module v8:
   simulated: getCppHeapStatistics getHeapCodeStatistics getHeapSpaceStatistics getHeapStatistics
@@ -110,14 +109,13 @@ module vm:
   harmless: constants createScript isContext runInThisContext
   refused: measureMemory
 module util:
-  simulated: debug debuglog deprecate log parseArgs setTraceSigInt
-  simulated elsewhere: debounce getCallSite getCallSites throttle
-  harmless: MIMEParams MIMEType TextDecoder TextEncoder _errnoException _exceptionWithHostPort _extend
-    aborted callbackify convertProcessSignalToExitCode diff format formatWithOptions getSystemErrorMap
-    getSystemErrorMessage getSystemErrorName inherits inspect isArray isBoolean isBuffer isDate
-    isDeepStrictEqual isError isFunction isNull isNullOrUndefined isNumber isObject isPartialDeepStrictEqual
-    isPrimitive isRegExp isString isSymbol isUndefined markPromiseAsHandled parseEnv promisify
-    stripVTControlCharacters styleText toUSVString transferableAbortController transferableAbortSignal types
+  simulated: debug debuglog deprecate parseArgs setTraceSigInt
+  simulated elsewhere: debounce getCallSites throttle
+  harmless: MIMEParams MIMEType TextDecoder TextEncoder _errnoException _exceptionWithHostPort _extend aborted
+    callbackify convertProcessSignalToExitCode diff format formatWithOptions getSystemErrorMap
+    getSystemErrorMessage getSystemErrorName inherits inspect isArray isDeepStrictEqual
+    isPartialDeepStrictEqual markPromiseAsHandled parseEnv promisify stripVTControlCharacters styleText
+    toUSVString transferableAbortController transferableAbortSignal types
 module perf_hooks:
   simulated: Performance PerformanceEntry PerformanceMark PerformanceMeasure PerformanceObserver
     PerformanceObserverEntryList PerformanceResourceTiming createSlidingWindowHistogram eventLoopUtilization
@@ -151,7 +149,7 @@ module module:
     isBuiltin prototype register registerHooks runMain setSourceMapsSupport syncBuiltinESMExports wrap
     wrapper
   harmless: SourceMap constants stripTypeScriptTypes
-  refused: _debug _readPackage _stat
+  refused: _readPackage _stat
 module http:
   simulated: CloseEvent MessageEvent WebSocket setGlobalProxyFromEnv
   simulated elsewhere: Agent ClientRequest Server createServer get globalAgent request
@@ -160,8 +158,7 @@ module http:
     validateHeaderValue websocketMask websocketUnmask
 module tls:
   simulated: getCACertificates setDefaultCACertificates
-  simulated elsewhere: SecureContext Server TLSSocket connect createSecureContext createSecurePair
-    createServer
+  simulated elsewhere: SecureContext Server TLSSocket connect createSecureContext createServer
   harmless: checkServerIdentity convertALPNProtocols getCertificateCompressionAlgorithms getCiphers
     rootCertificates
 module inspector:
@@ -177,7 +174,7 @@ binding fs:
     readBuffers readFileUtf8 readdir readdirRecursive readlink realpath rename rmSync rmdir stat statValues
     statfs symlink unlink utimes writeBuffer writeBuffers writeFileUtf8 writeString
   refused: CpDirJob bigintStatFsValues bigintStatValues cpSyncCopyDir getFormatOfExtensionlessFile
-    internalModuleReadJSON legacyMainResolve statFsValues
+    legacyMainResolve statFsValues
 binding fs.FSReqCallback.prototype:
   simulated: cancel
   refused: asyncReset getAsyncContextFrameForDebuggingOnly getAsyncId getProviderType
@@ -193,8 +190,8 @@ binding timers:
   simulated: getLibuvNow immediateInfo scheduleTimer timeoutInfo toggleImmediateRef toggleTimerRef
   refused: setupTimers
 binding performance:
-  simulated: installGarbageCollectionTracking loopIdleTime milestones now observerCounts
-    removeGarbageCollectionTracking setupObservers updateGarbageCollectionTracking uvMetricsInfo
+  simulated: loopIdleTime milestones now observerCounts setupObservers updateGarbageCollectionTracking
+    uvMetricsInfo
   simulated elsewhere: Histogram SlidingWindowHistogram createELDHistogram notify uvMetricsBigIntBuffer
     uvMetricsBuffer
   harmless: constants markBootstrapComplete
@@ -264,11 +261,11 @@ binding tls_wrap:
   harmless: hasOpenSSLErrorForTesting injectOpenSSLErrorForTesting
 binding tls_wrap.TLSWrap.prototype:
   simulated: certCbDone clientHelloDone destroySSL enableALPNCb enableCertCb enableKeylogCallback
-    enablePskCallback enableSessionCallbacks enableTrace endParser exportKeyingMaterial
-    getALPNNegotiatedProtocol getCertificate getCipher getEphemeralKeyInfo getFinished getPeerCertificate
-    getPeerFinished getPeerX509Certificate getProtocol getServername getSession getSharedSigalgs
-    getTLSTicket getX509Certificate hasPeerCertificate isSessionReused loadSession newSessionDone readStart
-    readStop receive renegotiate requestOCSP setALPNProtocols setKeyCert setMaxSendFragment setOCSPResponse
+    enablePskCallback enableSessionCallbacks enableTrace exportKeyingMaterial getALPNNegotiatedProtocol
+    getCertificate getCipher getEphemeralKeyInfo getFinished getPeerCertificate getPeerFinished
+    getPeerX509Certificate getProtocol getServername getSession getSharedSigalgs getTLSTicket
+    getX509Certificate hasPeerCertificate isSessionReused loadSession newSessionDone readStart readStop
+    receive renegotiate requestOCSP setALPNProtocols setKeyCert setMaxSendFragment setOCSPResponse
     setPskIdentityHint setServername setSession setVerifyMode shutdown start useUserBuffer verifyError
     writeAsciiString writeBuffer writeLatin1String writeQueueSize writeUcs2String writeUtf8String
     writesIssuedByPrevListenerDone writev
@@ -279,22 +276,19 @@ binding tls_wrap.TLSWrap.prototype:
 binding crypto:
   simulated: SecureContext Sign
   simulated elsewhere: AESCipherJob Argon2Job ChaCha20Poly1305CipherJob CheckPrimeJob DHBitsJob
-    DHKeyExportJob DSAKeyExportJob DhKeyPairGenJob DiffieHellman DiffieHellmanGroup DsaKeyPairGenJob ECDH
-    ECDHBitsJob ECKeyExportJob EcKeyPairGenJob HKDFJob HashJob HmacJob KEMDecapsulateJob KEMEncapsulateJob
-    KangarooTwelveJob KmacJob NamedKeyPairGenJob NidKeyPairGenJob PBKDF2Job RSACipherJob RSAKeyExportJob
-    RandomBytesJob RandomPrimeJob RsaKeyPairGenJob ScryptJob SecretKeyGenJob SignJob TurboShakeJob
-    getExtraCACertificates getSystemCACertificates getUserRootCertificates publicEncrypt randomFillSync
-    resetRootCertStore setEngine setFipsCrypto
-  harmless: CipherBase ECDHConvertKey Hash Hmac KeyObjectHandle Mac Verify addBlockedSPKIForTesting
-    certExportChallenge certExportPublicKey certVerifySpkac clearBlockedSPKIsForTesting createCryptoKeyClass
-    createNativeKeyObjectClass createX509CertificateClass getBundledRootCertificates getCachedAliases
-    getCachedMacAliases getCertificateCompressionAlgorithms getCipherInfo getCiphers getCryptoKeySlots
-    getCurves getFipsCrypto getFipsCryptoGeneration getHashes getKeyObjectSlots getMacs
-    getOpenSSLSecLevelCrypto getRootCertificates getSSLCiphers getX509CertificateSnapshot
-    internalVerifyIntegrity isCryptoKey isExtraRootCertsFileLoaded isKeyAlgorithmAvailable isKeyObject
-    isX509Certificate oneShotDigest parsePKCS12 parseX509 parseX509Snapshot privateDecrypt privateEncrypt
-    publicDecrypt secureBuffer secureHeapUsed setupFipsIndicatorChannel startLoadingCertificatesOffThread
-    statelessDH testFipsCrypto timingSafeEqual
+    DhKeyPairGenJob DiffieHellman DiffieHellmanGroup DsaKeyPairGenJob ECDH EcKeyPairGenJob HKDFJob HashJob
+    HmacJob KEMDecapsulateJob KEMEncapsulateJob KangarooTwelveJob KmacJob NamedKeyPairGenJob PBKDF2Job
+    RSACipherJob RandomBytesJob RandomPrimeJob RsaKeyPairGenJob ScryptJob SecretKeyGenJob SignJob
+    TurboShakeJob getExtraCACertificates getSystemCACertificates getUserRootCertificates publicEncrypt
+    randomFillSync resetRootCertStore setEngine setFipsCrypto
+  harmless: CipherBase ECDHConvertKey Hash Hmac KeyObjectHandle Mac Verify certExportChallenge
+    certExportPublicKey certVerifySpkac createCryptoKeyClass createNativeKeyObjectClass
+    createX509CertificateClass getBundledRootCertificates getCachedAliases getCachedMacAliases
+    getCertificateCompressionAlgorithms getCipherInfo getCiphers getCryptoKeySlots getCurves getFipsCrypto
+    getFipsCryptoGeneration getHashes getKeyObjectSlots getMacs getOpenSSLSecLevelCrypto getSSLCiphers
+    getX509CertificateSnapshot isCryptoKey isKeyAlgorithmAvailable isKeyObject isX509Certificate oneShotDigest
+    parsePKCS12 parseX509 parseX509Snapshot privateDecrypt privateEncrypt publicDecrypt secureBuffer
+    secureHeapUsed setupFipsIndicatorChannel startLoadingCertificatesOffThread testFipsCrypto timingSafeEqual
 binding crypto.SecureContext.prototype:
   simulated: addCACert addCRL addRootCerts close enableTicketKeyCallback getCertificate getIssuer
     getMaxProto getMinProto getTicketKeys init loadPKCS12 setAllowPartialTrustChain setCert
@@ -307,8 +301,8 @@ binding http_parser:
   harmless: allMethods methods
 binding http_parser.HTTPParser.prototype:
   simulated: initialize
-  harmless: asyncReset close consume duration execute finish free getAsyncContextFrameForDebuggingOnly
-    getAsyncId getCurrentBuffer getProviderType headersCompleted pause remove resume unconsume
+  harmless: asyncReset close consume execute finish free getAsyncContextFrameForDebuggingOnly getAsyncId
+    getCurrentBuffer getProviderType pause remove resume unconsume
 binding http_parser.ConnectionsList.prototype:
   simulated: active all expired idle
 binding http2:

@@ -86,6 +86,14 @@ const others = {
   callSites: () => util.getCallSites(1).map((site) => [site.functionName, site.lineNumber]),
   webStorage: () => [typeof localStorage, (sessionStorage.setItem('a', 1), sessionStorage.a)],
   certificates: () => (tls.setDefaultCACertificates(tls.rootCertificates.slice(0, 2)), tls.getCACertificates().length),
+  certificateViews: () => (tls.setDefaultCACertificates([tls.rootCertificates[0], new DataView(new TextEncoder().encode(tls.rootCertificates[0]).buffer)]), tls.getCACertificates().length),
+  invalidCertificate: () => tls.setDefaultCACertificates([1]),
+  longSocketPath: () => once(net.createServer().listen('x'.repeat(109)), 'listening'),
+  async reusePort() {
+    const [first, second] = [1, 2].map(() => dgram.createSocket({ type: 'udp4', reusePort: true }).unref());
+    const { port } = first.bindSync({ address: '127.0.0.1' });
+    return second.bindSync({ address: '127.0.0.1', port }).port === port;
+  },
   noProxy: () => http.setGlobalProxyFromEnv()(),
   webSocket: () => [http.WebSocket.OPEN, http.WebSocket.prototype === WebSocket.prototype],
   async boundSocket() {
