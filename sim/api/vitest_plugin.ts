@@ -7,7 +7,7 @@ import { TestSelection } from '../testing/test_selection.ts';
 
 /**
  * Returns the plugin that makes `vitest --watch`, `vitest --changed` and `vitest related` follow the files
- * that simulated programs read. It needs vitest 3.2 or later. With `projects`, add it to each project.
+ * that simulated programs read. With `projects`, add it to each project.
  *
  * @example
  * import { detcd } from 'detcd/vitest-plugin';

@@ -23,7 +23,7 @@ interface IstanbulFile {
     string,
     { readonly type: string; readonly loc: Place; readonly locations: readonly Place[] }
   >;
-  /** Only up to vitest 4. */
+  /** Only in vitest 4. */
   readonly inputSourceMap?: SourceMapPayload;
 }
 

@@ -20,7 +20,7 @@ import { contentHash } from '../host/disk_cache.ts';
 import { currentInput, hostFiles } from '../host/inputs.ts';
 import { TestInputs } from './test_inputs.ts';
 
-/** The private parts of `Vitest` that are used. Versions 3 to 5 have them, and no public equivalent. */
+/** The private parts of `Vitest` that are used. Versions 4 and 5 have them, and no public equivalent. */
 interface VitestInternals {
   readonly specifications?: {
     filterTestsBySource?: (all: TestSpecification[]) => Promise<TestSpecification[]>;
@@ -67,7 +67,7 @@ export class TestSelection {
     const { specifications = {} } = this.internals;
     const filter = specifications.filterTestsBySource?.bind(specifications);
     if (filter === undefined)
-      throw new UsageError(`detcd's plugin does not support vitest ${vitest.version}: use 3.2, 4 or 5.`);
+      throw new UsageError(`detcd's plugin does not support vitest ${vitest.version}: use 4 or 5.`);
     specifications.filterTestsBySource = async (all) => this.extend(all, new Set(await filter(all)));
     // The types allow only the keys that the user's project has declared.
     this.project.provide(pluginKey as never, true as never);

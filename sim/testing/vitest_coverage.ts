@@ -31,7 +31,6 @@ interface VitestState {
   };
   readonly ctx: { readonly projectName?: string };
   readonly environment: { readonly name: string; readonly viteEnvironment?: string };
-  readonly evaluatedModules?: object;
   readonly rpc: {
     /** The result has the code, or the path of a file with it, or neither for an external module. */
     fetch(
@@ -52,8 +51,8 @@ export function vitestCoverageReporter(): CoverageReporter | undefined {
     printOut(`warning: the coverage report lacks ${subject}: ${reason}\n`);
   return async (total) => {
     if (total.length === 0) return;
-    if (state.evaluatedModules === undefined || (provider !== 'v8' && provider !== 'istanbul'))
-      return warn('the simulated programs', 'use vitest 4 or later, with the provider v8 or istanbul');
+    if (provider !== 'v8' && provider !== 'istanbul')
+      return warn('the simulated programs', 'use the provider v8 or istanbul');
     const report = provider === 'v8' ? reportToV8 : reportToIstanbul;
     await Promise.all(
       total.map((file) =>

@@ -22,7 +22,7 @@ export interface ArbitraryValue<Input> {
   readonly context: unknown;
 }
 
-/** The part of fast-check's `Arbitrary` that detcd uses. Any arbitrary of fast-check 3 or later has it. */
+/** The part of fast-check's `Arbitrary` that detcd uses. Any arbitrary of fast-check 4 or 5 has it. */
 export interface InputArbitrary<Input = unknown> {
   /** Generates a value from a source of randomness with the methods of fast-check's `Random`. */
   generate(random: never, biasFactor: number | undefined): ArbitraryValue<Input>;
@@ -106,12 +106,6 @@ export function generateFrom<Value>(arbitrary: InputArbitrary<Value>, stream: Ra
   return arbitrary.generate(new FastCheckRandom(stream) as never, undefined).value;
 }
 
-/** A large integer, as fast-check 3 passes it: 32-bit words, the most significant first. */
-interface ArrayInt {
-  readonly sign: number;
-  readonly data: readonly number[];
-}
-
 const twoTo32 = 0x1_0000_0000;
 
 /**
@@ -156,14 +150,5 @@ class FastCheckRandom {
 
   nextDouble(): number {
     return this.next(53) / (Number.MAX_SAFE_INTEGER + 1);
-  }
-
-  /** fast-check 3 uses this method to generate doubles. `min` and `max` each have two 32-bit words. */
-  nextArrayInt(min: ArrayInt, max: ArrayInt): ArrayInt {
-    const valueOf = ({ sign, data }: ArrayInt): bigint =>
-      BigInt(sign) * data.reduce((value, word) => (value << 32n) | BigInt(word), 0n);
-    const value = this.nextBigInt(valueOf(min), valueOf(max));
-    const size = value < 0n ? -value : value;
-    return { sign: value < 0n ? -1 : 1, data: [Number(size >> 32n), Number(BigInt.asUintN(32, size))] };
   }
 }

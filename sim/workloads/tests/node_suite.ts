@@ -42,7 +42,7 @@ const runnerVariables = {
 };
 
 /** The major versions that the adapters fit. They use parts of a runner that any major release may move. */
-const supportedMajors = { jest: { oldest: 29, newest: 30 }, vitest: { oldest: 2, newest: 5 } };
+const supportedMajors = { jest: { oldest: 29, newest: 30 }, vitest: { oldest: 4, newest: 5 } };
 
 /** Throws UsageError, which starts with `subject`, unless a supported version is installed for the file. */
 function requireRunner(runner: keyof typeof supportedMajors, file: string, subject: string): void {

@@ -1,4 +1,4 @@
-/** The oldest supported and the newest release of each test runner, from the registry: as `simTest`'s and as `tests()`'s. */
+/** The oldest supported and the newest release of each test runner and of fast-check, from the registry. */
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -52,33 +52,38 @@ simTest('passes', { ...quiet, durationMs: 2000, nemesis: { faults: ['kill'] }, m
 simTest('a check fails', { ...quiet, machines: { app: node('./server.cjs') }, check: () => false });
 simTest('a program throws', { ...quiet, machines: { app: node('./throws.cjs') } });`;
 
-it.for([
-  ['vitest', '2.0.0'],
-  ['vitest', 'latest'],
-  ['jest', '29.0.0'],
-  ['jest', 'latest'],
-] as const)('%s@%s', { timeout: 600_000 }, async ([name, version], { skip }) => {
-  const isNewVitest = name === 'vitest' && version === 'latest';
-  skip(isNewVitest && Number.parseInt(process.versions.node, 10) < 22, 'vitest 5 needs Node 22');
-  const { from, api, mocks, command } = runners[name];
+/** Creates a project with detcd and these versions of packages. It is removed after the test. */
+async function install(versions: Record<string, string>): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), 'detcd-runner-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  write(folder, {
-    'package.json': '{ "jest": { "testMatch": ["**/*.test.mjs"] } }',
-    'server.cjs': `require('node:http').createServer((_, response) => response.end()).listen(3000);`,
-    'throws.cjs': 'setTimeout(() => null.field, 10);',
-    'own.e2e.mjs': ownTests(api, mocks),
-    'report.mjs': report,
-    'sim.test.mjs': simTests(from),
-  });
+  write(folder, { 'package.json': '{ "jest": { "testMatch": ["**/*.test.mjs"] } }' });
   const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-  const packages = Object.entries({ ...dependencies, [name]: version }).map((pair) => `"${pair.join('@')}"`);
+  const packages = Object.entries({ ...dependencies, ...versions }).map((pair) => `"${pair.join('@')}"`);
   expect(await sh(`npm install --no-audit --ignore-scripts ${packages.join(' ')}`, folder)).toMatchObject({
     code: 0,
   });
   // A runner would transform a detcd that is only linked.
   for (const path of ['package.json', 'dist/program', 'dist/viz/standalone.html', 'core/serve/proto'])
     cpSync(join(root, path), join(folder, 'node_modules/detcd', path), { recursive: true });
+  return folder;
+}
+
+it.for([
+  ['vitest', '4.0.0'],
+  ['vitest', 'latest'],
+  ['jest', '29.0.0'],
+  ['jest', 'latest'],
+] as const)('%s@%s', { timeout: 600_000 }, async ([name, version]) => {
+  const isNewVitest = name === 'vitest' && version === 'latest';
+  const { from, api, mocks, command } = runners[name];
+  const folder = await install({ [name]: version });
+  write(folder, {
+    'server.cjs': `require('node:http').createServer((_, response) => response.end()).listen(3000);`,
+    'throws.cjs': 'setTimeout(() => null.field, 10);',
+    'own.e2e.mjs': ownTests(api, mocks),
+    'report.mjs': report,
+    'sim.test.mjs': simTests(from),
+  });
 
   // Since version 5, vitest clears mocks before each test.
   const failed = [...(isNewVitest ? ['keeps the calls of a mock'] : []), 'fails'];
@@ -94,3 +99,25 @@ it.for([
   const reproduce = /reproduce +(.*)/.exec(output)?.[1] ?? '';
   expect((await sh(reproduce, folder)).output).toMatch(/Tests:? +1 failed\W+2 skipped/);
 });
+
+it.for(['4.0.0', 'latest'])(
+  'fast-check@%s draws and shrinks an input',
+  { timeout: 600_000 },
+  async (version) => {
+    const folder = await install({ 'fast-check': version, vitest: 'latest' });
+    write(folder, {
+      'app.cjs': '',
+      'sim.test.mjs': `import { node } from 'detcd';
+      import { simTest } from 'detcd/vitest';
+      import * as fc from 'fast-check';
+      const fields = { count: fc.nat(1000), ratio: fc.double(), names: fc.array(fc.string()), isOn: fc.boolean() };
+      simTest('count is small', {
+        machines: { app: node('./app.cjs') }, durationMs: 100, nemesis: { faults: [] }, seeds: 20,
+        input: fc.record(fields), check: ({ input }) => input.count < 37,
+      });`,
+    });
+    const { output } = await sh('npx vitest run', folder);
+    expect(output).toMatch(/Tests:? +1 failed/);
+    expect(output).toMatch(/count"?: ?37\b.*names"?: ?\[\]/);
+  },
+);

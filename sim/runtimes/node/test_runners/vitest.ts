@@ -1,5 +1,5 @@
 /**
- * The adapter of vitest 2 to 5. Its `startTests` runs the file, and the tests import the real `vitest`. This
+ * The adapter of vitest 4 and 5. Its `startTests` runs the file, and the tests import the real `vitest`. This
  * stands in for the worker, whose state vitest reads from a global variable.
  */
 import { posix } from 'node:path';
