@@ -1,6 +1,6 @@
-// `npm run suite -- compatibility [-- PATTERN]`: runs each case of cases.ts under detcd, and compares the outcome with
-// results.json, which has the outcomes for each major version of Node. With DETCD_UPDATE=1 it records them
-// instead, and regenerates docs/reference/compatibility.md. A failing run is saved in runs/compatibility.
+// `npm run suite -- compatibility [PATTERN]`: runs each case of cases.ts under detcd, and compares the
+// outcome with results.json. With DETCD_UPDATE=1 it records them instead, and regenerates
+// docs/reference/compatibility.md. A failing run is saved in runs/compatibility.
 // Once detcd is built, you can run this file directly.
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -9,18 +9,17 @@ import type { Client, HttpResponse, Scenario } from 'detcd';
 import { measuredCommit } from '../../../bench/records/commit.ts';
 import { fail, install, root } from '../../../tools/setup.ts';
 import type { App, Case } from './cases.ts';
-import type { Result, Results } from './document.ts';
+import type { Results } from './document.ts';
 
 const here = import.meta.dirname;
 install(here);
 const { node } = await import('detcd');
-const { satisfies } = await import('semver');
 const { groups } = await import('./cases.ts');
 const { formatDocument } = await import('./document.ts');
 const { outcomeOf, print } = await import('../case_outcome.ts');
 
 const readJson = (path: string) => JSON.parse(readFileSync(path, 'utf8'));
-const manifestOf = (name: string): { version: string; engines?: { node?: string } } =>
+const manifestOf = (name: string): { version: string } =>
   readJson(join(here, 'node_modules', name, 'package.json'));
 
 /** Builds a copy of the app with the real toolchain, unless that is done. Returns its server's path. */
@@ -83,18 +82,6 @@ function scenarioOf({
   };
 }
 
-/**
- * Returns `{ outcome }`, where the outcome is `works`, `fails` or `unsupported`, and a `reason` unless it
- * works.
- */
-function test(each: Case): Result {
-  const range = each.packages
-    .map((name) => manifestOf(name).engines?.node ?? '*')
-    .find((wanted) => !satisfies(process.version, wanted));
-  if (range !== undefined) return { outcome: 'unsupported', reason: `the package requires Node ${range}` };
-  return outcomeOf(each.packages[0], scenarioOf(each));
-}
-
 const pattern = new RegExp(process.argv.slice(2).join('|'));
 const cases = Object.values(groups)
   .flat()
@@ -106,18 +93,12 @@ const updates = process.env['DETCD_UPDATE'] === '1';
 const commit = updates ? measuredCommit() : '';
 const resultsPath = join(here, 'results.json');
 const documentPath = join(root, 'docs/reference/compatibility.md');
-const results: Results = readJson(resultsPath);
-const [major = ''] = process.versions.node.split('.');
-if (!updates && results[major] === undefined)
-  fail(
-    `results.json has no outcomes for Node ${major}: use Node ${Object.keys(results).join(' or ')}, or set DETCD_UPDATE=1.`,
-  );
-const recorded = (results[major] ??= {});
+const recorded: Results = readJson(resultsPath);
 
 let differences = 0;
 for (const each of cases) {
   const [name] = each.packages;
-  const result = test(each);
+  const result = outcomeOf(name, scenarioOf(each));
   const isAsRecorded = recorded[name]?.outcome === result.outcome;
   if (!isAsRecorded) differences++;
   const note = isAsRecorded ? '' : `  (recorded: ${recorded[name]?.outcome ?? 'nothing'})`;
@@ -130,12 +111,12 @@ for (const each of cases) {
 const { packages: locked } = readJson(join(here, 'package-lock.json'));
 const document = await formatDocument(
   groups,
-  results,
+  recorded,
   (name) => locked[`node_modules/${name}`].version,
   documentPath,
 );
 if (updates) {
-  writeFileSync(resultsPath, `${JSON.stringify(results, null, 2)}\n`);
+  writeFileSync(resultsPath, `${JSON.stringify(recorded, null, 2)}\n`);
   writeFileSync(documentPath, document);
 } else if (differences > 0 || document !== readFileSync(documentPath, 'utf8')) {
   print(
