@@ -1,4 +1,5 @@
-// The record of the known bugs. It is a module of the product, because `detcd etcd bugs` and the viewer show it.
+// The record of the known bugs. It is a module of the product, because `detcd etcd bugs` and the viewer show
+// it.
 import { join } from 'node:path';
 import { root } from '../../tools/setup.ts';
 import type { BugReport } from './bug_report.ts';

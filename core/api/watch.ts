@@ -1,5 +1,5 @@
 /** etcd's Watch service: one bidirectional stream that carries any number of watchers. */
-import type { WatchEvent, EventType, WatchCreateRequest, WatchFilter } from '../store/watch/messages.ts';
+import type { WatchEvent, EventType, WatchCreateRequest } from '../store/watch/messages.ts';
 import { header, keyValue } from './kv.ts';
 import {
   bool,
@@ -20,7 +20,7 @@ import {
   unionSchema,
 } from './schema.ts';
 
-export type { WatchEvent, EventType, WatchCreateRequest, WatchFilter };
+export type { WatchEvent, EventType, WatchCreateRequest };
 
 const filterType = enumSchema('etcdserverpb.WatchCreateRequest.FilterType', ['NOPUT', 'NODELETE']);
 const eventType = enumSchema('mvccpb.Event.EventType', ['PUT', 'DELETE']);

@@ -4,8 +4,8 @@
  *
  *     msg('raft/two-leaders', '{first} and {second} lead term {term}', { first, second, term })
  *
- * The id and the template must be string literals, so that `npm run suite -- translations` can find them. A numeric
- * field whose name ends in `Ns` is a virtual time, and is rendered with a unit.
+ * The id and the template must be string literals, so that `npm run suite -- translations` can find them. A
+ * numeric field whose name ends in `Ns` is a virtual time, and is rendered with a unit.
  */
 import { formatVirtualTime } from './format_values.ts';
 

@@ -23,7 +23,6 @@ export * from '../../viz/drawing/theme.ts';
 export * from '../../viz/model/describe_event.ts';
 export { formatShortDuration } from '../../sim/faults/fault.ts';
 export * from '../../viz/model/run_source.ts';
-export { runParams } from '../../viz/model/run_link.ts';
 export * from '../../viz/model/load_protocol.ts';
 export * from '../../viz/model/event_rows.ts';
 export * from '../../viz/model/event_search.ts';

@@ -1,4 +1,6 @@
-/** Assembles a checkout of etcd from the modules of a release, because Go's proxy does not serve repositories. */
+/**
+ * Assembles a checkout of etcd from the modules of a release, because Go's proxy does not serve repositories.
+ */
 import { execFileSync } from 'node:child_process';
 import { chmodSync, cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,8 +1,8 @@
 // Compares a count of work with its record.
 //
-// A total may differ from its record by a tenth. A fall counts too, so that a gain cannot be lost again unnoticed.
-// Most files have only a few percent of a run's work, so doubling one would not move a total that far. Each file
-// is therefore also compared with its own record.
+// A total may differ from its record by a tenth. A fall counts too, so that a gain cannot be lost again
+// unnoticed. Most files have only a few percent of a run's work, so doubling one would not move a total that
+// far. Each file is therefore also compared with its own record.
 import type { Count } from './count.ts';
 
 const changeMax = 0.1;

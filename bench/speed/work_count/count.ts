@@ -1,14 +1,17 @@
 // Counts the work of a Node process. The counts do not depend on the machine's speed or load.
 //
-//     tokens   the source tokens of detcd that were executed. V8's block coverage counts how often each block ran,
-//              and a block weighs as many tokens as it has, without those of the blocks and functions inside it
-//     bytes    the bytes allocated on the JavaScript heap, by any code. This also covers the programs under test, and
-//              built-in functions such as `JSON.stringify`, whose work has no tokens
+//     tokens   the source tokens of detcd that were executed. V8's block coverage counts how often each block
+//              ran, and a block weighs as many tokens as it has, without those of the blocks and functions
+//              inside it
+//     bytes    the bytes allocated on the JavaScript heap, by any code. This also covers the programs under
+//              test, and built-in functions such as `JSON.stringify`, whose work has no tokens
 //
-// Both have a total for all threads, and a share for each of detcd's source files. The files' bytes are those of
-// the main thread, and include the functions outside detcd that the file calls. A third count has only a total:
+// Both have a total for all threads, and a share for each of detcd's source files. The files' bytes are those
+// of the main thread, and include the functions outside detcd that the file calls. A third count has only a
+// total:
 //
-//     buffers  the bytes of typed arrays and of WebAssembly memory that the main thread allocated, outside the heap
+//     buffers  the bytes of typed arrays and of WebAssembly memory that the main thread allocated, outside
+//              the heap
 //
 // No count sees the inside of WebAssembly, a built-in function that allocates nothing, or V8's compilers.
 import { spawnSync } from 'node:child_process';
@@ -143,7 +146,8 @@ const token = /"(?:\\.|[^"\\])*"|[\w$]+|[-+*/%<>=!&|^?]+/g;
 function addTokens({ url, functions }: ScriptCoverage, sourceAt: SourceLookup, byFile: Count['byFile']) {
   if (sourceAt(url, Infinity) === undefined) return;
   const text = readFileSync(fileURLToPath(url), 'utf8');
-  // Blocks nest, so painting the longer ones first leaves each character with the count of its innermost block.
+  // Blocks nest, so painting the longer ones first leaves each character with the count of its innermost
+  // block.
   const counts = new Float64Array(text.length);
   const blocks = functions.flatMap(({ ranges }) => ranges);
   blocks.sort((a, b) => b.endOffset - b.startOffset - (a.endOffset - a.startOffset));

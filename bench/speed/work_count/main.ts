@@ -1,5 +1,5 @@
-// The noise-free benchmark: `npm run bench -- work`. It counts the work of the fixed runs (runs.ts, count.ts), and
-// compares it with record.json (compare.ts). The merge gate runs it.
+// The noise-free benchmark: `npm run bench -- work`. It counts the work of the fixed runs (runs.ts,
+// count.ts), and compares it with record.json (compare.ts). The merge gate runs it.
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

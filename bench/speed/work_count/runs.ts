@@ -1,5 +1,5 @@
-// The fixed runs whose work is recorded: at least one for each runtime. They are short, because counting makes a
-// process several times slower.
+// The fixed runs whose work is recorded: at least one for each runtime. They are short, because counting
+// makes a process several times slower.
 // Their paths are relative to the working directory, which must be the repository's root.
 import { resolve } from 'node:path';
 

@@ -1,5 +1,5 @@
-// The process whose work is counted: `node simulate.ts PROGRAM NAME [MODE]`. PROGRAM is the directory of detcd's
-// bundle. NAME is a fixed run, or a catalogue scenario, of which it runs one seed for 30 s.
+// The process whose work is counted: `node simulate.ts PROGRAM NAME [MODE]`. PROGRAM is the directory of
+// detcd's bundle. NAME is a fixed run, or a catalogue scenario, of which it runs one seed for 30 s.
 // The modes are:
 //
 //     prepare   only fill the caches of compilers and database setups

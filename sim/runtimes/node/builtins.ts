@@ -25,7 +25,9 @@ export function overrideBuiltin(name: string, make: (process: NodeProcess, real:
   overriders.set(name, [...(overriders.get(name) ?? []), make]);
 }
 
-/** Whether a specifier names a built-in module. Node's own check also accepts its internals in this thread. */
+/**
+ * Whether a specifier names a built-in module. Node's own check also accepts its internals in this thread.
+ */
 export function isBuiltin(specifier: string): boolean {
   return isPublicOrInternal(specifier) && !/^(?:node:)?internal\//.test(specifier);
 }

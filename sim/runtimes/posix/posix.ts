@@ -7,9 +7,8 @@
  *     calls/                       the system calls, on the world's disk, network and clocks
  *     kernel/                      processes, threads, signals, memory and descriptors
  */
-export type { SignalName } from './kernel/abi.ts';
-export { type EngineName, type InstalledEngine, loadEngine } from './engine.ts';
-export { cachedImage, captureImage, FileImage, type ImageEntry } from './file_image.ts';
+export { loadEngine } from './engine.ts';
+export { cachedImage, captureImage, FileImage } from './file_image.ts';
 export type { Command, PosixObserver } from './kernel/kernel.ts';
-export { type Engine, type PosixOptions, PosixProcess, PosixRuntime } from './runtime.ts';
-export { BlockingConnection, type CommandResult, Sandbox, type SandboxOptions } from './sandbox.ts';
+export { PosixProcess, PosixRuntime } from './runtime.ts';
+export { BlockingConnection, Sandbox, type SandboxOptions } from './sandbox.ts';

@@ -278,8 +278,8 @@ export interface Undici extends Readonly<Record<string, unknown>> {
 }
 
 /**
- * Runs `load` as if undici were a part of Node. undici then sends the user agent `node`. It also gets a module
- * cache of its own, because a program's `import 'undici'` may resolve to the same files.
+ * Runs `load` as if undici were a part of Node. undici then sends the user agent `node`. It also gets a
+ * module cache of its own, because a program's `import 'undici'` may resolve to the same files.
  */
 function loadAsBuiltIn<T>({ Module }: Loader, load: () => T): T {
   const programCache = Module._cache;

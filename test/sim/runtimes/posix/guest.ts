@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { Errno } from '../../../../sim/runtimes/posix/kernel/abi.ts';
 import type { LinearMemory } from '../../../../sim/runtimes/posix/kernel/memory.ts';
-import type { Engine } from '../../../../sim/runtimes/posix/posix.ts';
+import type { Engine } from '../../../../sim/runtimes/posix/runtime.ts';
 import type { Import, Instantiate } from '../../../../sim/runtimes/posix/kernel/program.ts';
 
 /** A program's main function, a signal handler or a thread's function. */

@@ -5,7 +5,7 @@ import type { LogRecord } from '../../../../sim/run/world/logs.ts';
 import { type RunRequest, runScenario } from '../../../../sim/run/run.ts';
 import type { RunState } from '../../../../sim/run/scenario/scenario.ts';
 import type { Service } from '../../../../sim/run/scenario/service.ts';
-import { type Engine, type PosixOptions, PosixRuntime } from '../../../../sim/runtimes/posix/posix.ts';
+import { type Engine, type PosixOptions, PosixRuntime } from '../../../../sim/runtimes/posix/runtime.ts';
 import type { Script } from '../../../../sim/world/script.ts';
 
 /** Options of `runPrograms`. */
