@@ -79,7 +79,6 @@ const realBugCommands = ['etcd-watch', 'qos2', 'split-utf8', 'lost-ack', 'atomic
 /** The inline commands that are not run, each with the reason. */
 export const notRunHere: Readonly<Record<string, string>> = {
   ...Object.fromEntries(realBugCommands),
-  'node bench/bugs/programs/empty_retry.ts': 'test/external/oracle/real_bugs.oracle.test.ts runs it',
   'npm run engines -- valkey': 'takes minutes, like `npm run engines`',
   'detcd swarm --etcd ../etcd --stop-on-failure': 'needs a checkout of etcd',
   'detcd swarm ./tests/integration --seeds 200 -- -run TestLease': 'needs a checkout of etcd',

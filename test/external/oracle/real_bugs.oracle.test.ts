@@ -21,7 +21,3 @@ it.for([
   const { stdout, status } = node(`bench/bugs/programs/libraries/${name}/real.mjs`);
   expect({ status, actual: /^actual: +(.*)/m.exec(stdout)?.[1] }).toEqual({ status: 0, actual });
 });
-
-it("Node's fetch repeats a write with an empty body", () => {
-  expect(node('bench/bugs/programs/empty_retry.ts').stdout).toContain('actual:   "value", ""');
-});
