@@ -17,10 +17,11 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import type { HeapProfiler } from 'node:inspector';
-import { SourceMap, stripTypeScriptTypes } from 'node:module';
+import { SourceMap } from 'node:module';
 import { tmpdir } from 'node:os';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { transformSync } from 'rolldown/utils';
 
 export interface Count {
   total: number;
@@ -68,8 +69,8 @@ const nodeOptions = [
  * copy's path. Otherwise Node's type stripper would run in the counted process, and add its own work.
  */
 function withoutTypes(path: string, folder: string): string {
-  const code = stripTypeScriptTypes(readFileSync(path, 'utf8')).replaceAll(
-    /(?<= from '\.\/)\w+\.ts(?=')/g,
+  const code = transformSync(path, readFileSync(path, 'utf8')).code.replaceAll(
+    /(?<= from ['"]\.\/)\w+\.ts(?=['"])/g,
     (name) => basename(withoutTypes(join(dirname(path), name), folder)),
   );
   const copy = join(folder, `${basename(path, '.ts')}.mjs`);
