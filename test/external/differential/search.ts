@@ -53,12 +53,14 @@ export async function expectNoDifference(
     smallest.found = { steps: steps.slice(0, mismatch.step + 1), mismatch };
     return false;
   });
-  const { errorInstance } = await fc.check(property, { seed, numRuns: runs, unbiased: true });
-  const { found } = smallest;
-  if (found === null) {
-    if (errorInstance instanceof Error) throw errorInstance;
-    return;
+  try {
+    await fc.assert(property, { seed, numRuns: runs, unbiased: true });
+  } catch (error) {
+    // A mismatch gets the report below.
+    if (smallest.found === null) throw error;
   }
+  const { found } = smallest;
+  if (found === null) return;
   const minimal = await withoutIdleSteps(search, found);
   throw new Error(await formatReport(search, minimal));
 }
