@@ -40,7 +40,6 @@ func main() {
 
 	http.HandleFunc("/{key}", func(w http.ResponseWriter, r *http.Request) {
 		if node.State() != raft.Leader {
-			// Not 421, after which Node's fetch can repeat a PUT with an empty body.
 			http.Error(w, "not the leader", http.StatusConflict)
 			return
 		}
