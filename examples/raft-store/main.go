@@ -40,6 +40,7 @@ func main() {
 
 	http.HandleFunc("/{key}", func(w http.ResponseWriter, r *http.Request) {
 		if node.State() != raft.Leader {
+			// Not 421, after which some clients repeat a PUT with an empty body.
 			http.Error(w, "not the leader", http.StatusConflict)
 			return
 		}
