@@ -69,7 +69,8 @@ async function install(versions: Record<string, string>): Promise<string> {
 }
 
 it.for([
-  ['vitest', '4.0.0'],
+  // vitest 4.0.0 itself does not run with the latest Vite that it accepts.
+  ['vitest', '4.0'],
   ['vitest', 'latest'],
   ['jest', '29.0.0'],
   ['jest', 'latest'],
