@@ -18,12 +18,13 @@ import { fromSameSources, readSources } from './sources.ts';
 import { ownFileHint } from './test_file.ts';
 import type { TestModules } from './test_modules.ts';
 import { isOwnFile } from './user_code.ts';
+import { splitVitestCode, type VitestCode } from './vitest_code.ts';
 import { moduleParameters } from './vitest_linker.ts';
 
 interface ModuleNode {
   readonly file: string;
   /** It has either the module's code, or the specifier with which Node has loaded it. */
-  readonly meta?: { readonly code?: string; readonly externalize?: string };
+  readonly meta?: VitestCode & { readonly externalize?: string };
 }
 
 /** The fields of vitest's `WorkerGlobalState` that are read. */
@@ -58,7 +59,7 @@ export function readVitestModules(testPath: string): TestModules {
   const files = [...graph.keys()].map(pathOf).filter((path) => isAbsolute(path) && !isOwnFile(path));
   const sources = readSources(testPath, ...files);
   const texts = [...graph].flatMap(([node, imports]) =>
-    imports === null ? [] : splitCode(node)[0].replaceAll(staticImport, '').replaceAll(root, ''),
+    imports === null ? [] : codeOf(node).replaceAll(staticImport, '').replaceAll(root, ''),
   );
   const settings = quoted([defines, serializedDefines, env]).replaceAll(root, '');
   return {
@@ -98,12 +99,7 @@ function pathOf({ file, meta }: ModuleNode): string {
   return path.startsWith('file:') ? fileURLToPath(path) : isAbsolute(path) ? normalize(path) : path;
 }
 
-/** Returns a module's code, and its source map as base64. */
-function splitCode({ meta }: ModuleNode): [code: string, map: string | undefined] {
-  // vitest appends comments, which have absolute paths.
-  const [code = '', ...comments] = (meta?.code ?? '').split(/\n\/\/# (?=sourceMapping|vitestCache)/);
-  return [code.trimEnd(), comments.map((each) => /base64,(.*)/.exec(each)?.[1]).findLast(Boolean)];
-}
+const codeOf = ({ meta }: ModuleNode): string => splitVitestCode(meta)[0].trimEnd();
 
 const withoutAwaits = (code: string): string => code.replaceAll(staticImport, '      $1');
 
@@ -114,7 +110,7 @@ function obstacleOf({ config, environment }: VitestState, graph: Graph): string 
     if (node.meta === undefined)
       return `this version or mode of vitest does not show what it made of ${name}`;
     if (imports === null) continue;
-    const code = withoutAwaits(splitCode(node)[0]);
+    const code = withoutAwaits(codeOf(node));
     const [mock] = /\bvi(?:test)?\.(?:mock|doMock|hoisted)(?=\()/.exec(code) ?? [];
     if (mock !== undefined) return `${name} uses \`${mock}\`, which only its test runner can execute`;
     try {
@@ -154,11 +150,11 @@ export default function () {
 }
 
 function writeModule(node: ModuleNode): string {
-  const [code, encoded] = splitCode(node);
+  const [code, json] = splitVitestCode(node.meta);
   // The inner block lets the module declare its own `require` or `__dirname`.
   const text = `export default function (${moduleParameters.join()}) {{\n${withoutAwaits(code)}\n}}\n`;
-  if (encoded === undefined || !isAbsolute(node.file)) return writeBundleFile(text);
-  const map = JSON.parse(Buffer.from(encoded, 'base64').toString()) as { readonly mappings: string };
+  if (json === undefined || !isAbsolute(node.file)) return writeBundleFile(text);
+  const map = JSON.parse(json) as { readonly mappings: string };
   // Stack traces must name the user's file: `node('./app.js')` is relative to it.
   const moved = {
     ...map,

@@ -12,6 +12,7 @@ import type { Profiler } from 'node:inspector';
 import { SourceMap } from 'node:module';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { splitVitestCode } from '../load/vitest_code.ts';
 import { printOut } from '../../core/host/printing.ts';
 import { messageOfError } from '../base/message.ts';
 import type { CoverageReporter } from '../files/coverage_files.ts';
@@ -74,18 +75,10 @@ async function transformed(state: VitestState, url: string): Promise<Translation
   const result = await state.rpc.fetch(id, undefined, environmentOf(state));
   const content = result.tmp === undefined ? result.code : readFileSync(result.tmp, 'utf8');
   if (content === undefined) throw new Error('vitest treats it as an external module');
-  const [code = '', ...comments] = content.split(/\n\/\/# (?=sourceMapping|vitest)/);
-  const map = result.sourceMap ?? comments.map(sourceMapIn).findLast(Boolean);
+  const [code, map] = splitVitestCode({ code: content, sourceMap: result.sourceMap });
   if (map === undefined) throw new Error('Vite has made no source map for it');
   const source = readFileSync(new URL(url), 'utf8');
   return { code, map: new SourceMap(JSON.parse(map)), source };
-}
-
-function sourceMapIn(comment: string): string | undefined {
-  const [, encoded] = /^sourceMappingURL=data:.*?base64,(.*)/.exec(comment) ?? [];
-  return encoded === undefined
-    ? /^vitestSourceMap=(.*)/.exec(comment)?.[1]
-    : Buffer.from(encoded, 'base64').toString();
 }
 
 async function reportToV8(state: VitestState, file: FileCoverage): Promise<void> {
