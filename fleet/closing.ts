@@ -6,7 +6,7 @@
  * Only seeds of the same scenario, flags and package count, and a seed that several builds ran counts once.
  */
 import type { FailureAbsence } from '../cli/internal.ts';
-import type { Sql } from './database.ts';
+import type { Sql } from './sql.ts';
 
 /** The accepted probability of closing a failure that is still there. */
 const risk = 0.01;

@@ -13,9 +13,7 @@ import { join } from 'node:path';
 import type { Db, PgBoss } from 'pg-boss';
 import { DataLock, failureReason, findVersionProblem, storedFormats, UsageError } from '../cli/internal.ts';
 import { createQueue, migrateQueue, queueFormat } from './queue_schema.ts';
-
-/** Runs a statement. The prefix `fleet.` is replaced with the fleet's schema. */
-export type Sql = <Row = never>(text: string, ...values: unknown[]) => Promise<Row[]>;
+import type { Sql } from './sql.ts';
 
 const postgresMin = 13;
 

@@ -25,8 +25,9 @@ import {
 } from '../cli/internal.ts';
 import type { Build } from './builds.ts';
 import { closeFixed, lockFailures } from './closing.ts';
-import { type Database, type Sql, within } from './database.ts';
+import { type Database, within } from './database.ts';
 import { queueName } from './queue_schema.ts';
+import type { Sql } from './sql.ts';
 
 export interface Batch {
   readonly kind: 'seeds';

@@ -2,7 +2,7 @@
  * Creates pg-boss's tables for a fleet, and migrates those of an older fleet. Both run in the caller's
  * transaction, so a crash leaves either the old queue or the complete new one.
  */
-import type { Sql } from './database.ts';
+import type { Sql } from './sql.ts';
 
 /** The name of a fleet's only queue. */
 export const queueName = 'jobs';

@@ -32,7 +32,8 @@ import {
   type TestVerdict,
 } from '../cli/internal.ts';
 import { absencesOf } from './closing.ts';
-import type { Database, Sql } from './database.ts';
+import type { Database } from './database.ts';
+import type { Sql } from './sql.ts';
 import { countJobs } from './queue.ts';
 
 const limits = { campaigns: 50, failures: 200, batches: 2000, shrunkLines: 12 };

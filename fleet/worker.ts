@@ -12,7 +12,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Build, BuildHashMismatchError, type UnpackedBuild, type BuildWorkspace } from './builds.ts';
 import { closeFixed, lockFailures } from './closing.ts';
-import { type Database, DatabaseError, type Sql } from './database.ts';
+import { type Database, DatabaseError } from './database.ts';
 import {
   type Batch,
   type FailureTask,
@@ -31,6 +31,7 @@ import {
   take,
 } from './queue.ts';
 import { queueName } from './queue_schema.ts';
+import type { Sql } from './sql.ts';
 import { failureLines, failuresOf } from './report.ts';
 import { exitCodes, failureReason, UsageError } from '../cli/internal.ts';
 

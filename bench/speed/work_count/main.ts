@@ -39,7 +39,7 @@ const simulate = [join(root, 'bench/speed/work_count/simulate.ts'), program];
 const units = ['tokens', 'bytes', 'buffers'] as const;
 const nodeMajor = Number.parseInt(process.versions.node, 10);
 
-const print = (line = '') => process.stdout.write(`${line}\n`);
+const print = (line = ''): void => void process.stdout.write(`${line}\n`);
 const printRow = (name: string, cells: string[]): void =>
   print(name.padEnd(20) + cells.map((cell) => cell.padStart(11)).join(''));
 const millions = (count: number) => `${(count / 1e6).toFixed(1)} M`;

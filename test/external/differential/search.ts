@@ -45,7 +45,7 @@ export async function expectNoDifference(
   const { pairs, tally, seed, runs } = search;
   let attempts = 0;
   const smallest: { found: Counterexample | null } = { found: null };
-  const property = fc.property(sequences, async (steps) => {
+  const property = fc.property(fc.noBias(sequences), async (steps) => {
     if (smallest.found !== null && ++attempts > shrinkAttemptsMax) return true;
     const mismatch = await compareFresh(pairs, tally, steps);
     if (mismatch === null) return true;
@@ -54,7 +54,7 @@ export async function expectNoDifference(
     return false;
   });
   try {
-    await fc.assert(property, { seed, numRuns: runs, unbiased: true });
+    await fc.assert(property, { seed, numRuns: runs });
   } catch (error) {
     // A mismatch gets the report below.
     if (smallest.found === null) throw error;

@@ -52,7 +52,8 @@ export function linkedSources(path: string, text: string): ScriptSources | undef
     const payload = JSON.parse(json.toString()) as SourceMapPayload;
     const pathOf = (name = ''): string => (name.startsWith('file:') ? fileURLToPath(name) : name);
     const root = resolve(dirname(mapPath), pathOf(payload.sourceRoot));
-    const paths = new Map(payload.sources.map((name) => [name, resolve(root, pathOf(name))]));
+    const names = payload.sources.filter((name) => name !== null);
+    const paths = new Map(names.map((name) => [name, resolve(root, pathOf(name))]));
     return mappedSources(paths, () => new SourceMap(payload));
   } catch {
     // Packages often name maps that they do not ship.

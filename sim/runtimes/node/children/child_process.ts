@@ -130,7 +130,7 @@ function commandOf(file: string, [, option, line = '']: readonly string[]): stri
   return option === '-c' ? `\`${line.split(' ', 1)[0]}\` in a shell` : `\`${file}\``;
 }
 
-function spawnSync({ file, args }: SpawnOptions): object {
+function spawnSync({ file, args }: { readonly file: string; readonly args: readonly string[] }): object {
   if (isNode(file)) unavailableError('starting Node synchronously', useFork);
   else unavailableError(`starting ${commandOf(file, args)}`, onlyNode);
   return {

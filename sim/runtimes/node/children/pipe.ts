@@ -39,8 +39,12 @@ export class ChildPipe extends StreamHandle implements ActiveHandle {
 
   /** Wraps the handle in a socket. */
   toSocket(direction: 'readable' | 'writable'): Socket {
-    const options = { handle: this, readable: direction === 'readable', writable: direction === 'writable' };
-    return new Socket(options);
+    // Node takes any stream handle, but its types name only a bound socket.
+    return new Socket({
+      handle: this as never,
+      readable: direction === 'readable',
+      writable: direction === 'writable',
+    });
   }
 
   private attach(port: number): void {

@@ -1,6 +1,5 @@
 /** Checks that a program's observations depend on the seed, and not on the host or on earlier runs. */
 import { execFileSync } from 'node:child_process';
-import crypto from 'node:crypto';
 import fs, { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { stripVTControlCharacters } from 'node:util';

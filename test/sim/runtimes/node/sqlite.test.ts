@@ -1,7 +1,6 @@
 /** Tests SQLite in the simulator: against the real `node:sqlite`, across processes, and under crashes. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { argument } from '../../../../sim/trace/kinds.ts';
 import { eventsOfKind } from '../../../../sim/trace/trace.ts';
