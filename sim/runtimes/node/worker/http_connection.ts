@@ -107,6 +107,10 @@ export class HttpConnection {
   }
 
   private onHead(head: HttpHead, exchange: Exchange): void {
+    const invalidAt = head.headers.findIndex(([name]) => !/^[\w!#-'*+.^`|~-]+$/.test(name));
+    // undici blames the length for any error of its parser after that header.
+    if (invalidAt >= 0)
+      return this.fail(isCounted({ headers: head.headers.slice(0, invalidAt) }) ? 'shortBody' : 'malformed');
     if (!isWellFormed(head)) return this.fail('malformed');
     if (head.end - head.start > headBytesMax) return this.fail('largeHead');
     if (head.status === 100 || head.status === 101) return this.fail('unexpected');
@@ -175,17 +179,14 @@ export class HttpConnection {
 }
 
 /** Whether a response declares its length. */
-function isCounted(head: HttpHead | undefined): boolean {
+function isCounted(head: Pick<HttpHead, 'headers'> | undefined): boolean {
   return head !== undefined && headerValues(head.headers, 'content-length').length > 0;
 }
 
 function isWellFormed(head: HttpHead): boolean {
   if (!head.isValid || (head.isChunked && isCounted(head))) return false;
   const isText = (text: string): boolean => /^[\t -~\x80-\xff]*$/.test(text);
-  return (
-    isText(head.title) &&
-    head.headers.every(([name, value]) => /^[\w !#-'*+.^`|~-]+$/.test(name) && isText(value))
-  );
+  return isText(head.title) && head.headers.every(([, value]) => isText(value));
 }
 
 /** Whether the connection stays open after a response (RFC 9112, section 9.3). */

@@ -139,9 +139,7 @@ function idleConnectionTo(url: URL): HttpConnection {
 
 function isPlainResponse({ head: { status, headers }, isComplete }: IncomingResponse): boolean {
   const isCompressed = headerValues(headers, 'content-encoding').length > 0;
-  // undici's parser accepts a name with a space, but `Headers` does not.
-  const hasInvalidName = headers.some(([name]) => name.includes(' '));
-  return isComplete && !isCompressed && !hasInvalidName && status < 600 && !specialStatuses.includes(status);
+  return isComplete && !isCompressed && status < 600 && !specialStatuses.includes(status);
 }
 
 function statusTextOf({ title }: HttpHead): string {
@@ -160,7 +158,7 @@ function streamOf(body: Readable, signal: AbortSignal | undefined): ReadableStre
   return new ReadableStream({
     type: 'bytes',
     pull(controller) {
-      if (signal?.aborted === true) throw new DOMException('The operation was aborted.', 'AbortError');
+      signal?.throwIfAborted();
       if (body.readableLength > 0)
         controller.enqueue(new Uint8Array(body.read(body.readableLength) as Buffer));
       controller.close();
@@ -191,7 +189,11 @@ function dispatcherFor(undici: Undici, { head, body }: IncomingResponse): Pick<D
         paused: false,
         reason: null,
         rawHeaders: head.headers.flat().map((text) => Buffer.from(text, 'latin1')),
-        abort: (cause) => void body.destroy(new Error('the request was cancelled', { cause })),
+        abort(reason) {
+          // Unless it sees this, `fetch` takes the error for a failure, and follows no redirect.
+          Object.assign(controller, { aborted: true, reason });
+          body.destroy(new Error('the request was cancelled', { cause: reason }));
+        },
         pause: () => void body.pause(),
         resume: () => void body.resume(),
       };

@@ -124,7 +124,7 @@ describe('an untested major version', () => {
   /** Runs Node, which claims to be `version` in every thread and child, and returns detcd's warnings. */
   function warningsOf(version: number, ...args: string[]): string[] {
     const cwd = project({
-      'claim.cjs': `Object.defineProperty(process.versions, 'node', { value: '${version}.0.0' });`,
+      'claim.cjs': `Object.defineProperty(process.versions, 'node', { value: '${version}.99.0' });`,
       'a.cjs': 'console.log(1)',
       'vitest.config.mjs':
         'export default { test: { server: { deps: { external: [/dist.program.(?!vitest)/] } } } };',

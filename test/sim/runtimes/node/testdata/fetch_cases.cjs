@@ -119,7 +119,7 @@ async function observeCase({ init, path = '/', port, steps = [ok], read = (respo
   if (!first.includes(`http://${host}/b`)) await request().catch(describeError);
   server.close();
   const text = JSON.stringify({ first, received: [...received.values()] });
-  return JSON.parse(text.replaceAll(host, 'HOST').replaceAll(/user-agent: \w+/g, 'user-agent'));
+  return JSON.parse(text.replaceAll(host, 'HOST'));
 }
 
 exports.observe = async () => {
