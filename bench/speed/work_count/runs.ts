@@ -2,8 +2,9 @@
 // makes a process several times slower.
 // Their paths are relative to the working directory, which must be the repository's root.
 import { resolve } from 'node:path';
+import type * as Library from 'detcd';
 
-export type Detcd = typeof import('detcd');
+export type Detcd = typeof Library;
 
 interface FixedRun {
   scenario: (detcd: Detcd) => Parameters<Detcd['run']>[0];

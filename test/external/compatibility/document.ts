@@ -1,5 +1,7 @@
 /** Formats docs/reference/compatibility.md and go-compatibility.md. */
 import { format, resolveConfig } from 'prettier';
+import type { groups as goGroups } from '../go_compatibility/cases.ts';
+import type { groups as nodeGroups } from './cases.ts';
 
 export interface Result {
   outcome: keyof typeof cells;
@@ -37,7 +39,7 @@ const row = (...columns: string[]) => `| ${columns.join(' | ')} |`;
 
 /** `results` has the outcomes by package. `path` selects the formatter's options. */
 export function formatDocument(
-  groups: typeof import('./cases.ts').groups,
+  groups: typeof nodeGroups,
   results: Results,
   versionOf: (name: string) => string,
   path: string,
@@ -59,7 +61,7 @@ export function formatDocument(
 
 /** `results` has the outcomes by program. */
 export function formatGoDocument(
-  groups: typeof import('../go_compatibility/cases.ts').groups,
+  groups: typeof goGroups,
   results: Record<string, Result>,
   versionOf: (name: string) => string,
   path: string,
