@@ -19,6 +19,7 @@ import { nsPerMs } from '../../../core/limits.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { drawLatenessNs } from '../../world/time.ts';
 import { timeoutMsMin } from '../../world/timeouts.ts';
+import { timeoutSignal } from '../standard_globals.ts';
 import { defineBuiltin } from './builtins.ts';
 import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
 import {
@@ -364,9 +365,6 @@ export function installTimers(): void {
   const { validateUint32 } = requireInternal('internal/validators') as Record<'validateUint32', Callback>;
   replace(AbortSignal, 'timeout', () => (delayMs: number) => {
     validateUint32(delayMs, 'delay', false);
-    const controller = new AbortController();
-    const reason = () => new DOMException('The operation was aborted due to timeout', 'TimeoutError');
-    startTimer(() => controller.abort(reason()), delayMs).unref();
-    return controller.signal;
+    return timeoutSignal((abort) => startTimer(abort, delayMs).unref());
   });
 }

@@ -32,45 +32,18 @@ import { setGzipSystem, type ZlibBinding } from './gzip.ts';
 import { installPerformance } from './performance.ts';
 import { installUtil } from './util.ts';
 import { internalBinding, requireInternal } from '../internals.ts';
+import { fillRandom, randomFraction, randomInteger, randomUuid } from '../../standard_globals.ts';
 import { addressOf } from '../../../world/dns.ts';
 
 const fraction = (): number => {
   const random = currentOrNone()?.random;
-  return random === undefined ? 0.5 : (random.below(2 ** 21) * 2 ** 32 + random.below(2 ** 32)) / 2 ** 53;
+  return random === undefined ? 0.5 : randomFraction(random);
 };
 
-/**
- * Fills a buffer with seeded random bytes, like `crypto.randomFillSync`. `offset` and `size` count elements,
- * not bytes.
- */
-function fill<Target extends ArrayBuffer | ArrayBufferView>(
-  target: Target,
-  offset = 0,
-  size?: number,
-): Target {
-  const view: ArrayBufferView & { readonly BYTES_PER_ELEMENT?: number } = ArrayBuffer.isView(target)
-    ? target
-    : new Uint8Array(target);
-  const each = view.BYTES_PER_ELEMENT ?? 1;
-  const bytes = new Uint8Array(
-    view.buffer,
-    view.byteOffset + offset * each,
-    (size ?? view.byteLength / each - offset) * each,
-  );
-  const { random } = current();
-  for (let at = 0, word = 0; at < bytes.length; at++)
-    bytes[at] = word = at % 4 === 0 ? random.below(2 ** 32) : word >>> 8;
-  return target;
-}
+const fill = (target: ArrayBuffer | ArrayBufferView, offset?: number, size?: number): unknown =>
+  fillRandom(current().random, target, offset, size);
 
-/** Returns a UUID (RFC 9562) made from seeded random bytes. Version 7 starts with the virtual time. */
-function uuid(version: 4 | 7): string {
-  const bytes = fill(Buffer.alloc(16));
-  if (version === 7) bytes.writeUIntBE(Date.now(), 0, 6);
-  bytes[6] = (bytes.readUInt8(6) & 0x0f) | (version << 4);
-  bytes[8] = (bytes.readUInt8(8) & 0x3f) | 0x80;
-  return bytes.toString('hex').replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
-}
+const uuid = (version: 4 | 7): string => randomUuid(current().random, version === 7 ? Date.now() : undefined);
 
 /**
  * Wraps `make` so that it returns its result, or passes it to a callback if the last argument is a function.
@@ -88,18 +61,14 @@ function installRandom(): void {
   replace(crypto, 'randomBytes', () => syncOrCallback((size: number) => fill(Buffer.alloc(size))));
   // The real functions check the arguments. A range beyond a pooled Buffer would overwrite its neighbours.
   const { randomFillSync } = crypto;
-  const checkedFill = (...args: Parameters<typeof fill<Uint8Array>>) => (
-    randomFillSync(...args),
-    fill(...args)
-  );
+  const checkedFill = (...args: [Uint8Array, number?, number?]) => (randomFillSync(...args), fill(...args));
   for (const name of ['randomFill', 'randomFillSync'])
     replace(crypto, name, () => syncOrCallback(checkedFill));
   replace(crypto, 'randomInt', (real) =>
     syncOrCallback((first: number, second?: number) => {
       // Call the real function only to validate the arguments.
       real(first, second);
-      const [low, high] = second === undefined ? [0, first] : [first, second];
-      return low + Math.floor(fraction() * (high - low));
+      return randomInteger(current().random, first, second);
     }),
   );
   const webCrypto = Object.getPrototypeOf(crypto.webcrypto) as object;
