@@ -3,7 +3,7 @@ import type { Exchange } from '../../../../../../sim/services/etcd/checkers/api/
 import { type Stage, Variables } from '../../../../../../sim/services/etcd/checkers/api/model.ts';
 import { drawFrom } from '../../../../checkers/linearizability/histories.ts';
 
-it('the index of a variable gives the same values as a scan of all its assignments', { tags: 'slow' }, () => {
+it('the index of a variable gives the same values as a scan of all its assignments', () => {
   for (let seed = 0; seed < 100; seed++) {
     const draw = drawFrom(seed);
     const variables = new Variables<string, number>(() => -1);
