@@ -50,10 +50,10 @@ interface Manifest {
 const manifestIn = async (folder: string): Promise<Manifest> =>
   JSON.parse(decodeText(await readFile(join(folder, 'package.json')), 'package.json'));
 
-/** An installed detcd is complete, and lacks the build script that its `prepack` runs in a clone. */
+/** An installed detcd is complete, and lacks the sources that `prepack` builds in a clone of any release. */
 async function isInstalledDetcd(folder: string): Promise<boolean> {
   const { name }: Manifest = await manifestIn(folder).catch(() => ({}));
-  return name === 'detcd' && !existsSync(join(folder, 'tools/build.ts'));
+  return name === 'detcd' && !existsSync(join(folder, 'sim/api'));
 }
 
 /** Runs a command and returns its stdout. Removes the database and webhook variables from its environment. */
