@@ -36,8 +36,21 @@ function drawn<Given extends CompleteScenario>(scenario: Given): Given {
   };
 }
 
+/** Makes a script also ask that a quorum serve alone, if its faults last until the recovery phase. */
+function withMajorityCheck(scenario: EtcdScenario): EtcdScenario {
+  const { nemesis: script } = scenario;
+  if (typeof script !== 'function' || script.length === 0) return scenario;
+  return {
+    ...scenario,
+    *nemesis(nemesis) {
+      if (nemesis.members.length >= 3) nemesis.checkMajority('etcd', 'partitioned');
+      yield* script(nemesis);
+    },
+  };
+}
+
 /** The etcd scenarios. Unless one opts out, its seeds also draw knobs and triggered faults. */
-export const catalogue: readonly EtcdScenario[] = builtIn(etcdScenarios.map(drawn));
+export const catalogue: readonly EtcdScenario[] = builtIn(etcdScenarios.map(withMajorityCheck).map(drawn));
 
 /**
  * All listed scenarios: those for etcd, followed by those for the models of other systems, such as Redis and

@@ -81,7 +81,7 @@ const silentToLowerPrevote: InjectedBug = {
         'A follower increases its term while the leader is paused, and misses later writes. Then the leader crashes, and the two followers must elect one of themselves.',
       machines: { etcd: etcd({ members: 3 }) },
       clients: 3,
-      durationMs: 10_000,
+      durationMs: 20_000,
       workload: oneRegister(3),
       *nemesis(nemesis) {
         const leader = yield* nemesis.untilLeader();

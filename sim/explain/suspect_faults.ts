@@ -51,7 +51,19 @@ export function suspectFaults(
       faults.length <= faultsMax || score >= Weight.sameTime + Weight.samePlace || position < guessesMin,
   );
   const suspects = relevant.slice(0, faultsMax).map(({ fault }) => fault);
-  return [...new Set([...suspects, ...keptByShrinker(failure, faults)])];
+  const ofRecovery = cannotBeRuledOut(failure) ? faults.filter(({ inRecovery }) => inRecovery) : [];
+  return [...new Set([...suspects, ...keptByShrinker(failure, faults), ...ofRecovery])];
+}
+
+/**
+ * Whether the failure may need any fault that the recovery phase has injected before it. A user's property may
+ * rest on anything that has happened, and a minimal schedule has `checkMajority` only if it needs that.
+ */
+function cannotBeRuledOut({ violation, shrunk, run }: Failure): boolean {
+  if (violation.scope === 'scenario') return true;
+  return (
+    shrunk?.isMinimal === true && run.capture.info.faultSchedule.some(({ kind }) => kind === 'checkMajority')
+  );
 }
 
 /** Returns the faults up to the violation, without those that the failure is known not to need. */
@@ -63,7 +75,8 @@ export function possibleCauses(
   const { faultGroups, shrunk, passing, withoutFaults } = failure;
   const mayBeNeeded = (fault: FaultGroup): boolean => {
     if (withoutFaults === 'fails') return false;
-    if (fault.inRecovery) return overlapsFailure(fault, failure, actions, violationNs);
+    if (fault.inRecovery)
+      return cannotBeRuledOut(failure) || overlapsFailure(fault, failure, actions, violationNs);
     return shrunk?.isMinimal === true || passing?.unneeded.includes(fault) !== true;
   };
   return faultGroups.filter(

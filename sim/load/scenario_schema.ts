@@ -48,6 +48,7 @@ const serviceShape = {
   hasRoles: z.boolean().optional(),
   collapsed: z.boolean().optional(),
   hasOwnCheckers: z.boolean().optional(),
+  hasFailover: z.boolean().optional(),
   recoveryMs: milliseconds.optional(),
   faults: z.array(z.object({ kind: z.string(), apply: plainFunction })).optional(),
   bugs: z.array(z.string()).optional(),

@@ -21,6 +21,8 @@ export interface Invocation {
   readonly key?: string;
   readonly value?: string;
   readonly expected?: string | null;
+  /** Set if the recovery phase made the call, and not the scenario. */
+  readonly isProbe?: true;
 }
 
 /** Returns a call's own description, or else builds one from its fields: `cas key0 = b, if it is a`. */

@@ -113,7 +113,7 @@ describe('detcd export', () => {
     const [early, late, end] = [entries('early'), entries('late'), entries('end')];
     expect(late.length).toBeGreaterThan(early.length);
     expect(end.length).toBeGreaterThan(late.length);
-    expect(detcdHere('etcd', 'dump-logs', at('end')).out).toContain('put "detcd-final"');
+    expect(detcdHere('etcd', 'dump-logs', at('end')).out).toContain('alarm');
   });
 
   it('loses unsynced data according to --crash', () => {

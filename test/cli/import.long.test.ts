@@ -117,7 +117,7 @@ describe('detcd etcd import', () => {
     expect(ran('etcd', 'dump-db', at('n1'), 'key')).toContain('"key1"');
     const { verdict, linearizations } = imported(at('n1'), ...short, '--no-out');
     expect(verdict.passed).toBe(true);
-    const keys = linearizations.map(({ key }) => key).filter((key) => key !== 'detcd-final');
+    const keys = linearizations.map(({ key }) => key);
     expect(keys.length).toBeGreaterThan(0);
     for (const key of keys) expect(key).toMatch(/^detcd\/[0-9a-f]{8}\/key\d$/);
   });

@@ -6,9 +6,10 @@
  *     `failover` has `true` for it            yes
  *     `failover` has `false` for it           no
  *     it publishes roles                      yes
+ *     it is etcd                              yes if nothing else runs, because programs merely use it
  *     any other                               no, and a pass says that its failover was not checked
  *
- * Ready-made servers and the lab have checks of their own.
+ * Postgres, Redis and the lab have checks of their own. A script asks for the check with `checkMajority`.
  */
 import { UsageError } from '../../base/input.ts';
 import { msg } from '../../base/message.ts';
@@ -17,7 +18,7 @@ import { type NemesisOptions, targetsOf } from '../../faults/strategies/default_
 import { quietStartMs } from '../../faults/strategies/disruptor.ts';
 import { planOf } from '../../faults/strategies/seed_plan.ts';
 import type { BackgroundStrategy } from '../../faults/strategy.ts';
-import type { RunParts } from './parts.ts';
+import type { RunningService, RunParts } from './parts.ts';
 import { injectsFaults } from './request.ts';
 import { withoutCombinations } from '../scenario/deployment.ts';
 import type { ServiceGroup } from '../scenario/layout.ts';
@@ -50,22 +51,22 @@ export function checkFailoverField({ failover = {}, machines }: CompleteScenario
       throw new UsageError(`${place()}: \`failover\` names "${name}", ${problem}`, ['failover', name]);
     };
     if (service === undefined) reject(`but \`machines\` has ${Object.keys(machines).join(', ')}.`);
-    else if (hasOwnChecks(service)) reject(`but ${service.kind} checks its own recovery: remove the entry.`);
+    else if (hasOwnChecks(service) && service.hasFailover !== true)
+      reject(`but ${service.kind} checks its own recovery: remove the entry.`);
     else if (isDeclared && service.members < membersMin)
       reject(`but a majority of it is the whole group: give it a \`count\` of at least ${membersMin}.`);
   }
 }
 
-/** Returns the groups of programs that are large enough, and that `failover` does not exclude. */
-export function candidateGroups({ services, request }: RunParts): ServiceGroup[] {
+/** Returns the groups that can be checked, are large enough, and that `failover` does not exclude. */
+export function candidateGroups({ services, request }: RunParts): RunningService[] {
   const { failover } = request.scenario;
   return services.filter(
     ({ name, service, members, instance }) =>
       failover?.[name] !== false &&
       members.length >= membersMin &&
-      !hasOwnChecks(service) &&
-      instance.heal === undefined &&
-      instance.exempt !== true,
+      (service.hasFailover === true ||
+        (!hasOwnChecks(service) && instance.heal === undefined && instance.exempt !== true)),
   );
 }
 
@@ -77,6 +78,12 @@ export function publishesRoles({ world }: RunParts, { name }: ServiceGroup): boo
 const isDeclared = ({ request }: RunParts, { name }: ServiceGroup): boolean =>
   request.scenario.failover?.[name] === true;
 
+/** Whether the group's majority must serve although `failover` does not name it. */
+function impliesFailover(run: RunParts, group: ServiceGroup): boolean {
+  if (group.service.hasFailover !== true) return publishesRoles(run, group);
+  return run.services.length === 1 && typeof run.request.scenario.workload !== 'object';
+}
+
 /** Returns the default nemesis's strategy that calls `checkMajority`, in half of the seeds. */
 export function majorityStrategy(run: RunParts, options: NemesisOptions): BackgroundStrategy {
   const nemesis = run.injector.createNemesis(run.primary.name, 'majority');
@@ -87,7 +94,10 @@ export function majorityStrategy(run: RunParts, options: NemesisOptions): Backgr
   const isPlanned = planOf(nemesis.internals.seedNumber).checksMajority === true;
   // A built-in scenario is checked only on request.
   const isImplied = run.request.scenario.rejectsVacuousPass === true;
-  const candidates = candidateGroups(run).filter((group) => isImplied || isDeclared(run, group));
+  // A group of programs may publish its roles later.
+  const mayBeImplied = (group: ServiceGroup): boolean =>
+    isImplied && (group.service.hasFailover !== true || impliesFailover(run, group));
+  const candidates = candidateGroups(run).filter((group) => mayBeImplied(group) || isDeclared(run, group));
   return {
     name: 'majority',
     isDrawn: candidates.length > 0 && allowed.length > 0 && isPlanned,
@@ -95,7 +105,7 @@ export function majorityStrategy(run: RunParts, options: NemesisOptions): Backgr
       const { generic } = targetsOf(nemesis, options);
       const targeted = candidates.filter(({ members }) => members.every((each) => generic.includes(each)));
       const findGroups = (): ServiceGroup[] =>
-        targeted.filter((group) => isDeclared(run, group) || publishesRoles(run, group));
+        targeted.filter((group) => isDeclared(run, group) || impliesFailover(run, group));
       yield* nemesis.sleep(quietStartMs);
       while (findGroups().length === 0) yield* nemesis.sleep(pollMs);
       const group = random.pick(findGroups());
@@ -126,7 +136,12 @@ export function noteUncheckedFailover(run: RunParts): void {
         ),
         { kind: 'unchecked' },
       );
-    else if (!isScripted && !isDeclared(run, each) && !publishesRoles(run, each))
+    else if (
+      !isScripted &&
+      !isDeclared(run, each) &&
+      !publishesRoles(run, each) &&
+      each.service.hasFailover !== true
+    )
       world.warn(
         msg(
           'majority/undeclared',

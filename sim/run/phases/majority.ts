@@ -10,7 +10,7 @@
  * The faults often leave no leader to take out. So a group of programs gets a second round, in which it loses
  * the leader that it has by then, and needs the member that has just rejoined.
  *
- * The built-in etcd and the lab state their own goals for this step. The goal of any other group is here:
+ * etcd and the lab state their own goals for this step. The goal of any other group is here:
  *
  *     with a workload      each kind of operation does as usual once, and some operation succeeds
  *     without one          a member of the majority leads, if the group publishes roles
@@ -40,8 +40,11 @@ export const majorityServes: Property = {
   guarantee: 'A healthy majority of a group serves while the other members are faulty (liveness).',
 };
 
-/** Returns the check that the run's fault schedule asks for, unless it would prove nothing. */
-export function planMajorityCheck(run: RunParts): MajorityCheck | undefined {
+/**
+ * Returns the check that the run's fault schedule asks for, unless it would prove nothing. If the group's
+ * service has a step of its own, it runs that instead.
+ */
+export function startMajorityCheck(run: RunParts): MajorityCheck | undefined {
   const { world, injector } = run;
   const entry = injector.record.findLast((each) => each.kind === 'checkMajority');
   const group = candidateGroups(run).find(({ name }) => name === entry?.group);
@@ -50,7 +53,7 @@ export function planMajorityCheck(run: RunParts): MajorityCheck | undefined {
     world.warn(
       msg(
         'majority/no-candidate',
-        'the majority check of `{group}`, which needs a group of at least three programs that `failover` does not set to `false`',
+        'the majority check of `{group}`, which needs etcd or a group of programs, with at least three members, that `failover` does not set to `false`',
         { group: entry.group },
       ),
       { kind: 'leftOut' },
@@ -58,7 +61,12 @@ export function planMajorityCheck(run: RunParts): MajorityCheck | undefined {
     return undefined;
   }
   if (run.awaited !== null || run.hasBootFailed || world.violations.length > 0) return undefined;
-  const { name, members, machines } = group;
+  const { name, members, machines, instance } = group;
+  if (instance.checkMajority !== undefined) {
+    const isRoutine = run.request.scenario.rejectsVacuousPass !== true;
+    run.recovery.reach(instance.checkMajority(entry.minority, isRoutine));
+    return undefined;
+  }
   // A group may need all its members to form for the first time.
   const hasSucceeded = run.clients.ended?.some((each) => rankOf(each) === Rank.succeeded) === true;
   if (!hasSucceeded && world.counts.elections === 0) {

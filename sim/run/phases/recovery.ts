@@ -9,7 +9,7 @@ import { sampleTraffic } from '../normal/traffic.ts';
 import type { RunParts } from './parts.ts';
 import { awaitNetwork } from '../recovery/deadline.ts';
 import { noteUncheckedFailover } from './failover_groups.ts';
-import { type MajorityCheck, planMajorityCheck } from './majority.ts';
+import { type MajorityCheck, startMajorityCheck } from './majority.ts';
 import type { RecoveryStep } from '../recovery/steps.ts';
 import { watchForKnownOutage } from '../verdict/known_outage.ts';
 import { EventuallyGoals } from '../verdict/properties_hold.ts';
@@ -30,7 +30,7 @@ export function endFaults(run: RunParts): void {
   world.stopNemesis();
   run.bootOutlastedFaults = run.awaited !== null;
   reachServiceGoals(run, 'faulty');
-  const check = planMajorityCheck(run);
+  const check = startMajorityCheck(run);
   healAfter(run, check);
   const next = check?.hasServed === true ? check.nextRound() : undefined;
   if (next !== undefined) healAfter(run, next);

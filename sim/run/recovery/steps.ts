@@ -26,7 +26,7 @@ export function waitedSeconds(waitedMs: number): number {
  * Leaves the `minority` out while the other endpoints, which are `healthy`, have to meet `goals`. It heals
  * the network afterwards. The caller restarts and resumes the minority.
  *
- * The built-in etcd, the lab and the groups of programs (phases/majority.ts) differ only in their goals.
+ * etcd, the lab and the groups of programs (phases/majority.ts) differ only in their goals.
  */
 export function* withBareMajority(
   injector: FaultInjector,

@@ -103,7 +103,8 @@ export interface Scenario<
   /**
    * Whether a majority of a group must serve while its other members are faulty, by the group's name in
    * `machines`: `{ raft: true }`. The default nemesis checks that in half of the seeds. The default is true
-   * for a group that publishes roles. A pass lists any other group of three as unchecked.
+   * for a group that publishes roles, and for etcd if it is alone. A pass lists any other group of three
+   * programs as unchecked.
    */
   readonly failover?: Readonly<Record<string, boolean>>;
   /**

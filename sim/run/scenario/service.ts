@@ -11,6 +11,7 @@ import type { Operation } from '../../checkers/history/operation.ts';
 import type { NemesisOptions } from '../../faults/strategies/default_nemesis.ts';
 import type { Strategy } from '../../faults/strategy.ts';
 import type { AnyFaultType } from '../../faults/fault.ts';
+import type { MinorityState } from '../../faults/majority.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { ClientLoad, DiskDamage, Knobs, RunInfo, RunOptions, RunSummary } from '../../trace/run_info.ts';
 import type { Figure } from '../../trace/figure.ts';
@@ -70,6 +71,11 @@ export interface Service<State = unknown, Client = never, Methods = unknown> {
    * @internal
    */
   readonly hasOwnCheckers?: boolean;
+  /**
+   * Whether its instances have `checkMajority` (default false).
+   * @internal
+   */
+  readonly hasFailover?: boolean;
   /** Its default for the scenario's `recoveryMs` (default 5,000). */
   readonly recoveryMs?: number;
   /** Its own faults. They are recorded, replayed and shrunk like the generic ones. */
@@ -266,6 +272,13 @@ export interface ServiceInstance<
    */
   recoveryGoals?(step: RecoveryStep, workloadContinues: boolean): RecoveryScript;
   /**
+   * Recovery phase: replaces the default step for `nemesis.checkMajority`. It heals a majority, leaves the
+   * others in the state `minority`, and states its goals. `isRoutine` is set for a built-in scenario, which
+   * asks in every seed, and needs the step only while a fault is active.
+   * @internal
+   */
+  checkMajority?(minority: MinorityState, isRoutine: boolean): RecoveryScript;
+  /**
    * Recovery phase: replaces the default, which restores, resumes and restarts each of its machines. The
    * faults count as healed after the goals that it returns.
    */
@@ -346,6 +359,7 @@ export const instanceSchema: z.ZodType = z
     setup: syncFunction,
     strategies: syncFunction,
     recoveryGoals: syncFunction,
+    checkMajority: syncFunction,
     heal: syncFunction,
     finalReads: syncFunction,
     checkHistory: syncFunction,

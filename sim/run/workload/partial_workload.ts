@@ -3,12 +3,6 @@ import type { KeptOperations } from '../../trace/run_info.ts';
 import type { Script, ScriptWait } from '../../world/script.ts';
 import type { RequestResult } from './clients.ts';
 
-/**
- * The key that every run writes at its end to check availability. Later operations are not part of the
- * workload.
- */
-export const finalKey = 'detcd-final';
-
 /** The outcome of a removed operation of the default `Client`. */
 const refused: RequestResult = { status: 'refused' };
 /** The same for a service's own client. */

@@ -2,7 +2,6 @@
 import { nsPerMs } from '../../../core/limits.ts';
 import { timesText } from '../../checkers/linearizability/report.ts';
 import { type FaultAction, isAnnotation, formatShortTime } from '../../faults/schedule.ts';
-import { finalKey } from '../../run/workload/partial_workload.ts';
 import type { RunFile } from '../../trace/codec.ts';
 import { argument, type KindName } from '../../trace/kinds.ts';
 import { eventsOfKind } from '../../trace/trace.ts';
@@ -113,12 +112,12 @@ function summarizeByClient(calls: readonly WorkloadCall[]): string[] {
   });
 }
 
-/** Returns the workload's calls. They end where the simulator writes `finalKey` to check availability. */
+/** Returns the clients' calls, without the probes of the recovery phase. */
 export function workloadCalls(file: RunFile): readonly WorkloadCall[] {
   const calls: WorkloadCall[] = [];
   for (const { atNs, client, json } of clientEvents(file, 'invoke')) {
     const invocation = JSON.parse(json) as Invocation;
-    if (invocation.key === finalKey) break;
+    if (invocation.isProbe === true) continue;
     calls.push({ atNs, client, kind: kindOf(invocation), description: describeInvocation(invocation) });
   }
   return calls;

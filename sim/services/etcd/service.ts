@@ -207,6 +207,7 @@ export function etcd(options: EtcdOptions = {}): EtcdService {
     hasRoles: true,
     collapsed: true,
     hasOwnCheckers: true,
+    hasFailover: true,
     // No fixed recovery time is needed, because the final reads wait until the cluster has recovered.
     recoveryMs: 0,
     faults: etcdFaults,

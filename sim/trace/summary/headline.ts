@@ -6,6 +6,7 @@
  * selects it, so that of a broad property is broad too.
  */
 import { msg, type StructuredMessage } from '../../base/message.ts';
+import { describeMinorityState } from '../../faults/majority.ts';
 import type { Violation } from '../violation.ts';
 
 /** The parts of a violation that select its headline. A violation of a history file has no virtual time. */
@@ -54,10 +55,11 @@ function ofMajority({
   id,
   fields: { group, minority, when },
 }: HeadlineSource): StructuredMessage | undefined {
-  const leftOut = id === 'etcd/progress' && (when as StructuredMessage | undefined)?.fields?.['minority'];
-  if (leftOut)
-    return msg('headline/quorum', 'A healthy quorum did not serve with {minority} partitioned away.', {
+  const { minority: leftOut, state } = (when as StructuredMessage | undefined)?.fields ?? {};
+  if (id === 'etcd/progress' && leftOut)
+    return msg('headline/quorum-alone', 'A healthy quorum did not serve with {minority} {state}.', {
       minority: leftOut,
+      state: state ?? describeMinorityState('partitioned'),
     });
   if (id !== 'failover/majority-serves' || group === undefined || minority === undefined) return undefined;
   return msg('headline/majority', 'A majority of {group} did not serve with {minority}.', {

@@ -85,7 +85,6 @@ describe('a run with all of etcd’s API', () => {
 
   it('checks per-key linearizability only for keys without multi-key writes', () => {
     const keys = new Set(registersOf(cluster.history).map(({ input }) => input.key));
-    expect(keys.has('detcd-final')).toBe(true);
     // The workload's keys are excluded from the per-key check, because txns with several operations write all
     // of them.
     expect([...keys].filter((key) => key.startsWith('key'))).toEqual([]);

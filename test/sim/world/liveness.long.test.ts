@@ -173,6 +173,7 @@ describe('the recovery phase', () => {
     *nemesis(nemesis) {
       const leader = yield* nemesis.untilLeader();
       for (const member of nemesis.some(2, nemesis.others(leader))) nemesis.crash(member);
+      nemesis.checkMajority('etcd', 'partitioned');
     },
   };
 
@@ -367,16 +368,11 @@ describe('the recovery phase', () => {
     const { info, trace } = runScenario({ scenario, seed: '1' });
     const notes = eventsOfKind(trace, 'note').map((row) => trace.text(row, 0));
     expect(notes.join('\n')).toMatch(/n\d responds: ok/);
-    // Before healing, the recovery phase partitions off a minority and checks that the remaining quorum still
-    // responds. That check must have passed, although no client can write after healing.
-    expect(info.verdict.violations.map(({ message }) => message).join()).not.toContain(
-      'the other members partitioned',
-    );
+    expect(info.verdict.violations).toEqual([]);
   });
 
-  it('skips the quorum probe if the cluster is healthy or its membership changed', () => {
+  it('skips the quorum probe if the membership has changed', () => {
     const { run, others } = withLeader();
-    expect(drawQuorum(clusterOf(run))).toBeNull();
     run.injector.apply({ kind: 'pause', member: others[0] });
     expect(drawQuorum(clusterOf(run))).toHaveLength(2);
     run.injector.apply({ kind: 'admin', via: others[1], request: 'removeMember', member: others[0] });
@@ -390,14 +386,12 @@ describe('the recovery phase', () => {
     expect(drawQuorum(clusterOf(run))).toEqual([leader, others[1]].sort((a, b) => a - b));
   });
 
-  it('explains what each member waits for if no client can write', () => {
-    // With about one seed in ten, the deadline passes while one of the client's retries is uncommitted.
-    const { verdict } = runScenario({ scenario: locked, seed: '3' }).info;
-    const [violation] = verdict.violations;
-    expect(violation?.id).toBe('etcd/progress');
-    expect(violation?.message).toMatch(
-      /^no client could write within 2[01](\.\d+)? s after healing; n\d is the leader$/,
-    );
+  it('explains what each member waits for if no client is served', () => {
+    const run = openRun({ scenario: { ...calm, durationMs: 4000 }, seed: '3' });
+    run.runUntil(Infinity);
+    for (const client of clusterOf(run).clients) client.response = () => undefined;
+    const violation = run.close().info.verdict.violations.find(({ id }) => id === 'etcd/progress');
+    expect(violation).toMatchObject({ messageId: 'progress/no-write' });
     expect(violation?.details.map(({ message }) => message)).toHaveLength(3);
     expect(violation?.details.map(({ message }) => message).join('\n')).toMatch(
       /n\d leads term \d+, all \d+ entries are committed/,

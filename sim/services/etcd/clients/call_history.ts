@@ -63,7 +63,7 @@ import {
 } from '../checkers/history/etcd_history.ts';
 import type { Operation } from '../../../checkers/history/operation.ts';
 import type { KvInput, KvOperation } from '../../../checkers/history/registers.ts';
-import { finalKey } from '../../../run/workload/partial_workload.ts';
+import type { WorkloadPhase } from '../../../run/workload/clients.ts';
 import { argumentMax } from '../../../trace/codec.ts';
 import { Kind, operationKindNames, statusNames, type WatchedChange } from '../../../trace/kinds.ts';
 import { isGrpcRejection } from '../../../trace/summary/served.ts';
@@ -208,6 +208,9 @@ function addKeys(request: EtcdRequest, keys: Set<ByteString>): void {
 
 // --- Recording a client's calls and watches
 
+/** The script that a client runs: one of the scenario's, or the recovery phase's probe. */
+export type ScriptPhase = WorkloadPhase | 'probe';
+
 /** A pending call. */
 interface PendingCall {
   readonly operation: number;
@@ -228,6 +231,8 @@ interface PendingCall {
   readonly isText: boolean;
   /** Whether the nemesis or the user injected the call, as opposed to the client's script. */
   readonly isInjected: boolean;
+  /** Whether the recovery phase made the call. Only the checkers and the trace have it. */
+  readonly isProbe: boolean;
   readonly attempts: Attempts;
 }
 
@@ -257,6 +262,7 @@ export class CallRecorder implements ClientObserver {
    * injection. Null if the call comes from the client's script or from a lease keep-alive loop.
    */
   injected: { readonly cause: number } | null = null;
+  phase: ScriptPhase = 'workload';
   private readonly usersByToken = new Map<ByteString | undefined, Credentials | null>();
   private readonly clusterState: ClusterState;
   private readonly history: CallHistory;
@@ -349,6 +355,7 @@ export class CallRecorder implements ClientObserver {
   onInvoke(id: CallId, request: ClientRequest, by: Caller, options: CallOptions): void {
     const isText = by.kind === 'script' && this.isText;
     const { injected } = this;
+    const isProbe = this.phase === 'probe' && by.kind !== 'keeper' && injected === null;
     this.isText = false;
     this.injected = null;
     const start: CallStart = {
@@ -360,11 +367,11 @@ export class CallRecorder implements ClientObserver {
     };
     const timeoutNs = Math.round((options.timeoutMs ?? this.clusterState.knob('clientTimeoutMs')) * nsPerMs);
     if (by.kind === 'client') this.signedInNs = Infinity;
-    if (by.kind !== 'script' || injected !== null || request.kind === 'authenticate')
+    if (by.kind !== 'script' || injected !== null || isProbe || request.kind === 'authenticate')
       this.history.unscripted.push(start.id);
     this.open.set(id, {
       operation: start.id,
-      invokeEvent: this.traceInvoke(start, injected?.cause ?? -1, request, isText),
+      invokeEvent: this.traceInvoke(start, injected?.cause ?? -1, request, isText, isProbe),
       deadlineNs: start.callNs + timeoutNs,
       record: this.record(start, request, isText),
       request,
@@ -372,6 +379,7 @@ export class CallRecorder implements ClientObserver {
       signsInAs: request.kind === 'authenticate' ? request.authenticate : null,
       isText,
       isInjected: injected !== null,
+      isProbe,
       attempts: new Attempts(
         request,
         start.callNs,
@@ -482,11 +490,13 @@ export class CallRecorder implements ClientObserver {
     cause: number,
     request: ClientRequest,
     isText: boolean,
+    isProbe: boolean,
   ): number {
     const { trace } = this.clusterState;
     const call = isText ? textCallJson(request) : null;
     const kind = operationKindNames.indexOf(call?.kind ?? 'other');
-    const text = trace.string(JSON.stringify(call ?? invocationJson(request)));
+    const json = call ?? invocationJson(request);
+    const text = trace.string(JSON.stringify(isProbe ? { ...json, isProbe } : json));
     return trace.add(Kind.invoke, this.endpoint, cause, id, process, kind, text);
   }
 
@@ -510,7 +520,7 @@ export class CallRecorder implements ClientObserver {
       record.returnSequence = sequence;
       record.outcome = outcome;
     }
-    this.clusterState.facts.operations[outcome.status]++;
+    if (!open.isProbe) this.clusterState.facts.operations[outcome.status]++;
     if (outcome.status === 'ok' && outcome.response.kind === 'authenticate')
       this.usersByToken.set(outcome.response.authenticate.token, open.signsInAs);
     this.traceReturn(open, outcome);
@@ -875,8 +885,7 @@ export function registersOf({ calls, gaps, freshPrefix }: RecordedHistory): KvOp
   }
   if (written.size + ranges.length === 0 && freshPrefix === '') return registers;
   return registers.filter(({ input: { key } }) => {
-    // The recovery phase writes its key before it reads it.
-    if (!key.startsWith(freshPrefix) && key !== finalKey) return false;
+    if (!key.startsWith(freshPrefix)) return false;
     const bytes = fromText(key);
     return !written.has(key) && !ranges.some((each) => inRange(bytes, each.key, each.range_end));
   });

@@ -53,6 +53,7 @@ import {
   type CallHistory,
   CallRecorder,
   type RecordedWatch,
+  type ScriptPhase,
   type TextResult,
   toTextResult,
   textRequests,
@@ -186,8 +187,6 @@ export class ClientActor implements ClientPorts {
    * For each lease with no renewal pending: when the last response arrived, and when the next renewal is due.
    */
   private readonly nextRenewals = new Map<bigint, { readonly respondedNs: number; readonly dueNs: number }>();
-  /** The call options of the script's `get`, `put`, `delete` and `compareAndSwap`. */
-  textOptions: CallOptions = {};
   /**
    * Whether the script is waiting for `get`, `put`, `delete` or `compareAndSwap`, whose etcd response must be
    * converted to a plain value.
@@ -264,7 +263,8 @@ export class ClientActor implements ClientPorts {
 
   // --- Running the workload script
 
-  start(script: Script): void {
+  start(script: Script, phase: ScriptPhase = 'workload'): void {
+    this.process.recorder.phase = phase;
     this.finished = false;
     this.waiting = 0;
     this.runner = new ScriptRunner(script);
@@ -310,7 +310,7 @@ export class ClientActor implements ClientPorts {
       this.lastWait = wait;
       this.requestedNs = this.nowNs();
       const begun = this.process.client.begin(
-        wait.kind === 'call' ? this.textRequest(wait['call'] as ClientRequest) : (wait as ClientEffect),
+        wait.kind === 'call' ? this.textRequest(wait['call'], wait['options']) : (wait as ClientEffect),
       );
       if (!begun.done) {
         this.waiting = begun.wait;
@@ -335,9 +335,9 @@ export class ClientActor implements ClientPorts {
     return this.nowNs() > this.requestedNs + Math.max(0, timeoutNs);
   }
 
-  private textRequest(request: ClientRequest): ClientEffect {
+  private textRequest(call: unknown, options: unknown): ClientEffect {
     this.process.recorder.isText = true;
-    return { kind: 'request', request, options: this.textOptions };
+    return { kind: 'request', request: call as ClientRequest, options: options as CallOptions };
   }
 
   resume(wait: WaitId, result: unknown): void {
@@ -669,9 +669,6 @@ export class ClientActor implements ClientPorts {
   // --- The client API that workload scripts call
 
   private scriptClient(number: number, random: RandomStream, etcd: EtcdClient): WorkloadClient {
-    function* call<Value>(wanted: ClientRequest): Script<CallResult<Value>> {
-      return (yield { kind: 'call', call: wanted }) as CallResult<Value>;
-    }
     const isOver = (): boolean => this.over;
     return {
       number,
@@ -686,13 +683,20 @@ export class ClientActor implements ClientPorts {
       v2Watch: (member, request) => this.clusterState.v2Watches.begin(number, member, request),
       log: (topic, fields) => this.clusterState.world.addClientLog(number, topic, copyLogFields(fields)),
       sleep,
-      get: (key) => call<string | null>(textRequests.get(key)),
-      put: (key, value) => call<null>(textRequests.put(key, value)),
-      delete: (key) => call<boolean>(textRequests.delete(key)),
+      get: (key) => textCall<string | null>(textRequests.get(key)),
+      put: (key, value) => textCall<null>(textRequests.put(key, value)),
+      delete: (key) => textCall<boolean>(textRequests.delete(key)),
       compareAndSwap: (key, expected, value) =>
-        call<boolean>(textRequests.compareAndSwap(key, expected, value)),
+        textCall<boolean>(textRequests.compareAndSwap(key, expected, value)),
     };
   }
+}
+
+const noOptions: CallOptions = {};
+
+/** Makes one of the `textRequests`, and converts its response to a plain value. */
+export function* textCall<Value>(request: ClientRequest, options = noOptions): Script<CallResult<Value>> {
+  return (yield { kind: 'call', call: request, options }) as CallResult<Value>;
 }
 
 function resultOf(outcome: Outcome): CallResult<TextResult['value']> {

@@ -18,6 +18,7 @@ import type { Calm, Connectivity } from '../checkers/api/exchanges.ts';
 import { etcdFaults } from '../faults/index.ts';
 import type { EtcdMachine } from '../state/machine.ts';
 import type { ClusterState } from '../state/cluster_state.ts';
+import { checkMajority } from '../../../faults/majority.ts';
 
 /** The parts of a `BaseCluster` that show its disturbances. */
 interface ObservedCluster {
@@ -159,7 +160,7 @@ export class CalmTracker implements Calm {
   private onFault(text: string): void {
     const { kind, member } = JSON.parse(text) as { kind: string; member?: unknown };
     const disturbs = disturbedByKind.get(kind);
-    if (disturbs === 'nothing') return;
+    if (disturbs === 'nothing' || kind === checkMajority.kind) return;
     const { nowNs } = this.cluster.clusterState.scheduler;
     this.hasHadFault = true;
     if (typeof member !== 'number' || disturbs === 'cluster') this.networkNs = nowNs;

@@ -5,7 +5,6 @@ import { toText } from '../../../../core/base/bytes.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import type { KeyValue } from '../../../../core/store/mvcc/revision.ts';
 import type { ClientPool } from '../../../run/workload/clients.ts';
-import { finalKey } from '../../../run/workload/partial_workload.ts';
 import type { ServiceInstance } from '../../../run/scenario/service.ts';
 import type { ClusterRestore, RunSummary } from '../../../trace/run_info.ts';
 import type { BaseCluster } from './base_cluster.ts';
@@ -76,6 +75,7 @@ export function createInstance(
     // This label seeds a random stream, so it must not change.
     strategies: (createNemesis) => (triggeredFaults ? triggeredStrategies(createNemesis('strikes')) : []),
     recoveryGoals: (step, workloadContinues) => recovery.goals(step, workloadContinues),
+    checkMajority: (state, isRoutine) => recovery.bareMajority(state, isRoutine),
     heal: () => heal(cluster),
     checkHistory: () => checkClusterHistory(cluster),
     report: () => reportProperties(cluster, recovery.result),
@@ -102,7 +102,8 @@ function clientsOf(cluster: BaseCluster, recovery: Recovery, prefix: string): Cl
         // Requests of the setup do not count.
         client.hasRequested = false;
         const { workloadClient, number } = client;
-        client.start(workload(prefix === '' ? workloadClient : withPrefix(workloadClient, prefix), number));
+        const own = prefix === '' ? workloadClient : withPrefix(workloadClient, prefix);
+        client.start(workload(own, number), phase);
       }
     },
     finish(windDownMs) {
@@ -119,7 +120,7 @@ function clientsOf(cluster: BaseCluster, recovery: Recovery, prefix: string): Cl
     kinds: () => new Map(cluster.history.calls.map(({ id, request }) => [id, kindsOf(request)])),
     hasRequested: () => recovery.hasRequested,
     unscriptedOperations: cluster.history.unscripted,
-    history: () => registersOf(cluster.history).filter(({ input }) => input.key !== finalKey),
+    history: () => registersOf(cluster.history),
   };
 }
 

@@ -1,22 +1,29 @@
 /**
  * The goals of an etcd cluster in the recovery phase:
  *
- * 1. If possible, faults are healed for a random quorum only, which must make progress without the other
- *    members.
- * 2. All faults are healed. A client must complete a write and read every key.
+ * 1. If the fault schedule has `checkMajority`, only a random quorum is healed at first. It must make progress
+ *    without the other members.
+ * 2. All faults are healed. The cluster must commit an entry, and a client must read every key.
  * 3. All members must converge to the same state.
+ *
+ * The probes change nothing that a property can read. The entry is that of a request to list the alarms, which
+ * goes through the log like a write. A member that rejects a probe for an alarm or a lack of permission has
+ * responded, and the API's models check that it had a reason.
  */
 import { errors } from '../../../../core/api/errors.ts';
+import { nodeId } from '../../../../core/base/ids.ts';
+import type { CallOptions } from '../../../../core/client/api.ts';
 import { nsPerMs, readIndexRetryMs } from '../../../../core/limits.ts';
+import { authRefusalOf } from '../checkers/auth.ts';
 import { startRevisionOf } from '../checkers/history/etcd_history.ts';
 import type { ScheduledFault } from '../../../faults/schedule.ts';
-import { finalKey } from '../../../run/workload/partial_workload.ts';
+import { describeMinorityState, type MinorityState } from '../../../faults/majority.ts';
 import type { Script } from '../../../world/script.ts';
-import type { RecordedWatch } from '../clients/call_history.ts';
+import { type RecordedWatch, textRequests } from '../clients/call_history.ts';
 import type { EtcdMachine } from '../state/machine.ts';
 import type { BaseCluster } from './base_cluster.ts';
 import { clientTimeoutMs } from '../state/limits.ts';
-import type { ClientActor } from '../clients/client_actor.ts';
+import { type ClientActor, textCall } from '../clients/client_actor.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
 import type { RecoveryGoal, RecoveryScript } from '../../../run/recovery/goals.ts';
 import {
@@ -58,6 +65,19 @@ export interface RecoveryChecks {
 }
 
 const afterHealing = msg('progress/after-healing', 'after healing');
+/** The key that a probe reads if it has no other. It is never written. */
+const probeKey = 'detcd-probe';
+const probeRetryMs = 100;
+const noQuorumToCheck = msg(
+  'progress/no-quorum-to-check',
+  'The failover of etcd was not checked, because it has fewer than three voters, its membership has changed, or too few of its disks are intact.',
+);
+
+/** Whether a member has served a probe, or has rejected it because of an alarm or the client's permissions. */
+function isAnswered(result: { readonly status: string; readonly message?: string }): boolean {
+  const { status, message = '' } = result;
+  return status === 'ok' || message === errors.corrupt.message || authRefusalOf(message) !== null;
+}
 
 /** The recovery of one cluster. */
 export class Recovery {
@@ -67,6 +87,7 @@ export class Recovery {
   hasRequested = false;
   private readonly cluster: BaseCluster;
   private readonly checks: RecoveryChecks;
+  private workloadContinues = false;
   private stalled: StructuredMessage | null = null;
   private waiting: readonly StructuredMessage[] = [];
 
@@ -76,7 +97,10 @@ export class Recovery {
   }
 
   goals(step: RecoveryStep, workloadContinues: boolean): RecoveryScript {
-    if (step === 'faulty') return this.bareMajority(workloadContinues);
+    if (step === 'faulty') {
+      this.endFaults(workloadContinues);
+      return [];
+    }
     return step === 'healed'
       ? this.elect(
           this.cluster.processes.map(({ number }) => number),
@@ -85,41 +109,54 @@ export class Recovery {
       : this.finish();
   }
 
-  /** A random quorum must complete a write, or a read if a write could disturb the workload. */
-  private *bareMajority(workloadContinues: boolean): RecoveryScript<void> {
+  private endFaults(workloadContinues: boolean): void {
     const { cluster } = this;
-    const { clients, violations, clusterState } = cluster;
+    const { clients, clusterState } = cluster;
     // A violation ends the fault phase early, which explains an unfinished step.
     if (!cluster.isBroken) cluster.steps.report(clusterState.world);
     this.hasRequested = clients.some(({ hasRequested }) => hasRequested);
-    if (!workloadContinues) for (const client of clients) client.stop();
-    if (!workloadContinues && clients.length > 0) clusterState.world.stopMeasuring();
-    // The shrinker cannot remove this partition, so it must not affect other programs. Even a known panic
-    // rules it out: the quorum may then stall, which would replace the final reads.
-    const { sizes } = clusterState.world;
-    if (violations.length > 0 || clusterState.machines < sizes.machines || clients.length < sizes.clients)
-      return;
+    this.workloadContinues = workloadContinues;
+    if (workloadContinues || clients.length === 0) return;
+    for (const client of clients) client.stop();
+    clusterState.world.stopMeasuring();
+  }
+
+  /**
+   * A random quorum must commit an entry, or serve a read if the clients are still busy with the workload.
+   * See `ServiceInstance.checkMajority`.
+   */
+  *bareMajority(state: MinorityState, isRoutine: boolean): RecoveryScript<void> {
+    const { cluster } = this;
+    const { clients, violations, injector, clusterState } = cluster;
+    // Even a known panic rules it out: the quorum may then stall, which would replace the final reads.
+    if (violations.length > 0 || (isRoutine && isHealthy(cluster))) return;
     const quorum = drawQuorum(cluster);
-    if (quorum === null) return;
+    if (quorum === null) {
+      if (!isRoutine) clusterState.world.warn(noQuorumToCheck, { kind: 'unchecked' });
+      return;
+    }
     yield* heal(cluster, quorum);
     const minority = cluster.members.filter((member) => !quorum.includes(member));
-    const when = msg(
-      'progress/quorum-only',
-      'with the quorum {quorum} healthy and {minority} partitioned from it',
-      { quorum: quorum.map((member) => `n${member}`), minority: minority.map((member) => `n${member}`) },
-    );
-    yield* this.elect(quorum, when);
-    const client = workloadContinues ? undefined : clients[0];
-    client?.setEndpoints(quorum);
-    yield* withBareMajority(
-      cluster.injector,
-      [...quorum, ...clients.map(({ endpoint }) => endpoint)],
-      minority,
-      client === undefined ? this.read(quorum, when) : this.write(client, [], when),
-    );
+    const when = msg('progress/quorum-alone', 'with the quorum {quorum} healthy and {minority} {state}', {
+      quorum: quorum.map((member) => `n${member}`),
+      minority: minority.map((member) => `n${member}`),
+      state: describeMinorityState(state),
+    });
+    const client = this.workloadContinues ? undefined : clients[0];
+    const healthy = injector.endpoints.filter((each) => !minority.includes(each));
+    yield* withBareMajority(injector, healthy, minority, this.serve(quorum, client, when), state);
     // A known panic has taken a member from the quorum, so only the whole cluster must make progress.
     if (!cluster.isBroken && violations.some(({ members }) => members.some((each) => quorum.includes(each))))
       this.stalled = null;
+  }
+
+  private *serve(
+    quorum: readonly number[],
+    client: ClientActor | undefined,
+    when: StructuredMessage,
+  ): RecoveryScript<void> {
+    yield* this.elect(quorum, when);
+    yield* client === undefined ? this.read(quorum, when) : this.probe(client, quorum, [], when);
   }
 
   private *finish(): RecoveryScript<void> {
@@ -138,7 +175,7 @@ export class Recovery {
     if (this.stalled === null)
       yield* client === undefined
         ? this.read(cluster.members, afterHealing)
-        : this.write(client, cluster.keysUsed(), afterHealing);
+        : this.probe(client, [], cluster.keysUsed(), afterHealing);
     const waited: StructuredMessage[] = [];
     const catchUp: CatchUpGoal = (goal, watchLag) => {
       // A sync that a slow disk has started keeps its latency when the fault is healed.
@@ -206,15 +243,19 @@ export class Recovery {
         }),
       ),
       *probe() {
-        calls.push(...members.map((member) => cluster.sendRead(member, finalKey)));
+        calls.push(...members.map((member) => cluster.sendRead(member, probeKey)));
         yield waitAtMost(readIndexRetryMs, isServed);
       },
     };
   }
 
-  /** The client must write, and then read the keys, which shows whether every acknowledged write survived. */
-  private *write(
+  /**
+   * The client must get an entry committed, and then read the keys, which shows whether every acknowledged
+   * write survived. It tries the members `via` in turn, or else its own endpoints.
+   */
+  private *probe(
     client: ClientActor,
+    via: readonly number[],
     keys: readonly string[],
     when: StructuredMessage,
   ): RecoveryScript<void> {
@@ -223,22 +264,34 @@ export class Recovery {
     const { workloadClient } = client;
     waitForPendingCalls(cluster);
     // The workload's timeout may be shorter than a write takes.
-    client.textOptions = {
-      timeoutMs: Math.max(clientTimeoutMs + 4 * timing.lagMs, cluster.clusterState.knob('clientTimeoutMs')),
-    };
-    let served = 0;
-    function* script(): Script {
-      while ((yield* workloadClient.put(finalKey, 'done')).status !== 'ok') yield* workloadClient.sleep(100);
-      for (const key of keys) {
-        served++;
-        while ((yield* workloadClient.get(key)).status !== 'ok') yield* workloadClient.sleep(100);
+    const timeoutMs = Math.max(
+      clientTimeoutMs + 4 * timing.lagMs,
+      cluster.clusterState.knob('clientTimeoutMs'),
+    );
+    let [served, failures] = [0, 0];
+    function* untilAnswered(
+      call: (options: CallOptions) => Script<Parameters<typeof isAnswered>[0]>,
+    ): Script {
+      for (; ; failures++) {
+        const member = via[failures % via.length];
+        const options = { timeoutMs, ...(member !== undefined && { endpoint: nodeId(member) }) };
+        if (isAnswered(yield* call(options))) break;
+        yield* workloadClient.sleep(probeRetryMs);
       }
+      served++;
     }
-    client.start(script());
+    function* script(): Script {
+      const { etcd } = workloadClient;
+      yield* untilAnswered((options) => etcd.call({ kind: 'alarm', alarm: { action: 'GET' } }, options));
+      // A member may reject that request at once, but it rejects a read only after a quorum has confirmed it.
+      for (const key of keys.length > 0 ? keys : [probeKey])
+        yield* untilAnswered((options) => textCall(textRequests.get(key), options));
+    }
+    client.start(script(), 'probe');
     const action =
       keys.length === 0
-        ? msg('progress/write', 'write')
-        : msg('progress/write-and-read', 'write and read every key');
+        ? msg('progress/commit', 'get an entry committed')
+        : msg('progress/commit-and-read', 'get an entry committed and read every key');
     // After a violation, the reads only show its consequences.
     if (cluster.isBroken) yield waitAtMost(5 * timing.roundMs, () => client.finished);
     // Each request has its own deadline, because there may be any number of keys.
@@ -357,12 +410,11 @@ function describeLeadership(cluster: BaseCluster): StructuredMessage {
 }
 
 /**
- * Picks a random quorum of voters that must make progress while the other members stay faulty and
- * partitioned.
+ * Picks a random quorum of voters that must make progress while the other members are left out.
  *
  * Returns null if the check would prove nothing or is not guaranteed to pass:
  *
- * - The cluster is already healthy, or the quorum would be all voters.
+ * - The quorum would be all voters.
  * - Too few copies of the log are intact.
  * - The membership may have changed. An uncommitted change in some log could require a larger quorum.
  */
@@ -370,7 +422,7 @@ export function drawQuorum(cluster: BaseCluster): readonly number[] | null {
   const { clusterState, injector } = cluster;
   const { voters } = clusterState.roster;
   const size = Math.floor(voters.length / 2) + 1;
-  if (size === voters.length || isHealthy(cluster) || injector.record.some(changesMembers)) return null;
+  if (size === voters.length || injector.record.some(changesMembers)) return null;
   // A client can add a voter at an address that has no machine.
   if (voters.some((voter) => voter > cluster.processes.length)) return null;
   const { atlas } = cluster.copies;

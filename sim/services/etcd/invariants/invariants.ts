@@ -87,7 +87,7 @@ export const endGuarantees = {
     id: 'etcd/progress',
     kind: 'liveness',
     guarantee:
-      'After faults are healed, first for a random quorum and then for all members, a client can write and read within a bounded simulated time (liveness).',
+      'After faults are healed, for a quorum or for all members, the cluster commits an entry and serves reads within a bounded simulated time (liveness).',
   },
   convergence: {
     id: 'etcd/convergence',

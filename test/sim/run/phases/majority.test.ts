@@ -210,7 +210,7 @@ it("names the minority in the headline of etcd's step", () => {
     message: '',
     fields: { quorum: ['n1', 'n2'], minority: ['n3'] },
   };
-  expect(headlineOf({ id: 'etcd/progress', fields: { when } })?.fields).toEqual({ minority: ['n3'] });
+  expect(headlineOf({ id: 'etcd/progress', fields: { when } })?.fields).toMatchObject({ minority: ['n3'] });
   expect(headlineOf({ id: 'etcd/progress', fields: {} })?.messageId).toBe('headline/progress');
 });
 
@@ -228,7 +228,7 @@ it('tells a script to check a declared group', () => {
 
 it.each([
   [{ failover: { stoer: true } }, /"stoer", but `machines` has store/],
-  [{ machines: { etcd: etcd() }, failover: { etcd: true } }, /checks its own recovery/],
+  [{ machines: { etcd: etcd({ members: 2 }) }, failover: { etcd: true } }, /at least 3/],
   [{ machines: { two: callback(() => ({}), { count: 2 }) }, failover: { two: true } }, /at least 3/],
 ])('rejects a group that cannot be checked: %#', (more, error) => {
   expect(() => scenarioOf({}, more as Scenario)).toThrow(error);

@@ -28,6 +28,7 @@ function isolated(options: EtcdOptions = {}, settings: Partial<EtcdScenario> = {
     *workload() {},
     *nemesis(nemesis) {
       nemesis.isolate(yield* nemesis.untilLeader(durationMs));
+      nemesis.checkMajority('etcd', 'partitioned');
     },
     ...settings,
   };
@@ -39,6 +40,7 @@ const blackout: Partial<EtcdScenario> = {
   *nemesis(nemesis) {
     yield* nemesis.untilLeader(100_000);
     for (const member of nemesis.members) nemesis.crash(member);
+    nemesis.checkMajority('etcd', 'partitioned');
   },
 };
 
@@ -94,8 +96,14 @@ describe('the faults of the recovery phase', { tags: 'slow' }, () => {
     const request = isolated();
     const { info } = runScenario(request);
     const { faultSchedule, digest } = info;
-    expect(faultSchedule.map(({ inRecovery }) => inRecovery)).toEqual([undefined, undefined, true, true]);
-    expect(caseOf(info).faultSchedule).toHaveLength(2);
+    expect(faultSchedule.map(({ inRecovery }) => inRecovery)).toEqual([
+      undefined,
+      undefined,
+      undefined,
+      true,
+      true,
+    ]);
+    expect(caseOf(info).faultSchedule).toHaveLength(3);
     expect(runScenario({ ...request, faultSchedule }).info).toMatchObject({ faultSchedule, digest });
     const longer = { ...request, durationMs: 9000 };
     expect(runScenario({ ...longer, faultSchedule }).info.digest).toBe(runScenario(longer).info.digest);

@@ -251,7 +251,7 @@ export class Observation implements MemberObserver {
     const { number, cause } = this.process;
     // A member that could not read its disk has no Raft state.
     if (traced.term < 0 && member.state === null) return;
-    if (vote !== traced.vote && vote !== 0) trace.add(kindVote, number, cause, term, vote);
+    if (isNewVote(member, traced)) trace.add(kindVote, number, cause, term, vote);
     if (role !== traced.role || term !== traced.term || leader !== traced.leader)
       trace.add(kindRole, number, cause, roleNames.indexOf(role), term, leader);
     if (commitIndex !== traced.commitIndex)
@@ -640,7 +640,7 @@ export class Observation implements MemberObserver {
     this.traceRaftState(member);
     const { role, term, leader, vote, commitIndex } = member;
     if (term > seen.term) process.passEffect('term');
-    if (vote !== seen.vote && vote !== 0) {
+    if (isNewVote(member, seen)) {
       clusterState.onTrigger(term === seen.term ? 'lateVote' : 'vote', process.number);
       if (vote !== process.number && !process.isLeaderTransfer && process.clock.isTrue) {
         const silenceNs =
@@ -910,4 +910,9 @@ function tearSpareMeta(disk: VirtualDisk): void {
     // The boot reports a file without a valid meta page.
     if (!isStorageError(error)) throw error;
   }
+}
+
+/** A new term resets the vote, so a vote for the same candidate as in an earlier term is a new one. */
+function isNewVote({ term, vote }: Member, before: RaftState): boolean {
+  return vote !== 0 && (vote !== before.vote || term !== before.term);
 }
