@@ -19,9 +19,9 @@ interface CommandEntry {
   readonly summary: string;
   /**
    * Imports the command's module. This happens only on demand, because loading the simulator takes longer
-   * than many commands take to run.
+   * than many commands take to run. A command may leave out what the command line `args` cannot need.
    */
-  readonly load?: () => Promise<Definition>;
+  readonly load?: (args: readonly string[]) => Promise<Definition>;
   /** The commands of a group that has no module of its own. */
   readonly subcommands?: readonly CommandEntry[];
 }
@@ -90,7 +90,7 @@ const sections: Readonly<Record<string, readonly CommandEntry[]>> = {
     {
       name: 'check',
       summary: 'check recorded histories, or that a scenario is deterministic',
-      load: async () => (await import('./commands/check.ts')).defineCheck,
+      load: async (args) => (await import('./commands/check.ts')).loadCheck(args),
     },
     {
       name: 'swarm',
@@ -169,14 +169,17 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
   const [first, second] = args.filter((word) => word !== 'help');
   const outer = commands.find(({ name }) => name === first);
   const entry = outer?.subcommands?.find(({ name }) => name === second) ?? outer;
-  return runLoaded(args, await loadDefinitions(entry === undefined ? [] : [entry]));
+  return runLoaded(args, await loadDefinitions(entry === undefined ? [] : [entry], args));
 }
 
 type Definitions = ReadonlyMap<CommandEntry, Definition | undefined>;
 
-/** Imports the modules of these commands. */
-export async function loadDefinitions(entries: readonly CommandEntry[]): Promise<Definitions> {
-  return new Map(await Promise.all(entries.map(async (entry) => [entry, await entry.load?.()] as const)));
+/** Imports the modules of these commands: those that `args` needs, or else all. */
+export async function loadDefinitions(
+  entries: readonly CommandEntry[],
+  args: readonly string[] = [],
+): Promise<Definitions> {
+  return new Map(await Promise.all(entries.map(async (entry) => [entry, await entry.load?.(args)] as const)));
 }
 
 /** Like `runCommandLine`, with the definition of the command that `args` names already loaded. */

@@ -409,6 +409,10 @@ export const membersMax = 51;
 export const clientsMax = 200;
 export const machinesMax = 250;
 export const durationMsMax = 24 * 60 * 60 * 1000;
+/** The most threads that an option, a flag or a variable may ask for. */
+export const jobsMax = 1024;
+/** The shortest duration that an option or a flag may set. */
+export const durationMsMin = 1000;
 
 /**
  * Decompression limit for untrusted files: `decompressedRatioMax` times the compressed size, but at least

@@ -283,6 +283,12 @@ const groups = [
   { name: 'usage_error', test: /\/sim\/base\/(?:usage_error|near_name)/, priority: 2 },
   { name: 'bytes', test: /\/core\/base\/bytes/, priority: 2 },
   { name: 'zod', test: /node_modules[\\/]zod[\\/]/, priority: 2 },
+  // With their imports, these are all that `detcd check` needs of the simulator.
+  {
+    name: 'history_checkers',
+    test: /\/(?:sim\/(?:files\/history_file|trace\/(?:summary\/headline|run_info)|world\/(?:host_memory|progress_hook)|base\/seed|services\/etcd\/checkers\/history\/robustness)|core\/base\/duration)\.ts/,
+    priority: 1.5,
+  },
   // The watchdog's thread needs nothing else of the simulator.
   { name: 'open_call', test: /\/sim\/world\/open_call/, priority: 2 },
   // `minShareCount` keeps code that only a few commands need out of the shared chunk.

@@ -22,8 +22,15 @@ import { type CliCommand, type JsonFlags, print, printJson } from '../shared/com
 import { outputOptions, saveRun, sharedOption } from '../shared/flags.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
-import { formatRow, plural, seconds, type Style, styleFor, wrapped } from '../../sim/report/format.ts';
-import { formatVerdict } from '../../sim/report/verdict.ts';
+import {
+  formatVerdict,
+  formatRow,
+  plural,
+  seconds,
+  type Style,
+  styleFor,
+  wrapped,
+} from '../../sim/report/format.ts';
 import { formatFooter } from '../../sim/report/summary_text.ts';
 import { hintFor } from '../../sim/base/near_name.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';

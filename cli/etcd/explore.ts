@@ -9,8 +9,7 @@ import { type CliCommand, type JsonFlags, print, printJson } from '../shared/com
 import { etcdBugNamed, integer, sharedOption } from '../shared/flags.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
-import { formatRow, Budget, plural, styleFor } from '../../sim/report/format.ts';
-import { formatVerdict } from '../../sim/report/verdict.ts';
+import { formatVerdict, formatRow, Budget, plural, styleFor } from '../../sim/report/format.ts';
 
 const defaultBudgetMs = 60_000;
 const exploredMembersMax = 4;

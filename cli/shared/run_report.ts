@@ -3,6 +3,8 @@ import { formatKnobs, grouped } from '../../sim/base/format_values.ts';
 import { formatZones } from '../../sim/base/lane.ts';
 import { formatFigure } from '../../sim/report/figure_text.ts';
 import {
+  formatVerdict,
+  type VerdictWord,
   formatRow,
   formatViolation,
   hanging,
@@ -11,7 +13,6 @@ import {
   wrappedRow,
 } from '../../sim/report/format.ts';
 import { formatSummary } from '../../sim/report/summary_text.ts';
-import { formatVerdict, type VerdictWord } from '../../sim/report/verdict.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { describeIncident } from '../../sim/trace/summary/incident_text.ts';
 import type { MeasuredRun } from '../../sim/trace/summary/incidents.ts';

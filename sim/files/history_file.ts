@@ -4,27 +4,25 @@
  */
 import { checkEtcd } from '../services/etcd/checkers/etcd_checks.ts';
 import type { EtcdHistory, EtcdOperation } from '../services/etcd/checkers/history/etcd_history.ts';
-import { mapsIn } from '../checkers/history/edn.ts';
+import { identityOf, mapsIn, textOf } from '../checkers/history/edn.ts';
 import { turnsOf } from '../checkers/history/event_order.ts';
-import {
-  chunksIn,
-  excerpt,
-  HistoryFormatError,
-  type HistoryText,
-  type OnProgress,
-} from '../checkers/history/file_reading.ts';
+import { requireConsistentCalls } from '../checkers/history/consistent_calls.ts';
+import { excerpt, HistoryFormatError, type OnProgress } from '../checkers/history/file_reading.ts';
+import { bytesOf, decodeUtf8, type HistorySource } from '../checkers/history/history_bytes.ts';
+import { isJepsenLog, readJepsenLog } from '../checkers/history/jepsen_log.ts';
+import { readJepsenMaps } from '../checkers/history/jepsen_maps.ts';
+import { absent, ValueKind } from '../checkers/history/values.ts';
+import { orderKeys } from '../checkers/linearizability/key_columns.ts';
 import {
   initialValuesOf,
   callsOf,
   formatCall,
-  isJepsenLog,
   isolation,
   type JepsenHistory,
   jepsenModels,
   modelsOf,
   setupWrites,
-  readJepsenLog,
-  readJepsenMaps,
+  jepsenRegister,
   registersOf,
   formatRegisterCall,
   textsOf,
@@ -80,39 +78,50 @@ export type ParsedHistory =
   | { readonly form: "Jepsen's log" | "Jepsen's EDN" | "Jepsen's JSON"; readonly jepsen: JepsenHistory };
 
 /** Parses a history, detecting its format from the first line. Throws HistoryFormatError. */
-export function parseRecorded(recorded: HistoryText, onProgress?: OnProgress): ParsedHistory {
-  const { head, text } = peek(recorded);
+export function parseRecorded(recorded: HistorySource, onProgress?: OnProgress): ParsedHistory {
+  const { head, chunks } = peek(recorded);
   const [first = ''] = /\S[^\n]*/.exec(head) ?? [];
-  if (isJsonLines(first)) return { form: 'detcd JSON lines', history: parseJsonLines(text, onProgress) };
+  if (isJsonLines(first))
+    return { form: 'detcd JSON lines', history: parseJsonLines(chunks.map(decodeUtf8), onProgress) };
   refuseRecipeHistory(first);
-  if (isJepsenLog(first)) return { form: "Jepsen's log", jepsen: readJepsenLog(text, onProgress) };
+  if (isJepsenLog(first)) return { form: "Jepsen's log", jepsen: readJepsenLog(chunks, onProgress) };
   const maps = mapsIn(head);
-  if (maps === 'EDN') return { form: "Jepsen's EDN", jepsen: readJepsenMaps(text, false, onProgress) };
+  if (maps === 'EDN') return { form: "Jepsen's EDN", jepsen: readJepsenMaps(chunks, false, onProgress) };
   // Distinguish Jepsen's JSON from other JSON by the `type` field of its events.
   if (maps === 'JSON' && /"type"\s*:\s*"(?:invoke|ok|fail|info)"/.test(head))
-    return { form: "Jepsen's JSON", jepsen: readJepsenMaps(text, true, onProgress) };
+    return { form: "Jepsen's JSON", jepsen: readJepsenMaps(chunks, true, onProgress) };
   const forms = "detcd's JSON lines, or a Jepsen log, EDN maps or JSON";
   throw new HistoryFormatError(1, forms, describeOtherFile(first));
 }
 
-/** The number of characters that reveal a format, not counting chunks of only blank lines and comments. */
+/** The number of bytes that reveal a format, not counting chunks of only blank lines and comments. */
 const headLength = 10_000;
 
-/** Returns the first lines of a text, and the whole text. Both are without a byte order mark. */
-function peek(recorded: HistoryText): { readonly head: string; readonly text: Iterable<string> } {
-  const chunks = chunksIn(recorded)[Symbol.iterator]();
+/** Returns the first lines of a history, and all its chunks. Both are without a byte order mark. */
+function peek(recorded: HistorySource): {
+  readonly head: string;
+  readonly chunks: IteratorObject<Uint8Array>;
+} {
+  const rest = bytesOf(recorded)[Symbol.iterator]();
+  const first: Uint8Array[] = [];
   let head = '';
   for (let length = 0; length < headLength;) {
-    const next = chunks.next();
+    const next = rest.next();
     if (next.done === true) break;
-    head += head === '' ? next.value.replace(/^\uFEFF/, '') : next.value;
-    if (/^[^\S\n]*[^\s;]/m.test(next.value)) length += next.value.length;
+    const { value } = next;
+    const hasMark = head === '' && value[0] === 0xef && value[1] === 0xbb && value[2] === 0xbf;
+    // The source may overwrite its chunk, so this is a copy.
+    const chunk = new Uint8Array(value.subarray(hasMark ? 3 : 0));
+    const text = decodeUtf8(chunk);
+    first.push(chunk);
+    head += text;
+    if (/^[^\S\n]*[^\s;]/m.test(text)) length += chunk.length;
   }
-  function* all(): Generator<string> {
-    yield head;
-    yield* { [Symbol.iterator]: () => chunks };
+  function* all(): Generator<Uint8Array> {
+    yield* first.splice(0);
+    yield* { [Symbol.iterator]: () => rest };
   }
-  return { head, text: all() };
+  return { head, chunks: all() };
 }
 
 /** Describes a file that is not a history, based on its first line. */
@@ -201,7 +210,8 @@ export function checkParsedHistory(
   // An empty history satisfies every model, but it means that the recorder or a filter is broken.
   if (isEmpty(recorded))
     throw new HistoryCheckError(`expected operations to check, found none (${recorded.form})`);
-  const result = checkByFormat(recorded, options);
+  const byColumns = 'jepsen' in recorded ? checkColumns(recorded, options) : null;
+  const result = byColumns ?? checkByFormat(recorded, options);
   const violations = result.violations.map((each) => ({
     ...each,
     ...truncateMessage(each),
@@ -211,13 +221,14 @@ export function checkParsedHistory(
   const verdict = isVacuous ? 'inconclusive' : verdictNames[result.verdict];
   const checks = isVacuous ? [nothingAnswered] : result.checks;
   const isLinearizable = verdict === 'passed' && checks.some(({ id }) => id === linearizabilityGuarantee.id);
-  const fitting = 'jepsen' in recorded && options.model === undefined ? modelsFor(recorded.jepsen) : [];
+  const isGuessed = byColumns === null && 'jepsen' in recorded && options.model === undefined;
+  const fitting = isGuessed ? modelsFor(recorded.jepsen) : [];
   const otherModels = fitting.filter((name) => name !== result.model);
   return { ...result, otherModels, verdict, isLinearizable, checks, violations };
 }
 
 function hasResponse(recorded: ParsedHistory): boolean {
-  if ('jepsen' in recorded) return recorded.jepsen.operations.some(({ outcome }) => outcome.status === 'ok');
+  if ('jepsen' in recorded) return recorded.jepsen.table.hasResponse;
   const { operations, watches, auth = [] } = recorded.history;
   return (
     [operations, auth].some((all) => all.some(({ outcome }) => outcome.status === 'ok')) ||
@@ -231,7 +242,7 @@ function modelsFor(jepsen: JepsenHistory): string[] {
 }
 
 function isEmpty(recorded: ParsedHistory): boolean {
-  if ('jepsen' in recorded) return recorded.jepsen.operations.length === 0;
+  if ('jepsen' in recorded) return recorded.jepsen.table.count === 0;
   const { operations, watches } = recorded.history;
   return operations.length + watches.length === 0;
 }
@@ -247,6 +258,34 @@ function truncateMessage(full: StructuredMessage): StructuredMessage {
     ...full,
     message: `${message.slice(0, messageLengthMax)}... (${countText(message.length)} characters)`,
   };
+}
+
+/**
+ * Checks plain registers or strings on their columns. Only the keys for which that finds no order become
+ * objects. Returns null for any other history.
+ */
+function checkColumns(
+  { form, jepsen }: ParsedHistory & { jepsen: JepsenHistory },
+  options: HistoryCheckOptions,
+): ModelResult | null {
+  const { table, lineAt } = jepsen;
+  const found = options.keys === undefined ? orderKeys(table, options.stepsMax) : null;
+  if (found === null || (options.model ?? found.model) !== found.model) return null;
+  const { model, isLeft, steps } = found;
+  const { values } = table.events;
+  const isBare = model === 'texts' && found.ordered.every(({ key }) => values.kindOf(key) === ValueKind.text);
+  const ordered = found.ordered.map(({ key, count, order }) => ({
+    key: key === absent ? jepsenRegister : (isBare ? textOf : identityOf)(values.edn(key)),
+    count,
+    order,
+  }));
+  const operations = isLeft === null ? [] : table.objects(isLeft);
+  const rest = { table, operations, hasCalls: true, hasTime: true, lineAt };
+  const time: TimeText = (ns) => lineOfLog(lineAt(ns));
+  const budget = { ...options, stepsMax: options.stepsMax - steps, time, ordered };
+  const report =
+    model === 'texts' ? checkTextStore(textsOf(rest), budget) : checkJepsenRegisters(rest, budget);
+  return byKeys(form, model, table.count, report);
 }
 
 function checkByFormat(recorded: ParsedHistory, options: HistoryCheckOptions): ModelResult {
@@ -300,6 +339,7 @@ function checkJepsen(
   const [own] = modelsOf(jepsen);
   const strictest = jepsen.hasTime ? 'strict-serializable' : 'strong-session-serializable';
   const model = options.model ?? (own === isolation ? strictest : (own as string));
+  requireConsistentCalls(jepsen, model);
   const count = jepsen.operations.length;
   const time: TimeText = (ns) => lineOfLog(jepsen.lineAt(ns));
   const budget = { ...options, time, isTimeless: !jepsen.hasTime, hasTies };

@@ -1,21 +1,25 @@
-/** Reads a history file as a stream of text, so that only its operations stay in memory. */
-import { constants } from 'node:buffer';
+/** Reads a history file block by block, so that only its events stay in memory. */
+import { constants, isUtf8 } from 'node:buffer';
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { UsageError } from '../base/usage_error.ts';
 import { HistoryFormatError } from '../checkers/history/file_reading.ts';
+import { newline } from '../checkers/history/history_bytes.ts';
 import { failureReason, recordOpenedPath } from './errors.ts';
-import { HistoryDecoder, requireTextStart } from './history_text.ts';
+import { invalidUtf8, requireTextStart } from './history_text.ts';
 import { readOpened, standardInput } from './opened_file.ts';
 
 /** Small enough to stay in the CPU cache. */
 const blockBytes = 1 << 16;
 
 /**
- * Calls `parse` with a file's text, in chunks of whole lines. The bytes of a pipe or of a gzipped file are
- * read at once, and only their text is streamed. Throws UsageError or HistoryFormatError.
+ * Calls `parse` with a file's UTF-8, in chunks of whole lines, each of which the next may overwrite. A pipe or
+ * a gzipped file is read at once. Throws UsageError or HistoryFormatError.
  */
-export function streamHistory<Result>(path: string, parse: (chunks: Iterable<string>) => Result): Result {
-  const readAtOnce = (): Result => readOpened(path, (bytes) => parse(chunksOf(blocksOf(bytes))));
+export function streamHistory<Result>(path: string, parse: (chunks: Iterable<Uint8Array>) => Result): Result {
+  const readAtOnce = (): Result =>
+    readOpened(path, (bytes) =>
+      parse(chunksOf((into, position) => bytes.copy(into, 0, Math.min(position, bytes.length)))),
+    );
   const attempt = <Value>(call: () => Value): Value => {
     try {
       return call();
@@ -26,45 +30,49 @@ export function streamHistory<Result>(path: string, parse: (chunks: Iterable<str
   if (path === standardInput || !attempt(() => statSync(path)).isFile()) return readAtOnce();
   recordOpenedPath(path);
   const file = attempt(() => openSync(path, 'r'));
-  const readBlock = (): Buffer => {
-    const block = Buffer.allocUnsafe(blockBytes);
-    const length = attempt(() => readSync(file, block));
-    return block.subarray(0, length);
-  };
-  function* blocksFrom(first: Buffer): Generator<Buffer> {
-    for (let block = first; block.length > 0; block = readBlock()) yield block;
-  }
+  const read: ReadAt = (into, position) => attempt(() => readSync(file, into, 0, into.length, position));
   try {
-    const first = readBlock();
-    const isGzipped = first[0] === 0x1f && first[1] === 0x8b;
-    return isGzipped ? readAtOnce() : parse(chunksOf(blocksFrom(first)));
+    const start = Buffer.alloc(2);
+    read(start, 0);
+    return start[0] === 0x1f && start[1] === 0x8b ? readAtOnce() : parse(chunksOf(read));
   } finally {
     closeSync(file);
   }
 }
 
-function* blocksOf(bytes: Buffer): Generator<Buffer> {
-  for (let start = 0; start < bytes.length; start += blockBytes)
-    yield bytes.subarray(start, start + blockBytes);
+/** Fills `into` from a position in the file, and returns the number of bytes, which is 0 at the end. */
+type ReadAt = (into: Buffer, position: number) => number;
+
+function* chunksOf(read: ReadAt): Generator<Uint8Array> {
+  let buffer = Buffer.allocUnsafeSlow(2 * blockBytes);
+  // The buffer starts at `position`, with `held` bytes of a line that has not ended yet.
+  for (let position = 0, held = 0, more = 1; more > 0;) {
+    if (held + blockBytes > constants.MAX_STRING_LENGTH)
+      throw new HistoryFormatError(lineAt(read, position), 'a line of less than 512 MiB', 'a longer one');
+    if (held + blockBytes > buffer.length) buffer = Buffer.concat([buffer], 2 * buffer.length);
+    more = read(buffer.subarray(held, held + blockBytes), position + held);
+    // A binary file may have no line break, so look at its start before waiting for one.
+    if (position + held === 0) requireTextStart(buffer.subarray(0, more));
+    const lastBreak = buffer.subarray(held, held + more).lastIndexOf(newline);
+    const end = more === 0 ? held : lastBreak < 0 ? 0 : held + lastBreak + 1;
+    held += more;
+    if (end === 0) continue;
+    const chunk = buffer.subarray(0, end);
+    if (!isUtf8(chunk)) throw invalidUtf8(chunk, lineAt(read, position));
+    yield chunk;
+    buffer.copyWithin(0, end, held);
+    position += end;
+    held -= end;
+  }
 }
 
-function* chunksOf(blocks: Iterable<Buffer>): Generator<string> {
-  const decoder = new HistoryDecoder();
-  /** The start of a line that has not ended yet. */
-  let open: Buffer[] = [];
-  let openBytes = 0;
-  for (const block of blocks) {
-    // A binary file may have no line break, so look at its start before waiting for one.
-    if (open.length === 0) requireTextStart(block);
-    const end = block.lastIndexOf('\n') + 1;
-    if (openBytes + block.length > constants.MAX_STRING_LENGTH)
-      throw new HistoryFormatError(decoder.line, 'a line of less than 512 MiB', 'a longer one');
-    if (end > 0) {
-      yield decoder.decode(Buffer.concat([...open, block.subarray(0, end)]));
-      [open, openBytes] = [[], 0];
-    }
-    open.push(block.subarray(end));
-    openBytes += block.length - end;
+/** Returns the line at a position. Only an error needs it, so it reads the file again. */
+function lineAt(read: ReadAt, position: number): number {
+  const block = Buffer.allocUnsafe(blockBytes);
+  let line = 1;
+  for (let start = 0; start < position; start += blockBytes) {
+    const bytes = block.subarray(0, read(block.subarray(0, position - start), start));
+    for (let at = bytes.indexOf(newline); at >= 0; at = bytes.indexOf(newline, at + 1)) line++;
   }
-  yield decoder.decode(Buffer.concat(open));
+  return line;
 }

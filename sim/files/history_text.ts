@@ -3,8 +3,7 @@
  * different values equal. Browsers load this module, so it must not import from Node.
  */
 import { countLineBreaks, HistoryFormatError } from '../checkers/history/file_reading.ts';
-
-const newline = 0x0a;
+import { newline } from '../checkers/history/history_bytes.ts';
 
 /** The first characters of a run's trace. */
 export const traceStart = 'detcdtrc';
@@ -15,7 +14,7 @@ export const traceDescription = "a run's trace (`detcd run --history FILE` write
 /** Decodes the consecutive chunks of one history. */
 export class HistoryDecoder {
   /** The line on which the next chunk starts. */
-  line = 1;
+  private line = 1;
   private readonly decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
   private isFirst = true;
 
@@ -29,9 +28,14 @@ export class HistoryDecoder {
       return text;
     } catch (error) {
       if (!(error instanceof TypeError)) throw error;
-      throw notUtf8(this.line + validLinesIn(bytes), 'binary data or another encoding');
+      throw invalidUtf8(bytes, this.line);
     }
   }
+}
+
+/** Returns the error for a chunk that starts on `line` and is not UTF-8. */
+export function invalidUtf8(bytes: Uint8Array, line: number): HistoryFormatError {
+  return notUtf8(line + validLinesIn(bytes), 'binary data or another encoding');
 }
 
 function notUtf8(line: number, found: string): HistoryFormatError {

@@ -1,11 +1,8 @@
 /** The options and flags that override a scenario's settings. */
 import * as z from 'zod';
-import { clientsMax, durationMsMax, membersMax } from '../../core/limits.ts';
+import { clientsMax, durationMsMax, durationMsMin, membersMax } from '../../core/limits.ts';
 import { wholeNumber } from '../base/input.ts';
 import { type KnownFailure, knownFailuresSchema } from '../trace/known_failure.ts';
-
-/** The shortest duration that an option or a flag may set. */
-export const durationMsMin = 1000;
 
 /** Settings that override the scenario's. */
 export interface RunOverrides {

@@ -80,6 +80,7 @@ const model = z.strictObject({
   key: plainFunction.optional(),
   equal: plainFunction.optional(),
   fast: plainFunction.optional(),
+  openRules: plainFunction.optional(),
 } satisfies ShapeOf<HistoryModel>);
 
 const links = z.strictObject({

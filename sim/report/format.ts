@@ -1,6 +1,7 @@
 /** Formatting of numbers, times and colours for terminals, HTML escaping, and progress lines on stderr. */
 import { printable } from '../../core/base/bytes.ts';
 import { colourCode, rewriteLine } from '../../core/host/printing.ts';
+import type { Outcome } from '../trace/summary/outcome.ts';
 import type { Violation } from '../trace/violation.ts';
 import { grouped } from '../base/format_values.ts';
 
@@ -153,4 +154,15 @@ export class Budget {
 /** Turns a test's name into a part of a file name. */
 export function slugOf(name: string): string {
   return (name.toLowerCase().match(/[a-z0-9]+/g) ?? ['test']).join('-').slice(0, 80);
+}
+
+/** The first word of a report. A command whose purpose is to get a failing run has a word of its own. */
+export type VerdictWord = Outcome | 'shrunk' | 'reproduced';
+
+/** Formats the first line of a report, such as `FAILED  split-vote, seed 3: ...`, and wraps it. */
+export function formatVerdict(word: VerdictWord, reason: string, style: Style): string {
+  const name = word === 'usage' || word === 'internal' ? `${word} error` : word;
+  const isGood = word === 'passed' || word === 'shrunk' || word === 'reproduced';
+  const color = isGood ? 'green' : word === 'inconclusive' ? 'yellow' : 'red';
+  return style(hanging(`${name.toUpperCase()}  `, reason).join('\n'), color);
 }

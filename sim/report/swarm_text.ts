@@ -16,6 +16,7 @@ import type { Note } from '../trace/summary/notes.ts';
 import { injectedBugsOf } from '../trace/summary/summary.ts';
 import { describeTried } from './pass_summary.ts';
 import {
+  formatVerdict,
   alignColumns,
   formatElapsed,
   formatStatement,
@@ -29,14 +30,7 @@ import { comparisonLines, formatAnswer, metricLines } from './metric_table.ts';
 import { type CampaignResults, commandFor } from './swarm_report.ts';
 import { emptyReadLines, faultsLine } from './pass_summary.ts';
 import { indented } from './summary_text.ts';
-import {
-  abridge,
-  describeReason,
-  formatVerdict,
-  kindsOfFailure,
-  noteLines,
-  serviceLines,
-} from './verdict.ts';
+import { abridge, describeReason, kindsOfFailure, noteLines, serviceLines } from './verdict.ts';
 
 const causesShown = 10;
 const otherMessagesShown = 3;

@@ -3,10 +3,10 @@ import { printable } from '../../core/base/bytes.ts';
 import { grouped } from '../base/format_values.ts';
 import { type Exercised, isSuiteRun } from '../trace/activity.ts';
 import { factsOf, type Note, notesOf, type RunName, type VerdictNotes } from '../trace/summary/notes.ts';
-import type { Outcome, Reason } from '../trace/summary/outcome.ts';
+import type { Reason } from '../trace/summary/outcome.ts';
 import { type RunInfo, type ServiceSummary, type Verdict, verdictNameOf } from '../trace/run_info.ts';
 import { exitCodes } from './exit_codes.ts';
-import { formatRow, hanging, plural, type Style } from './format.ts';
+import { formatRow, plural } from './format.ts';
 import { describeLongestOutage, formatService } from '../trace/summary/service_text.ts';
 import { describeWarning, warningsBesidesObstacles } from './warnings.ts';
 import { templateKey } from '../base/message.ts';
@@ -29,17 +29,6 @@ const variantsShown = 2;
 const namesShown = 8;
 const incompleteWritesHint =
   "  To fail on these and see their steps, set `incompleteWrites: 'fail'`. A failure has the line that accepts it.";
-
-/** The first word of a report. A command whose purpose is to get a failing run has a word of its own. */
-export type VerdictWord = Outcome | 'shrunk' | 'reproduced';
-
-/** Formats the first line of a report, such as `FAILED  split-vote, seed 3: ...`, and wraps it. */
-export function formatVerdict(word: VerdictWord, reason: string, style: Style): string {
-  const name = word === 'usage' || word === 'internal' ? `${word} error` : word;
-  const isGood = word === 'passed' || word === 'shrunk' || word === 'reproduced';
-  const color = isGood ? 'green' : word === 'inconclusive' ? 'yellow' : 'red';
-  return style(hanging(`${name.toUpperCase()}  `, reason).join('\n'), color);
-}
 
 /** Formats a reason after its scenario and property. */
 export function describeReason({ scenario, id, message }: Reason): string {

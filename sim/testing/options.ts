@@ -4,7 +4,7 @@ import { plainFunction, wholeNumber } from '../base/input.ts';
 import type { Violation } from '../trace/violation.ts';
 import { scenarioSchema } from '../load/scenario_schema.ts';
 import { overridesSchema, type RunOverrides } from '../load/run_overrides.ts';
-import { jobsMax } from './test_seeds.ts';
+import { jobsMax } from '../../core/limits.ts';
 import { type FailurePattern, failurePatternSchema } from '../trace/known_failure.ts';
 
 /** Options of `simTest`. */

@@ -1,12 +1,10 @@
 /** Decides which seeds a `simTest` runs, and on how many threads, from its options and the environment. */
+import { jobsMax } from '../../core/limits.ts';
 import { UsageError } from '../base/usage_error.ts';
 import { expectedSeed, restartSeed, seedPattern, singleFaultSeed } from '../base/seed.ts';
 import { type RunRequest, surveyOf } from '../run/run.ts';
 import type { Shard } from '../search/swarm.ts';
 import { parseShard } from '../files/results_files.ts';
-
-/** The most threads that an option, a flag or a variable may ask for. */
-export const jobsMax = 1024;
 
 /** The seeds of a test, or of its shard. */
 export interface TestSeeds {

@@ -107,6 +107,32 @@ export function parseEdnStart(line: number, text: string): { readonly value: Edn
   return { value, rest: rest.trim() };
 }
 
+/** Returns the name of an EDN keyword, or of the string that represents it in JSON. */
+export function keywordOf(value: Edn | undefined): string | null {
+  if (typeof value === 'string') return value.startsWith(':') ? value.slice(1) : value;
+  return value !== null && typeof value === 'object' && 'text' in value ? value.text : null;
+}
+
+/** Returns the value of a number, keyword, symbol or character. */
+export function parseAtom(found: string, isJson: boolean): Edn {
+  if (found.charCodeAt(0) === colon) return found;
+  if (found === 'nil' || (isJson && found === 'null')) return null;
+  if (found === 'true' || found === 'false') return found === 'true';
+  if (!/^[-+]?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?[NM]?$/.test(found)) return found;
+  const digits = found.replace(/^\+|[NM]$/g, '');
+  const number = Number(digits);
+  // Keep unsafe integers as strings, so that rounding cannot make two of them equal.
+  return Number.isSafeInteger(number) || /[.e]/i.test(digits) ? number : digits;
+}
+
+/** A faster reader of the same file, which reads what it can before the parser gets more text. */
+export interface Skimmer {
+  /** Consumes top-level values from `line` on, and returns the line on which it stopped. */
+  skim(line: number): number;
+  /** Returns some of the text that the parser has yet to get, for an error message. */
+  peek(count: number): string;
+}
+
 /**
  * Calls `visitor` with each top-level value and its starting line. If one vector or list encloses the whole
  * file, visits its items instead.
@@ -115,11 +141,12 @@ export function visitEdn(
   text: HistoryText,
   visitor: (value: Edn, line: number) => void,
   isJson = false,
+  skimmer?: Skimmer,
 ): void {
-  const reader = new EdnReader(1, '', 'the end of the file', isJson);
+  const reader = new EdnReader(1, '', 'the end of the file', isJson, skimmer);
   const chunks = chunksIn(text)[Symbol.iterator]();
   const isInOne = reader.reachValue(chunks) && reader.open();
-  while (reader.reachValue(chunks)) {
+  while (reader.reachValue(chunks, skimmer)) {
     if (isInOne && reader.close()) {
       reader.reachValue(chunks);
       return reader.end();
@@ -218,8 +245,10 @@ class EdnReader {
   private isCut = false;
   /** Cached lists, keyed by the item before them, such as the key 5 in `[:r 5 [1 2 3]]`. */
   private grown: Map<Edn, GrownList> | null = null;
+  private readonly source: Pick<Skimmer, 'peek'> | undefined;
 
-  constructor(line: number, text: string, endOfText: string, isJson = false) {
+  constructor(line: number, text: string, endOfText: string, isJson = false, source?: Skimmer) {
+    this.source = source;
     this.line = line;
     this.text = text;
     this.endOfText = endOfText;
@@ -227,8 +256,11 @@ class EdnReader {
   }
 
   /** Skips to the next value, taking chunks as needed. Returns false at the end of the last chunk. */
-  reachValue(chunks: Iterator<string>): boolean {
-    while (this.readAcross(chunks, isAtEnd)) if (!this.extend(chunks)) return false;
+  reachValue(chunks: Iterator<string>, skimmer?: Skimmer): boolean {
+    while (this.readAcross(chunks, isAtEnd)) {
+      this.line = skimmer?.skim(this.line) ?? this.line;
+      if (!this.extend(chunks)) return false;
+    }
     return true;
   }
 
@@ -264,7 +296,7 @@ class EdnReader {
 
   fail(expected: string, isCut = this.at >= this.text.length): never {
     this.isCut = isCut;
-    const rest = this.text.slice(this.at, this.at + 200);
+    const rest = this.text.slice(this.at, this.at + 200) + (this.source?.peek(400) ?? '');
     throw new HistoryFormatError(this.line, expected, rest === '' ? this.endOfText : excerpt(rest));
   }
 
@@ -495,13 +527,6 @@ class EdnReader {
     if (integer !== null) return integer;
     const found = this.plainWord() ?? this.match(word);
     if (found === null) this.fail('a value');
-    if (found.charCodeAt(0) === colon) return found;
-    if (found === 'nil' || (this.isJson && found === 'null')) return null;
-    if (found === 'true' || found === 'false') return found === 'true';
-    if (!/^[-+]?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?[NM]?$/.test(found)) return found;
-    const digits = found.replace(/^\+|[NM]$/g, '');
-    const number = Number(digits);
-    // Keep unsafe integers as strings, so that rounding cannot make two of them equal.
-    return Number.isSafeInteger(number) || /[.e]/i.test(digits) ? number : digits;
+    return parseAtom(found, this.isJson);
   }
 }

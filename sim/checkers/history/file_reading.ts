@@ -1,9 +1,7 @@
 /**
- * Helpers shared by the history file readers: errors with line numbers, typed access to JSON fields, and
- * pairing of calls with responses.
+ * Helpers shared by the history file readers: errors with line numbers, and typed access to JSON fields.
  */
 import { endOfString, parseUntrustedJson } from '../../trace/untrusted_input.ts';
-import type { Operation, OperationOutcome } from './operation.ts';
 
 /** Thrown for a malformed history file. Reports the line, what was expected and what was found. */
 export class HistoryFormatError extends Error {
@@ -72,104 +70,6 @@ export function visitLines(
       at = end + 1;
       if (content.trim() !== '') visitor(content, line);
     }
-  }
-}
-
-interface PendingCall<Input> {
-  readonly id: number;
-  readonly input: Input;
-  readonly line: number;
-  readonly time: number;
-}
-
-interface ProcessState<Input> {
-  readonly process: number;
-  /** The display name, which all operations of the process share. */
-  readonly client: string;
-  pending: PendingCall<Input> | null;
-}
-
-/**
- * Line numbers serve as times, and each further event on the same line adds this fraction. The sums are exact
- * in floating point, and stay below 1 for up to 16 million events.
- */
-const withinLine = 1 / (1 << 24);
-
-/**
- * Pairs calls with responses. An event's time and sequence are the `position` that the caller passes. The
- * default is its line, plus a fraction if a line holds several events. A call without a response has an
- * unknown outcome.
- */
-export class LogPairing<Input extends { readonly kind: string }, Output> {
-  private readonly processes = new Map<number, ProcessState<Input>>();
-  /** The operations by id, so that they are nearly sorted. Null until an operation ends. */
-  private readonly operations: (Operation<Input, Output> | null)[] = [];
-  private time = 0;
-
-  private timeIn(line: number): number {
-    this.time = Math.max(line, this.time + withinLine);
-    return this.time;
-  }
-
-  call(line: number, process: number, input: Input, position = this.timeIn(line)): void {
-    const state = this.processes.getOrInsertComputed(process, () => ({
-      process,
-      client: `process ${process}`,
-      pending: null,
-    }));
-    const other = state.pending;
-    if (other !== null) {
-      throw new HistoryFormatError(
-        line,
-        `process ${process} to end its ${other.input.kind} of line ${other.line} first`,
-        `another call, ${input.kind}`,
-      );
-    }
-    state.pending = { id: this.operations.push(null), input, line, time: position };
-  }
-
-  respond(
-    line: number,
-    process: number,
-    kind: string,
-    outcome: OperationOutcome<Output>,
-    position = this.timeIn(line),
-  ): void {
-    const state = this.processes.get(process);
-    const called = state?.pending ?? null;
-    if (state === undefined || called?.input.kind !== kind) {
-      const expected = `a call of ${kind} by process ${process} before its response`;
-      throw new HistoryFormatError(
-        line,
-        expected,
-        called === null ? 'none' : `${called.input.kind} in line ${called.line}`,
-      );
-    }
-    this.end(state, position, outcome);
-  }
-
-  /** Turns the pending call of a process, if there is one, into an operation. */
-  private end(state: ProcessState<Input>, time: number | null, outcome: OperationOutcome<Output>): void {
-    const { process, client, pending: called } = state;
-    if (called === null) return;
-    state.pending = null;
-    this.operations[called.id - 1] = {
-      id: called.id,
-      process,
-      client,
-      input: called.input,
-      callNs: called.time,
-      callSequence: called.time,
-      returnNs: time,
-      returnSequence: time,
-      outcome,
-    };
-  }
-
-  /** All operations in the order of their calls. */
-  finish(): Operation<Input, Output>[] {
-    for (const state of this.processes.values()) this.end(state, null, { status: 'unknown' });
-    return (this.operations as Operation<Input, Output>[]).sort((a, b) => a.callNs - b.callNs);
   }
 }
 

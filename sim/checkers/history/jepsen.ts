@@ -1,6 +1,6 @@
 /**
- * Reads histories from Jepsen and related tools (Maelstrom, Knossos, elle-cli). They come as a test log, as
- * EDN maps or as JSON:
+ * Interprets histories from Jepsen and related tools (Maelstrom, Knossos, elle-cli). They come as a test log
+ * (jepsen_log.ts), or as maps in EDN or JSON (jepsen_maps.ts):
  *
  *     INFO  jepsen.util - 3  :invoke  :cas  [1 2]
  *     {:process 3, :type :invoke, :f :cas, :value [1 2]}
@@ -19,53 +19,31 @@ import {
   identityOf,
   isSet,
   isVector,
-  parseEdnStart,
+  keywordOf,
   textOf,
-  visitEdn,
 } from './edn.ts';
-import { movesOf, orderEvents, type StampedEvent, type Tie } from './event_order.ts';
-import {
-  excerpt,
-  HistoryFormatError,
-  type HistoryText,
-  LogPairing,
-  type OnProgress,
-  visitLines,
-} from './file_reading.ts';
-import {
-  type ObjectCall,
-  type ObjectOperation,
-  type Operation,
-  type OperationOutcome,
-  type TransactionStep,
-  type TextInput,
-  type TextOperation,
-  type TextOutput,
-  type Transaction,
-  type TransactionValue,
-  watchWentBack,
+import { movesOf, type Tie } from './event_order.ts';
+import type { EventTable } from './event_table.ts';
+import { HistoryFormatError } from './file_reading.ts';
+import { type JepsenOperation, type JepsenRequest, OperationTable } from './operation_table.ts';
+import type {
+  ObjectCall,
+  ObjectOperation,
+  Operation,
+  OperationOutcome,
+  TransactionStep,
+  TextInput,
+  TextOperation,
+  TextOutput,
+  Transaction,
+  TransactionValue,
 } from './operation.ts';
 import type { KvInput, KvOperation, KvOutput } from './registers.ts';
 
-interface JepsenRequest {
-  /** The operation's name: its `:f` field without the colon, such as `read` or `cas`. */
-  readonly kind: string;
-  /**
-   * The operation's `:key` field. Undefined if the key is part of the value, or if the test has only one
-   * object.
-   */
-  readonly key: Edn | undefined;
-  readonly value: Edn;
-  /**
-   * True for a read issued after the system quiesced. Earlier reads of Maelstrom's sets and counters may be
-   * stale.
-   */
-  readonly isFinal?: boolean;
-}
-
-type JepsenOperation = Operation<JepsenRequest, Edn>;
-
 export interface JepsenHistory {
+  /** The operations as columns, in the order that the file gives. */
+  readonly table: OperationTable;
+  /** The operations as objects, which are made on first use. That may throw HistoryFormatError. */
   readonly operations: readonly JepsenOperation[];
   /** False if only responses were recorded, so that call times are unknown. */
   readonly hasCalls: boolean;
@@ -79,81 +57,21 @@ export interface JepsenHistory {
 /** Returns the line of the event at a time. Times are positions in the order of events (event_order.ts). */
 type LineAt = (ns: number) => number;
 
-// --- file formats
-
-const types = ['invoke', 'ok', 'fail', 'info'];
-
-const eventsPerProgress = 4096;
-
-/** The first number assigned to named processes. Larger than any real process number. */
-const firstNamed = 1_000_000_000;
-
-/** Pairs calls with responses, independently of the file format. */
-class Events {
-  private readonly pairing = new LogPairing<JepsenRequest, Edn>();
-  private readonly anonymous: { readonly kind: string; readonly process: number }[] = [];
-  /** The numbers assigned to processes that the history identifies by name, as Knossos allows. */
-  private readonly named = new Map<string, number>();
-  private processes = 0;
-  private hasCalls = false;
-
-  add(
-    line: number,
-    process: Edn,
-    type: string,
-    request: JepsenRequest,
-    reason: string,
-    position?: number,
-  ): void {
-    const { kind, value } = request;
-    const isCall = type === 'invoke';
-    if (isCall) this.hasCalls = true;
-    const processNumber = process === null ? this.processOf(kind, isCall) : this.numberOf(process);
-    // Hand-written transaction histories may contain only responses. Create the call for such a response
-    // here.
-    if (isCall || (!this.hasCalls && kind === 'txn'))
-      this.pairing.call(line, processNumber, request, position);
-    if (isCall) return;
-    const outcome: OperationOutcome<Edn> =
-      type === 'ok' ? { status: 'ok', output: value } : { status: type === 'fail' ? 'fail' : 'unknown' };
-    // A watch that failed with `:nonmonotonic-watch` did observe something, so record that error as its
-    // result.
-    const isSeen = kind.endsWith('watch') && reason.includes(watchWentBack.slice(1));
-    this.pairing.respond(
-      line,
-      processNumber,
-      kind,
-      isSeen ? { status: 'ok', output: watchWentBack } : outcome,
-      position,
-    );
-  }
-
-  /** Returns the number of a process, assigning one to a named process. */
-  private numberOf(process: Edn): number {
-    if (typeof process === 'number') return process;
-    const { named } = this;
-    return named.getOrInsertComputed(identityOf(process), () => firstNamed + named.size);
-  }
-
-  /**
-   * Assigns a process when the history omits it. A response belongs to the oldest pending call of its kind.
-   */
-  private processOf(kind: string, isCall: boolean): number {
-    const at = isCall ? -1 : this.anonymous.findIndex((each) => each.kind === kind);
-    if (at >= 0) return (this.anonymous.splice(at, 1)[0] as { process: number }).process;
-    const process = this.processes++;
-    if (isCall) this.anonymous.push({ kind, process });
-    return process;
-  }
-
-  finish(hasTime = true, lineAt: LineAt = Math.floor): JepsenHistory {
-    const names = [...this.named.keys()];
-    const operations = this.pairing.finish().map((each) => {
-      const name = each.process < firstNamed ? undefined : names[each.process - firstNamed];
-      return name === undefined ? each : { ...each, client: `process ${name}` };
-    });
-    return { operations: withKeysApart(operations, lineAt), hasCalls: this.hasCalls, hasTime, lineAt };
-  }
+/** Pairs the events that a reader has collected. Throws HistoryFormatError. */
+export function historyOf(events: EventTable): JepsenHistory {
+  const table = new OperationTable(events);
+  const { hasCalls, hasTime, lineAt, ties } = table;
+  let operations: JepsenOperation[] | undefined;
+  return {
+    table,
+    get operations() {
+      return (operations ??= withKeysApart(table.objects(), lineAt));
+    },
+    hasCalls,
+    hasTime,
+    lineAt,
+    ties,
+  };
 }
 
 /**
@@ -177,149 +95,9 @@ function withKeysApart(operations: JepsenOperation[], lineAt: LineAt): JepsenOpe
   });
 }
 
-/**
- * The log prefix before an event. It depends on the Jepsen version and the log target. `history.txt` has
- * none.
- *
- *     INFO  jepsen.util - 0 :invoke :read nil
- *     INFO [2022-03-01 12:00:00,123] jepsen worker 0 - jepsen.util 0 :invoke :read nil
- *     2026-03-01 12:00:00,123{GMT} INFO [jepsen worker 0] jepsen.print: 0 :invoke :read nil
- */
-const head = /^(?:.*?\bjepsen\.(?:util|print)(?: -|:)?\s+)?/;
-const eventLine = /^(\d+)\s+:(\w+)\s+:([\w-]+)\s+(\S[^\n]*)$/;
-const eventStart = /^\d+(?:\s+:|\s*$)/;
-const brokenEvent = /^\d+\t:/;
-const nemesis = /^:nemesis\s/;
-const level = /^(?:\S+ \S+\s+)?(?:TRACE|DEBUG|INFO|WARN|ERROR|FATAL)\s/;
-const logger = /\s[\w.-]+(?: -|:)(?:\s|$)/;
-
-/** Whether a line comes from a Jepsen log or from Jepsen's `history.txt`. */
-export function isJepsenLog(line: string): boolean {
-  return (
-    (level.test(line) && /\bjepsen\b/.test(line)) || /^(?:\d+|:nemesis)\s+:(?:invoke|info)\s+:/.test(line)
-  );
-}
-
-/** Reads a test log with one event per line, skipping other log messages. Throws HistoryFormatError. */
-export function readJepsenLog(text: HistoryText, onProgress?: OnProgress): JepsenHistory {
-  const events = new Events();
-  let isOthers = false;
-  const read = (content: string, line: number): void => {
-    const body = content.replace(head, '');
-    const match = eventLine.exec(body);
-    if (match === null) {
-      // Other log messages may span several lines, with maps and stack traces.
-      if (level.test(content))
-        isOthers = body === content ? logger.test(content) : body.trim() !== '' && !eventStart.test(body);
-      if (nemesis.test(body) || (isOthers && !brokenEvent.test(body))) return;
-    }
-    const [, process, type = '', kind = '', argument = ''] = match ?? [];
-    if (!types.includes(type)) {
-      throw new HistoryFormatError(
-        line,
-        '"INFO  jepsen.util - PROCESS :invoke|:ok|:fail|:info :read|:write|... VALUE"',
-        excerpt(content),
-      );
-    }
-    // A free-form reason may follow the value, possibly over several lines.
-    const { value, rest } = parseEdnStart(line, argument);
-    if (rest !== '' && type === 'invoke')
-      throw new HistoryFormatError(line, 'the end of the line', excerpt(rest));
-    isOthers = rest !== '';
-    events.add(line, Number(process), type, { kind: kindOf(kind), key: undefined, value }, rest);
-  };
-  visitLines(text, read, onProgress);
-  return events.finish();
-}
-
-/** Returns the name of an EDN keyword, or of the string that represents it in JSON. */
-function keywordOf(value: Edn | undefined): string | null {
-  if (typeof value === 'string') return value.startsWith(':') ? value.slice(1) : value;
-  return value !== null && typeof value === 'object' && 'text' in value ? value.text : null;
-}
-
-/**
- * Normalizes an operation's name (`:f`). Maelstrom's `broadcast` is an `add` to a grow-only set, and a
- * `final-read` is a `read`.
- */
-function kindOf(fn: string): string {
-  return fn === 'broadcast' ? 'add' : fn === 'final-read' ? 'read' : fn;
-}
-
-interface MapEvent extends StampedEvent {
-  readonly request: JepsenRequest;
-  readonly reason: string;
-}
-
-/** Reads event maps in EDN or JSON, skipping nemesis events. Throws HistoryFormatError. */
-export function readJepsenMaps(text: HistoryText, isJson: boolean, onProgress?: OnProgress): JepsenHistory {
-  const events = new Events();
-  /** The events from the first with an index or a time on. They are paired once their order is known. */
-  const stamped: MapEvent[] = [];
-  let unstampedLine: number | null = null;
-  const namedClients = new Set<string>();
-  let count = 0;
-  /** The name of each keyword, so that all operations of a kind share one string. */
-  const names = new Map<string, string | null>();
-  const nameOf = (value: Edn | undefined): string | null =>
-    typeof value === 'string' ? names.getOrInsertComputed(value, () => keywordOf(value)) : keywordOf(value);
-  /** The string keys so far, so that all operations on a key share one value. */
-  const keys = new Map<string, Edn>();
-  const sharedKey = (key: Edn | undefined): Edn | undefined =>
-    key instanceof Object && 'text' in key ? keys.getOrInsertComputed(key.text, () => key) : key;
-  const read = (found: Edn, line: number): void => {
-    if (++count % eventsPerProgress === 0) onProgress?.(line);
-    const map = found instanceof EdnMap ? found : new EdnMap([]);
-    const process = map.get(':process') ?? null;
-    const type = nameOf(map.get(':type'));
-    if (keywordOf(process) === 'nemesis') return;
-    // Elle's examples omit `:f :txn`.
-    const kind = kindOf(nameOf(map.get(':f')) ?? 'txn');
-    if (type === null || !types.includes(type))
-      throw new HistoryFormatError(
-        line,
-        ':process N, :type :invoke, :ok, :fail or :info, and :f',
-        excerptOf(found),
-      );
-    // A named process that only logs `:info` events is a nemesis, so its fields must not decide the order.
-    if (process !== null && typeof process !== 'number') {
-      if (type !== 'info') namedClients.add(identityOf(process));
-      else if (!namedClients.has(identityOf(process))) return;
-    }
-    const call = { kind, key: sharedKey(map.get(':key')), value: map.get(':value') ?? null };
-    const request = map.get(':final?') === true ? { ...call, isFinal: true } : call;
-    const reason = asWritten(map.get(':error') ?? '');
-    const index = map.get(':index') ?? null;
-    const time = map.get(':time') ?? null;
-    if (stamped.length > 0 || index !== null || time !== null) {
-      stamped.push({ line, process, type, index, time, request, reason });
-      return;
-    }
-    unstampedLine ??= line;
-    events.add(line, process, type, request, reason);
-  };
-  visitEdn(text, read, isJson);
-  const order = orderEvents(stamped.splice(0), unstampedLine);
-  const { events: ordered, positions, hasTime, ties = [], sortedBy } = order;
-  const lines = new Uint32Array(positions === null ? 0 : ordered.length + 1);
-  for (const [at, { line, process, type, request, reason }] of ordered.entries()) {
-    if (at % eventsPerProgress === 0) onProgress?.(line);
-    const position = positions?.[at];
-    if (position !== undefined) lines[position] = line;
-    try {
-      events.add(line, process, type, request, reason, position);
-    } catch (error) {
-      if (sortedBy === undefined || !(error instanceof HistoryFormatError)) throw error;
-      // The lines may pair up well, so name the field that reordered them.
-      throw new HistoryFormatError(line, `${error.expected} in the order of :${sortedBy}`, error.found);
-    }
-  }
-  return { ...events.finish(hasTime, positions === null ? Math.floor : (ns) => lines[ns] ?? 0), ties };
-}
-
 /** Returns the history with another order of the events that have the same time (event_order.ts). */
 export function withTiesOrdered(history: JepsenHistory, turn: number | 'all'): JepsenHistory {
-  const { hasCalls, hasTime, lineAt, ties = [] } = history;
+  const { table, hasCalls, hasTime, lineAt, ties = [] } = history;
   const moves = movesOf(ties, turn);
   const origins = new Map([...moves].map(([from, to]) => [to, from]));
   const operations = history.operations.map((each) => {
@@ -328,7 +106,7 @@ export function withTiesOrdered(history: JepsenHistory, turn: number | 'all'): J
     return { ...each, callNs, callSequence: callNs, returnNs, returnSequence: returnNs };
   });
   operations.sort((a, b) => a.callNs - b.callNs);
-  return { operations, hasCalls, hasTime, lineAt: (ns) => lineAt(origins.get(ns) ?? ns) };
+  return { table, operations, hasCalls, hasTime, lineAt: (ns) => lineAt(origins.get(ns) ?? ns) };
 }
 
 // --- workload detection
@@ -402,7 +180,7 @@ export const jepsenModels: readonly string[] = [
   ...new Set(workloads.flatMap(({ models }) => models).filter((name) => name !== isolation)),
 ];
 
-function stepsIn(value: Edn): readonly (readonly Edn[])[] {
+export function stepsIn(value: Edn): readonly (readonly Edn[])[] {
   const isList =
     Array.isArray(value) &&
     value.length > 0 &&
@@ -519,7 +297,7 @@ export const jepsenRegister = 'register';
 /**
  * Whether the value is a [key value] tuple (jepsen.independent). For a cas, the second item must be a pair.
  */
-function isTuple({ kind, key, value }: JepsenRequest): boolean {
+export function isTuple({ kind, key, value }: JepsenRequest): boolean {
   return (
     key === undefined && isVector(value) && value.length === 2 && (kind !== 'cas' || Array.isArray(value[1]))
   );
@@ -576,10 +354,10 @@ function changed<Input, Output>(
 }
 
 /**
- * Whether a write's response contains the value that was written, as opposed to only a boolean or nil. As in
- * Knossos and Elle, that value then overrides the one in the call, because a client may choose it late.
+ * Whether a write's response contains the value that was written, as opposed to only a boolean or nil. That
+ * value then fills in what the call left nil, because a client may choose it late.
  */
-function reportsValue(called: Edn, response: Edn): boolean {
+export function reportsValue(called: Edn, response: Edn): boolean {
   return response !== null && (typeof response !== 'boolean' || typeof called === 'boolean');
 }
 
@@ -590,8 +368,8 @@ function requireSameKey(operation: JepsenOperation, lineAt: LineAt): void {
   if (outcome.status !== 'ok' || name === null || !isVector(outcome.output)) return;
   const key = identityOf(name);
   if (identityOf(outcome.output[0] ?? null) === key) return;
-  const line = lineAt(endOf(operation));
-  throw new HistoryFormatError(line, `a response for key ${key}`, excerptOf(outcome.output));
+  const found = `${excerptOf(outcome.output)}. Its call is in line ${lineAt(operation.callNs)}`;
+  throw new HistoryFormatError(lineAt(endOf(operation)), `a response for key ${key}`, found);
 }
 
 function registerValue(value: Edn, mayHaveVersions: boolean): string | null {
@@ -851,7 +629,7 @@ const stepKinds = new Map<string | null, TransactionStep['kind']>([
   ['read', 'read'],
 ]);
 
-function stepKindOf(fn: Edn | undefined): TransactionStep['kind'] | undefined {
+export function stepKindOf(fn: Edn | undefined): TransactionStep['kind'] | undefined {
   return stepKinds.get(keywordOf(fn));
 }
 
@@ -868,8 +646,6 @@ export function transactionsOf({ operations, hasCalls, lineAt }: JepsenHistory):
       return changed<typeof request, readonly TransactionStep[]>(timed, request, outcome);
     const line = lineAt(returnNs ?? callNs);
     const output = hasCalls ? stepsOf(line, outcome.output, input.key) : request.steps;
-    if (output.length < request.steps.length)
-      throw new HistoryFormatError(line, 'every step of its call', excerptOf(outcome.output));
     return changed(timed, request, { status: 'ok', output });
   };
   return operations.map((each) => Object.assign(convert(each), { line: lineAt(each.callNs) }));
@@ -929,7 +705,7 @@ function plainOf(value: Edn, isWithin = false): unknown {
  * Whether an operation with this name (`:f`) inserts one value into a collection. A counter's `add` does not
  * count, because its response may be the new total.
  */
-function puts(fn: string, model: string): boolean {
+export function puts(fn: string, model: string): boolean {
   return fn === 'enqueue' || fn === 'push' || (fn === 'add' && model.endsWith('set'));
 }
 

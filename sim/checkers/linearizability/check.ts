@@ -20,7 +20,7 @@ import {
 } from './model.ts';
 import { type HistoryCheck, type TimeText, virtualTime } from './report.ts';
 import { checkSequential, sequentialGuarantee } from './sequential.ts';
-import { searchByModel } from './wing_gong_lowe.ts';
+import { searchByModel } from './model_search.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { createViolation, type Property, type Violation } from '../../trace/violation.ts';
 import { counted, withRemark, withSuffix } from '../history/messages.ts';
@@ -57,6 +57,15 @@ export interface CheckOptions extends Budget {
    * @internal
    */
   readonly hasTies?: boolean;
+  /**
+   * Further partitions, which are known to be linearizable. The report includes them.
+   * @internal
+   */
+  readonly ordered?: readonly {
+    readonly key: string;
+    readonly count: number;
+    readonly order: readonly number[];
+  }[];
 }
 
 /** The result of `checkAgainstModel`. */
@@ -125,7 +134,13 @@ function checkInRealTime<State, Input, Output>(
   options: CheckOptions,
   hintsFor: (part: string) => Omit<ExplanationHints<Possible<State>, Input, Output>, 'time'>,
 ): LinearizabilityReport {
-  const { stepsMax, time = virtualTime, guarantee = linearizabilityGuarantee, describe } = options;
+  const {
+    stepsMax,
+    time = virtualTime,
+    guarantee = linearizabilityGuarantee,
+    describe,
+    ordered = [],
+  } = options;
   const parts = [...partsOf(history, model)].map(([key, operations]): Part<Input, Output> => ({
     key,
     operations,
@@ -143,14 +158,16 @@ function checkInRealTime<State, Input, Output>(
     explanations.push(explain(partition, { time, ...hintsFor(illegal.key) }, budget));
   }
   const verdict = illegal !== null ? 'violation' : open.length > 0 ? 'unknown' : 'linearizable';
-  const count = parts.reduce((sum, { operations }) => sum + operations.length, 0);
+  const count =
+    parts.reduce((sum, { operations }) => sum + operations.length, 0) +
+    ordered.reduce((sum, each) => sum + each.count, 0);
   const total = counted(count, 'operation');
   const size =
     model.part === undefined
       ? total
       : msg('history/operations-on-keys', '{operations} on {keys}', {
           operations: total,
-          keys: counted(parts.length, 'key'),
+          keys: counted(parts.length + ordered.length, 'key'),
         });
   const names = open.map(({ key }) => key).join(', ');
   const check: HistoryCheck = {
@@ -165,10 +182,13 @@ function checkInRealTime<State, Input, Output>(
     verdict,
     checks: [check],
     violations: explanations.map((each) => violationOf(guarantee, each)),
-    linearizations: parts.map(({ key, operations, order }) => ({
-      key,
-      operations: (order ?? []).map((at) => operations[at]?.id ?? 0),
-    })),
+    linearizations: [
+      ...ordered.map(({ key, order }) => ({ key, operations: order })),
+      ...parts.map(({ key, operations, order }) => ({
+        key,
+        operations: (order ?? []).map((at) => operations[at]?.id ?? 0),
+      })),
+    ],
     explanations,
   };
 }

@@ -60,6 +60,24 @@ export interface Model<State, Input, Output> {
    * @internal
    */
   readonly fast?: PartitionChecker<Input, Output, SearchResult | null>;
+  /**
+   * Tells the general search which of a partition's operations without a response it can skip.
+   * @internal
+   */
+  readonly openRules?: (operations: readonly Operation<Input, Output>[]) => OpenRules<State, Input>;
+}
+
+/**
+ * What a model knows about the operations without a response in one partition.
+ * @internal
+ */
+export interface OpenRules<State, Input> {
+  /** False if every valid order stays valid without this operation. */
+  readonly isObserved?: (input: Input) => boolean;
+  /** False if every valid order stays valid without an operation that led to this state. */
+  readonly isObservable?: (state: State) => boolean;
+  /** The part of an input that decides its effect. Default: all of it. */
+  readonly effectOf?: (input: Input) => unknown;
 }
 
 /**

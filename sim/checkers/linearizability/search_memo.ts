@@ -1,9 +1,16 @@
 /** The sets that the generic search (wing_gong_lowe.ts) stores, in memory that is linear in its steps. */
 
-const initialWords = 1 << 12;
-const initialBuckets = 1 << 10;
+const initialWords = 1 << 7;
+const initialBuckets = 1 << 4;
 /** An entry starts with the next entry of its bucket, its hash, its two labels, `from` and `to`. */
 const headerWords = 6;
+
+function hashOf(first: number, second: number, words: Int32Array, from: number, to: number): number {
+  let hash = Math.imul(first ^ Math.imul(from, 0x9e3779b1), 0x85ebca6b);
+  hash = Math.imul(hash ^ (hash >>> 15) ^ second, 0xc2b2ae35);
+  for (let i = from; i < to; i++) hash = Math.imul(hash ^ (hash >>> 15) ^ (words[i] as number), 0xc2b2ae35);
+  return hash ^ (hash >>> 16);
+}
 
 /** Gives equal ids to equal entries. An entry is two labels, and a range of words with its position. */
 export class SearchMemo {
@@ -12,24 +19,17 @@ export class SearchMemo {
   private buckets = new Int32Array(initialBuckets);
   entries = 0;
 
-  /** Records an entry, and returns false if it was already recorded. */
-  add(first: number, second: number, words: Int32Array, from: number, to: number): boolean {
-    const { used } = this;
-    return this.idOf(first, second, words, from, to) === used;
+  has(first: number, second: number, words: Int32Array, from: number, to: number): boolean {
+    return this.find(hashOf(first, second, words, from, to), first, second, words, from, to) !== 0;
   }
 
   /** Returns the positive id of an entry, which it records if it is new. */
   idOf(first: number, second: number, words: Int32Array, from: number, to: number): number {
-    let hash = Math.imul(first ^ Math.imul(from, 0x9e3779b1), 0x85ebca6b);
-    hash = Math.imul(hash ^ (hash >>> 15) ^ second, 0xc2b2ae35);
-    for (let i = from; i < to; i++) hash = Math.imul(hash ^ (hash >>> 15) ^ (words[i] as number), 0xc2b2ae35);
-    hash ^= hash >>> 16;
+    const hash = hashOf(first, second, words, from, to);
+    const known = this.find(hash, first, second, words, from, to);
+    if (known !== 0) return known;
     const bucket = hash & (this.buckets.length - 1);
     let { arena } = this;
-    for (let at = this.buckets[bucket] as number; at !== 0; at = arena[at] as number) {
-      if (arena[at + 1] !== hash || arena[at + 2] !== first || arena[at + 3] !== second) continue;
-      if (this.hasWords(at, words, from, to)) return at;
-    }
     const id = this.used;
     this.used += headerWords + to - from;
     if (this.used > arena.length) {
@@ -47,6 +47,23 @@ export class SearchMemo {
     this.buckets[bucket] = id;
     if (++this.entries > this.buckets.length) this.rehash();
     return id;
+  }
+
+  /** Returns the id of an entry, or 0. */
+  private find(
+    hash: number,
+    first: number,
+    second: number,
+    words: Int32Array,
+    from: number,
+    to: number,
+  ): number {
+    const { arena, buckets } = this;
+    for (let at = buckets[hash & (buckets.length - 1)] as number; at !== 0; at = arena[at] as number) {
+      if (arena[at + 1] !== hash || arena[at + 2] !== first || arena[at + 3] !== second) continue;
+      if (this.hasWords(at, words, from, to)) return at;
+    }
+    return 0;
   }
 
   private hasWords(at: number, words: Int32Array, from: number, to: number): boolean {

@@ -5,9 +5,17 @@
  *     client 2                         get(x) = "" |---|      <- violation: the append had returned
  */
 import { assert } from '../../../core/base/assert.ts';
+import { compareStrings } from '../../../core/base/bytes.ts';
 import type { TextInput, TextOperation, TextOutput } from '../history/operation.ts';
 import { type CheckOptions, checkAgainstModel, type LinearizabilityReport } from './check.ts';
-import { type Budget, explainsResponses, impossible, type Model, type SearchResult } from './model.ts';
+import {
+  type Budget,
+  explainsResponses,
+  impossible,
+  type Model,
+  type OpenRules,
+  type SearchResult,
+} from './model.ts';
 import { checkRegister } from './register_search.ts';
 import { registerOfTexts } from './unique_appends.ts';
 import { msg } from '../../base/message.ts';
@@ -30,6 +38,7 @@ export const textModel: Model<string, TextInput, TextOutput> = {
   },
   key: (state) => state,
   fast: fastCheckText,
+  openRules: textRules,
   writes: ({ kind }) => kind !== 'get',
   describe: ({ kind, key, value }, output) =>
     kind === 'get'
@@ -37,6 +46,26 @@ export const textModel: Model<string, TextInput, TextOutput> = {
       : `${kind}(${key}, ${JSON.stringify(value)})`,
   describeState: (state) => msg('state/text', 'the text is {text}', { text: JSON.stringify(state) }),
 };
+
+/** A write without a response matters only if a get returns a text that starts with its result. */
+function textRules(operations: readonly TextOperation[]): OpenRules<string, TextInput> {
+  const texts = operations
+    .flatMap(({ input, outcome }) =>
+      input.kind === 'get' && outcome.status === 'ok' ? (outcome.output ?? []) : [],
+    )
+    .sort(compareStrings);
+  return {
+    isObservable: (state) => {
+      let [low, high] = [0, texts.length];
+      while (low < high) {
+        const middle = (low + high) >> 1;
+        if (compareStrings(texts[middle] as string, state) < 0) low = middle + 1;
+        else high = middle;
+      }
+      return texts[low]?.startsWith(state) === true;
+    },
+  };
+}
 
 /** Checks one key as a register. Returns null if its texts do not reveal the order of the appends. */
 function fastCheckText(operations: readonly TextOperation[], budget: Budget): SearchResult | null {

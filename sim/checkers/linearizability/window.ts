@@ -24,7 +24,7 @@ import {
   type Partition,
   type PartitionChecker,
 } from './model.ts';
-import { searchByModel } from './wing_gong_lowe.ts';
+import { searchByModel } from './model_search.ts';
 
 /** A summary with more states would be no easier to read than the operations. */
 const statesMax = 8;

@@ -1,52 +1,65 @@
 /**
- * The generic linearizability search. It handles every object that is not a plain register, such as the whole
- * store without revisions, the v2 store, membership and strings with repeated appends.
+ * The generic linearizability search. It sees an object only as a `StateMachine`, so the same loop serves a
+ * user's model (model_search.ts) and the columns of a file (key_columns.ts).
  *
  * The algorithm is Wing and Gong's depth-first search (1993). It picks an operation that no other must
- * precede, steps the model, and backtracks at a dead end. Lowe (Testing for linearizability, 2017) added a
- * doubly linked list of calls and returns, and a memo of visited (linearized operations, state) pairs.
- * Without the memo, 20 concurrent operations could take 20! attempts. The search is still exponential in the
- * concurrency, so it returns `unknown` when its budget runs out.
+ * precede, steps the machine, and backtracks at a dead end. Lowe (Testing for linearizability, 2017) added a
+ * doubly linked list of calls and returns, and a memo of (linearized operations, state) pairs. Without the
+ * memo, 20 concurrent operations could take 20! attempts. A path never meets itself, so the memo needs only
+ * the pairs that led nowhere. The search is still exponential in the concurrency, so it has a budget.
+ *
+ * An operation without a response is open: it may take effect at any time after its call, or never. The search
+ * looks only for an order with as few of them as possible, each as late as possible. So it skips an open
+ * operation that:
+ *
+ * - changes nothing, or nothing that a response shows (`isObservable`)
+ * - is overwritten by the next operation, or could as well follow it
+ * - has an unused equal that was called earlier (`classOf`)
  */
-import { type Timeline, timelineOf } from '../history/operation.ts';
-import {
-  type Budget,
-  type FullModel,
-  fullModel,
-  impossible,
-  isOpen,
-  type PartitionChecker,
-  Meter,
-  type Model,
-  type SearchResult,
-} from './model.ts';
+import type { Timeline } from '../history/operation.ts';
+import { type Budget, Meter, type SearchResult, type SearchVerdict } from './model.ts';
 import { InternedBitSet, SearchMemo, WindowedBitSet } from './search_memo.ts';
 
 const none = -1;
 
-/**
- * One operation as the search sees it. `open` is true if it got no response, so that it may take effect at
- * any time after its call, or never.
- */
-interface Candidate<Input, Output> {
-  readonly input: Input;
-  readonly output: Output | undefined;
-  readonly open: boolean;
+/** A state is kept in a numbered slot. The first two are scratch, and the rest follow the search's path. */
+export const initialSlot = 2;
+
+/** The class of an open operation whose effect no response can show. */
+export const unobserved = -1;
+
+/** An object and the operations on it, which are numbered as in their timeline. */
+export interface StateMachine {
+  /** By operation: 1 if it has no response. */
+  readonly open: Uint8Array;
+  /** Applies an operation to the state in the slot `from`, and stores the result. False if it is impossible. */
+  step(from: number, operation: number, to: number): boolean;
+  /** Returns a 32-bit integer that is equal only for equal states. */
+  idOf(slot: number): number;
+  /** Whether an operation leaves every state as it is. If it fits, no alternative can then be better. */
+  isRead(operation: number): boolean;
+  /** Returns a number that is equal only for interchangeable open operations, or `unobserved`. */
+  classOf(operation: number): number;
+  /** False if an open operation that led to this state cannot have contributed to any response. */
+  isObservable(slot: number): boolean;
 }
 
-interface InternedState<State> {
-  readonly id: number;
-  readonly state: State;
-  readonly next: InternedState<State> | null;
+/** The open operations that can matter, in the order of their calls. */
+interface OpenOperations {
+  readonly operations: readonly number[];
+  /** By index into `operations`: the previous one of the same class, or `none`. */
+  readonly equalBefore: readonly number[];
+  readonly linearized: InternedBitSet;
 }
 
-/**
- * The depth-first search for a linearization. Operations without a response (open operations) are stored
- * separately and tried last, because most of them never matter.
- */
-class Search<State, Input, Output> {
-  private readonly model: FullModel<State, Input, Output>;
-  private readonly candidates: readonly Candidate<Input, Output>[];
+/** A depth-first search that can be paused. It tries open operations last, because most never matter. */
+export class Search {
+  steps = 0;
+  /** The value of `steps` when the search last linearized more completed operations than ever before. */
+  progressStep = 0;
+  /** True if `openAheadMax` kept the search from trying an operation. A violation is then not certain. */
+  isPruned = false;
+  private readonly machine: StateMachine;
   private readonly timeline: Timeline;
   /**
    * A doubly linked list of the calls and returns of completed operations, indexed by timeline position
@@ -54,52 +67,202 @@ class Search<State, Input, Output> {
    */
   private readonly next: Int32Array;
   private readonly previous: Int32Array;
-  /** The operations without a response, in the order of their calls. */
-  private readonly open: number[] = [];
   /** Each operation's bit in its set of linearized operations. The bits of each set are in call order. */
   private readonly bit: Int32Array;
+  private readonly path: Int32Array;
+  private depth = 0;
   private readonly linearizedClosed: WindowedBitSet;
-  private readonly linearizedOpen: InternedBitSet;
   private closedLeft = 0;
+  private leastClosedLeft: number;
+  /** Null until the first dead end. */
+  private open: OpenOperations | null = null;
+  private openUsed = 0;
+  private openAllowed: number;
+  private readonly openAheadMax: number;
+  /** The configurations that lead nowhere: (state, linearized operations). Null while there are none. */
+  private deadEnds: SearchMemo | null = null;
+  /** By the value of `closedLeft`: 1 if `deadEnds` has such a configuration. */
+  private readonly hasDeadEnd: Int32Array;
+  /**
+   * The next candidate. `at` is a position in the event list. Once it reaches a return, `openAt` iterates over
+   * the open operations instead.
+   */
+  private at: number;
+  private openAt = none;
 
-  private readonly order: number[] = [];
-  private readonly undoStates: State[] = [];
-  /** Maps a state key to a linked list of the states that share it, with their ids. */
-  private readonly stateIds = new Map<string | number, InternedState<State>>();
-  private states = 0;
-  /** Caches the last `idOf` lookup. */
-  private lastState: State;
-  private lastId = none;
-  /** The visited configurations: (state, linearized operations). */
-  private readonly memo = new SearchMemo();
-
-  constructor(
-    model: FullModel<State, Input, Output>,
-    candidates: readonly Candidate<Input, Output>[],
-    timeline: Timeline,
-  ) {
-    this.model = model;
-    this.lastState = model.initial;
-    this.candidates = candidates;
-    this.timeline = timeline;
+  /** `openAheadMax` limits how many open operations the search may add to get further than it has been. */
+  constructor(machine: StateMachine, timeline: Timeline, openAheadMax: number) {
     const { ranks, events } = timeline;
-    this.next = new Int32Array(ranks + 1).fill(ranks);
-    this.previous = new Int32Array(ranks + 1).fill(ranks);
-    this.bit = new Int32Array(candidates.length);
+    const { open } = machine;
+    this.machine = machine;
+    this.timeline = timeline;
+    const words = new Int32Array(5 * (ranks + 1));
+    const column = (at: number): Int32Array => words.subarray(at * (ranks + 1), (at + 1) * (ranks + 1));
+    this.next = column(0);
+    this.previous = column(1);
+    this.bit = column(2);
+    this.path = column(3);
+    this.hasDeadEnd = column(4);
     let last = ranks;
     for (let rank = 0; rank < ranks; rank++) {
       const event = events[rank] as number;
-      if (event >= 0 && candidates[event]?.open === true) {
-        this.bit[event] = this.open.push(event) - 1;
-        continue;
-      }
+      if (event >= 0 && open[event] === 1) continue;
       if (event >= 0) this.bit[event] = this.closedLeft++;
       this.link(last, rank);
       last = rank;
     }
     this.link(last, ranks);
+    this.at = this.next[ranks] as number;
     this.linearizedClosed = new WindowedBitSet(this.closedLeft);
-    this.linearizedOpen = new InternedBitSet(this.open.length);
+    this.leastClosedLeft = this.closedLeft;
+    this.openAheadMax = this.openAllowed = Math.min(openAheadMax, ranks);
+  }
+
+  get entries(): number {
+    return this.deadEnds?.entries ?? 0;
+  }
+
+  /** The operations that are linearized so far. */
+  get order(): Int32Array {
+    return this.path.subarray(0, this.depth);
+  }
+
+  /** Takes up to `count` more steps. Returns `unknown` if those do not decide. */
+  advance(count: number): SearchVerdict {
+    const { events } = this.timeline;
+    for (const stepsMax = this.steps + count; this.closedLeft > 0;) {
+      if (this.steps >= stepsMax) return 'unknown';
+      this.steps++;
+      const event = events[this.at] as number;
+      if (event >= 0) {
+        if (!this.tryOperation(event)) this.at = this.next[this.at] as number;
+        continue;
+      }
+      // This return's operation is not linearized, so no later call can go next. Only open operations remain.
+      const operation = this.nextOpen();
+      if (operation !== none) this.tryOperation(operation);
+      else if (!this.backtrack()) return 'violation';
+    }
+    return 'linearizable';
+  }
+
+  /** Linearizes an operation next, unless that is impossible or known to lead nowhere. */
+  private tryOperation(operation: number): boolean {
+    const { machine, depth } = this;
+    const slot = initialSlot + depth;
+    if (!machine.step(slot, operation, slot + 1)) return false;
+    const isOpen = machine.open[operation] === 1;
+    if (isOpen && (!machine.isObservable(slot + 1) || machine.idOf(slot + 1) === machine.idOf(slot)))
+      return false;
+    if (this.openUsed > 0 && this.makesLastNeedless(operation)) return false;
+    this.toggle(operation, 1);
+    if (this.hasDeadEnd[this.closedLeft] === 1 && this.isDeadEnd(slot + 1)) {
+      this.toggle(operation, -1);
+      return false;
+    }
+    this.path[this.depth++] = operation;
+    if (!isOpen) {
+      this.lift(this.timeline.callRank[operation] as number);
+      this.lift(this.timeline.returnRank[operation] as number);
+    }
+    if (this.closedLeft < this.leastClosedLeft) {
+      this.leastClosedLeft = this.closedLeft;
+      this.openAllowed = this.openUsed + this.openAheadMax;
+      this.progressStep = this.steps;
+    }
+    this.at = this.next[this.timeline.ranks] as number;
+    this.openAt = none;
+    return true;
+  }
+
+  /**
+   * Whether the last operation is open, and `operation` leads to the same state without it or before it. The
+   * search tries those orders anyway. Otherwise n open writes would give 2^n paths to the same state.
+   */
+  private makesLastNeedless(operation: number): boolean {
+    const { machine, depth } = this;
+    const last = this.path[depth - 1] as number;
+    if (machine.open[last] === 0 || !machine.step(initialSlot + depth - 1, operation, 0)) return false;
+    const id = machine.idOf(initialSlot + depth + 1);
+    if (machine.idOf(0) === id) return true;
+    return machine.open[operation] === 0 && machine.step(0, last, 1) && machine.idOf(1) === id;
+  }
+
+  private isDeadEnd(slot: number): boolean {
+    const { words, from, to } = this.linearizedClosed;
+    return (
+      this.deadEnds?.has(this.machine.idOf(slot), this.open?.linearized.id ?? 0, words, from, to) === true
+    );
+  }
+
+  /** Undoes the last choice that has alternatives. Returns false if there is none. */
+  private backtrack(): boolean {
+    const { machine, timeline } = this;
+    const deadEnds = (this.deadEnds ??= new SearchMemo());
+    while (this.depth > 0) {
+      const { words, from, to } = this.linearizedClosed;
+      deadEnds.idOf(machine.idOf(initialSlot + this.depth), this.open?.linearized.id ?? 0, words, from, to);
+      this.hasDeadEnd[this.closedLeft] = 1;
+      const undone = this.path[--this.depth] as number;
+      this.toggle(undone, -1);
+      if (machine.open[undone] === 1) {
+        this.at = this.next[timeline.ranks] as number;
+        while ((timeline.events[this.at] as number) >= 0) this.at = this.next[this.at] as number;
+        this.openAt = this.bit[undone] as number;
+        return true;
+      }
+      this.lower(timeline.returnRank[undone] as number);
+      this.lower(timeline.callRank[undone] as number);
+      if (machine.isRead(undone)) continue;
+      this.at = this.next[timeline.callRank[undone] as number] as number;
+      this.openAt = none;
+      return true;
+    }
+    return false;
+  }
+
+  /** Moves `openAt` to the next open operation that may go before the return at `at`, and returns that. */
+  private nextOpen(): number {
+    const { operations, equalBefore, linearized } = (this.open ??= this.findOpen());
+    while (++this.openAt < operations.length) {
+      const operation = operations[this.openAt] as number;
+      if ((this.timeline.callRank[operation] as number) > this.at) break;
+      const equal = equalBefore[this.openAt] as number;
+      if (linearized.has(this.openAt) || (equal !== none && !linearized.has(equal))) continue;
+      if (this.openUsed < this.openAllowed) return operation;
+      this.isPruned = true;
+      break;
+    }
+    return none;
+  }
+
+  private findOpen(): OpenOperations {
+    const { machine } = this;
+    const { events, ranks } = this.timeline;
+    const operations: number[] = [];
+    const equalBefore: number[] = [];
+    const lastOfClass = new Map<number, number>();
+    for (let rank = 0; rank < ranks; rank++) {
+      const event = events[rank] as number;
+      const number = event >= 0 && machine.open[event] === 1 ? machine.classOf(event) : unobserved;
+      if (number === unobserved) continue;
+      equalBefore.push(lastOfClass.get(number) ?? none);
+      lastOfClass.set(number, operations.length);
+      this.bit[event] = operations.push(event) - 1;
+    }
+    return { operations, equalBefore, linearized: new InternedBitSet(operations.length) };
+  }
+
+  /** Adds an operation to the linearized ones if `change` is 1, and removes it if that is -1. */
+  private toggle(operation: number, change: number): void {
+    const bit = this.bit[operation] as number;
+    if (this.machine.open[operation] === 1) {
+      this.open?.linearized.toggle(bit);
+      this.openUsed += change;
+    } else {
+      this.linearizedClosed.toggle(bit);
+      this.closedLeft -= change;
+    }
   }
 
   private link(rank: number, following: number): void {
@@ -107,146 +270,8 @@ class Search<State, Input, Output> {
     this.previous[following] = rank;
   }
 
-  run(budget: Budget): SearchResult {
-    const meter = new Meter(budget);
-    const { model, candidates, timeline, order, undoStates } = this;
-    const end = timeline.ranks;
-    let state = model.initial;
-    let steps = 0;
-    // The next candidate to try. `at` is a position in the event list. Once it reaches a return, `openAt`
-    // iterates over the operations without a response instead.
-    let at = this.next[end] as number;
-    let openAt = none;
-    while (this.closedLeft > 0) {
-      if (meter.isSpent(++steps, this.memo.entries)) return { verdict: 'unknown', order: [], steps };
-      const event = timeline.events[at] as number;
-      // This return's operation is not linearized, so no later call can go next. Only open operations remain
-      // to try.
-      if (openAt === none && event < 0) openAt = 0;
-      let operation = openAt === none ? event : none;
-      if (openAt !== none) {
-        operation = this.nextOpen(openAt, at);
-        if (operation === none) {
-          const undone = order.pop();
-          if (undone === undefined) return { verdict: 'violation', order: [], steps };
-          state = undoStates.pop() as State;
-          this.unlinearize(undone);
-          const wasOpen = candidates[undone]?.open === true;
-          at = wasOpen ? this.firstReturn() : (this.next[timeline.callRank[undone] as number] as number);
-          openAt = wasOpen ? (this.bit[undone] as number) + 1 : none;
-          continue;
-        }
-        openAt = (this.bit[operation] as number) + 1;
-      }
-      const { input, output } = candidates[operation] as Candidate<Input, Output>;
-      const stepped = model.step(state, input, output);
-      // Skip an open operation that changes nothing: it is equivalent to never applying it.
-      const isIdle = openAt !== none && stepped !== impossible && this.idOf(stepped) === this.idOf(state);
-      if (
-        stepped !== impossible &&
-        !isIdle &&
-        !this.hidesLast(input, output, stepped) &&
-        this.linearize(operation, stepped)
-      ) {
-        undoStates.push(state);
-        order.push(operation);
-        state = stepped;
-        at = this.next[end] as number;
-        openAt = none;
-      } else if (openAt === none) {
-        at = this.next[at] as number;
-      }
-    }
-    return { verdict: 'linearizable', order, steps };
-  }
-
-  /**
-   * Whether this operation overwrites the operation placed just before it, and that one has no response. The
-   * state would then be the same without that operation, and the search tries that order anyway. Without this
-   * pruning, n writes without a response give 2^n paths to the same state.
-   */
-  private hidesLast(input: Input, output: Output | undefined, stepped: State): boolean {
-    const last = this.order.at(-1);
-    if (last === undefined || this.candidates[last]?.open !== true) return false;
-    const without = this.model.step(this.undoStates.at(-1) as State, input, output);
-    return without !== impossible && (without === stepped || this.idOf(without) === this.idOf(stepped));
-  }
-
-  private nextOpen(from: number, beforeRank: number): number {
-    for (let i = from; i < this.open.length; i++) {
-      const operation = this.open[i] as number;
-      if ((this.timeline.callRank[operation] as number) > beforeRank) return none;
-      if (!this.linearizedOpen.has(i)) return operation;
-    }
-    return none;
-  }
-
-  /**
-   * Returns the first return event in the list. One exists as long as some completed operation is not yet
-   * linearized.
-   */
-  private firstReturn(): number {
-    let at = this.next[this.timeline.ranks] as number;
-    while ((this.timeline.events[at] as number) >= 0) at = this.next[at] as number;
-    return at;
-  }
-
-  /**
-   * Marks the operation as linearized and unlinks it. Returns false if the configuration was already visited.
-   */
-  private linearize(operation: number, state: State): boolean {
-    this.toggle(operation);
-    const { words, from, to } = this.linearizedClosed;
-    if (!this.memo.add(this.idOf(state), this.linearizedOpen.id, words, from, to)) {
-      this.toggle(operation);
-      return false;
-    }
-    if (this.candidates[operation]?.open !== true) {
-      this.lift(this.timeline.callRank[operation] as number);
-      this.lift(this.timeline.returnRank[operation] as number);
-      this.closedLeft--;
-    }
-    return true;
-  }
-
-  /**
-   * Interns a state. The last lookup is cached, because keys of large states are expensive and reads do not
-   * change the state.
-   */
-  private idOf(state: State): number {
-    if (this.lastId !== none && state === this.lastState) return this.lastId;
-    const { key: keyOf, equal } = this.model;
-    const key = keyOf(state);
-    const first = this.stateIds.get(key) ?? null;
-    let known = first;
-    while (known !== null && equal?.(known.state, state) === false) known = known.next;
-    if (known === null) {
-      // Retain the state only if `equal` will need it.
-      known = { id: this.states++, state: equal === undefined ? this.model.initial : state, next: first };
-      this.stateIds.set(key, known);
-    }
-    const { id } = known;
-    this.lastState = state;
-    this.lastId = id;
-    return id;
-  }
-
   private lift(rank: number): void {
     this.link(this.previous[rank] as number, this.next[rank] as number);
-  }
-
-  private toggle(operation: number): void {
-    const bit = this.bit[operation] as number;
-    if (this.candidates[operation]?.open === true) this.linearizedOpen.toggle(bit);
-    else this.linearizedClosed.toggle(bit);
-  }
-
-  private unlinearize(operation: number): void {
-    this.toggle(operation);
-    if (this.candidates[operation]?.open === true) return;
-    this.lower(this.timeline.returnRank[operation] as number);
-    this.lower(this.timeline.callRank[operation] as number);
-    this.closedLeft++;
   }
 
   /**
@@ -259,17 +284,47 @@ class Search<State, Input, Output> {
   }
 }
 
-/** Returns a checker that runs the generic search, ignoring the model's fast path. */
-export function searchByModel<State, Input, Output>(
-  model: Model<State, Input, Output>,
-): PartitionChecker<Input, Output> {
-  const full = fullModel(model);
-  return (operations, budget) => {
-    const candidates = operations.map((operation): Candidate<Input, Output> => ({
-      input: operation.input,
-      output: operation.outcome.status === 'ok' ? operation.outcome.output : undefined,
-      open: isOpen(operation),
-    }));
-    return new Search(full, candidates, timelineOf(operations, isOpen)).run(budget);
-  };
+/** The most steps between two looks at the budget. */
+const sliceStepsMax = 4096;
+
+/** The steps per event that a limited search may take without progress, and their growth with its limit. */
+const patiencePerEvent = 32;
+const patienceGrowth = 4;
+
+/**
+ * Decides a history, and tries the fewest open operations first. A depth-first search alone would try every
+ * combination of them at a dead end, before it revised an earlier choice. So two searches take turns:
+ *
+ * - A limited one allows no open operation at first, then one to get past each dead end, then two, and so on.
+ *   It finds most orders.
+ * - The complete one starts when the limited one has had to skip an operation. It proves most violations.
+ */
+export function searchMachine(create: () => StateMachine, timeline: Timeline, budget: Budget): SearchResult {
+  const meter = new Meter(budget);
+  let limit = 0;
+  let patience = patiencePerEvent * timeline.ranks;
+  let limited = new Search(create(), timeline, limit);
+  let complete: Search | null = null;
+  let steps = 0;
+  for (let turn = 0; ; turn++) {
+    // The complete search takes two turns in three.
+    const search: Search =
+      (limit > 0 || limited.isPruned) && turn % 3 > 0
+        ? (complete ??= new Search(create(), timeline, Infinity))
+        : limited;
+    const before = search.steps;
+    const verdict = search.advance(
+      Math.min(sliceStepsMax, timeline.ranks + turn, budget.stepsMax + 1 - steps),
+    );
+    steps += search.steps - before;
+    if (steps > budget.stepsMax) return { verdict: 'unknown', order: [], steps };
+    if (verdict === 'linearizable') return { verdict, order: Array.from(search.order), steps };
+    if (verdict === 'violation' && !search.isPruned) return { verdict, order: [], steps };
+    if (meter.isSpent(steps, limited.entries + (complete?.entries ?? 0)))
+      return { verdict: 'unknown', order: [], steps };
+    if (search.isPruned && (verdict === 'violation' || search.steps - search.progressStep > patience)) {
+      limited = new Search(create(), timeline, ++limit);
+      patience *= patienceGrowth;
+    }
+  }
 }

@@ -5,6 +5,7 @@
 import { lowerBound } from '../../../core/base/binary_search.ts';
 import { type ObjectCall, type ObjectOperation, type Timeline, timelineOf } from '../history/operation.ts';
 import { dataText, isOpen, type PartitionChecker, type SearchResult } from '../linearizability/model.ts';
+import { hasUnreachableRead } from './counter_sums.ts';
 import { MinTree } from './min_tree.ts';
 import { checkQueue, type QueueOperation } from './queues.ts';
 
@@ -281,11 +282,13 @@ export const fastCheckGrowingIds: FastCheck = (operations) => {
 
 /**
  * A fast check for counters. It reports a violation if a read is outside the range that completed and
- * concurrent adds allow, and otherwise returns null so that the search decides.
+ * concurrent adds allow, or is none of their sums, and otherwise returns null so that the search decides.
  */
 export function fastCheckCounter(initial: number): FastCheck {
   return (operations) =>
-    outOfBounds(operations, initial).length > 0 ? found(false, operations.length) : null;
+    outOfBounds(operations, initial).length > 0 || hasUnreachableRead(operations, initial)
+      ? found(false, operations.length)
+      : null;
 }
 
 interface Bounds {

@@ -29,6 +29,7 @@ import {
 } from './collections.ts';
 import { decimalSum } from './decimal.ts';
 import { logs } from './logs.ts';
+import { anonymousRules, collectionRules, counterRules, multiRegisterRules, setRules } from './open_rules.ts';
 import { tallies } from './tallies.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 
@@ -149,6 +150,7 @@ export const multiRegisterModel: ObjectModel<ReadonlyMap<string, unknown>> = {
     return text;
   },
   writes: ({ value }) => listOf(value).some((each) => isWrite(listOf(each)[0])),
+  openRules: multiRegisterRules(isWrite),
 };
 
 const isRegisterStep = (step: unknown): boolean =>
@@ -217,6 +219,7 @@ export function lockModel({ owned = false, holdsMax = 1 }: LockRules = {}): Obje
       holds === 0
         ? msg('state/lock-free', 'the lock is free')
         : msg('state/lock-held', '{holder} holds the lock', { holder: holder ?? 'a client' }),
+    ...(owned ? {} : { openRules: anonymousRules }),
   };
 }
 
@@ -278,6 +281,7 @@ function collection(
       return f === 'peek' ? held : held.toSpliced(at, 1);
     },
     describeState: heldText,
+    openRules: collectionRules(puts),
   };
 }
 
@@ -338,6 +342,7 @@ export const setModel: ObjectModel<ReadonlySet<string>> = {
       ? msg('state/set-empty', 'the set is empty')
       : msg('state/set', 'the set holds {items}', { items: [...held].join(', ') }),
   fast: fastCheckGrowingSet,
+  openRules: setRules,
 };
 
 // --- numbers
@@ -374,7 +379,9 @@ export function counterModel({
       return fits && (numberIn('counterModel', output) ?? next) === next ? next : impossible;
     },
     describeState: (count) => msg('state/count', 'the count is {count}', { count }),
-    ...(min === -Infinity && max === Infinity ? { fast: fastCheckCounter(initial) } : {}),
+    ...(min === -Infinity && max === Infinity
+      ? { fast: fastCheckCounter(initial), openRules: counterRules }
+      : { openRules: anonymousRules }),
   };
 }
 

@@ -265,8 +265,8 @@ describe('detcd check of unusual files', () => {
   });
 
   it('reports where a history outgrows the heap', { tags: 'long' }, () => {
-    const pair = '0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n';
-    writeFileSync(file('long.txt'), pair.repeat(300_000));
+    const pair = '0\t:invoke\t:push\t[1 2]\n0\t:ok\t:push\t[1 2]\n';
+    writeFileSync(file('long.txt'), pair.repeat(600_000));
     const args = ['--max-old-space-size=100', bin, 'check', file('long.txt')];
     const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
     expect(stderr).toMatch(

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, describe, expect, it } from 'vitest';
 import { checkRecording, checkStream } from '../../../sim/api/checkers.ts';
-import { parseRecorded } from '../../../sim/files/history_file.ts';
+import { type ParsedHistory, parseRecorded } from '../../../sim/files/history_file.ts';
 import { streamHistory } from '../../../sim/files/history_stream.ts';
 import { visitEdn } from '../../../sim/checkers/history/edn.ts';
 import { detcdHere } from '../../cli/run_here.ts';
@@ -23,6 +23,9 @@ const call = (f: string, value: string, indent = 0): string =>
     .map((type) => `${JSON.stringify({ value, process: 0, f, type }, null, indent)}\n`)
     .join('');
 
+const operationsOf = (parsed: ParsedHistory): unknown =>
+  'jepsen' in parsed ? parsed.jepsen.operations : parsed;
+
 describe('a history in chunks', () => {
   it.each([
     ['plain', (text: string) => text],
@@ -30,10 +33,10 @@ describe('a history in chunks', () => {
   ])('is read like the whole text: %s', (_name, pack) => {
     const text = call('write', '语'.repeat(50_000)) + call('write', 'é'.repeat(40), 2).repeat(1000);
     const path = fileWith(pack(text));
-    const chunks = streamHistory(path, (all) => [...all]);
+    const chunks = streamHistory(path, (all) => Array.from(all, (each) => Buffer.from(each).toString()));
     expect(chunks.length).toBeGreaterThan(4);
     expect(chunks.join('')).toBe(text);
-    expect(streamHistory(path, parseRecorded)).toEqual(parseRecorded(text));
+    expect(operationsOf(streamHistory(path, parseRecorded))).toEqual(operationsOf(parseRecorded(text)));
   });
 
   it.each([

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type EdnMap, parseEdnStart } from '../../../../sim/checkers/history/edn.ts';
-import { readJepsenMaps, registersOf } from '../../../../sim/checkers/history/jepsen.ts';
+import { registersOf } from '../../../../sim/checkers/history/jepsen.ts';
+import { readJepsenMaps } from '../../../../sim/checkers/history/jepsen_maps.ts';
 import {
   joinClients,
   parseRobustnessOperations,

@@ -256,20 +256,43 @@ it('a set in a queue is the same in any order', () => {
 
 describe('a response with a different value than its call', () => {
   it.each([
-    ['write', '1', '2', 'read', '2', '1'],
+    ['write', '1', '2'],
+    ['write', '[7 1]', '[7 2]'],
+    ['cas', '[nil 1]', '[nil 2]'],
+    ['cas', '[1 3]', '[2 3]'],
+    ['put', '"a"', '"b"'],
+    ['append', '"a"', '"b"'],
+    ['enqueue', '1', '2'],
+    ['add', '1', '2'],
+    ['transfer', '{:from 0, :to 1, :amount 5}', '{:from 0, :to 1, :amount 6}'],
+    ['txn', '[[:append :x 1]]', '[[:r :x [1]]]'],
+    ['txn', '[[:append :x 1]]', '[[:append :x 2]]'],
+    ['txn', '[[:w :x 1]]', '[[:w :y 1]]'],
+    ['txn', '[[:r :x nil]]', '[[:r :y nil]]'],
+    ['txn', '[[:r :x nil]]', '[[:r :x nil] [:w :x 1]]'],
+    ['txn', '[[:write :x 1] [:read :x nil]]', '[[:read :x nil] [:write :x 1]]'],
+    ['send', '[[:send 7 1]]', '[[:send 7 [0 2]]]'],
+  ])('is refused with both lines: %s %s, returned %s', (f, request, response) => {
+    expect(() => check(inTurn([f, request, response]))).toThrow(/^line 2: expected .* its call in line 1,/);
+  });
+
+  it.each([
     ['write', 'nil', '2', 'read', '2', '1'],
-    ['cas', '[nil 1]', '[nil 2]', 'read', '2', '1'],
-    ['enqueue', '1', '2', 'dequeue', '2', '1'],
-    ['add', '1', '2', 'read', '#{2}', '#{1}'],
+    ['write', '[nil 2]', '[1 2]', 'read', '[1 2]', '[1 3]'],
+    ['enqueue', 'nil', '2', 'dequeue', '2', '1'],
+    ['add', 'nil', '2', 'read', '#{2}', '#{1}'],
     // These responses carry no value.
     ['write', '1', 'nil', 'read', '1', 'nil'],
     ['enqueue', '1', 'true', 'dequeue', '1', 'true'],
-  ])('takes precedence, as in Knossos: %s %s, returned %s', (f, request, response, look, right, wrong) => {
-    const verdicts = [right, wrong].map(
-      (seen) => check(inTurn([f, request, response], [look, 'nil', seen])).verdict,
-    );
-    expect(verdicts).toEqual(['passed', 'failed']);
-  });
+  ])(
+    'only fills in what the call left open: %s %s, returned %s',
+    (f, request, response, look, right, wrong) => {
+      const verdicts = [right, wrong].map(
+        (seen) => check(inTurn([f, request, response], [look, 'nil', seen])).verdict,
+      );
+      expect(verdicts).toEqual(['passed', 'failed']);
+    },
+  );
 
   it('must be about the same object', () => {
     expect(() => check(inTurn(['acquire', '[1 nil]', '[2 nil]']))).toThrow(

@@ -12,7 +12,7 @@ import {
 import { partsOf } from '../../../../sim/checkers/linearizability/model.ts';
 import { refute } from '../../../../sim/checkers/linearizability/register.ts';
 import { searchRegister } from '../../../../sim/checkers/linearizability/register_search.ts';
-import { searchByModel } from '../../../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../../sim/checkers/linearizability/model_search.ts';
 import { runs } from '../../../support/runs.ts';
 import { drawFrom, realHistory } from './histories.ts';
 import { hasOrder } from './naive.ts';

@@ -1,16 +1,13 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import {
-  readJepsenLog,
-  readJepsenMaps,
-  registersOf,
-  textsOf,
-} from '../../../../sim/checkers/history/jepsen.ts';
+import { registersOf, textsOf } from '../../../../sim/checkers/history/jepsen.ts';
+import { readJepsenLog } from '../../../../sim/checkers/history/jepsen_log.ts';
+import { readJepsenMaps } from '../../../../sim/checkers/history/jepsen_maps.ts';
 import { checkLinearizability, kvModelFor } from '../../../../sim/checkers/linearizability/keys.ts';
 import { isOpen, partsOf } from '../../../../sim/checkers/linearizability/model.ts';
 import { checkTextStore, textModel } from '../../../../sim/checkers/linearizability/texts.ts';
-import { searchByModel } from '../../../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../../sim/checkers/linearizability/model_search.ts';
 import { conformanceData } from '../../../support/conformance_data.ts';
 
 /** Recorded histories whose verdicts are known. */

@@ -5,7 +5,7 @@ import type { KvOperation } from '../../../../sim/checkers/history/registers.ts'
 import { checkLinearizability, kvModelFor } from '../../../../sim/checkers/linearizability/keys.ts';
 import { type Model, partsOf } from '../../../../sim/checkers/linearizability/model.ts';
 import { checkTextStore, textModel } from '../../../../sim/checkers/linearizability/texts.ts';
-import { searchByModel } from '../../../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../../sim/checkers/linearizability/model_search.ts';
 import { growingIdsModel, registerModel } from '../../../../sim/checkers/objects/models.ts';
 import { runs } from '../../../support/runs.ts';
 import { legalHistory, type SampleObject, sampleObjects } from '../objects/legal_histories.ts';

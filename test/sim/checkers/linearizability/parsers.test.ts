@@ -1,12 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { HistoryFormatError } from '../../../../sim/checkers/history/file_reading.ts';
-import {
-  jepsenRegister,
-  readJepsenLog,
-  readJepsenMaps,
-  registersOf,
-  textsOf,
-} from '../../../../sim/checkers/history/jepsen.ts';
+import { jepsenRegister, registersOf, textsOf } from '../../../../sim/checkers/history/jepsen.ts';
+import { readJepsenLog } from '../../../../sim/checkers/history/jepsen_log.ts';
+import { readJepsenMaps } from '../../../../sim/checkers/history/jepsen_maps.ts';
 import type { TextOperation } from '../../../../sim/checkers/history/operation.ts';
 import type { KvOperation } from '../../../../sim/checkers/history/registers.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { checkLinearizability, kvModelFor } from '../../../../sim/checkers/linearizability/keys.ts';
-import { searchByModel } from '../../../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../../sim/checkers/linearizability/model_search.ts';
 import { type HistoryWriter, writeHistory } from './builders.ts';
 import { drawFrom, realHistory } from './histories.ts';
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { readJepsenMaps, textsOf } from '../../../../sim/checkers/history/jepsen.ts';
+import { textsOf } from '../../../../sim/checkers/history/jepsen.ts';
+import { readJepsenMaps } from '../../../../sim/checkers/history/jepsen_maps.ts';
 import type { TextOperation } from '../../../../sim/checkers/history/operation.ts';
 import { lineOfLog } from '../../../../sim/checkers/linearizability/report.ts';
 import { checkTextStore } from '../../../../sim/checkers/linearizability/texts.ts';

@@ -4,7 +4,7 @@ import { checkAgainstModel } from '../../../../sim/checkers/linearizability/chec
 import { compareReturns } from '../../../../sim/checkers/linearizability/explanation.ts';
 import { fullModel, isOpen, partsOf } from '../../../../sim/checkers/linearizability/model.ts';
 import { windowAfter } from '../../../../sim/checkers/linearizability/window.ts';
-import { searchByModel } from '../../../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../../sim/checkers/linearizability/model_search.ts';
 import { runs } from '../../../support/runs.ts';
 import {
   legalHistory,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { ObjectCall, ObjectOperation } from '../../../../sim/checkers/history/operation.ts';
 import { dataText, type Model } from '../../../../sim/checkers/linearizability/model.ts';
-import { searchByModel } from '../../../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../../sim/checkers/linearizability/model_search.ts';
 import * as models from '../../../../sim/checkers/objects/models.ts';
 import { runs } from '../../../support/runs.ts';
 import type { Draw } from '../linearizability/histories.ts';

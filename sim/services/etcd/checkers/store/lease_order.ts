@@ -13,7 +13,7 @@ import { addTo } from '../../../../../core/base/maps.ts';
 import { type EtcdOperation, grantedLease, type LeaseId, noLease } from '../history/etcd_history.ts';
 import type { Operation } from '../../../../checkers/history/operation.ts';
 import { impossible, isOpen, type Model } from '../../../../checkers/linearizability/model.ts';
-import { searchByModel } from '../../../../checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../../checkers/linearizability/model_search.ts';
 import { hasFixedEffect } from './writes.ts';
 import type { RealTimeClash } from './errors_and_compactions.ts';
 import { leasesIn } from './lease_lives.ts';

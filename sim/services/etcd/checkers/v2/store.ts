@@ -18,7 +18,7 @@ import {
   undecided,
 } from '../../../../checkers/linearizability/check.ts';
 import { impossible, type Model } from '../../../../checkers/linearizability/model.ts';
-import { searchByModel } from '../../../../checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../../checkers/linearizability/model_search.ts';
 import {
   cleanPath,
   nameInOrder,

@@ -13,7 +13,7 @@ import type {
   AuthOperation,
   AuthOutput,
 } from '../../../../../sim/services/etcd/checkers/history/etcd_history.ts';
-import { searchByModel } from '../../../../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../../../sim/checkers/linearizability/model_search.ts';
 import { anyClientRequest } from '../../../../../sim/services/etcd/workload/any_request.ts';
 import { RandomStream } from '../../../../../sim/world/random.ts';
 import { runs } from '../../../../support/runs.ts';

@@ -5,7 +5,7 @@
 import { it } from 'vitest';
 import { authModel } from '../../../../../sim/services/etcd/checkers/auth.ts';
 import type { AuthOperation } from '../../../../../sim/services/etcd/checkers/history/etcd_history.ts';
-import { searchByModel } from '../../../../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../../../sim/checkers/linearizability/model_search.ts';
 import { runs } from '../../../../support/runs.ts';
 import { expectAgreement, type Sample, type RecordedCall } from '../../../checkers/objects/definition.ts';
 

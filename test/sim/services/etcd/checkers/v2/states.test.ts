@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { impossible } from '../../../../../../sim/checkers/linearizability/model.ts';
-import { searchByModel } from '../../../../../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../../../../../sim/checkers/linearizability/model_search.ts';
 import { emptyV2, v2Model, type V2State } from '../../../../../../sim/services/etcd/checkers/v2/store.ts';
 import { drawFrom } from '../../../../checkers/linearizability/histories.ts';
 import { realV2History, requestOf } from './real_v2.ts';
