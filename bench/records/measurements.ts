@@ -75,15 +75,7 @@ export const measurements: Record<string, Measurement> = {
   },
   porcupine: {
     command: 'npm run bench -- porcupine',
-    table: aligned(
-      'History',
-      'Checker',
-      'Verdict',
-      'Wall seconds',
-      'CPU seconds',
-      'Checking alone',
-      'Peak MB',
-    ),
+    table: aligned('History', 'Checker', 'Verdict', 'Wall seconds', 'CPU seconds', 'Peak MB'),
     usesGo: true,
   },
   scaling: {

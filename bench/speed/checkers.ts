@@ -6,7 +6,7 @@ import type { EtcdOperation } from '../../sim/services/etcd/checkers/history/etc
 import { writeJsonLines } from '../../sim/services/etcd/checkers/history/json_lines.ts';
 import type { KvOperation } from '../../sim/checkers/history/registers.ts';
 import { checkLinearizability, kvModelFor } from '../../sim/checkers/linearizability/keys.ts';
-import { searchByModel } from '../../sim/checkers/linearizability/wing_gong_lowe.ts';
+import { searchByModel } from '../../sim/checkers/linearizability/model_search.ts';
 import { checkStore } from '../../sim/services/etcd/checkers/store/check.ts';
 import { checkParsedHistory, parseRecorded } from '../../sim/files/history_file.ts';
 import { checkWatches } from '../../sim/services/etcd/checkers/watches.ts';

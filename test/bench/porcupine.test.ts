@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { jepsenLogs, writeHistory } from '../../bench/speed/porcupine/histories.ts';
+import { jepsenLogs, writeHistory, writeUsualRegisters } from '../../bench/speed/porcupine/histories.ts';
 import {
   buildPrograms,
   fastestRun,
@@ -61,7 +61,7 @@ describe.runIf(hasGo && process.platform === 'linux')('with Porcupine', { tags: 
   const swap = (status: string) => ['1 :invoke :cas [1 2]', `1 ${status} :cas [1 2]`];
   const read = (value: number) => ['2 :invoke :read nil', `2 :ok :read ${value}`];
 
-  it.each([measureDetcd, measurePorcupine])('%o decides both formats', (measure) => {
+  it.each([measureDetcd, measurePorcupine])('%o decides all three formats', (measure) => {
     const traffic = { operations: 200, clients: 4, keys: 3 };
     const generated = [{}, { values: 3 }, { hasStaleRead: true }].map((each, at) =>
       writeHistory(join(scratch, `${at}.txt`), { ...traffic, ...each }),
@@ -71,10 +71,10 @@ describe.runIf(hasGo && process.platform === 'linux')('with Porcupine', { tags: 
       [...write, ...swap(':fail'), ...read(2)],
       [...write, ...swap(':ok'), ...swap(':ok')],
     );
-    const paths = [...generated, ...(jepsenLogs(scratch) ?? [])].map(({ path }) => path);
-    const { verdicts, checkingSeconds } = measure(scratch, paths, limits);
-    expect(verdicts).toEqual(['passed', 'passed', 'failed', 'passed', 'failed', 'failed']);
-    expect(checkingSeconds).toBeGreaterThan(0);
+    const usual = writeUsualRegisters(join(scratch, 'usual.edn'), 1000);
+    const paths = [usual, ...generated, ...(jepsenLogs(scratch) ?? [])].map(({ path }) => path);
+    const { verdicts } = measure(scratch, paths, limits);
+    expect(verdicts).toEqual(['passed', 'passed', 'passed', 'failed', 'passed', 'failed', 'failed']);
   });
 
   it('a wrong verdict fails the benchmark', () => {

@@ -85,3 +85,58 @@ function* linesOf({ operations, clients, keys, values, hasStaleRead }: Traffic):
 function formatEvent(client: number, type: 'invoke' | 'ok', { kind, key, value }: Request): string {
   return `{:process ${client}, :type :${type}, :f :${kind}, :key "${key}", :value ${value === null ? 'nil' : `"${value}"`}}\n`;
 }
+
+interface RegisterCall {
+  readonly f: 'read' | 'write' | 'cas';
+  readonly key: number;
+  readonly first: number;
+  readonly second: number;
+  value: string;
+  status?: 'ok' | 'fail' | 'info';
+}
+
+/**
+ * Writes a valid history in the shape of Jepsen's usual register test: 5 clients read, write and swap 5
+ * values, the key changes every 200 operations, and 1 % of the operations time out.
+ */
+export function writeUsualRegisters(path: string, operations: number): KnownHistory {
+  const draw = drawFrom(7);
+  const clients = Array.from({ length: 5 }, (_, process) => ({ process, call: null as RegisterCall | null }));
+  const store = new Map<number, number>();
+  const lines: string[] = [];
+  let [time, started, processes] = [0, 0, clients.length];
+  const log = (process: number, type: string, { f, key, value }: RegisterCall): void => {
+    time += 1 + draw(900_000);
+    const stamps = `:index ${lines.length}, :time ${time}`;
+    lines.push(`{${stamps}, :type :${type}, :process ${process}, :f :${f}, :value [${key} ${value}]}\n`);
+  };
+  const apply = (call: RegisterCall): 'ok' | 'fail' | 'info' => {
+    const held = store.get(call.key);
+    const isLost = draw(100) === 0;
+    if (isLost && (call.f === 'read' || draw(2) === 0)) return 'info';
+    if (call.f === 'read') call.value = String(held ?? 'nil');
+    else if (call.f === 'write') store.set(call.key, call.first);
+    else if (held === call.first) store.set(call.key, call.second);
+    else if (!isLost) return 'fail';
+    return isLost ? 'info' : 'ok';
+  };
+  while (started < operations || clients.some(({ call }) => call !== null)) {
+    const client = clients[draw(clients.length)] as (typeof clients)[number];
+    const { call } = client;
+    if (call === null) {
+      if (started === operations) continue;
+      const f = (['read', 'read', 'write', 'cas'] as const)[draw(4)] ?? 'read';
+      const [first, second] = [draw(5), draw(5)];
+      const value = { read: 'nil', write: String(first), cas: `[${first} ${second}]` }[f];
+      client.call = { f, key: Math.floor(started++ / 200), first, second, value };
+      log(client.process, 'invoke', client.call);
+    } else if (call.status === undefined) call.status = apply(call);
+    else {
+      log(client.process, call.status, call);
+      if (call.status === 'info') client.process = processes++;
+      client.call = null;
+    }
+  }
+  writeFileSync(path, lines.join(''));
+  return { path, verdict: 'passed' };
+}

@@ -4,7 +4,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { jepsenLogs, type KnownHistory, type Traffic, writeHistory } from './histories.ts';
+import {
+  jepsenLogs,
+  type KnownHistory,
+  type Traffic,
+  writeHistory,
+  writeUsualRegisters,
+} from './histories.ts';
 import {
   buildPrograms,
   measureDetcd,
@@ -15,28 +21,47 @@ import {
 
 interface Row {
   readonly title: string;
-  /** The time limit. A row takes at most three times as long, so these must add up to less than a minute. */
+  /** The time limit. A row takes at most twice as long, so these must add up to a minute at most. */
   readonly seconds: number;
-  /** The history to generate. Without it, the row reads the Jepsen logs. */
-  readonly traffic?: Traffic;
+  /** Generates the history. Without it, the row reads the Jepsen logs. */
+  readonly write?: (path: string) => KnownHistory;
 }
 
 const megabytes = 4096;
 const hotKey = { operations: 5000, clients: 20, keys: 1 };
 const manyKeys = { operations: 100_000, clients: 20, keys: 1000 };
 
+const generating = (traffic: Traffic) => (path: string) => writeHistory(path, traffic);
+
 const rows: Readonly<Record<string, Row>> = {
   jepsen: { title: "Jepsen's etcd logs", seconds: 5 },
-  'many-keys': { title: '100,000 on 1,000 keys', seconds: 5, traffic: manyKeys },
-  'ten-keys': { title: '100,000 on 10 keys', seconds: 5, traffic: { ...manyKeys, keys: 10 } },
-  million: { title: '1,000,000 on 1,000 keys', seconds: 20, traffic: { ...manyKeys, operations: 1_000_000 } },
-  'hot-key': { title: '5,000 on 1 key', seconds: 5, traffic: hotKey },
-  stale: { title: '5,000 on 1 key, a stale read', seconds: 5, traffic: { ...hotKey, hasStaleRead: true } },
-  'ten-clients': { title: '5,000 on 1 key, 10 clients', seconds: 5, traffic: { ...hotKey, clients: 10 } },
+  'many-keys': { title: '100,000 on 1,000 keys', seconds: 5, write: generating(manyKeys) },
+  'ten-keys': { title: '100,000 on 10 keys', seconds: 5, write: generating({ ...manyKeys, keys: 10 }) },
+  million: {
+    title: '1,000,000 on 1,000 keys',
+    seconds: 20,
+    write: generating({ ...manyKeys, operations: 1_000_000 }),
+  },
+  registers: {
+    title: "200,000 of Jepsen's usual registers",
+    seconds: 5,
+    write: (path) => writeUsualRegisters(path, 200_000),
+  },
+  'hot-key': { title: '5,000 on 1 key', seconds: 5, write: generating(hotKey) },
+  stale: {
+    title: '5,000 on 1 key, a stale read',
+    seconds: 5,
+    write: generating({ ...hotKey, hasStaleRead: true }),
+  },
+  'ten-clients': {
+    title: '5,000 on 1 key, 10 clients',
+    seconds: 5,
+    write: generating({ ...hotKey, clients: 10 }),
+  },
   repeated: {
     title: '5,000 on 1 key, 10 clients, 5 values',
     seconds: 5,
-    traffic: { ...hotKey, clients: 10, values: 5 },
+    write: generating({ ...hotKey, clients: 10, values: 5 }),
   },
 };
 
@@ -44,7 +69,7 @@ const checkers = { detcd: measureDetcd, Porcupine: measurePorcupine };
 
 const usage = `usage: npm run bench -- porcupine [ROW]...
 
-Runs \`detcd check\` and Porcupine on the same files, in at most three minutes. Exits with 1 if a
+Runs \`detcd check\` and Porcupine on the same files, in at most two minutes and a half. Exits with 1 if a
 verdict is wrong. It needs Linux and Go, and the row jepsen needs the conformance data.
 
 The rows (default: all), with the time limit of a process. Its memory limit is ${megabytes} MB.
@@ -90,8 +115,8 @@ function compare(scratch: string, { title, seconds }: Row, histories: readonly K
   const paths = histories.map(({ path }) => path);
   for (const [checker, measure] of Object.entries(checkers)) {
     const measurement = measure(scratch, paths, { seconds, megabytes });
-    const { wallSeconds, cpuSeconds, checkingSeconds, peakMegabytes } = measurement;
-    const times = [wallSeconds, cpuSeconds, checkingSeconds].map((each) => each?.toFixed(3) ?? '-');
+    const { wallSeconds, cpuSeconds, peakMegabytes } = measurement;
+    const times = [wallSeconds, cpuSeconds].map((each) => each.toFixed(3));
     printLine([title, checker, describeVerdicts(measurement), ...times, peakMegabytes.toFixed(0)]);
     for (const { path, verdict } of wronglyDecided(histories, measurement)) {
       process.stderr.write(`${checker} is wrong about ${path} (${title}): expected ${verdict}.\n`);
@@ -108,12 +133,12 @@ if (spawnSync('go', ['version']).status !== 0)
 const scratch = mkdtempSync(join(tmpdir(), 'detcd-porcupine-'));
 try {
   buildPrograms(scratch);
-  printLine(['History', 'Checker', 'Verdict', 'Wall s', 'CPU s', 'Checking s', 'Peak MB']);
+  printLine(['History', 'Checker', 'Verdict', 'Wall s', 'CPU s', 'Peak MB']);
   for (const row of chosen) {
     const histories =
-      row.traffic === undefined
+      row.write === undefined
         ? jepsenLogs(process.env['DETCD_CONFORMANCE'] || 'conformance')
-        : [writeHistory(join(scratch, 'history.txt'), row.traffic)];
+        : [row.write(join(scratch, 'history.txt'))];
     if (histories !== null) compare(scratch, row, histories);
     else process.stdout.write(`${row.title}: skipped: see "Conformance data" in CONTRIBUTING.md\n`);
   }

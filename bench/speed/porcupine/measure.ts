@@ -22,15 +22,14 @@ interface MeteredRun {
   readonly peakMegabytes: number;
 }
 
-/** The output of driver/main.go and check_alone.ts. */
-interface TimedCheck {
+/** The output of driver/main.go. */
+interface Verdicts {
   /** One verdict for each file. */
   readonly verdicts: readonly HistoryCheckResult['verdict'][];
-  readonly checkingSeconds: number;
 }
 
-/** A checker's whole process. The fields of `TimedCheck` are missing if a limit was exceeded. */
-export type Measurement = Omit<MeteredRun, 'stdout'> & Partial<TimedCheck>;
+/** A checker's whole process. The verdicts are missing if a limit was exceeded. */
+export type Measurement = Omit<MeteredRun, 'stdout'> & Partial<Verdicts>;
 
 const roundsMax = 5;
 const pathOf = (path: string): string => fileURLToPath(new URL(path, packageRoot));
@@ -71,18 +70,14 @@ function outputOf(name: string, { stdout, exceeded }: MeteredRun): unknown {
 /** Measures Porcupine on some files, in at most the time limit. */
 export function measurePorcupine(programs: string, paths: readonly string[], limits: Limits): Measurement {
   const run = fastestRun(programs, [join(programs, 'driver'), ...paths], limits);
-  return { ...run, ...(outputOf('Porcupine', run) as TimedCheck | undefined) };
+  return { ...run, ...(outputOf('Porcupine', run) as Verdicts | undefined) };
 }
 
-/**
- * Measures `detcd check` on some files, in at most twice the time limit. The command does not report how long
- * checking alone took, so a second process measures that.
- */
+/** Measures `detcd check` on some files, in at most the time limit. */
 export function measureDetcd(programs: string, paths: readonly string[], limits: Limits): Measurement {
   const options = ['--json', `--time=${limits.seconds}s`, `--memory=${limits.megabytes}`];
-  const node = (...args: string[]): MeteredRun =>
-    fastestRun(programs, [process.execPath, ...args, ...paths], limits);
-  const whole = node(pathOf('cli/detcd.mjs'), 'check', ...options);
+  const command = [process.execPath, pathOf('cli/detcd.mjs'), 'check', ...options, ...paths];
+  const whole = fastestRun(programs, command, limits);
   const report = outputOf('detcd check', whole) as
     { files: (HistoryCheckResult | { error: string })[] } | undefined;
   if (report === undefined) return whole;
@@ -90,9 +85,7 @@ export function measureDetcd(programs: string, paths: readonly string[], limits:
     if ('error' in file) throw new Error(file.error);
     return file.verdict;
   });
-  if (verdicts.includes('inconclusive')) return { ...whole, verdicts };
-  const alone = node(pathOf('bench/speed/porcupine/check_alone.ts'));
-  return { ...whole, ...(outputOf('check_alone.js', alone) as TimedCheck | undefined), verdicts };
+  return { ...whole, verdicts };
 }
 
 /** Returns the histories that got the opposite of their correct verdict. */

@@ -38,6 +38,27 @@ func parseMap(line string) (parsed event, ok bool) {
 	return parsed, ok
 }
 
+// parsePair parses a line of Jepsen's usual register test, such as
+//
+//	{:index 7, :time 4061, :type :ok, :process 3, :f :cas, :value [12 [1 4]]}
+func parsePair(line string) (parsed event, ok bool) {
+	var name string
+	_, line, _ = strings.Cut(line, ", :type :")
+	parsed.status, line, _ = strings.Cut(line, ", :process ")
+	parsed.process, line, _ = strings.Cut(line, ", :f :")
+	name, line, _ = strings.Cut(line, ", :value [")
+	if parsed.key, line, ok = strings.Cut(strings.TrimRight(line, "]}"), " "); !ok {
+		return parsed, false
+	}
+	if pair, isPair := strings.CutPrefix(line, "["); isPair {
+		parsed.expected, parsed.value, _ = strings.Cut(pair, " ")
+	} else if line != "nil" {
+		parsed.value = line
+	}
+	parsed.kind, ok = kinds[name]
+	return parsed, ok
+}
+
 // parseLog parses a line of Jepsen's log of one register, such as
 //
 //	INFO  jepsen.util - 3 :ok :cas [1 4]
@@ -80,7 +101,9 @@ func readHistory(path string) ([]porcupine.Operation, error) {
 		if line == "" {
 			continue
 		}
-		if line[0] == '{' {
+		if strings.HasPrefix(line, "{:index") {
+			parse = parsePair
+		} else if line[0] == '{' {
 			parse = parseMap
 		}
 		parsed, ok := parse(line)

@@ -1,5 +1,5 @@
 // Checks history files with Porcupine: driver FILE...
-// It prints the verdicts, and the time that checking took without parsing, as JSON.
+// It prints the verdicts as JSON.
 package main
 
 import (
@@ -7,7 +7,6 @@ import (
 	"hash/maphash"
 	"log"
 	"os"
-	"time"
 
 	"github.com/anishathalye/porcupine"
 )
@@ -77,21 +76,18 @@ func partitionByKey(history []porcupine.Operation) [][]porcupine.Operation {
 func main() {
 	log.SetFlags(0)
 	var verdicts []string
-	var checking time.Duration
 	for _, path := range os.Args[1:] {
 		history, err := readHistory(path)
 		if err != nil {
 			log.Fatal(err)
 		}
-		start := time.Now()
 		verdict := "failed"
 		if porcupine.CheckOperations(model, history) {
 			verdict = "passed"
 		}
-		checking += time.Since(start)
 		verdicts = append(verdicts, verdict)
 	}
-	report := map[string]any{"verdicts": verdicts, "checkingSeconds": checking.Seconds()}
+	report := map[string]any{"verdicts": verdicts}
 	if err := json.NewEncoder(os.Stdout).Encode(report); err != nil {
 		log.Fatal(err)
 	}
