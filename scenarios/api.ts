@@ -4,6 +4,11 @@
  */
 export type { Workload, WorkloadClient } from '../sim/services/etcd/workload/scenario.ts';
 export type { EtcdNemesis, EtcdScenario, EtcdState } from '../sim/services/etcd/service.ts';
+export type {
+  EtcdHistoryEntry,
+  EtcdInput,
+  EtcdOutput,
+} from '../sim/services/etcd/clients/workload_history.ts';
 export { catalogue, findScenario } from './catalogue.ts';
 export { type RegistersOptions, mixedRegisters, registers } from './workloads/registers.ts';
 export {

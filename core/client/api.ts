@@ -82,7 +82,7 @@ export interface EtcdClient {
    * Makes the member at `endpoint` release its database's free space. The member serves no requests while it
    * does so. The stored data does not change.
    */
-  defragment(endpoint: NodeId, options?: Omit<CallOptions, 'endpoint'>): Task<Outcome<DefragmentResponse>>;
+  defragment(endpoint: number, options?: Omit<CallOptions, 'endpoint'>): Task<Outcome<DefragmentResponse>>;
 
   /** Grants a lease. If `id` is absent or 0, the member chooses one. */
   leaseGrant(ttlSeconds: number, id?: LeaseId): Task<Outcome<LeaseGrantResponse>>;
@@ -131,7 +131,7 @@ export interface CallOptions {
    * Sends the request once to this member, on a connection of its own, and fails if that is refused. By
    * default it goes to the next of the client's endpoints whose connection is ready.
    */
-  readonly endpoint?: NodeId;
+  readonly endpoint?: number;
   /** Timeout for the whole call, including retries. Defaults to the client's timeout. */
   readonly timeoutMs?: number;
 }

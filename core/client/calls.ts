@@ -17,7 +17,7 @@ import { connectionLost, type ErrorResponse, errors, grpcCodes, outcomeOf } from
 import type { ClientRequest, ClientResponse } from '../api/rpcs.ts';
 import type { WatchRequest, WatchResponse } from '../api/watch.ts';
 import type { ByteString } from '../base/bytes.ts';
-import { type NodeId, type RequestId, requestId } from '../base/ids.ts';
+import { type NodeId, nodeId, type RequestId, requestId } from '../base/ids.ts';
 import { clientAttemptsMax, clientRetryMs, nsPerMs } from '../limits.ts';
 import type { Clock, StreamId, Token } from '../ports.ts';
 import type { CallOptions, KeeperId, Outcome, WatchId, WatchOptions } from './api.ts';
@@ -95,7 +95,7 @@ export class Calls {
       id,
       request,
       by,
-      fixed: options.endpoint ?? null,
+      fixed: options.endpoint === undefined ? null : nodeId(options.endpoint),
       stream,
       timeoutMs,
       deadline: stream === null ? timers.arm(timeoutNs, { kind: 'callDeadline', call: id }) : 0,

@@ -14,6 +14,8 @@ export default ({ defragment = true }) =>
       if (defragment) for (const member of nemesis.members) yield* nemesis.defragment(member);
       yield* nemesis.disarmAlarms();
     },
+    check: ({ history }) =>
+      history({ kind: 'put', fromMs: 14_500 }).some(({ status }) => status === 'ok') || 'writes never resume',
     metrics: ({ measure }) => ({
       // These times include the boot, which takes 1 to 2 s and precedes the script.
       availabilityBefore: measure({ fromMs: 11_000, toMs: 12_000 }).availability,

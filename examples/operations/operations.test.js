@@ -52,7 +52,7 @@ describe.each([1, 2])('seed %i', { timeout: 120_000 }, (seed) => {
       availabilityAfter: 1,
     });
     expect(run(fullQuota({ defragment: false }), { seed })).toMatchObject({
-      violations: [{ id: 'etcd/progress' }],
+      violations: [{ id: 'scenario/check' }],
       summary: { metrics: { availabilityBefore: 0, availabilityAfter: 0 } },
     });
   });

@@ -118,6 +118,11 @@ export class AnyCalls extends Traffic {
   private lease: { readonly id: LeaseId; endNs: number } | null = null;
   private readonly values = [bytes('0'), bytes('1')];
 
+  override *run(): Script {
+    this.client.markAsGenerating?.();
+    yield* super.run();
+  }
+
   protected *next(): Script {
     const drawn = pickWeighted(this.random, this.mix);
     if (drawn === 'watch') yield* this.watch();

@@ -51,7 +51,8 @@ export {
   type StubRequest,
   type StubResponse,
 } from '../services/http_stub/service.ts';
-export type { Measurement, OperationFilter } from '../trace/availability.ts';
+export type { HistoryEntry } from '../run/scenario/history_entry.ts';
+export type { InjectedFault, Measurement, OperationFilter } from '../trace/availability.ts';
 export type { RunSummary, RunWarning } from '../trace/run_info.ts';
 export type { FailurePattern, KnownFailure } from '../trace/known_failure.ts';
 export type { CheckResult, PropertyReport, Violation } from '../trace/violation.ts';

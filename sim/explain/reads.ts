@@ -1,6 +1,7 @@
 /**
- * Chooses among the log lines and file changes that a failed property has read. They stand in for evidence if
- * the violation cites none. A property reads whole topics, so the lines that made it fail are a guess.
+ * Chooses among the log lines, file changes and operations that a failed property has read. They stand in for
+ * evidence if the violation cites none. A property reads whole topics, so the lines that made it fail are a
+ * guess.
  */
 import { type Action, contentOf, identityOf, isDisrupted } from './action.ts';
 import type { Failure } from './failure.ts';
@@ -11,9 +12,11 @@ const examplesMax = 2;
 
 type ReadContext = Pick<Failure, 'run' | 'violation' | 'faultGroups' | 'passing'>;
 
-/** Returns those of `actions` that the violated property read, as one list for each topic and each file. */
+/**
+ * Returns those of `actions` that the violated property read, as one list for each topic, file and filter.
+ */
 export function actionsRead({ run, violation }: ReadContext, actions: readonly Action[]): Action[][] {
-  const { topics, files } = run.readsOf(violation);
+  const { topics, files, selections } = run.readsOf(violation);
   const ofTopics = topics.map((topic) => {
     // A log line's order is its trace event.
     const events = new Set(run.capture.world.logs.eventsOf(topic));
@@ -22,7 +25,11 @@ export function actionsRead({ run, violation }: ReadContext, actions: readonly A
   const ofFiles = files.map(({ lane, path }) =>
     actions.filter((each) => each.kind === 'file' && each.lane === lane && each.change.path === path),
   );
-  return [...ofTopics, ...ofFiles];
+  const ofFilters = selections.slice(-readsMax).map(({ operations }) => {
+    const ids = new Set<number | undefined>(operations.map(({ id }) => id));
+    return actions.filter(({ operation }) => ids.has(operation));
+  });
+  return [...ofTopics, ...ofFiles, ...ofFilters];
 }
 
 /**
@@ -43,7 +50,11 @@ export function likelyEvidence(failure: ReadContext, actions: readonly Action[])
   const firstAfterFault = read.find(({ atNs }) => atNs > faultNs);
   const finalState = read.at(-1);
   const allIfFew = read.length <= readsMax ? read : [];
-  const suspicious = suspiciousAmong(read, failure, faultNs);
+  const suspects = failure.run.readsOf(failure.violation).selections.flatMap(({ suspect }) => suspect ?? []);
+  const suspicious = [
+    ...read.filter(({ operation = 0 }) => suspects.includes(operation)).slice(-examplesMax),
+    ...suspiciousAmong(read, failure, faultNs),
+  ];
   const guesses = [...new Set([...suspicious, lastBeforeFault, firstAfterFault, finalState, ...allIfFew])]
     .filter((action) => action !== undefined)
     .slice(0, readsMax);

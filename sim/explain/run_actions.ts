@@ -122,6 +122,7 @@ export class RunActions {
     return {
       topics: [...new Set(reads.filter((read) => 'topic' in read).map(({ topic }) => topic))],
       files: reads.filter((read) => 'path' in read),
+      selections: reads.filter((read) => 'operations' in read),
       queries: reads.filter((read) => 'sql' in read).map(({ sql }) => sql),
     };
   }

@@ -56,8 +56,8 @@ export function suspectFaults(
 }
 
 /**
- * Whether the failure may need any fault that the recovery phase has injected before it. A user's property may
- * rest on anything that has happened, and a minimal schedule has `checkMajority` only if it needs that.
+ * Whether the failure may need any fault that the recovery phase has injected before it. A user's property
+ * may rest on anything that has happened, and a minimal schedule has `checkMajority` only if it needs that.
  */
 function cannotBeRuledOut({ violation, shrunk, run }: Failure): boolean {
   if (violation.scope === 'scenario') return true;

@@ -261,6 +261,21 @@ function familyOfSettings(faults: DiskFaultSettings): Family {
   return Object.keys(faults).join() === 'readDelayNs' ? 'slowDisk' : 'disk';
 }
 
+/**
+ * Whether a fault makes a sync report success for something that only a later power loss shows to be lost.
+ */
+export function makesDiskLie(action: { readonly kind: string }): boolean {
+  const { lyingSync, faults = {} } = action as {
+    readonly lyingSync?: boolean;
+    readonly faults?: DiskFaultSettings;
+  };
+  if (action.kind === 'disk') return lyingSync === true;
+  return (
+    action.kind === 'diskFaults' &&
+    [faults.lyingSync, faults.lostDirectorySync, faults.lostRename].some(Boolean)
+  );
+}
+
 /** Replaces all of a disk's fault settings. */
 function setDiskFaults(nemesis: VerbHost, member: MachineRef, faults: DiskFaultSettings): boolean {
   const probabilities = [faults.bitRotPer10k, faults.misdirectPer10k, faults.staleReadPer10k];

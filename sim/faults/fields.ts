@@ -15,8 +15,8 @@ declare global {
 /** A machine's number or name: `2`, `'n2'`, `'worker-1'`. */
 export type MachineRef = number | string;
 
-/** A list of machines, or the name of a group or a zone, which stands for all its members. */
-export type MachineList = string | readonly MachineRef[];
+/** One machine, a list of machines, or the name of a group or a zone, which stands for all its members. */
+export type MachineList = MachineRef | readonly MachineRef[];
 
 /**
  * The kinds of target that a fault's parameter may name:

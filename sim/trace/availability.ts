@@ -42,7 +42,27 @@ export interface Interruption {
   readonly event: number;
 }
 
-/** Selects the operations to measure. */
+/** The phase of a run in which an operation begins. */
+export type OperationPhase = 'setup' | 'faults' | 'recovery' | 'finalReads';
+
+/** A fault of a run. Faults of one kind at one instant, such as the directions of a partition, are one. */
+export interface InjectedFault {
+  /** Its family, such as `partition`, `crash`, `kill` or `pause`. For a service's own fault, its kind. */
+  readonly family: string;
+  /** The machines that it hit. For a fault on links, such as a partition, those of the smaller side. */
+  readonly machines: readonly string[];
+  /** The virtual time of its injection. */
+  readonly fromMs: number;
+  /**
+   * The time at which it ended on any of its machines or links. It is Infinity while the fault lasts, and
+   * `fromMs` if the fault has no duration.
+   */
+  readonly toMs: number;
+  /** A description for messages, such as `isolate n3`. */
+  readonly text: string;
+}
+
+/** Selects the operations of `history()` and `measure()`. An operation must match every field. */
 export interface OperationFilter {
   /**
    * `write`, `read`, or a name such as `put`, `POST /orders` or one from `operationKind` (default: all).
@@ -51,9 +71,19 @@ export interface OperationFilter {
   readonly kind?: string;
   /** The number of one client, from 1 (default: all together, so that any client can end an outage). */
   readonly client?: number;
-  /** The start in virtual time (default: the workload's first operation). */
+  /** The machine that it was sent to, or any machine of a group (default: all). */
+  readonly machine?: string | number;
+  /** The phase in which it began (default: all). `measure()` leaves out the setup and the final reads. */
+  readonly phase?: OperationPhase;
+  /**
+   * A family of faults, such as `partition`, or one of `faults`. It selects the operations that began while
+   * such a fault lasted. `history()` leaves out those that succeeded only after its end, and `measure()`
+   * takes a single fault. If the field is present but undefined, it selects nothing.
+   */
+  readonly during?: string | InjectedFault | undefined;
+  /** The earliest start in virtual time (default: the workload's first operation). */
   readonly fromMs?: number;
-  /** The end in virtual time (default: the end of the workload). */
+  /** The virtual time before which it must start (default: the end of the workload). */
   readonly toMs?: number;
 }
 

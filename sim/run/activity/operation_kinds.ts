@@ -28,7 +28,10 @@ import type { Topology, World } from '../world/world.ts';
 export type KindClassifier = (input: unknown) => string;
 
 /** An operation of the history, with the client's details if its pool records those. */
-export type DetailedOperation = Operation<unknown, unknown> & { readonly attempt?: Attempt | undefined };
+export type DetailedOperation = Operation<unknown, unknown> & {
+  readonly attempt?: Attempt | undefined;
+  readonly error?: string | undefined;
+};
 
 type Hosts = Pick<Topology, 'dns' | 'lanes'>;
 
@@ -102,21 +105,29 @@ export function countOperations(
   });
 }
 
-/** Returns the kinds by which `measure` selects each attempt, such as `POST /orders`, `POST` and `write`. */
-export function nameAttempts(
-  attempts: readonly Attempt[],
+/**
+ * Returns the kinds by which a filter selects an operation, its own first: `POST /orders`, `POST` and
+ * `write`. `known` are those that its service gives it.
+ */
+export type OperationNamer = (input: unknown, known?: readonly string[]) => readonly string[];
+
+/** Learns the names of a sample of operations. */
+export function createNamer(
+  sample: readonly { readonly input: unknown }[],
   { operationKind, model }: Pick<Scenario, 'operationKind' | 'model'>,
   world: World,
-): Map<number, string[]> {
-  const classify = createKindClassifier(attempts, world);
-  const kindsOf = (input: unknown): string[] => {
-    const name = nameOf(input);
-    const own = kindOf({ input }, classify, operationKind) ?? name;
+): OperationNamer {
+  let classify: KindClassifier | undefined;
+  return (input, known) => {
+    const name = known?.[0] ?? nameOf(input);
+    if (known !== undefined) return [kindOf({ input }, () => name, operationKind) ?? name, ...known];
+    classify ??= createKindClassifier(sample, world);
+    // An operation that need not succeed keeps its default kind.
+    const own = kindOf({ input }, classify, operationKind) ?? classify(input);
     if (own === 'read' || own === 'write') return [own, name];
     const isWrite = routeOf(input) === null ? model?.writes?.(input, undefined) : httpWrites.get(name);
     return isWrite === undefined ? [own, name] : [own, name, isWrite ? 'write' : 'read'];
   };
-  return new Map(attempts.map(({ id, input }) => [id, kindsOf(input)]));
 }
 
 const httpWrites = new Map(
@@ -299,7 +310,9 @@ function explainFailure(world: World, operations: readonly DetailedOperation[]):
   if (noListener !== undefined) return noListener;
   const refusals = operations.filter(({ outcome }) => outcome.status === 'fail').length;
   const counts = { refusals, timeouts: operations.length - refusals };
-  const error = operations.map(({ attempt }) => attempt?.outcome).findLast((text) => text !== undefined);
+  const error = operations
+    .map((each) => each.error ?? each.attempt?.outcome)
+    .findLast((text) => text !== undefined);
   if (error === undefined)
     return msg('operations/no-response', '{refusals} got refused, and {timeouts} timed out or threw', counts);
   return msg(

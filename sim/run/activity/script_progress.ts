@@ -4,6 +4,7 @@
  * - Each wait without a timeout, by its place and its filter (script_calls.ts), until it matches.
  * - A wait that has always timed out, until the script injects a fault.
  * - Each call that injects a fault, by its line, until one of its faults has something to act on.
+ * - The first call that makes a disk lie, until such a disk loses power. Nothing else reveals the lie.
  * - The rest of the script, if the fault phase ends before one of its faults.
  *
  * A script that is cut off need not have anything left to do. Only its code can tell, so after the run's
@@ -23,9 +24,12 @@
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
+import { makesDiskLie } from '../../faults/disk.ts';
 import type { AnyAction } from '../../faults/fault.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { Activity } from '../../trace/activity.ts';
+import { selectEvents } from '../../trace/facts/events.ts';
+import { argument, Kind } from '../../trace/kinds.ts';
 import type { Boundary } from '../../world/boundaries.ts';
 import {
   isBoundaryWait,
@@ -97,6 +101,8 @@ export class ScriptProgress implements ScriptObserver {
   private faultCount = 0;
   /** For each fault that `addFaults` has not yet taken: whether it had something to act on. */
   private readonly effects: boolean[] = [];
+  /** The first fault that has made a disk lie. `addFaults` adds its call. */
+  private lie: { readonly startNs: number; site?: CallSite | undefined } | undefined;
   private dryRun: DryRun | null = null;
   private readonly waitNames = new WaitNames();
   /** The keys of the waits without a timeout that have matched. */
@@ -120,6 +126,8 @@ export class ScriptProgress implements ScriptObserver {
       const hasActed = apply();
       // Inside `ifPossible`, the origin is another one, and the user has allowed a fault to be skipped.
       if (isHarmful && nemesis.origin === 'named') this.effects.push(hasActed);
+      if (hasActed && nemesis.origin === 'named' && makesDiskLie(action))
+        this.lie ??= { startNs: world.scheduler.nowNs };
       return hasActed;
     };
     observeScript(nemesis, this);
@@ -184,6 +192,7 @@ export class ScriptProgress implements ScriptObserver {
   /** Call it after the run's checks. Throws UsageError if the script has forgotten a `yield*`. */
   close(): void {
     this.addTimeout();
+    this.addLie();
     const rejectUnstarted = watchUnstarted(this.nemesis);
     const cut = this.open.at(-1);
     // The code after a wait that never matched must not run. It may record that the event has occurred.
@@ -211,6 +220,7 @@ export class ScriptProgress implements ScriptObserver {
     if (effects.length === 0) return;
     const { openItems, scheduler } = this.world;
     const [callSite, startNs] = [callSiteOf(site), scheduler.nowNs];
+    if (this.lie !== undefined) this.lie.site ??= callSite;
     const item: StartedItem = {
       mustEnd: 'in some run',
       key: `${name} acts ${placeOf(site).lines}`,
@@ -227,6 +237,27 @@ export class ScriptProgress implements ScriptObserver {
     };
     openItems.add(item);
     if (effects.includes(true)) openItems.end(item);
+  }
+
+  private addLie(): void {
+    const { lie } = this;
+    if (lie === undefined) return;
+    const { trace, openItems } = this.world;
+    const key = 'lying disk loses power';
+    const liars = new Set<unknown>();
+    for (const event of selectEvents(trace, 'fault', 'crash')) {
+      if (trace.kinds[event] === Kind.fault) {
+        const action = JSON.parse(trace.text(event, argument('fault', 'text'))) as AnyAction;
+        if (makesDiskLie(action)) liars.add(Reflect.get(action, 'member'));
+      } else if (liars.has(trace.lanes[event])) return openItems.endKey(key);
+    }
+    const { startNs, site } = lie;
+    const reason = msg(
+      'script/lie-without-crash',
+      'a disk lied about fsync from {startNs} on, but never lost power, so the lie had no effect. Follow it with `crash` on that machine: `kill` and `stop` keep the page cache',
+      { startNs },
+    );
+    openItems.add({ mustEnd: 'in some run', key, startNs, describe: () => at(site, reason) });
   }
 
   // --- Waits that never match

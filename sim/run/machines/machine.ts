@@ -501,6 +501,11 @@ class MachineClock implements Clock {
     return clock.isTrue ? world.scheduler.nowNs : clock.localNs(world.scheduler.nowNs);
   }
 
+  /** See `VirtualClock.worldNs`. */
+  worldNs(localNs: number): number {
+    return this.clock.worldNs(localNs);
+  }
+
   wallNs(): bigint {
     return this.clock.wallNs(this.world.scheduler.nowNs);
   }

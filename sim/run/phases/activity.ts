@@ -1,7 +1,9 @@
 /** Collects what a finished run has exercised, for rule 5 and for the summary of a pass. */
+import { msg } from '../../base/message.ts';
 import type { Activity, KindOutcomes } from '../../trace/activity.ts';
 import { scheduleGroupsOf } from '../../trace/summary/fault_groups.ts';
-import type { RunInfo } from '../../trace/run_info.ts';
+import type { RunFault, RunInfo } from '../../trace/run_info.ts';
+import { outageNsMin } from '../../trace/availability.ts';
 import { countFaultFamilies } from '../activity/fault_counts.ts';
 import { countTries } from '../activity/fault_tries.ts';
 import {
@@ -20,7 +22,7 @@ export function activityOf(run: RunParts, modelReport: CheckReport): Omit<Activi
   const { world, injector } = run;
   const { scenario } = run.request;
   const { rejectsVacuousPass = false } = scenario;
-  const reads = run.reads.list(world);
+  const reads = run.reads.list(world, () => run.history.describeContents());
   const nearMatches = run.reads.listNearMatches(world);
   const reached = injector.record.filter((fault) => injector.reach.hasReached(fault));
   const faults = countFaultFamilies(reached, injector.faults, world.links);
@@ -47,10 +49,12 @@ export function workloadOperationsOf(run: RunParts): DetailedOperation[] {
   const outside = new Set(run.workloadPhases.operations);
   const pending = clients instanceof ScriptClients ? clients.pending : [];
   const attempts = new Map([...(clients.ended ?? []), ...pending].map((each) => [each.id, each]));
-  return clients
-    .history()
-    .filter(({ id }) => !outside.has(id))
-    .map((each) => ({ ...each, attempt: attempts.get(each.id) }));
+  return clients.history().flatMap((each, position) => {
+    const { origin = 'script', error } = clients.detailsAt?.(position) ?? {};
+    return outside.has(each.id) || origin !== 'script'
+      ? []
+      : { ...each, attempt: attempts.get(each.id), error };
+  });
 }
 
 /** Counts the successes of the kinds of operation that the workload performs without faults. */
@@ -81,4 +85,42 @@ export function triesOf({ world, injector }: RunParts, info: RunInfo): Pick<Acti
     machines: machines.map(({ name }) => name),
     tries: countTries(reached, info),
   };
+}
+
+/**
+ * Returns the warnings of a pass with one more, if no operation of the workload ran during a fault of the
+ * user's script. That is no reason to doubt the pass, because a test may write first and crash later.
+ */
+export function noteUnloadedFaults(
+  run: RunParts,
+  { verdict, summary, warnings = [] }: RunInfo,
+): Pick<RunInfo, 'warnings'> {
+  if (run.scriptProgress === undefined || !verdict.passed || run.request.scenario.workload === undefined)
+    return {};
+  const { clients } = run;
+  const spans = (
+    clients instanceof ScriptClients
+      ? [...clients.ended, ...clients.pending].filter(({ isScripted }) => isScripted)
+      : workloadOperationsOf(run).map(({ callNs, returnNs }) => ({
+          startNs: callNs,
+          endNs: returnNs ?? Infinity,
+        }))
+  ).filter(({ startNs }) => startNs < run.world.faultsEndNs);
+  const hasRun = (fromNs: number, toNs: number): boolean =>
+    spans.some(({ startNs, endNs }) => startNs <= toNs && endNs >= fromNs);
+  // A brief fault may fall between two operations of a busy workload.
+  const isUnloaded = ({ atNs, endNs }: RunFault): boolean =>
+    endNs - atNs >= outageNsMin ? !hasRun(atNs, endNs) : !hasRun(atNs - outageNsMin, Infinity);
+  const isScripted = ({ atNs }: RunFault): boolean => atNs < run.world.faultsEndNs;
+  const fault = spans.length === 0 ? undefined : summary.faults?.filter(isScripted).find(isUnloaded);
+  if (fault === undefined) return {};
+  const note = msg(
+    'activity/unloaded-fault',
+    'No operation of the workload ran during the fault at {atNs} ({family}).',
+    {
+      atNs: fault.atNs,
+      family: fault.family,
+    },
+  );
+  return { warnings: [...warnings, { ...note, kind: 'unchecked' }] };
 }

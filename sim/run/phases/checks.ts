@@ -7,7 +7,7 @@ import type { Property } from '../../trace/violation.ts';
 import { watchUnstarted } from '../../world/script.ts';
 import { findExercised } from '../activity/exercised.ts';
 import { countOperations, createKindClassifier, kindOf } from '../activity/operation_kinds.ts';
-import { activityOf, countKinds, triesOf, workloadOperationsOf } from './activity.ts';
+import { activityOf, countKinds, noteUnloadedFaults, triesOf, workloadOperationsOf } from './activity.ts';
 import { findTransactions } from '../activity/sql_transactions.ts';
 import { describeRun } from './description.ts';
 import { findNormalOutcomes } from '../normal/operations.ts';
@@ -18,7 +18,8 @@ import { checkIncompleteWrites } from '../properties/incomplete_writes.ts';
 import { injectsFaults } from './request.ts';
 import type { CheckReport } from '../scenario/service.ts';
 import { baselineAdvice, withBaselineAdvice } from '../verdict/baseline_advice.ts';
-import { checkFinalState, checkModel, withEvidence } from '../verdict/properties_hold.ts';
+import { checkModel } from '../verdict/model_holds.ts';
+import { checkFinalState, withEvidence } from '../verdict/properties_hold.ts';
 import { rootCauseFirst } from '../verdict/root_cause.ts';
 import { propertiesOf, withFailedKinds } from '../verdict/tested_something.ts';
 import {
@@ -56,7 +57,7 @@ export function checkRun(run: RunParts): RunInfo {
   const [damage] = services.flatMap(({ instance }) => instance.damage?.() ?? []);
   checkIdleness(run);
   const historyReports = services.flatMap(({ instance }) => instance.checkHistory?.() ?? []);
-  const modelReport = checkModel(scenario, () => run.clients.history());
+  const modelReport = checkModel(scenario, run.clients);
   const finalReport = checkFinalState(world, scenario, state, objectives);
   const { metrics, error: metricsError } = objectives.metricsOf(scenario, state);
   run.evaluateGoals();
@@ -108,6 +109,7 @@ export function checkRun(run: RunParts): RunInfo {
   );
   return {
     ...info,
+    ...noteUnloadedFaults(run, info),
     activity: { ...activity, ...triesOf(run, info) },
     ...(growth.length > 0 && { growth }),
   };

@@ -12,14 +12,15 @@ import type { Violation } from '../../trace/violation.ts';
 import { writtenBytesAt } from '../../world/disk/inodes.ts';
 import { defaultLinks } from '../../world/network.ts';
 import type { Script } from '../../world/script.ts';
-import { nameAttempts } from '../activity/operation_kinds.ts';
+import { createNamer } from '../activity/operation_kinds.ts';
 import { FaultInjector } from '../machines/fault_injector.ts';
 import { VirtualMachine } from '../machines/machine.ts';
 import { ProcessMachine } from '../machines/process_machine.ts';
 import { ReadyCheck } from '../normal/ready_check.ts';
 import type { TrafficSample } from '../normal/traffic.ts';
 import type { ScriptProgress } from '../activity/script_progress.ts';
-import { Objectives } from '../properties/objectives.ts';
+import { History } from '../properties/history.ts';
+import { Objectives, type OperationKinds } from '../properties/objectives.ts';
 import { Reads } from '../properties/reads.ts';
 import { RecoveryGoals } from '../recovery/goals.ts';
 import { checkRequest, injectsFaults, type RunRequest, worldSeedOf } from './request.ts';
@@ -68,6 +69,7 @@ export class RunParts {
   readonly recovery: RecoveryGoals;
   readonly readyCheck: ReadyCheck;
   readonly reads = new Reads();
+  readonly history: History;
   readonly objectives: Objectives;
   /** The service that the boot or setup phase is waiting for. */
   awaited: string | null = null;
@@ -166,6 +168,9 @@ export class RunParts {
     this.clients =
       this.services.find(({ providesClients }) => providesClients)?.instance.clients ??
       new ScriptClients(world, primary.members, scenario.consistency === 'sequential');
+    const history = new History(world, this.clients, injector, scenario);
+    this.history = history;
+    world.citeOperations = (items) => history.cite(items);
     const { operationKind, mayStayOpen } = scenario;
     if (this.clients instanceof ScriptClients)
       this.requests = new OpenRequests(world, this.clients, {
@@ -198,6 +203,7 @@ export class RunParts {
       setup: this.scriptOf('setup'),
       finalReads: this.scriptOf('finalReads'),
       checksOwnPhases: program?.checksOwnPhases,
+      isExempt: (id) => history.isExempt(id),
     });
     this.readyCheck = new ReadyCheck(world, this.services);
     world.faultsEndNs += this.bootMsMax * nsPerMs;
@@ -216,13 +222,10 @@ export class RunParts {
         ...(source && { source }),
       },
     );
-    const { clients } = this;
     this.objectives = new Objectives(
       world,
-      () =>
-        clients instanceof ScriptClients
-          ? nameAttempts([...clients.ended, ...clients.pending], scenario, world)
-          : (clients.kinds?.() ?? new Map()),
+      history,
+      () => this.kindsById(),
       () => this.baseline?.latencyNs,
     );
     this.state = this.createState();
@@ -321,6 +324,15 @@ export class RunParts {
     );
   }
 
+  /** Returns the kinds of the operations that `measure` selects from, which need not be in the history. */
+  private kindsById(): OperationKinds {
+    const { clients, world } = this;
+    if (!(clients instanceof ScriptClients)) return clients.kinds?.() ?? this.history.kinds();
+    const attempts = [...clients.ended, ...clients.pending];
+    const name = createNamer(attempts, this.request.scenario, world);
+    return new Map(attempts.map(({ id, input }) => [id, name(input)]));
+  }
+
   /** Returns the clients' script for the setup or the final reads, if the scenario has one. */
   private scriptOf(phase: 'setup' | 'finalReads'): ((client: unknown) => Script) | undefined {
     const { program, input } = this;
@@ -333,7 +345,7 @@ export class RunParts {
   }
 
   private createState(): RunState {
-    const { world, clients, options, workloadPhases } = this;
+    const { world, clients, options, workloadPhases, history } = this;
     const [woundDown, summarize] = [() => this.woundDown, () => this.summarize()];
     const services = {};
     // Getters, because a service may compute its state when it is read.
@@ -354,6 +366,10 @@ export class RunParts {
         return world.logs.find(topic);
       },
       file: (machine, path) => readFile(world, machine, path),
+      history: ((filter) => history.read(filter)) as RunState['history'],
+      get faults() {
+        return history.faults;
+      },
       measure: (filter) => this.objectives.measure(filter),
       get nowMs() {
         return world.scheduler.nowNs / nsPerMs;

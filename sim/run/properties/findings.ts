@@ -14,6 +14,7 @@ import { logLineDetail, type PropertyReport, type ViolationContext } from '../..
 import { assertionOf, isBug } from '../machines/thrown.ts';
 import { framesAfterMessage, locate } from '../world/location.ts';
 import type { LogRecord, Logs } from '../world/logs.ts';
+import type { World } from '../world/world.ts';
 import { discardPromise } from '../machines/process.ts';
 import { type Finding } from '../scenario/service.ts';
 import { withoutColours } from '../../trace/log_formats.ts';
@@ -30,11 +31,15 @@ export interface ProgrammingError
 /** A message that a property returned or threw, with the data from which its evidence is found. */
 interface ReturnedFinding extends Partial<ViolationMessage> {
   readonly logs?: readonly LogRecord[];
+  readonly operations?: readonly unknown[];
   /** The values that `unique` compared, if they were not log records. */
   readonly comparedValues?: readonly unknown[];
   /** The very value that `none` was given. */
   readonly unexpected?: unknown;
 }
+
+/** The parts of a run that a failure can cite. */
+type Sources = Pick<World, 'logs' | 'citeOperations'>;
 
 const evidenceMax = 6;
 
@@ -88,8 +93,8 @@ export function unique(items: readonly unknown[], field?: string): void {
 /**
  * Asserts that something never happened: that a list of log records, a file or another collection is empty. A
  * property that reads only empty data is otherwise inconclusive, because a misspelt topic looks the same. It
- * throws if there is an item, so the check fails whether or not it returns the result. Log records become the
- * evidence.
+ * throws if there is an item, so the check fails whether or not it returns the result. Log records and
+ * operations become the evidence.
  *
  * @example
  * import { node, none, scenario } from 'detcd';
@@ -107,7 +112,7 @@ export function none(items: object | string | null): void {
     return;
   }
   const list = itemsOf(value);
-  // A log record is quoted by its line, and any other item as data.
+  // A log record or an operation is quoted by its text, and any other item as data.
   const { text } = Object(list[0]) as Partial<LogRecord>;
   const finding = about('unexpectedItem').msg(
     'scenario/unexpected',
@@ -159,12 +164,13 @@ export function isEmptyData(value: unknown): boolean {
 
 /**
  * Calls a property's function, and converts what it returns or throws into failures. Undefined, null and true
- * pass. `logs` supplies the lines that a failure cites. The function may also return `reports`: the results
- * of checkers, such as one for consensus, each with its own property id and violations.
+ * pass. `sources` supplies the lines and operations that a failure cites. The function may also return
+ * `reports`: the results of checkers, such as one for consensus, each with its own property id and
+ * violations.
  */
 export function evaluate(
   call: () => unknown,
-  logs: Logs,
+  sources: Sources,
 ): { failures: Failure[]; reports: PropertyReport[]; programmingError: ProgrammingError | undefined } {
   let results: unknown[];
   let context: ViolationContext = {};
@@ -182,7 +188,10 @@ export function evaluate(
     // The message of Chai's assertions, and so of vitest's, has no diff.
     const diff =
       typeof message === 'string' && !message.includes('\n') ? (assertionOf(thrown)?.slice(1) ?? []) : [];
+    // An assertion such as `deepEqual(refused, [])` has the operations that it was given.
+    const { actual } = thrown as { readonly actual?: unknown };
     context = {
+      ...sources.citeOperations([actual].flat()),
       ...locate(framesAfterMessage(thrown)),
       ...(diff.length > 0 && { details: diff.map(verbatim) }),
     };
@@ -195,7 +204,7 @@ export function evaluate(
   }
   const failures: Failure[] = [];
   for (const result of results) {
-    const failure = isReport(result) ? null : failureOf(result, logs);
+    const failure = isReport(result) ? null : failureOf(result, sources);
     if (failure !== null) failures.push({ ...failure, ...context });
   }
   return { failures, reports: results.filter(isReport), programmingError };
@@ -217,7 +226,7 @@ export function isPlainObject(value: unknown): value is object {
 }
 
 /** Converts one result of a property's function into a failure. Returns null if the result is a pass. */
-function failureOf(result: unknown, logs: Logs): Failure | null {
+function failureOf(result: unknown, sources: Sources): Failure | null {
   if (result === undefined || result === null || result === true) return null;
   if (typeof result === 'string') return verbatim(result);
   if (result instanceof Error) return { ...verbatim(result.message), ...locate(framesAfterMessage(result)) };
@@ -228,14 +237,15 @@ function failureOf(result: unknown, logs: Logs): Failure | null {
   // collection such as a Set is data instead, and fails below.
   const isClassInstance = typeof result === 'object' && !isPlainObject(result);
   if (isClassInstance && !(Symbol.iterator in result)) return null;
-  return failureOfData(result, logs);
+  return failureOfData(result, sources);
 }
 
 /** Converts returned data into a failure. Data without a `message`, such as `false`, is only quoted. */
-function failureOfData(data: unknown, logs: Logs): Failure {
+function failureOfData(data: unknown, { logs, citeOperations }: Sources): Failure {
   const finding = data as ReturnedFinding;
-  if (typeof finding.message !== 'string') return describeReturned(data);
-  const evidence = logEvidenceOf(finding, logs);
+  if (typeof finding.message !== 'string') return { ...describeReturned(data), ...citeOperations([data]) };
+  const evidence =
+    citeOperations([finding.operations ?? finding.logs].flat()) ?? logEvidenceOf(finding, logs);
   // A plain `{ message }` lacks the id and the fields that `msg` gives a structured message.
   if (!isMessage(finding)) return { ...verbatim(finding.message), ...evidence };
   return { ...messageOf(finding), subject: subjectOf(finding, logs), ...evidence };

@@ -7,7 +7,7 @@
  *     it held, but an outage never ended    undecided, because that outage could have any length
  */
 import * as z from 'zod';
-import { checkInput, typeBy, UsageError, wholeNumber } from '../../base/input.ts';
+import { checkInput, typeBy, UsageError } from '../../base/input.ts';
 import { literal } from '../../base/literal.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
 import { hintFor, nearName } from '../../base/near_name.ts';
@@ -24,6 +24,7 @@ import {
 import { readMeasuredEvents } from '../../trace/summary/leader_changes.ts';
 import type { PropertyReport } from '../../trace/violation.ts';
 import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
+import type { History } from './history.ts';
 import type { World } from '../world/world.ts';
 
 type ReportedViolation = PropertyReport['violations'][number];
@@ -37,7 +38,6 @@ interface FigureRead extends MeasuredOperations {
   readonly figure: string;
 }
 
-const aTime = z.number().min(0);
 const metricsSchema = z.record(
   z.string().regex(/^[a-z]\w*$/i, 'a name such as lostWrites'),
   typeBy((value) => typeof value === 'number', 'a number'),
@@ -47,6 +47,7 @@ const metricsSchema = z.record(
 /** The measurements of one run. */
 export class Objectives {
   private readonly world: World;
+  private readonly history: History;
   private readonly kinds: () => OperationKinds;
   private readonly baselineLatencyNs: () => number | undefined;
   private readonly reads: FigureRead[] = [];
@@ -54,20 +55,23 @@ export class Objectives {
   /** False while the scenario's `metrics` runs, whose figures are reported and not checked. */
   private isObjective = true;
 
-  constructor(world: World, kinds: () => OperationKinds, baselineLatencyNs: () => number | undefined) {
+  constructor(
+    world: World,
+    history: History,
+    kinds: () => OperationKinds,
+    baselineLatencyNs: () => number | undefined,
+  ) {
     this.baselineLatencyNs = baselineLatencyNs;
     this.world = world;
+    this.history = history;
     this.kinds = kinds;
   }
 
   /** See `RunState.measure`. */
   measure(filter: OperationFilter = {}): Measurement {
-    const { isOver, sizes } = this.world;
-    if (!isOver) throw new UsageError('measure() needs the whole run: call it in `check` or `metrics`.');
-    const shape = { kind: z.string(), client: wholeNumber(1, sizes.clients), fromMs: aTime, toMs: aTime };
-    checkInput(z.strictObject(shape).partial(), filter, 'measure()');
-    if ((filter.fromMs ?? 0) >= (filter.toMs ?? Infinity))
-      throw new UsageError(`measure(${literal(filter)}): expected \`toMs\` to be later than \`fromMs\`.`);
+    if (!this.world.isOver)
+      throw new UsageError('measure() needs the whole run: call it in `check` or `metrics`.');
+    this.history.checkFilter(filter, 'measure');
     const measured = this.select(filter);
     return new Proxy(measured.figures, {
       // Leaving out the figures without data keeps a spread from reading them.
@@ -126,14 +130,29 @@ export class Objectives {
   }
 
   private select(filter: OperationFilter): MeasuredOperations {
-    const { kind, client } = filter;
+    const { kind, client, machine, phase, fromMs, toMs = Infinity } = filter;
+    const faults = this.history.faultsOf(filter);
+    if (faults !== undefined && faults.length > 1)
+      throw new UsageError(
+        `measure(${literal(filter)}): the run has ${faults.length} such faults, but an outage needs one range of time. Pass one of \`faults\` as \`during\`.`,
+      );
+    const [fault] = faults ?? [];
+    const range = fault
+      ? { fromMs: Math.max(fault.fromMs, fromMs ?? 0), toMs: Math.min(fault.toMs, toMs) }
+      : filter;
+    const place = { ...(machine !== undefined && { machine }), ...(phase && { phase }) };
+    const placed =
+      (machine ?? phase) === undefined
+        ? undefined
+        : new Set(this.history.select(place, 'measure').map(({ id }) => id));
     const { trace, sizes } = this.world;
     const events = (this.events ??= this.workloadEvents());
     const kinds = kind === undefined ? undefined : this.kinds();
-    const selected = events.attempts
+    const selected = (faults?.length === 0 ? [] : events.attempts)
+      .filter(({ event }) => placed?.has(trace.arg(event, 0)) ?? true)
       .filter(({ lane }) => client === undefined || lane === sizes.machines + client)
       .filter(({ event }) => kind === undefined || kinds?.get(trace.arg(event, 0))?.includes(kind));
-    return measureOperations(events, selected, filter, this.isObjective);
+    return measureOperations(events, selected, range, this.isObjective);
   }
 
   private describeNoData({ figure, name }: FigureRead): StructuredMessage {

@@ -11,6 +11,7 @@
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
+import { literal } from '../../base/literal.ts';
 import { nearName } from '../../base/near_name.ts';
 import type { NearMatch, PropertyRead } from '../../trace/activity.ts';
 import { type Assertions, isEmptyData, isPlainObject, isReport, watchAssertions } from './findings.ts';
@@ -61,10 +62,18 @@ export class Reads {
     };
   }
 
-  /** Lists each source that each property has read. */
-  list(world: World): PropertyRead[] {
+  /** Lists each source that each property has read. `describeHistory` explains an empty selection of it. */
+  list(world: World, describeHistory: () => StructuredMessage): PropertyRead[] {
     return this.properties.flatMap((property) =>
-      [...property.sources].map(([name, source]) => describeSource(world, property, name, source)),
+      [...property.sources].map(([name, source]) => {
+        const needsHint = source.isHistory === true && !property.hasData && source.hint === undefined;
+        return describeSource(
+          world,
+          property,
+          name,
+          needsHint ? { ...source, hint: describeHistory() } : source,
+        );
+      }),
     );
   }
 
@@ -96,12 +105,14 @@ interface Read {
   readonly topic?: string;
   /** Whether a property selects its data from the value, which says little about whether it found any. */
   readonly isUnfiltered?: boolean;
+  readonly isHistory?: boolean;
 }
 
 interface Source {
   readonly isEmpty: boolean;
   readonly topic?: string | undefined;
   readonly hint?: StructuredMessage | undefined;
+  readonly isHistory?: boolean | undefined;
 }
 
 /** The reads of one property, by source, such as `logs('paid')`. */
@@ -178,10 +189,10 @@ class PropertyReads {
   }
 
   /** Notes a source as empty, unless the property has asserted just that by passing it to `none`. */
-  private noteEmptyRead({ source, value, topic }: Read, expectedEmpty: readonly unknown[]): void {
+  private noteEmptyRead({ source, value, topic, isHistory }: Read, expectedEmpty: readonly unknown[]): void {
     // `none` may have been given the value itself, or one of its fields.
     const isExpected = [value, ...partsOf(value)].some((each) => expectedEmpty.includes(each));
-    if (!isExpected) this.updateSource(source, { isEmpty: true, topic });
+    if (!isExpected) this.updateSource(source, { isEmpty: true, topic, isHistory });
     // Remember the topic, so that the log can be searched for other spellings of it.
     if (isExpected && topic) this.topicsGivenToNone.add(topic);
   }
@@ -197,7 +208,7 @@ class PropertyReads {
   private recordAndReturn<Value>(
     source: string,
     value: Value,
-    more?: Pick<Read, 'topic' | 'isUnfiltered'>,
+    more?: Pick<Read, 'topic' | 'isUnfiltered' | 'isHistory'>,
   ): Value {
     this.pendingReads.push({ source, value, ...more });
     return value;
@@ -221,6 +232,11 @@ class PropertyReads {
           topic: topic ?? wholeLog,
           isUnfiltered: !topic,
         }),
+      history: (filter) =>
+        this.recordAndReturn(historyCallText(filter), state.history(filter), {
+          isHistory: true,
+          isUnfiltered: !filter,
+        }),
       file: (...args) => {
         const text = state.file(...args);
         // A missing file counts as an empty one.
@@ -230,8 +246,9 @@ class PropertyReads {
     };
     return viewOf(state, (key, value) => {
       if (key in replaced) return Reflect.get(replaced, key);
-      // `input`, `summary`, and numbers such as `nowMs` describe the run, and not what the system did.
-      const isSystemData = typeof value === 'object' && key !== 'input' && key !== 'summary';
+      // `input`, `summary`, `faults`, and numbers such as `nowMs` describe the run, and not what the system
+      // did.
+      const isSystemData = typeof value === 'object' && !['input', 'summary', 'faults'].includes(key);
       return isSystemData ? this.recordAndReturn(key, value) : value;
     });
   }
@@ -336,6 +353,14 @@ function viewOf<Target extends object>(
 function callText(name: string, args: readonly unknown[]): string {
   const shown = args.filter((each) => each !== undefined);
   return `${name}(${shown.map((each) => (typeof each === 'string' ? `'${each}'` : '...')).join(', ')})`;
+}
+
+/** Formats a call of `history`. A fault and a time differ between runs, but the source must not. */
+function historyCallText(filter: object | undefined): string {
+  const fields = Object.entries(filter ?? {}).map(
+    ([name, value]) => `${name}: ${typeof value === 'string' || name === 'client' ? literal(value) : '...'}`,
+  );
+  return fields.length === 0 ? 'history()' : `history({ ${fields.join(', ')} })`;
 }
 
 // --- Hints that explain why a source was empty

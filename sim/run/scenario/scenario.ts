@@ -4,11 +4,12 @@
 import type { Model } from '../../checkers/linearizability/model.ts';
 import type { NemesisOptions } from '../../faults/strategies/default_nemesis.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
-import type { Measurement, OperationFilter } from '../../trace/availability.ts';
+import type { InjectedFault, Measurement, OperationFilter } from '../../trace/availability.ts';
 import type { RunSummary } from '../../trace/run_info.ts';
 import type { PropertyReport } from '../../trace/violation.ts';
 import type { LinkParameters } from '../../world/network.ts';
 import type { Script } from '../../world/script.ts';
+import type { HistoryEntry } from './history_entry.ts';
 import type { Client } from '../workload/clients.ts';
 import type { InputArbitrary } from '../workload/input.ts';
 import type { LogRecord } from '../world/logs.ts';
@@ -33,6 +34,16 @@ type OwnClientOf<Of> = Of extends Service<unknown, infer Own> ? Own : never;
 
 /** The client of a workload that targets this service. */
 export type ClientOf<Of> = [OwnClientOf<Of>] extends [never] ? Client : OwnClientOf<Of>;
+
+/** The operations of a workload on these services. They have etcd's types if etcd is the only one. */
+export type HistoryEntryOf<Of extends Machines> = 'historyEntry' extends keyof Of[keyof Of]
+  ? NonNullable<Of[keyof Of][keyof Of[keyof Of] & 'historyEntry']>
+  : HistoryEntry;
+
+/** The entries of one kind, or all of them if their types do not know that kind. */
+export type EntryOfKind<Entry, Kind> = [Extract<Entry, { readonly kind: Kind }>] extends [never]
+  ? Entry
+  : Extract<Entry, { readonly kind: Kind }>;
 
 /** The nemesis with the methods that these services add. */
 export type NemesisOf<Of extends Machines> = {
@@ -311,6 +322,15 @@ export interface RunState<Of extends Machines = Machines, Input = unknown>
    * Node or Go program's project is at /app.
    */
   readonly file: (machine: string, path: string) => string | null;
+  /**
+   * Returns the clients' operations so far that match the filter, in the order of their starts. `none` shows
+   * those that it is given. Throws UsageError for an invalid filter.
+   */
+  readonly history: <Kind extends string = string>(
+    filter?: OperationFilter & { readonly kind?: Kind },
+  ) => EntryOfKind<HistoryEntryOf<Of>, Kind>[];
+  /** The faults so far, in the order of their injection. */
+  readonly faults: readonly InjectedFault[];
   /**
    * Measures the workload's operations. A `check` that reads a figure cannot pass if that has no data, or if
    * an outage never ended. Throws UsageError for an invalid filter, and before the run has ended.

@@ -21,6 +21,7 @@ import type { DiskImage } from '../../world/disk/image.ts';
 import type { CallRules, Script } from '../../world/script.ts';
 import type { ClientPool } from '../workload/clients.ts';
 import type { FaultHooks, FaultInjector } from '../machines/fault_injector.ts';
+import type { HistoryEntry } from './history_entry.ts';
 import type { LogRecord } from '../world/logs.ts';
 import type { Process, Runtime } from '../machines/process.ts';
 import type { SpawnedProcess, SpawnOptions } from '../machines/process_machine.ts';
@@ -128,7 +129,8 @@ export interface RunParameters {
 
 /**
  * The result of an invariant or a check. `true`, null and nothing pass. `false` and a message fail, and so
- * does throwing, as `expect` does. The `logs` of a message are shown as its evidence.
+ * does throwing, as `expect` does. The `logs` or the `operations` of a message are shown as its
+ * evidence.
  */
 export type Finding =
   | void
@@ -136,7 +138,11 @@ export type Finding =
   | boolean
   | string
   | ViolationMessage
-  | { readonly message: string; readonly logs?: readonly LogRecord[] }
+  | {
+      readonly message: string;
+      readonly logs?: readonly LogRecord[];
+      readonly operations?: readonly HistoryEntry[];
+    }
   | readonly Finding[];
 
 /** The argument of `Service.create`, with which a service creates its machines. */

@@ -1,13 +1,11 @@
 /**
- * Rule 4: the user's properties hold. They are `always`, `eventually`, `model` and `check`.
+ * Rule 4: the user's properties hold. They are `always`, `eventually`, `check` and `model` (model_holds.ts).
  *
  * An `eventually` property must hold twice: after the faults, and again after the workload has ended. "Every
  * job is done" may hold at the instant of the healing although the worker is dead, and only the later jobs
  * show that.
  */
 import { nsPerMs } from '../../../core/limits.ts';
-import type { Operation } from '../../checkers/history/operation.ts';
-import { checkAgainstModel } from '../../checkers/linearizability/check.ts';
 import { argument } from '../../trace/kinds.ts';
 import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
 import { eventsOfKind } from '../../trace/trace.ts';
@@ -26,18 +24,15 @@ import type { CompleteScenario, RunState } from '../scenario/scenario.ts';
 import type { CheckReport, Invariant } from '../scenario/service.ts';
 import type { World } from '../world/world.ts';
 import { notePropertyCall } from './broken_properties.ts';
-import { modelWithoutSuccess } from './tested_something.ts';
-
-const modelStepsMax = 5_000_000;
 
 /**
  * Calls a property's function. A run that is being explained has a recorder, which keeps what a failing call
  * has read.
  */
 function evaluateProperty(world: World, id: string, call: () => unknown): ReturnType<typeof evaluate> {
-  const { logs, recorder } = world;
+  const { recorder } = world;
   if (recorder !== null) recorder.reads = [];
-  const result = evaluate(call, logs);
+  const result = evaluate(call, world);
   notePropertyCall(world, id, result.programmingError);
   if (result.failures.length > 0) recorder?.failedReads.set(id, [...recorder.reads]);
   return result;
@@ -197,47 +192,6 @@ export function reportDeclared({ properties, violations, undecided }: World): Ch
       : { ...property, status: 'unknown', detail: whyUndecided };
   });
   return { checks, violations };
-}
-
-/**
- * Checks the workload's history against the scenario's model, if it has one. Without a successful operation,
- * any model accepts the history, so that is no pass.
- */
-export function checkModel(
-  scenario: CompleteScenario,
-  history: () => readonly Operation<unknown, unknown>[],
-): CheckReport & { readonly uncheckedIds?: readonly string[] } {
-  if (scenario.model === undefined) return { checks: [], violations: [] };
-  const operations = history();
-  const report = checkAgainstModel(operations, scenario.model, {
-    stepsMax: modelStepsMax,
-    // Sequential consistency ignores the real-time order between clients.
-    isTimeless: scenario.consistency === 'sequential',
-  });
-  const hasSuccess = operations.some(({ outcome }) => outcome.status === 'ok');
-  return hasSuccess ? report : reportWithoutSuccess(report, scenario);
-}
-
-/**
- * Marks the checks of a model that saw no successful operation. `uncheckedIds` lets the caller add why the
- * workload's operations failed. The status `unknown` makes this run inconclusive.
- *
- *     case                             status          reason
- *     no workload                      unknown         no other seed would do better
- *     all seeds are checked together   not exercised   one seed may lose all its operations to faults
- *     each run is checked alone        unknown         nothing else would notice
- */
-function reportWithoutSuccess(report: CheckReport, scenario: CompleteScenario) {
-  const markChecks = (status: CheckResult['status'], detail: StructuredMessage): CheckResult[] =>
-    report.checks.map((check) => ({ ...check, status, detail }));
-  if (scenario.workload === undefined) {
-    const detail = msg('scenario/model-without-workload', 'the history is empty: `model` needs a `workload`');
-    return { checks: markChecks('unknown', detail), violations: [] };
-  }
-  // With this flag, rule 5 rejects the test if no seed exercised the model, so this run may pass.
-  const areSeedsCheckedTogether = scenario.rejectsVacuousPass === true;
-  const checks = markChecks(areSeedsCheckedTogether ? 'not exercised' : 'unknown', modelWithoutSuccess);
-  return { checks, violations: [], uncheckedIds: checks.map(({ id }) => id) };
 }
 
 /** Calls the scenario's `check`. */

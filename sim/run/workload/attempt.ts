@@ -1,6 +1,9 @@
 /** The record of one operation of the workload, for the checks of the service and not of its data. */
 import type { Disposition } from '../../trace/summary/served.ts';
 
+/** The script that the clients run, named after its field in the scenario. */
+export type WorkloadPhase = 'setup' | 'workload' | 'finalReads';
+
 /** An operation, whether or not it is in the history. Its mutable fields are set when it ends. */
 export interface Attempt {
   readonly id: number;
@@ -8,6 +11,7 @@ export interface Attempt {
   readonly client: string;
   /** Whether the workload itself performed it, as opposed to its setup or its final reads. */
   readonly isScripted: boolean;
+  readonly phase: WorkloadPhase;
   readonly input: unknown;
   /** The trace event of its invocation. */
   readonly event: number;

@@ -28,7 +28,7 @@ import { type HttpRequest, type HttpResponse, sendHttp } from './http_client.ts'
 import { type ProcessHost, refused } from '../machines/process.ts';
 import { ProcessMachine } from '../machines/process_machine.ts';
 import type { World } from '../world/world.ts';
-import type { Attempt, RouteFacts } from './attempt.ts';
+import type { Attempt, RouteFacts, WorkloadPhase } from './attempt.ts';
 
 /** The API of a workload script: `const result = yield* client.request(1, { get: 'x' })`. */
 export interface Client {
@@ -94,8 +94,25 @@ export type RequestResult<Value = unknown> =
   | { readonly status: 'refused' }
   | { readonly status: 'unknown' };
 
-/** The script that the clients run, named after its field in the scenario. */
-export type WorkloadPhase = 'setup' | 'workload' | 'finalReads';
+export type { WorkloadPhase };
+
+/** The facts about an operation that a `model` does not get. */
+export interface OperationDetails {
+  /** The machine that it was last sent to, or 0. */
+  readonly server: number;
+  readonly phase: WorkloadPhase;
+  /** Why it did not succeed, if that is known. */
+  readonly error?: string | undefined;
+  /**
+   * Only the calls of a `script` must succeed (the default). A ready-made workload has `generated` others at
+   * random, and a lease's renewals and a call that the nemesis injects are in the `background`.
+   */
+  readonly origin?: 'script' | 'generated' | 'background';
+  /** See `ClientPool.kinds`. */
+  readonly kinds?: readonly string[];
+  /** False if it neither reads nor changes the data that a model is about. */
+  readonly touchesData?: boolean;
+}
 
 /** Runs the workload. A service that has its own client protocol implements this. */
 export interface ClientPool<ScriptClient> {
@@ -106,7 +123,7 @@ export interface ClientPool<ScriptClient> {
    * @internal
    */
   readonly ended?: readonly Attempt[];
-  /** Returns the kinds by which `measure` selects each operation, by its id (default: none). */
+  /** Returns the kinds by which a filter selects each operation, by its id (default: from its request). */
   kinds?(): ReadonlyMap<number, readonly string[]>;
   /** Starts each client's script. It is called once for each phase that the scenario has. */
   start(workload: (client: ScriptClient, number: number) => Script, phase: WorkloadPhase): void;
@@ -114,8 +131,13 @@ export interface ClientPool<ScriptClient> {
   finish(windDownMs: number): boolean;
   /** Whether any script of the `workload` phase did more than sleep. */
   hasRequested(): boolean;
-  /** The operations for the scenario's `model`. */
+  /** The operations for the scenario's `model` and its properties, in the order of their calls. */
   history(): readonly Operation<unknown, unknown>[];
+  /**
+   * Returns the details of the operation at this position in the last result of `history`.
+   * @internal
+   */
+  detailsAt?(position: number): OperationDetails;
 }
 
 /** The time that the operations in progress get when the workload ends. */
@@ -209,6 +231,8 @@ export class ScriptClients implements ClientPool<Client> {
   private readonly states: readonly ClientState[];
   private readonly clients: readonly Client[];
   private readonly operations: Operation<unknown, unknown>[] = [];
+  /** The attempt of each of the `operations`. */
+  private readonly attempts: Attempt[] = [];
   private workload: ((client: Client, number: number) => Script) | null = null;
   private phase: WorkloadPhase = 'workload';
   private sequence = 0;
@@ -287,6 +311,11 @@ export class ScriptClients implements ClientPool<Client> {
 
   history(): readonly Operation<unknown, unknown>[] {
     return this.operations;
+  }
+
+  detailsAt(position: number): OperationDetails {
+    const { server, phase, outcome } = this.attempts[position] as Attempt;
+    return { server, phase, error: outcome };
   }
 
   private createClient(number: number): Client {
@@ -423,6 +452,7 @@ export class ScriptClients implements ClientPool<Client> {
       id,
       client: host.name,
       isScripted,
+      phase: this.phase,
       input,
       event,
       startNs: scheduler.nowNs,
@@ -433,6 +463,7 @@ export class ScriptClients implements ClientPool<Client> {
       disposition: 'pending',
     };
     this.pending.add(attempt);
+    if (inHistory) this.attempts.push(attempt);
     const complete: PendingOperation['complete'] = (received, reason, status) => {
       if (!this.pending.delete(attempt)) return;
       state.pending--;

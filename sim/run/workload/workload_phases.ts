@@ -11,6 +11,7 @@
 import { durationMsMax, nsPerMs } from '../../../core/limits.ts';
 import { UsageError } from '../../base/input.ts';
 import { messageOf, msg, type StructuredMessage } from '../../base/message.ts';
+import { isServedReturn } from '../../trace/availability.ts';
 import { argument, Kind, statusNames } from '../../trace/kinds.ts';
 import type { Property, Violation } from '../../trace/violation.ts';
 import { type Script, until } from '../../world/script.ts';
@@ -40,6 +41,8 @@ export interface PhaseScripts {
   readonly finalReads?: ((client: unknown) => Script) | undefined;
   /** See `WorkloadRuntime.checksOwnPhases`. */
   readonly checksOwnPhases?: boolean | undefined;
+  /** Whether `operationKind` says that the operation with this id need not succeed (default: none). */
+  readonly isExempt?: (operation: number) => boolean;
 }
 type Phase = 'setup' | 'finalReads';
 
@@ -161,17 +164,20 @@ export class WorkloadPhases {
       if (kind !== Kind.return || !invoked.has(trace.arg(event, argument('return', 'operation')))) continue;
       const status = statusNames[trace.arg(event, argument('return', 'status'))] ?? 'unknown';
       const text = trace.text(event, argument('return', 'text'));
-      if (status === 'ok') answered.add(trace.arg(event, argument('return', 'operation')));
-      outcome = (JSON.parse(text) as { readonly description?: string } | null)?.description ?? status;
+      if (status === 'ok' || (this.clients.ended === undefined && isServedReturn(trace, event)))
+        answered.add(trace.arg(event, argument('return', 'operation')));
+      // The text of an etcd call that got no response is its error.
+      if (status !== 'ok' && !text.startsWith('{')) outcome = text;
+      else outcome = (JSON.parse(text) as { readonly description?: string } | null)?.description ?? status;
     }
     for (const id of invoked) this.operations.push(id);
     if (invoked.size === 0) return null;
     for (const { id, disposition } of this.clients.ended ?? [])
       if (disposition === 'errored') answered.delete(id);
-    if (answered.size > 0) return null;
+    if (answered.size > 0 || [...invoked].every((id) => this.scripts.isExempt?.(id) === true)) return null;
     return msg(
       'workload/phase-unanswered',
-      'no operation of `{phase}` succeeded; the last outcome was {outcome}',
+      'no operation of `{phase}` succeeded; the last outcome was {outcome}. If none need succeed, return null from `operationKind`',
       {
         phase,
         outcome,

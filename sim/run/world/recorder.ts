@@ -89,12 +89,16 @@ export interface RecordedCall extends Moment {
   ended?: Moment;
 }
 
-/** One read by a property: the lines of a log topic, a file, the result of a SQL query, or a store's keys. */
+/**
+ * One read by a property: the lines of a log topic, a file, the result of a SQL query, a store's keys, or
+ * operations. `suspect` is the id of the operation that has most likely failed the property.
+ */
 export type StateRead =
   | { readonly topic: string }
   | { readonly lane: LaneId; readonly path: string }
   | { readonly sql: string }
-  | { readonly keyPrefix: string };
+  | { readonly keyPrefix: string }
+  | { readonly operations: readonly { readonly id: number }[]; readonly suspect: number | undefined };
 
 /** Something that a service reported. */
 interface RecordedServiceEvent extends Moment {

@@ -222,6 +222,11 @@ export class World implements Topology {
    */
   knownFailuresOf: (violation: Violation) => readonly object[] = () => [];
   /**
+   * Returns the evidence of a property's failure, if some of the items that it cites came from `history()`.
+   * @internal
+   */
+  citeOperations: (items: readonly unknown[]) => ViolationContext | undefined = () => undefined;
+  /**
    * Returns the details that say what the workload is doing, which are added to each violation. With
    * `at`, they say what one client was doing at a trace event.
    * @internal

@@ -17,6 +17,7 @@ import { World } from '../../run/world/world.ts';
 import type { Knobs } from '../../trace/run_info.ts';
 import { RandomStream } from '../../world/random.ts';
 import { clientRules } from './workload/client_rules.ts';
+import type { EtcdHistoryEntry } from './clients/workload_history.ts';
 import { Cluster } from './builtin/cluster.ts';
 import { etcdFaults } from './faults/index.ts';
 import { converge } from './builtin/convergence.ts';
@@ -103,6 +104,8 @@ export interface EtcdOptions extends MemberSettings {
 export interface EtcdService extends Service<EtcdState, WorkloadClient, EtcdNemesisMethods> {
   /** The options that were passed to `etcd`. */
   readonly options: EtcdOptions;
+  /** Never set. Its type is that of the operations in `history()`. */
+  readonly historyEntry?: EtcdHistoryEntry;
   /** @internal */
   create(context: EtcdContext): EtcdInstance;
 }

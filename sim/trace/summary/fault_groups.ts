@@ -16,6 +16,9 @@ import type { RunFile } from '../codec.ts';
 import { argument } from '../kinds.ts';
 import { eventsOfKind } from '../trace.ts';
 
+/** The parts of a run's description that its faults are read from. */
+export type FaultedRun = Pick<RunInfo, 'faultSchedule' | 'faultDescriptions' | 'lanes' | 'links'>;
+
 /** The faults of one kind that were injected at the same time, with their repairs. */
 export interface FaultGroup extends ExplainedFault {
   /** Its `label` without the trigger. */
@@ -60,21 +63,28 @@ export function faultGroupsOf(file: RunFile, registry: FaultRegistry): FaultGrou
   );
 }
 
-/** Like `faultGroupsOf`, but also has the requests that the schedule sends, such as a put in a live run. */
-export function scheduleGroupsOf({ trace, info }: RunFile, registry: FaultRegistry): FaultGroup[] {
+/**
+ * Like `faultGroupsOf`, but also has the requests that the schedule sends, such as a put in a live run.
+ * `later` are the repairs that will follow the trace.
+ */
+export function scheduleGroupsOf(
+  { trace, info }: Pick<RunFile, 'trace'> & { readonly info: FaultedRun },
+  registry: FaultRegistry,
+  later: readonly Omit<TracedFault, 'event'>[] = [],
+): FaultGroup[] {
   const traced = eventsOfKind(trace, 'fault').map((event) => ({
     event,
     atNs: trace.timesNs[event] as number,
     action: JSON.parse(trace.text(event, argument('fault', 'text'))) as FaultAction,
   }));
-  return groupFaults(traced, info, registry);
+  return groupFaults([...traced, ...later.map((each) => ({ ...each, event: trace.length }))], info, registry);
 }
 
 /** Like `scheduleGroupsOf`, for the `fault` events of a file. It skips those that are malformed. */
 export function untrustedFaultGroupsOf(
   trace: EventSource,
   events: Iterable<number>,
-  info: RunInfo,
+  info: FaultedRun,
   registry: FaultRegistry,
 ): FaultGroup[] {
   const traced = [...events].flatMap((event) => {
@@ -85,7 +95,11 @@ export function untrustedFaultGroupsOf(
 }
 
 /** Groups the `fault` events of a run, which must be in trace order. */
-function groupFaults(traced: readonly TracedFault[], info: RunInfo, registry: FaultRegistry): FaultGroup[] {
+function groupFaults(
+  traced: readonly TracedFault[],
+  info: FaultedRun,
+  registry: FaultRegistry,
+): FaultGroup[] {
   const injections = injectionsOf(traced, info, registry);
   // A long run has thousands of faults, so each one is compared only with the kinds that can end it.
   const endsByKind = Map.groupBy(
@@ -164,7 +178,11 @@ function groupFaults(traced: readonly TracedFault[], info: RunInfo, registry: Fa
   });
 }
 
-function injectionsOf(traced: readonly TracedFault[], info: RunInfo, registry: FaultRegistry): Injection[] {
+function injectionsOf(
+  traced: readonly TracedFault[],
+  info: FaultedRun,
+  registry: FaultRegistry,
+): Injection[] {
   const entries = info.faultSchedule.filter((entry) => !isAnnotation(entry));
   const clients = info.lanes.filter(({ kind }) => kind === 'client');
   return traced.map(({ event, atNs, action }): Injection => {
@@ -216,7 +234,7 @@ function endsLink(later: Injection, start: Injection, registry: FaultRegistry): 
 
 function withOccasion(
   fault: StructuredMessage,
-  info: RunInfo,
+  info: FaultedRun,
   [first]: readonly Injection[],
 ): StructuredMessage {
   if (first?.entry?.inRecovery === true)
@@ -241,7 +259,11 @@ function withoutTrigger({ action }: Injection): FaultAction {
   return rest;
 }
 
-function groupLabel(info: RunInfo, registry: FaultRegistry, group: readonly Injection[]): StructuredMessage {
+function groupLabel(
+  info: FaultedRun,
+  registry: FaultRegistry,
+  group: readonly Injection[],
+): StructuredMessage {
   const [first, second] = group as [Injection, ...Injection[]];
   if (second === undefined) return registry.describe(withoutTrigger(first), info);
   // One label for several machines states the first fault's settings, so it would be false for the others.

@@ -142,6 +142,8 @@ function describeKind(incident: Incident): StructuredMessage {
       return incident.kind === 'loss'
         ? msg('incident/kind-loss', 'loss of uncommitted entries')
         : msg('incident/kind-overwrite', 'overwrite of uncommitted entries');
+    case 'tear':
+      return msg('incident/kind-tear', 'torn write');
     case 'snapshotSaved':
       return msg('incident/kind-saved', 'snapshot saved');
     case 'snapshotInstalled':
@@ -176,6 +178,10 @@ export function describeIncident(incident: Incident, info: RunInfo): StructuredM
     case 'loss':
     case 'overwrite':
       return describeLoss(incident, info);
+    case 'tear':
+      return msg('incident/tear', 'the crash tears a write on {machines}', {
+        machines: namesOf(info, incident.lanes),
+      });
     case 'snapshotSaved':
       return msg('incident/saved', '{machine} saves a snapshot up to entry {index}', {
         machine,

@@ -1,15 +1,17 @@
 /**
- * Lists what happened in a run: its faults, and the elections, lost entries, snapshots, membership changes
- * and exits that the reader of facts knows. The terminal, JSON, the report and the viewer's chapters all show
- * this list, so each thing has one time. The order is that of the trace, and says nothing about causes.
+ * Lists what happened in a run: its faults, and the elections, torn writes, lost entries, snapshots,
+ * membership changes and exits that the reader of facts knows. The terminal, JSON, the report and the
+ * viewer's chapters all show this list, so each thing has one time. The order is that of the trace, and says
+ * nothing about causes.
  */
 import { assert } from '../../../core/base/assert.ts';
 import { isMachine, type Lane, type LaneId } from '../../base/lane.ts';
 import { canInterrupt } from '../../faults/families.ts';
-import { type EventSource, type Moment, selectEvents } from '../facts/events.ts';
+import { type EventSource, type Moment, placeOf, selectEvents } from '../facts/events.ts';
 import type { MembershipChange, TraceFacts } from '../facts/facts.ts';
 import type { GapSpan } from '../facts/lives.ts';
 import type { EntryLoss } from '../facts/losses.ts';
+import { argument } from '../kinds.ts';
 import type { RunFault, RunInfo } from '../run_info.ts';
 import { leaderChangesOf } from './leader_changes.ts';
 
@@ -62,6 +64,8 @@ export type Incident =
       readonly isStartup: boolean;
     })
   | (IncidentBase & { readonly kind: 'stepDown' })
+  /** A power loss has kept only some of the unsynced sectors of a file. */
+  | (IncidentBase & { readonly kind: 'tear' })
   | (IncidentBase & { readonly kind: 'snapshotSaved' | 'snapshotInstalled'; readonly index: number })
   | (IncidentBase & Pick<MembershipChange, 'action' | 'refusal'> & { readonly kind: 'membership' });
 
@@ -108,6 +112,7 @@ export function incidentsOf({ info, trace }: MeasuredRun, facts: TraceFacts): In
           : [];
       }),
     ),
+    ...tearsOf(trace),
     ...lossesOf(facts.losses ?? []),
     ...facts.snapshots.map((each): Incident => ({
       kind: each.kind === 'saved' ? 'snapshotSaved' : 'snapshotInstalled',
@@ -128,6 +133,20 @@ export function incidentsOf({ info, trace }: MeasuredRun, facts: TraceFacts): In
 /** Whether a fault of this family opens such a gap. Another fault may hit the machine at the same instant. */
 function isEndedBy(family: string, { kind }: GapSpan): boolean {
   return kind === 'paused' ? family === 'pause' : ['crash', 'kill', 'stop'].includes(family);
+}
+
+/** Joins the machines on which one power loss tears a write. */
+function tearsOf(trace: EventSource): Incident[] {
+  const tears = selectEvents(trace, 'crash')
+    .filter((event) => trace.arg(event, argument('crash', 'tornFiles')) > 0)
+    .map((event) => placeOf(trace, event));
+  return [...Map.groupBy(tears, ({ atNs }) => atNs)].map(([atNs, own]) => ({
+    kind: 'tear',
+    event: own[0].event,
+    atNs,
+    endNs: atNs,
+    lanes: own.map(({ lane }) => lane),
+  }));
 }
 
 /** Joins the members that lose the same entries at one instant, as in a power loss of all. */

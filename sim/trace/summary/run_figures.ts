@@ -22,7 +22,7 @@ import {
 } from '../availability.ts';
 import { type EventSource, positionAt } from '../facts/events.ts';
 import { TraceFacts } from '../facts/facts.ts';
-import { type FaultGroup, untrustedFaultGroupsOf } from './fault_groups.ts';
+import { type FaultedRun, type FaultGroup, untrustedFaultGroupsOf } from './fault_groups.ts';
 import { readMeasuredEvents } from './leader_changes.ts';
 import type { Outage, RunFault, RunInfo, RunSummary } from '../run_info.ts';
 import { eventsOfKind } from '../trace.ts';
@@ -88,7 +88,8 @@ export function measureRun(
   const gaps = findOutages(workload);
   const hasUnknownKind = info.faultSchedule.some((entry) => registry.find(entry) === undefined);
   const faults =
-    (hasUnknownKind ? info.summary.faults : undefined) ?? listFaults(trace, info, groups, registry);
+    (hasUnknownKind ? info.summary.faults : undefined) ??
+    listFaults(trace, info, groups, registry, info.summary.virtualNs);
   const endOf = ({ isFinal, endNs }: Interruption): Outage['end'] => {
     if (!isFinal) return 'served';
     const healedNs = faults.reduce((last, fault) => Math.max(last, fault.endNs), faultsEndNs);
@@ -141,14 +142,16 @@ export function familyOfGroup({ kind, entries }: FaultGroup): string {
   return family === 'service' ? kind : family;
 }
 
-function listFaults(
+/** Returns the faults of these groups, in a trace that ends at `traceEndNs`. */
+export function listFaults(
   trace: EventSource,
-  info: RunInfo,
+  info: FaultedRun,
   all: readonly FaultGroup[],
   registry: FaultRegistry,
+  traceEndNs: number,
 ): RunFault[] {
   const groups = all.filter(({ entries }) => !entries.every((entry) => registry.isRequest(entry)));
-  const facts = new TraceFacts(trace, info.lanes, info.summary.virtualNs);
+  const facts = new TraceFacts(trace, info.lanes, traceEndNs);
   const [latest, nextEvents] = [new Map<string, number>(), new Map<number, number>()];
   // Go backwards, so that a fault ends where the next one of its kind replaces it on the same lanes.
   return groups
@@ -218,7 +221,7 @@ const labelLengthMax = 200;
 function labelOf(
   { kind, effect, entries, lanes, targets, isTwoWayPartition }: FaultGroup,
   isOnLeader: boolean,
-  info: RunInfo,
+  info: FaultedRun,
   registry: FaultRegistry,
 ): StructuredMessage {
   const machines = info.lanes.filter(isMachine);

@@ -1,7 +1,7 @@
 /** Converts operations of etcd's API to operations on single-key registers. */
 import type { TxnRequest } from '../../../../core/api/kv.ts';
 import { assert } from '../../../../core/base/assert.ts';
-import { emptyByteString, toText } from '../../../../core/base/bytes.ts';
+import { type ByteString, emptyByteString, toText } from '../../../../core/base/bytes.ts';
 import {
   type EtcdOperation,
   type EtcdRequest,
@@ -70,7 +70,11 @@ function registerInput(request: EtcdRequest): KvInput | null {
   }
 }
 
-function swapInput({ compare: compares, success, failure }: TxnRequest): KvInput | null {
+/** Returns the compare-and-swap of one key that a txn is, or null. `textOf` converts its keys and values. */
+export function swapInput(
+  { compare: compares, success, failure }: TxnRequest,
+  textOf: (bytes: ByteString) => string = toText,
+): Extract<KvInput, { readonly kind: 'compareAndSwap' }> | null {
   const [compare, write] = [compares[0], success[0]];
   if (compares.length !== 1 || success.length !== 1 || failure.length > 0) return null;
   if (compare === undefined || write?.kind !== 'put' || !isBlindPut(write.put)) return null;
@@ -80,12 +84,12 @@ function swapInput({ compare: compares, success, failure }: TxnRequest): KvInput
   if (mod < 0 && compare.target !== 'VALUE') return null;
   const expected =
     compare.target === 'VALUE'
-      ? { value: toText(compare.value) }
+      ? { value: textOf(compare.value) }
       : mod === 0
         ? { value: null }
         : { modRevision: mod };
-  const value = toText(write.put.value ?? emptyByteString);
-  return { kind: 'compareAndSwap', key: toText(compare.key), expected, value };
+  const value = textOf(write.put.value ?? emptyByteString);
+  return { kind: 'compareAndSwap', key: textOf(compare.key), expected, value };
 }
 
 function registerOutput(output: EtcdResponse): KvOutput {

@@ -34,7 +34,7 @@ import type {
   WatchId,
   WatchOptions,
 } from '../../../../core/client/api.ts';
-import type { Caller, ClientObserver } from '../../../../core/client/calls.ts';
+import type { Caller, ClientObserver, Route } from '../../../../core/client/calls.ts';
 import type { CallId } from '../../../../core/client/timers.ts';
 import { prefixRange } from '../../../../core/client/keys.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
@@ -63,7 +63,7 @@ import {
 } from '../checkers/history/etcd_history.ts';
 import type { Operation } from '../../../checkers/history/operation.ts';
 import type { KvInput, KvOperation } from '../../../checkers/history/registers.ts';
-import type { WorkloadPhase } from '../../../run/workload/clients.ts';
+import type { OperationDetails, WorkloadPhase } from '../../../run/workload/clients.ts';
 import { argumentMax } from '../../../trace/codec.ts';
 import { Kind, operationKindNames, statusNames, type WatchedChange } from '../../../trace/kinds.ts';
 import { isGrpcRejection } from '../../../trace/summary/served.ts';
@@ -101,6 +101,13 @@ export interface RecordedCall<Request extends ClientRequest = EtcdRequest> {
   outcome: Outcome | null;
 }
 
+/** A call of one of the workload's clients, of any kind. */
+export interface WorkloadCall extends Required<Pick<OperationDetails, 'phase' | 'origin'>> {
+  readonly call: RecordedCall<ClientRequest>;
+  /** The member that its last attempt went to, or 0. */
+  server: number;
+}
+
 type Credentials = SignIn['authenticate'];
 type AuthCall = AuthRequest | SignIn;
 
@@ -117,6 +124,8 @@ export class CallHistory {
   readonly calls: RecordedCall[] = [];
   /** The calls about users and roles. */
   readonly authCalls: RecordedCall<AuthCall>[] = [];
+  /** All calls of the workload's clients, without the recovery phase's probes. */
+  readonly workloadCalls: WorkloadCall[] = [];
   readonly watches: RecordedWatch[] = [];
   /** The programs' watches, each with the identity of its stream. */
   readonly programStreams = new Map<RecordedWatch, object>();
@@ -173,7 +182,10 @@ export class CallHistory {
    * least as far as this history.
    */
   shareWith(further: CallHistory): void {
-    const { calls, watches } = this;
+    const { calls, workloadCalls, watches } = this;
+    workloadCalls.forEach(({ call }, i) => {
+      if (call.returnSequence >= 0) workloadCalls[i] = further.workloadCalls[i] as WorkloadCall;
+    });
     calls.forEach(({ returnSequence }, i) => {
       if (returnSequence >= 0) calls[i] = further.calls[i] as RecordedCall;
     });
@@ -216,11 +228,10 @@ interface PendingCall {
   readonly operation: number;
   readonly invokeEvent: number;
   readonly deadlineNs: number;
-  /**
-   * The call's history record, which is completed when the call returns. Null if no checker covers this kind
-   * of request.
-   */
-  readonly record: Pick<RecordedCall, 'returnNs' | 'returnSequence' | 'outcome' | 'user'> | null;
+  /** The call's history record, which is completed when the call returns. */
+  readonly record: RecordedCall<ClientRequest>;
+  /** Null if the recovery phase made the call. Only the checkers and the trace then have it. */
+  readonly ofWorkload: WorkloadCall | null;
   readonly request: ClientRequest;
   readonly by: Caller;
   /**
@@ -231,8 +242,6 @@ interface PendingCall {
   readonly isText: boolean;
   /** Whether the nemesis or the user injected the call, as opposed to the client's script. */
   readonly isInjected: boolean;
-  /** Whether the recovery phase made the call. Only the checkers and the trace have it. */
-  readonly isProbe: boolean;
   readonly attempts: Attempts;
 }
 
@@ -263,6 +272,8 @@ export class CallRecorder implements ClientObserver {
    */
   injected: { readonly cause: number } | null = null;
   phase: ScriptPhase = 'workload';
+  /** Whether the script generates its requests at random, so that some kinds may never succeed. */
+  isGenerating = false;
   private readonly usersByToken = new Map<ByteString | undefined, Credentials | null>();
   private readonly clusterState: ClusterState;
   private readonly history: CallHistory;
@@ -369,17 +380,23 @@ export class CallRecorder implements ClientObserver {
     if (by.kind === 'client') this.signedInNs = Infinity;
     if (by.kind !== 'script' || injected !== null || isProbe || request.kind === 'authenticate')
       this.history.unscripted.push(start.id);
+    const record = this.record(start, request, isText);
+    const scripted = this.isGenerating ? 'generated' : 'script';
+    const origin = by.kind === 'script' && injected === null ? scripted : 'background';
+    const phase = this.phase === 'probe' ? 'finalReads' : this.phase;
+    const ofWorkload: WorkloadCall | null = isProbe ? null : { call: record, phase, origin, server: 0 };
+    if (ofWorkload !== null) this.history.workloadCalls.push(ofWorkload);
     this.open.set(id, {
       operation: start.id,
       invokeEvent: this.traceInvoke(start, injected?.cause ?? -1, request, isText, isProbe),
       deadlineNs: start.callNs + timeoutNs,
-      record: this.record(start, request, isText),
+      record,
+      ofWorkload,
       request,
       by,
       signsInAs: request.kind === 'authenticate' ? request.authenticate : null,
       isText,
       isInjected: injected !== null,
-      isProbe,
       attempts: new Attempts(
         request,
         start.callNs,
@@ -389,10 +406,11 @@ export class CallRecorder implements ClientObserver {
     });
   }
 
-  onSent(id: CallId, attempt: RequestId, token: ByteString | undefined): void {
+  onSent(id: CallId, attempt: RequestId, { to, token }: Route): void {
     const open = this.open.get(id);
     if (open === undefined) return;
-    if (open.record !== null) open.record.user = this.usersByToken.get(token) ?? null;
+    open.record.user = this.usersByToken.get(token) ?? null;
+    if (open.ofWorkload !== null) open.ofWorkload.server = to;
     this.reportProblem(open, open.attempts.onSent(attempt));
   }
 
@@ -441,22 +459,15 @@ export class CallRecorder implements ClientObserver {
   }
 
   /**
-   * Adds a call to the history and returns its record, or null if no checker covers the request. The helper
-   * `keep` lists the record's fields explicitly because, with a spread, V8 would give each record its own
-   * hidden class.
+   * Creates a call's record, and gives it to the checker that covers the request. It lists the fields
+   * explicitly because, with a spread, V8 would give each record its own hidden class.
    */
-  private record(start: CallStart, request: ClientRequest, isText: boolean): PendingCall['record'] {
-    if (isCheckedRequest(request)) return this.keep(this.history.calls, start, request, isText);
-    return isAboutAuth(request) ? this.keep(this.history.authCalls, start, request, isText) : null;
-  }
-
-  private keep<Request extends ClientRequest>(
-    calls: RecordedCall<Request>[],
+  private record(
     { id, process, callNs, callSequence }: CallStart,
-    request: Request,
+    request: ClientRequest,
     isText: boolean,
-  ): RecordedCall<Request> {
-    const record: RecordedCall<Request> = {
+  ): RecordedCall<ClientRequest> {
+    const record: RecordedCall<ClientRequest> = {
       id,
       process,
       client: this.client,
@@ -469,7 +480,8 @@ export class CallRecorder implements ClientObserver {
       isText,
       outcome: null,
     };
-    calls.push(record);
+    if (isCheckedRequest(request)) this.history.calls.push(record as RecordedCall);
+    else if (isAboutAuth(request)) this.history.authCalls.push(record as RecordedCall<AuthCall>);
     return record;
   }
 
@@ -515,12 +527,10 @@ export class CallRecorder implements ClientObserver {
       );
     else if (open.by.kind === 'keeper' && outcome.response.kind === 'lease_keep_alive')
       this.renewed = { open, keeper: open.by.keeper, ttlSeconds: outcome.response.lease_keep_alive.TTL };
-    if (record !== null) {
-      record.returnNs = nowNs;
-      record.returnSequence = sequence;
-      record.outcome = outcome;
-    }
-    if (!open.isProbe) this.clusterState.facts.operations[outcome.status]++;
+    record.returnNs = nowNs;
+    record.returnSequence = sequence;
+    record.outcome = outcome;
+    if (open.ofWorkload !== null) this.clusterState.facts.operations[outcome.status]++;
     if (outcome.status === 'ok' && outcome.response.kind === 'authenticate')
       this.usersByToken.set(outcome.response.authenticate.token, open.signsInAs);
     this.traceReturn(open, outcome);
@@ -787,7 +797,8 @@ function operationOf(call: RecordedCall): EtcdOperation {
   return operationWith(call, call.request, outcomeOf(call));
 }
 
-function operationWith<Input, Output>(
+/** Returns a call as an operation with this request and outcome. */
+export function operationWith<Input, Output>(
   call: Omit<RecordedCall, 'request'>,
   input: Input,
   outcome: Operation<Input, Output>['outcome'],

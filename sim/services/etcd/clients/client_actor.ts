@@ -265,6 +265,7 @@ export class ClientActor implements ClientPorts {
 
   start(script: Script, phase: ScriptPhase = 'workload'): void {
     this.process.recorder.phase = phase;
+    this.process.recorder.isGenerating = false;
     this.finished = false;
     this.waiting = 0;
     this.runner = new ScriptRunner(script);
@@ -493,7 +494,7 @@ export class ClientActor implements ClientPorts {
     const { to, token, isDirect, requiresLeader, stream } = route;
     const { operation, invokeEvent, deadlineNs } = this.process.recorder.invocationOf(call);
     const { endpoint: client } = this;
-    this.process.recorder.onSent(call, attempt, token);
+    this.process.recorder.onSent(call, attempt, route);
     if (request.kind === 'lease_keep_alive') {
       this.renewals.set(attempt, this.nowNs());
       this.nextRenewals.delete(request.lease_keep_alive.ID);
@@ -682,6 +683,9 @@ export class ClientActor implements ClientPorts {
       v2: (member, request) => this.clusterState.v2.call(number, member, request),
       v2Watch: (member, request) => this.clusterState.v2Watches.begin(number, member, request),
       log: (topic, fields) => this.clusterState.world.addClientLog(number, topic, copyLogFields(fields)),
+      markAsGenerating: () => {
+        this.process.recorder.isGenerating = true;
+      },
       sleep,
       get: (key) => textCall<string | null>(textRequests.get(key)),
       put: (key, value) => textCall<null>(textRequests.put(key, value)),

@@ -10,9 +10,9 @@ import { EntryType } from '../../../../core/raft/entry.ts';
 import type { ClientRequest } from '../../../../core/api/rpcs.ts';
 import { authGuarantee } from '../checkers/auth.ts';
 import { checkEtcd, type EtcdReport, historyCheckers } from '../checkers/etcd_checks.ts';
-import { type EtcdHistory, isCheckedRequest } from '../checkers/history/etcd_history.ts';
+import { type EtcdHistory, isCheckedRequest, isLocalRead } from '../checkers/history/etcd_history.ts';
 import { describeMalformed } from '../checkers/store/malformed.ts';
-import { withRemark } from '../../../checkers/history/messages.ts';
+import { countText, withRemark } from '../../../checkers/history/messages.ts';
 import type { KvOperation } from '../../../checkers/history/registers.ts';
 import {
   linearizabilityGuarantee,
@@ -24,6 +24,7 @@ import type { BaseCluster } from './base_cluster.ts';
 import { type Era, historyIn, logOf } from './eras.ts';
 import { describeRenumbering, renumber } from './renumbering.ts';
 import { msg, type StructuredMessage } from '../../../base/message.ts';
+import { withUnchecked } from '../../../trace/summary/held_text.ts';
 import type { CheckResult, Property, Violation } from '../../../trace/violation.ts';
 
 /**
@@ -84,8 +85,17 @@ function checkEra(cluster: BaseCluster, era: Era): HistoryCheckResult {
   if (store === 'linearizable') {
     // The order also has lease expiries, and the writes that stand for a revision bump.
     const ids = new Set(recorded.calls.map(({ id }) => id));
+    const count = recorded.calls.filter(
+      ({ request, outcome }) => outcome?.status === 'ok' && isLocalRead(request),
+    ).length;
+    const localReads =
+      count === 1
+        ? msg('check/one-serializable-read', '1 serializable read')
+        : msg('check/serializable-reads', '{count} serializable reads', { count: countText(count) });
     return {
-      checks,
+      checks: checks.map((check) =>
+        count > 0 && isLinearizability(check) ? withUnchecked(check, localReads) : check,
+      ),
       violations,
       linearizations: [{ key: '', operations: order().filter((id) => ids.has(id)) }],
     };

@@ -1,6 +1,4 @@
 /** Connects a cluster to the runner: its clients, its recovery phase, its checks and its state. */
-import { type ClientRequest, isRequestOp } from '../../../../core/api/rpcs.ts';
-import { isReadOnly } from '../../../../core/client/calls.ts';
 import { toText } from '../../../../core/base/bytes.ts';
 import { nsPerMs } from '../../../../core/limits.ts';
 import type { KeyValue } from '../../../../core/store/mvcc/revision.ts';
@@ -8,7 +6,7 @@ import type { ClientPool } from '../../../run/workload/clients.ts';
 import type { ServiceInstance } from '../../../run/scenario/service.ts';
 import type { ClusterRestore, RunSummary } from '../../../trace/run_info.ts';
 import type { BaseCluster } from './base_cluster.ts';
-import { registersOf } from '../clients/call_history.ts';
+import { WorkloadHistory } from '../clients/workload_history.ts';
 import { withPrefix } from '../clients/client_actor.ts';
 import { explainViolation } from '../explain/violation.ts';
 import { checkClusterHistory } from './history_checks.ts';
@@ -95,6 +93,7 @@ export function createInstance(
 }
 
 function clientsOf(cluster: BaseCluster, recovery: Recovery, prefix: string): ClientPool<WorkloadClient> {
+  const history = new WorkloadHistory(cluster.history);
   return {
     start(workload, phase) {
       if (phase === 'finalReads') waitForPendingCalls(cluster);
@@ -117,18 +116,11 @@ function clientsOf(cluster: BaseCluster, recovery: Recovery, prefix: string): Cl
       for (const client of clients) client.stop();
       return hasWoundDown;
     },
-    kinds: () => new Map(cluster.history.calls.map(({ id, request }) => [id, kindsOf(request)])),
     hasRequested: () => recovery.hasRequested,
     unscriptedOperations: cluster.history.unscripted,
-    history: () => registersOf(cluster.history),
+    history: () => history.list(),
+    detailsAt: (position) => history.detailsAt(position),
   };
-}
-
-/** Only operations on keys are reads or writes. A lease renewal needs no log, and could hide an outage. */
-function kindsOf(request: ClientRequest): string[] {
-  if (request.kind === 'range') return ['get', 'read'];
-  if (request.kind === 'delete_range') return ['delete', 'write'];
-  return isRequestOp(request) ? [request.kind, isReadOnly(request) ? 'read' : 'write'] : [request.kind];
 }
 
 function stateOf(cluster: BaseCluster, inspector: ClusterInspector): EtcdState {

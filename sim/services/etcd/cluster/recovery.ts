@@ -1,14 +1,14 @@
 /**
  * The goals of an etcd cluster in the recovery phase:
  *
- * 1. If the fault schedule has `checkMajority`, only a random quorum is healed at first. It must make progress
- *    without the other members.
+ * 1. If the fault schedule has `checkMajority`, only a random quorum is healed at first. It must make
+ *    progress without the other members.
  * 2. All faults are healed. The cluster must commit an entry, and a client must read every key.
  * 3. All members must converge to the same state.
  *
- * The probes change nothing that a property can read. The entry is that of a request to list the alarms, which
- * goes through the log like a write. A member that rejects a probe for an alarm or a lack of permission has
- * responded, and the API's models check that it had a reason.
+ * The probes change nothing that a property can read. The entry is that of a request to list the alarms,
+ * which goes through the log like a write. A member that rejects a probe for an alarm or a lack of permission
+ * has responded, and the API's models check that it had a reason.
  */
 import { errors } from '../../../../core/api/errors.ts';
 import { nodeId } from '../../../../core/base/ids.ts';
@@ -73,7 +73,9 @@ const noQuorumToCheck = msg(
   'The failover of etcd was not checked, because it has fewer than three voters, its membership has changed, or too few of its disks are intact.',
 );
 
-/** Whether a member has served a probe, or has rejected it because of an alarm or the client's permissions. */
+/**
+ * Whether a member has served a probe, or has rejected it because of an alarm or the client's permissions.
+ */
 function isAnswered(result: { readonly status: string; readonly message?: string }): boolean {
   const { status, message = '' } = result;
   return status === 'ok' || message === errors.corrupt.message || authRefusalOf(message) !== null;

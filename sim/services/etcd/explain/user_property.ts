@@ -4,6 +4,7 @@
  *
  *     logs(topic)              the call after which a client logged each line, and the keys of that call
  *     services.etcd.keys(p)    the keys with that prefix
+ *     history(filter)          the operations that the violation cites, and their keys
  *
  * etcd has kept its own guarantees, or else one of its checks would have failed. The account therefore shows
  * where it behaved as a client may not expect:
@@ -50,15 +51,18 @@ export function explainUserProperty(
   const reads = recorder?.failedReads.get(violation.id) ?? [];
   const prefixes = reads.flatMap((read) => ('keyPrefix' in read ? read.keyPrefix : []));
   const logged = lines.flatMap((line) => logs.lines.find(({ event }) => event === line) ?? []);
-  if (prefixes.length + logged.length === 0) return null;
+  const { operations } = violation;
+  if (prefixes.length + logged.length + operations.length === 0) return null;
   // Nothing that follows the last line can have changed the lines.
-  const atNs = prefixes.length > 0 ? violation.atNs : Math.max(...logged.map((line) => line.atNs));
+  const atNs =
+    prefixes.length + operations.length > 0 ? violation.atNs : Math.max(...logged.map((line) => line.atNs));
   const account = new Account(new Past(cluster, { ...violation, atNs }));
   const calls = cluster.history.calls.filter(({ returnNs }) => returnNs >= 0 && returnNs <= atNs);
   const lastCalls = logged.flatMap(
     (line) =>
       calls.findLast(({ client, returnNs }) => client === line.machine && returnNs <= line.atNs) ?? [],
   );
+  lastCalls.push(...calls.filter(({ id }) => operations.includes(id)));
   const isRead: KeyFilter = (key) =>
     prefixes.some((prefix) => toText(key).startsWith(prefix)) ||
     lastCalls.some(({ request }) => touches(request, key));

@@ -26,6 +26,7 @@ import type { LaneId } from '../../../base/lane.ts';
 import type { RoleName } from '../../../trace/kinds.ts';
 import type { StructuredMessage } from '../../../base/message.ts';
 import type { Trace, TracePosition } from '../../../trace/trace.ts';
+import type { VirtualClock } from '../../../world/time.ts';
 
 /** A member's position in Raft and in its store. */
 export interface MemberStatus {
@@ -91,7 +92,8 @@ interface Contents {
   leaseTimer: {
     readonly lease: LeaseId;
     readonly reason: 'grant' | 'renewal' | 'promotion';
-    readonly dueNs: number;
+    /** In true time. It moves if the member's clock changes its rate before then. */
+    dueNs: number;
   };
   /** The member has served a renewal from its own state. A `ttl` of 0 means that it has no such lease. */
   renewal: { readonly lease: LeaseId; readonly ttl: number; readonly status: MemberStatus };
@@ -164,7 +166,9 @@ export class JournalWriter {
   private readonly journal: Journal;
   private readonly lane: LaneId;
   private readonly member: Member;
-  private readonly clock: { nowNs(): number };
+  private readonly clock: Pick<VirtualClock, 'frozen' | 'worldNs'> & { nowNs(): number };
+  /** The lease timers that are not due yet, each with its due time on the member's clock. */
+  private readonly timers = new Map<Contents['leaseTimer'], number>();
   private status: MemberStatus | undefined;
   private changes: readonly RevisionRecord[] = [];
   private error: string | undefined;
@@ -293,6 +297,7 @@ export class JournalWriter {
     if (state.lessor.isPrimary && !this.isPrimary)
       for (const lease of state.lessor.list().slice(0, leasesMax)) this.addLeaseTimer(lease, 'promotion');
     this.isPrimary = state.lessor.isPrimary;
+    this.followClock();
     this.compareWatchers(state, status);
     if (status.role !== 'leader') return this.progress.clear();
     for (const { id, state: now, match, pendingSnapshot } of raft.progress.values()) {
@@ -320,9 +325,24 @@ export class JournalWriter {
 
   private addLeaseTimer(lease: Lease | undefined, reason: Contents['leaseTimer']['reason']): void {
     if (lease === undefined) return;
-    const dueNs = Math.round(this.journal.nowNs + lease.expiryMs * 1e6 - this.clock.nowNs());
-    if (Number.isSafeInteger(dueNs))
-      this.journal.add('leaseTimer', this.lane, { lease: lease.id, reason, dueNs });
+    const localNs = Math.round(lease.expiryMs * 1e6);
+    if (!Number.isSafeInteger(localNs)) return;
+    // A frozen clock has no due time until it runs again, so the one at its normal rate stands in.
+    const { nowNs } = this.journal;
+    const dueNs = this.clock.frozen ? nowNs + localNs - this.clock.nowNs() : this.clock.worldNs(localNs);
+    this.journal.add('leaseTimer', this.lane, { lease: lease.id, reason, dueNs });
+    this.timers.set(this.journal.all('leaseTimer').at(-1) as Contents['leaseTimer'], localNs);
+  }
+
+  /** Corrects the due times once the member's clock has changed its rate, or has been frozen. */
+  private followClock(): void {
+    const { clock, timers } = this;
+    const [[oldest, oldestNs] = []] = timers;
+    if (clock.frozen || oldestNs === undefined || oldest?.dueNs === clock.worldNs(oldestNs)) return;
+    const nowNs = clock.nowNs();
+    for (const [timer, localNs] of timers)
+      if (localNs <= nowNs) timers.delete(timer);
+      else timer.dueNs = clock.worldNs(localNs);
   }
 
   private statusNow(): MemberStatus | undefined {

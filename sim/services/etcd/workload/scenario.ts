@@ -130,6 +130,11 @@ export interface WorkloadClient {
    * @internal
    */
   readonly roundMs: number;
+  /**
+   * Declares that the script generates its requests at random. See `OperationDetails.origin`.
+   * @internal
+   */
+  markAsGenerating?(): void;
   /** The client's own random stream. */
   readonly random: RandomStream;
   /** The full etcd API. Keys and values are byte strings. */

@@ -57,7 +57,7 @@ describe('an injected call', () => {
     expect(file.info.verdict.passed).toBe(true);
     expect(
       file.info.verdict.checks.find(({ id }) => id === 'history/linearizability')?.detail?.message,
-    ).toMatch(/^8 oper/);
+    ).toMatch(/^7 operations .* apart from 1 serializable read$/);
     expect(file.info.faultSchedule.map(({ kind }) => kind)).toEqual(Array.from({ length: 6 }, () => 'call'));
     expectExactReplay(scenario, file);
   });

@@ -127,6 +127,7 @@ it('a watch that stops receiving events is reported at the end', { tags: 'slow' 
   run.runUntil(2 * nsPerSecond);
   // Drop all stream frames from now on, without closing any connection.
   Object.defineProperty(client, 'frame', { value: () => undefined });
+  cluster.injector.apply({ kind: 'call', client: 1, request: { kind: 'put', key: 'a', value: '1' } });
   const { violations } = run.close().info.verdict;
   expect(violations.find(({ id }) => id === 'etcd/convergence')?.message).toMatch(
     /^watch 1 of c1 never received revision \d+$/,

@@ -37,7 +37,6 @@ describe('the verdict', () => {
         'watch/cancellation',
         'client/watch-delivery',
         'api/membership',
-        'api/alarms',
         'api/lease-listings',
         'api/permissions',
       ].map((id) => [id, 'not exercised']),
@@ -55,7 +54,6 @@ describe('the verdict', () => {
       'resumedWatches',
       'endedWatches',
       'watchDelivery',
-      'ownState',
     ]);
   });
 

@@ -12,8 +12,10 @@ import { calls } from '../../../../../sim/api/checkers.ts';
 import { evaluate } from '../../../../../sim/run/properties/findings.ts';
 import type { ClientLog } from '../../../../../scenarios/workloads/client_logs.ts';
 import { logsOf } from '../../../../support/client_lines.ts';
+import { History } from '../../../../../sim/run/properties/history.ts';
 import { Objectives } from '../../../../../sim/run/properties/objectives.ts';
-import { checkFinalState, checkModel } from '../../../../../sim/run/verdict/properties_hold.ts';
+import { checkModel } from '../../../../../sim/run/verdict/model_holds.ts';
+import { checkFinalState } from '../../../../../sim/run/verdict/properties_hold.ts';
 import { openRun } from '../../../../../sim/run/run.ts';
 import type { CompleteScenario, WorkloadRecord } from '../../../../../sim/run/scenario/scenario.ts';
 import type { NodeState } from '../../../../../sim/runtimes/callback/callback.ts';
@@ -208,7 +210,7 @@ const notGuaranteed: Readonly<Record<string, readonly string[]>> = {
 describe('checks of workloads', () => {
   const cases = allScenarios.flatMap((scenario) => {
     if (scenario.check === undefined) return [];
-    const { world, state } = openRun({ scenario, seed: '1' });
+    const { world, state, injector } = openRun({ scenario, seed: '1' });
     const check = (observed: Partial<WorkloadRecord>) =>
       checkFinalState(
         world,
@@ -216,6 +218,7 @@ describe('checks of workloads', () => {
         { ...state, healedNs: nsPerSecond, woundDown: true, ...observed },
         new Objectives(
           world,
+          new History(world, { history: () => [] }, injector, scenario),
           () => new Map(),
           () => undefined,
         ),
@@ -298,7 +301,7 @@ describe('properties of the nodes of protocol models', () => {
     });
     const { world, state } = run;
     const property = id === 'scenario/check' ? scenario.check : scenario.always?.[id.slice('always/'.length)];
-    const failures = () => evaluate(() => property?.(state), world.logs).failures;
+    const failures = () => evaluate(() => property?.(state), world).failures;
     run.finish();
     expect(failures()).toEqual([]);
     corruptions[key]?.(state.services['nodes'] as readonly NodeState[]);
@@ -334,8 +337,8 @@ describe('consistency models', () => {
           end: 10 * client + 5,
         })),
       );
-      expect(checkModel(scenario, () => history.slice(0, -1)).violations).toEqual([]);
-      expect(checkModel(scenario, () => history).violations).toMatchObject([
+      expect(checkModel(scenario, { history: () => history.slice(0, -1) }).violations).toEqual([]);
+      expect(checkModel(scenario, { history: () => history }).violations).toMatchObject([
         { id: 'history/linearizability' },
       ]);
     },

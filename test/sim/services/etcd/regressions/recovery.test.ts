@@ -9,14 +9,14 @@ const distant = { delayMinNs: 100 * nsPerMs, delayMeanNs: nsPerMs };
 
 testRegressions([
   {
-    condition: 'the final write takes longer than the timeout of the workload’s calls',
+    condition: 'the final read takes longer than the timeout of the workload’s calls',
     etcd: { knobs: { clientTimeoutMs: 300 } },
     scenario: { links: distant },
     reach(run) {
       run.electFirst();
       run.recover();
-      const write = run.cluster.history.calls.findLast(({ request }) => request.kind === 'put');
-      return write !== undefined && write.returnNs - write.callNs > 300 * nsPerMs;
+      const read = run.cluster.history.calls.findLast(({ request }) => request.kind === 'range');
+      return read !== undefined && read.returnNs - read.callNs > 300 * nsPerMs;
     },
   },
   {
