@@ -3,7 +3,7 @@
  * only the package.json and the imported file count.
  *
  * A bundler would be exact, but it takes a second, and the files must be read when they are loaded and not
- * after an edit. So this module searches the text for imports. A match in a comment only adds a file.
+ * after an edit. So this module reads the imports from each file's syntax tree.
  */
 import { createRequire, isBuiltin } from 'node:module';
 import { basename, dirname, isAbsolute, join, relative, resolve } from 'node:path';
@@ -21,13 +21,15 @@ import {
   lookAgain,
   recordIn,
 } from '../host/inputs.ts';
+import { nodesUnder, parseFile } from '../runtimes/node/babel_parser.ts';
 import { computedImportsIn } from '../runtimes/node/computed_imports.ts';
 import { findTsconfig } from '../runtimes/node/tsconfig.ts';
+import { specifierOf } from './syntax.ts';
 import { isOwnFile } from './user_code.ts';
 
-const importPattern = /(?:\bfrom|\b(?:import|require)\s*\(?)\s*(['"`])((?:(?!\$\{)[^'"`\n])+)\1/g;
-const typeImport =
-  /\b(?:import|export)\s+type\b\s*(?:\{[^{}]*\}|\*(?:\s*as\s+[\w$]+)?|[\w$]+)\s*from\s*['"][^'"\n]*['"]/g;
+/** Spares the parser a file that mentions no import but those of detcd and of Node, as most tests do. */
+const ownImport = /^import [\w\s{},*]+ from ['"](?:detcd(?:\/\w+)?|node:[\w/]+)['"]/gm;
+const mayImport = /\b(?:import|require)\b|\bfrom\s*['"/]/;
 const extensions = ['.ts', '.mts', '.js', '.mjs', '.cjs', '.tsx', '.jsx', '.json'];
 const importsByFile = new HostCache<readonly string[]>();
 
@@ -61,13 +63,22 @@ export function fromSameSources<Result>(sources: readonly HostInput[], build: ()
 function importsOf(path: string): string[] {
   const text = ignoringErrors(() => hostFiles.text(path)) ?? '';
   if (/[\\/]node_modules[\\/]/.test(path) || !/\.[cm]?[jt]sx?$/.test(path)) return [];
-  const named = [...text.replaceAll(typeImport, '').matchAll(importPattern)].map(([, , name = '']) => name);
+  if (!mayImport.test(text.replaceAll(ownImport, ''))) return [];
+  const named = nodesUnder(parseFile(path, text)).flatMap((node) => specifierOf(node) ?? []);
   const computed = computedImportsIn(path, text).flatMap(({ specifiers }) => specifiers);
-  return [...named, ...computed].flatMap((request) => {
-    if (isBuiltin(request) || /^detcd(?:\/|$)/.test(request)) return [];
-    if (request.startsWith('.') || isAbsolute(request)) return findFile(resolve(path, '..', request)) ?? [];
-    return ignoringErrors(() => findPackage(request, path)) ?? [];
-  });
+  return [...named, ...computed].flatMap((request) => filesOf(request, path));
+}
+
+/** Returns the files that a module may get for an import, with the package.json of a package. */
+export function resolveImport(request: string, from: string): string[] {
+  return recordIn(null, () => filesOf(request, resolve(from)));
+}
+
+function filesOf(request: string, from: string): string[] {
+  if (isBuiltin(request) || /^detcd(?:\/|$)/.test(request)) return [];
+  if (request.startsWith('.') || isAbsolute(request))
+    return [findFile(resolve(from, '..', request)) ?? []].flat();
+  return ignoringErrors(() => findPackage(request, from)) ?? [];
 }
 
 function findFile(path: string): string | undefined {
@@ -78,7 +89,7 @@ function findFile(path: string): string | undefined {
     ...extensions.map((each) => path + each),
     ...extensions.map((each) => join(path, `index${each}`)),
   ];
-  // A match in a string may name a file that the test creates later, which is no change to its sources.
+  // An import may name a file that the test creates later, which is no change to its sources.
   if (!recordIn(null, () => candidates.some(isFile))) return undefined;
   const found = candidates.find(isFile);
   return found && hostFiles.realPath(found);

@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { ignoringErrors } from '../files/leftovers.ts';
-import { babelParser } from '../runtimes/node/babel_parser.ts';
+import { parseFile } from '../runtimes/node/babel_parser.ts';
 
 /** A call that may declare a test. */
 export interface TestCall {
@@ -35,14 +35,8 @@ const suiteFunctions = new Set(['describe', 'xdescribe', 'fdescribe', 'suite', '
 export function testCallsIn(path: string, mention = ''): TestCall[] {
   const source = ignoringErrors(() => readFileSync(path, 'utf8')) ?? '';
   if (!source.includes(mention)) return [];
-  const plugins = [
-    ...(/tsx?$/.test(path) ? (['typescript'] as const) : []),
-    ...(path.endsWith('ts') ? [] : (['jsx'] as const)),
-  ];
-  const file = ignoringErrors(() =>
-    babelParser().parse(source, { sourceType: 'unambiguous', errorRecovery: true, plugins }),
-  );
-  return file === undefined ? [] : callsUnder(file.program as SyntaxNode, [], []);
+  const program = parseFile(path, source);
+  return program === undefined ? [] : callsUnder(program as SyntaxNode, [], []);
 }
 
 /** `suites` has the patterns of the enclosing suites' names, and `comments` those of the node's parent. */

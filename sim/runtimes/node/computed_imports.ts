@@ -9,7 +9,8 @@
 import { readdirSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { babelParser } from './babel_parser.ts';
+import type { Node } from '@babel/types';
+import { nodesUnder, parseFile } from './babel_parser.ts';
 
 /** One such call. */
 export interface ComputedImport {
@@ -17,18 +18,6 @@ export interface ComputedImport {
   readonly start: number;
   /** The relative specifiers of the scripts that it may load. */
   readonly specifiers: readonly string[];
-}
-
-/** The fields of Babel's nodes that are read. */
-interface SyntaxNode {
-  readonly type: string;
-  readonly start: number;
-  readonly value?: unknown;
-  readonly operator?: string;
-  readonly source?: SyntaxNode;
-  readonly left?: SyntaxNode;
-  readonly right?: SyntaxNode;
-  readonly quasis?: readonly { readonly value: { readonly cooked?: string } }[];
 }
 
 /** Stands for a computed part. No path can contain it. */
@@ -39,14 +28,15 @@ const mayHaveOne = /\bimport\s*\((?!\s*(['"])[^'"\n]*\1\s*[,)])/;
 /** Finds the calls in `text`, which is the content of the file at `path`. Returns none for a syntax error. */
 export function computedImportsIn(path: string, text: string): ComputedImport[] {
   if (!mayHaveOne.test(text)) return [];
-  return callsUnder(parse(path, text)).flatMap(({ start, source }) => {
-    const pattern = patternOf(source);
+  return nodesUnder(parseFile(path, text)).flatMap((node) => {
+    if (node.type !== 'ImportExpression') return [];
+    const pattern = patternOf(node.source);
     if (!pattern.includes(wildcard)) return [];
     const [first = '', ...segments] = pattern.split('/');
     const matches = first === '.' || first === '..' ? expand(dirname(path), first, segments) : [];
     const isOtherScript = (each: string): boolean =>
       /(?<!\.d)\.[cm]?[jt]sx?$/.test(each) && resolve(path, '..', each) !== path;
-    return { start, specifiers: matches.filter(isOtherScript) };
+    return { start: node.start as number, specifiers: matches.filter(isOtherScript) };
   });
 }
 
@@ -69,33 +59,12 @@ export function resolveComputedImports(path: string, text: string, namesMatches:
     }, text);
 }
 
-function parse(path: string, text: string): unknown {
-  const plugins = [
-    ...(/tsx?$/.test(path) ? (['typescript'] as const) : []),
-    ...(path.endsWith('ts') ? [] : (['jsx'] as const)),
-  ];
-  const options = { sourceType: 'unambiguous', errorRecovery: true, createImportExpressions: true } as const;
-  const parser = babelParser();
-  try {
-    return parser.parse(text, { ...options, plugins }).program;
-  } catch {
-    // Whatever loads the file reports the error.
-    return undefined;
-  }
-}
-
-function callsUnder(value: unknown): SyntaxNode[] {
-  if (Array.isArray(value)) return value.flatMap(callsUnder);
-  const node = Object(value) as SyntaxNode;
-  if (typeof node.type !== 'string') return [];
-  return [...(node.type === 'ImportExpression' ? [node] : []), ...callsUnder(Object.values(node))];
-}
-
-function patternOf(node: SyntaxNode | undefined): string {
-  if (typeof node?.value === 'string') return node.value;
-  if (node?.type === 'BinaryExpression' && node.operator === '+')
+function patternOf(node: Node): string {
+  if (node.type === 'StringLiteral') return node.value;
+  if (node.type === 'BinaryExpression' && node.operator === '+')
     return patternOf(node.left) + patternOf(node.right);
-  return node?.quasis?.map(({ value }) => value.cooked ?? '').join(wildcard) ?? wildcard;
+  if (node.type !== 'TemplateLiteral') return wildcard;
+  return node.quasis.map(({ value }) => value.cooked ?? '').join(wildcard);
 }
 
 /** Returns the paths that start with `prefix`, which is relative to `folder`, and go on like `segments`. */
