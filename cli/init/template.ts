@@ -97,7 +97,8 @@ export function testSource(project: Project, { usesVitest, command }: TestTarget
     ...[...parts.flatMap(({ lines }) => lines), ...programLines(project)].map((line) => `    ${line}`),
     '  },',
     ...(databases.length > 0 ? ["  primary: 'api',"] : []),
-    `  workload: tests('./${workloadFile}'),`,
+    '  // The three clients run the file at the same time, which finds races.',
+    `  workload: tests('./${workloadFile}', { sideBySide: true }),`,
     ...(hasTracedSql
       ? [
           '  // A request that commits only some of its SQL writes, or succeeds without them, fails too.',
@@ -119,7 +120,7 @@ export function testSource(project: Project, { usesVitest, command }: TestTarget
 }
 
 /** The source of the workload. Its first statement keeps it from passing as it is. */
-export const workloadSource = `// What the clients do. They repeat it while faults are injected, so it needs unique names.
+export const workloadSource = `// What the clients do. They repeat it side by side while faults are injected, so it needs unique names.
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';

@@ -516,10 +516,10 @@ class RunningTest {
       stored.addSteps(seed, request, shrunk);
     }
     if (reportIn(directory) !== undefined) this.restateFailure(file, shrunk?.file ?? file, directory);
-    // The entry is long, and few failures get one.
+    // The entry is long, and few failures get one. It comes last, because a fix is the better choice.
     const entry =
       seedOfEnvironment() === undefined ? [] : suggestKnownFailure(redactedInfo(scenario, file).verdict);
-    const error = errorOf(verdictNameOf(file.info.verdict), reported, [...entry, ...reported.footer]);
+    const error = errorOf(verdictNameOf(file.info.verdict), reported, [...reported.footer, ...entry]);
     const location = reported.file.info.verdict.violations[0]?.location;
     if (location !== undefined) failedLines.set(error, location);
     return error;

@@ -6,10 +6,13 @@
  *     a failure  violates rule 1 |  is only counted  | restarts the file's goal of rule 3
  *                           first fault           healed
  *
+ * A wrong answer that lasts would take hundreds of rounds to reach the deadline, so the pauses then grow. They
+ * do not for a request that is not served, because each attempt may use up one of a pool's dead connections.
+ *
  * A scenario without faults has one round, in which every test gets a result. If a test ends its process or
  * uses up its budget, a new process runs the file's remaining tests.
  */
-import { nsPerSecond } from '../../../core/limits.ts';
+import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import type { LastingGoal } from '../../run/recovery/goals.ts';
 import type { WorkloadContext } from '../../run/workload/workload_program.ts';
 import { type Execution, outsideTests, type Step, type TestResult } from './execution.ts';
@@ -24,6 +27,8 @@ const testPauseMsMax = 250;
  * A run without faults has this many rounds at least. A large suite gets shorter pauses, so that they fit.
  */
 const roundsMin = 2;
+/** While an assertion keeps failing, a pause is this share of the time for which it has. */
+const backoffShare = 0.5;
 /** The time that a test may take under faults beyond its usual time. Its file is then given up. */
 const patienceNs = 2 * nsPerSecond;
 
@@ -35,6 +40,8 @@ interface FileState {
   /** The number of its failed executions since the healing, and the last of them. */
   failures: number;
   lastFailure?: { readonly execution: Execution; readonly result: TestResult };
+  /** Since when its executions have all failed at the same line, although their requests were served. */
+  wrongSinceNs?: number | undefined;
   /**
    * Its passed executions since the healing: those after the last failure, and those before it. The first
    * must outnumber the second, or a file that fails at random would recover on its first lucky series.
@@ -42,6 +49,10 @@ interface FileState {
   passesInRow: number;
   passesBefore: number;
 }
+
+/** Identifies a failure by its test and its line. */
+const placeOf = (result: TestResult | undefined): string =>
+  JSON.stringify([result?.name, result?.failure?.location]);
 
 /** The tests of one run. */
 export class TestRun {
@@ -118,6 +129,12 @@ export class TestRun {
     if (failure === undefined) state.passed ??= first;
     if (state.passed?.traffic.services.size === 0) this.repeated.delete(state);
     if (first.startNs < world.healedNs) return;
+    const isWrongAnswer = executions.every(({ traffic }) => traffic.served === traffic.requests);
+    const isSame = failure !== undefined && placeOf(failure.result) === placeOf(state.lastFailure?.result);
+    state.wrongSinceNs =
+      isSame && isWrongAnswer && first.traffic.requests > 0
+        ? (state.wrongSinceNs ?? first.startNs)
+        : undefined;
     if (failure === undefined) state.passesInRow++;
     else {
       state.lastFailure = failure;
@@ -125,6 +142,17 @@ export class TestRun {
       state.passesBefore += state.passesInRow;
       state.passesInRow = 0;
     }
+  }
+
+  /** Returns the pause before a file that keeps getting a wrong answer. One execution starts at the deadline. */
+  private backoffMs({ wrongSinceNs }: FileState): number {
+    const { world, recovery } = this.context;
+    const { nowNs } = world.scheduler;
+    const needsAttempts = (each: FileState): boolean =>
+      each.failures > 0 && each.passesInRow === 0 && each.wrongSinceNs === undefined;
+    if (wrongSinceNs === undefined || this.repeated.values().some(needsAttempts)) return 0;
+    const leftNs = world.healedNs + recovery.deadlineMs * nsPerMs - nowNs;
+    return Math.min(backoffShare * (nowNs - wrongSinceNs), leftNs) / nsPerMs;
   }
 
   private stepOf(state: FileState, round: number): Step {
@@ -135,7 +163,8 @@ export class TestRun {
       ...this.commonStep(file),
       recordsTests: passed?.traffic.requests === 0,
       pauseMs: Math.min(round === 0 ? firstTestPauseMs : testPauseMsMax, sharedPauseMs),
-      delayMs: round === 0 ? 1 : Math.ceil(roundPauseMs / this.repeated.size),
+      delayMs:
+        round === 0 ? 1 : Math.ceil(Math.max(roundPauseMs / this.repeated.size, this.backoffMs(state))),
       patienceNs() {
         const usualNs = baseline()?.tests?.find((each) => each.file === file)?.longestSilenceNs ?? 0;
         // A service that has only become slower must get through in the end.

@@ -3,6 +3,7 @@ import type { CallEnd, CallObserver, ProcessHost } from '../../run/machines/proc
 import type { ProgramClient } from '../../run/workload/workload_program.ts';
 import type { CallFacts } from '../../run/world/recorder.ts';
 import { tcpOf } from '../../run/world/tcp_bridge.ts';
+import { dispositionOf, isServed } from '../../trace/summary/served.ts';
 import type { SocketAddress } from '../../world/ports.ts';
 
 /** Records the requests as the client's operations. */
@@ -11,6 +12,8 @@ export class Traffic implements CallObserver {
   readonly services = new Set<string>();
   /** The number of its HTTP and gRPC requests. */
   requests = 0;
+  /** The number of those that were served. */
+  served = 0;
   private readonly host: ProcessHost;
   private readonly client: ProgramClient;
 
@@ -32,12 +35,10 @@ export class Traffic implements CallObserver {
     const complete = this.client.observe(input);
     this.requests++;
     return ({ status, text, httpStatus, isRejection }) => {
+      const isAnswer = status === 'ok' || isRejection;
+      if (httpStatus === undefined ? isAnswer : isServed(dispositionOf(null, httpStatus))) this.served++;
       if (httpStatus !== undefined) complete({ status: 'ok', response: { status: httpStatus } });
-      else
-        complete(
-          status === 'ok' || isRejection ? { status: 'ok', response: text } : { status: 'unknown' },
-          text,
-        );
+      else complete(isAnswer ? { status: 'ok', response: text } : { status: 'unknown' }, text);
     };
   }
 }
