@@ -15,6 +15,7 @@ import type { LinkParameters } from '../world/network.ts';
 import type { RandomStream } from '../world/random.ts';
 import { type Script, sleep, until, untilBoundary } from '../world/script.ts';
 import { driftPpmMax } from '../world/time.ts';
+import type { Heartbeats } from '../world/heartbeats.ts';
 import type { Timeouts } from '../world/timeouts.ts';
 import type { CustomFault } from './define.ts';
 import { latencyChange } from './disk.ts';
@@ -142,6 +143,7 @@ export interface NemesisHost extends Pick<
   readonly seedNumber: number;
   readonly strategies: StrategyScheduler;
   readonly timeouts: Timeouts;
+  readonly heartbeats: Heartbeats;
   /** The number of events that the run has handled so far. */
   readonly eventCount: number;
   /** When the fault phase ends. */
@@ -497,6 +499,7 @@ export class Nemesis implements VerbHost {
     | 'network'
     | 'tcp'
     | 'timeouts'
+    | 'heartbeats'
     | 'isStore'
     | 'baselineCounts'
     | 'servers'

@@ -104,7 +104,13 @@ export class Http2Streams {
 
   /** Adds the next bytes, and returns the parts that they complete. */
   push(bytes: Uint8Array): StreamPart[] {
-    return this.isMalformed ? [] : [...this.frames.push(bytes)].flatMap((frame) => this.partOf(frame) ?? []);
+    return this.pushFrames(bytes).flatMap(({ part }) => part ?? []);
+  }
+
+  /** Like `push`, but returns every frame, with the part that it completes. */
+  pushFrames(bytes: Uint8Array): { readonly frame: Http2Frame; readonly part: StreamPart | undefined }[] {
+    if (this.isMalformed) return [];
+    return Array.from(this.frames.push(bytes), (frame) => ({ frame, part: this.partOf(frame) }));
   }
 
   private partOf(frame: Http2Frame): StreamPart | undefined {

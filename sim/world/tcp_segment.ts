@@ -81,7 +81,9 @@ export interface TcpOwner {
   /** Is called when the process closes a socket, or ends with it open. */
   readonly onSocketClose?: ((close: SocketClose) => void) | undefined;
   /** Is called with the time after which keep-alive or a user timeout gives up on a silent peer. */
-  onTimeout?(timeoutNs: number): void;
+  noteTimeout?(timeoutNs: number): void;
+  /** Is called when the process closes an established socket, or shuts it down. */
+  onShutDown?(local: SocketAddress): void;
   /** Observes the bytes that the process writes and reads. */
   onTransfer?(
     local: SocketAddress,

@@ -340,7 +340,9 @@ export class TcpSocket {
 
   /** Ends the outgoing stream. The socket still receives. */
   shutDown(): void {
-    if (this.sendEnd()) this.boundary('close');
+    if (!this.sendEnd()) return;
+    this.sockets.owner.onShutDown?.(this.local);
+    this.boundary('close');
   }
 
   /**
@@ -350,6 +352,7 @@ export class TcpSocket {
    */
   close(how: 'close' | 'reset' = 'close'): void {
     const hasEffect = this.isEstablished && !this.isShutDown;
+    if (hasEffect) this.sockets.owner.onShutDown?.(this.local);
     this.release(how);
     if (hasEffect) this.boundary('close');
   }
@@ -359,7 +362,7 @@ export class TcpSocket {
     const own = keepAlive && { ...keepAlive };
     this.keepAlive = own;
     if (own === null || this.state !== 'established') return;
-    this.sockets.owner.onTimeout?.((own.idleSeconds + own.probes * own.intervalSeconds) * nsPerSecond);
+    this.sockets.owner.noteTimeout?.((own.idleSeconds + own.probes * own.intervalSeconds) * nsPerSecond);
     this.awaitIdle(own, own.idleSeconds * nsPerSecond, 0);
   }
 
@@ -369,7 +372,7 @@ export class TcpSocket {
    */
   configure(settings: TcpSettings): void {
     this.settings = settings;
-    if (settings.userTimeoutMs > 0) this.sockets.owner.onTimeout?.(settings.userTimeoutMs * nsPerMs);
+    if (settings.userTimeoutMs > 0) this.sockets.owner.noteTimeout?.(settings.userTimeoutMs * nsPerMs);
     if (settings.windowBytes !== null) this.peer?.window.fix(settings.windowBytes);
     this.peer?.sendHeld();
     this.wakeWriter();

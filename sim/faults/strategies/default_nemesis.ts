@@ -399,13 +399,10 @@ function disturbConnection(
   return nemesis[method]([victim], [peer], all.filter((each) => peerOf(each) === peer).indexOf(socket));
 }
 
-/**
- * Whether the program that opened the connection has a heartbeat or a timeout for it. Any other program
- * relies on TCP, which takes 15 minutes to give up. That is slow, but not a bug.
- */
+/** Whether the program that opened the connection watches it for a silent peer (world/heartbeats.ts). */
 function isMonitored(nemesis: Nemesis, { path }: TcpSocket): boolean {
-  const { tcp, timeouts } = nemesis.internals;
-  return [...tcp.live].some((end) => end.path === path && !end.isAccepted && timeouts.isMonitored(end.local));
+  const { tcp, heartbeats } = nemesis.internals;
+  return [...tcp.live].some((end) => end.path === path && heartbeats.isMonitored(end.local));
 }
 
 const badLinks: readonly Partial<LinkParameters>[] = [

@@ -387,6 +387,13 @@ export class Disruptor {
     if (rules !== undefined) this.start(rules, this.targetAt(rules, null));
   }
 
+  /** Makes the network forget a connection between two machines, if the scenario allows that. */
+  forgetBetween(machine: number, peer: number): void {
+    const rules = this.possible().find(({ isPermanent }) => isPermanent);
+    if (rules?.targets().includes(machine) === true) this.startNear(rules, machine, peer);
+    else if (rules?.targets().includes(peer) === true) this.startNear(rules, peer, machine);
+  }
+
   /** Returns the faults that have a target now, whether or not this seed enables them. */
   possible(): DisruptionRules[] {
     return this.shuffled.filter((each) => each.targets().length > 0);

@@ -10,9 +10,13 @@
  * Virtual time is cheap only while the programs are idle, so the extension has a budget of events. On average
  * that is the work of one ordinary run, which makes it a quarter of a test's work. Equal budgets would cut
  * every outage of a busy program short, so one outage in four gets most of their sum.
+ *
+ * A slow heartbeat first shows in the extension. Its connection is then forgotten, which no earlier fault could
+ * have done in silence (world/heartbeats.ts).
  */
 import { nsPerMs } from '../../../core/limits.ts';
 import type { Script } from '../../world/script.ts';
+import type { TcpSocket } from '../../world/tcp_socket.ts';
 import { type DisruptionRules, type Disruptor, nameOf } from './disruptor.ts';
 import type { Nemesis } from '../nemesis.ts';
 import { drawLongOutageMs, ordinaryOutageMsMax } from './outage_length.ts';
@@ -99,9 +103,10 @@ export class LongOutages {
     if (rules !== undefined) {
       const budget = this.eventBudget(share);
       const lastEvent = nemesis.internals.eventCount + budget;
+      const hadHeartbeat = this.monitored().length > 0;
       // A fifth of the budget is kept for the time after the outage.
       const downMs = yield* this.outage(rules, share, lastEvent - Math.floor(budget / 5));
-      yield* this.awaitBackoff(downMs, lastEvent);
+      yield* this.awaitBackoff(downMs, lastEvent, !hadHeartbeat);
     }
     this.dueNs = nemesis.nowNs + gapNs;
   }
@@ -144,15 +149,24 @@ export class LongOutages {
    * Waits while the programs back off, or ends the extension soon after the run's event `lastEvent`. They
    * must get work again, because a liveness property may hold trivially without it.
    */
-  private *awaitBackoff(downMs: number, lastEvent: number): Script {
+  private *awaitBackoff(downMs: number, lastEvent: number, forgetsMonitored: boolean): Script {
     const { nemesis, disruptor } = this;
     const endNs = nemesis.nowNs + backoffAfter(downMs) * nsPerMs;
     // A further fault tests the recovery, but it can also end a hang that the outage has caused.
     if (nemesis.random.chance(1, 3)) yield* disruptor.outage();
     yield* disruptor.triggers.sleep(1);
+    // The fault phase may end at `endNs`.
+    yield* this.sleepUntil(endNs - budgetPollMs * nsPerMs, lastEvent);
+    const [found] = forgetsMonitored ? this.monitored() : [];
+    if (found !== undefined) disruptor.forgetBetween(found.local.machine, found.remote.machine);
     yield* this.sleepUntil(endNs, lastEvent);
     if (nemesis.nowNs + backoffMsMin * nsPerMs < endNs) nemesis.extendFaults(backoffMsMin, 'normal');
     yield* disruptor.triggers.sleep(backoffMsMin);
+  }
+
+  private monitored(): TcpSocket[] {
+    const { tcp, heartbeats } = this.nemesis.internals;
+    return [...tcp.live].filter((each) => each.isEstablished && heartbeats.isMonitored(each.local));
   }
 
   /** Returns the events that an outage may take, including those that the fault phase has left anyway. */

@@ -14,6 +14,7 @@ import type { VirtualDisk } from '../../world/disk/disk.ts';
 import type { Resolver } from '../../world/dns.ts';
 import type { RandomStream } from '../../world/random.ts';
 import type { TcpNetwork } from '../../world/tcp.ts';
+import type { Heartbeats } from '../../world/heartbeats.ts';
 import type { Timeouts } from '../../world/timeouts.ts';
 import type { LinkParameters, VirtualNetwork } from '../../world/network.ts';
 import {
@@ -116,6 +117,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   readonly seedNumber: number;
   readonly strategies: StrategyScheduler;
   readonly timeouts: Timeouts;
+  readonly heartbeats: Heartbeats;
   /**
    * While true, scheduled faults are dropped. It is true until the setups of the services and the workload
    * have ended. The shrinker could otherwise move faults into them.
@@ -144,6 +146,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
       startScript: (script, delayNs) => world.startNemesis(script, delayNs),
     });
     this.timeouts = world.timeouts;
+    this.heartbeats = world.heartbeats;
     this.lanes = world.lanes;
     this.endpoints = world.lanes.slice(1).map(({ id }) => id);
     this.network = world.network;

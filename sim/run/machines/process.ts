@@ -416,8 +416,6 @@ export class ProcessHost {
     const { world, machine } = this;
     if (turns.host === this && world.trace.length - turns.firstEvent > turnEventsMax)
       throw noteSpin(this, this.readStack(new Error().stack ?? ''));
-    const connected = kind === 'connect' ? tcpOf(world).atBoundary : null;
-    if (connected !== null) world.timeouts.onIo(connected.local, 'connect');
     if (this.hasEnded || !world.boundaries.isWatched) return;
     const boundary = {
       machine: machine.number,
@@ -435,6 +433,7 @@ export class ProcessHost {
   onConnect(local: SocketAddress, remote: SocketAddress): ConnectionTap | undefined {
     this.lastPeer = remote.machine;
     this.root.callObserver?.onConnect(remote);
+    this.world.heartbeats.onConnect(local, remote);
     // The recorder lists the client's direction first, even if the server is the first to write.
     this.world.recorder?.streamOf(local, remote);
     const serviceTap = connectionTaps.get(this.world)?.get(`${remote.machine}:${remote.port}`);
@@ -454,9 +453,14 @@ export class ProcessHost {
     bytes: Uint8Array,
   ): void {
     this.lastPeer = remote.machine;
-    this.world.timeouts.onIo(local, direction);
+    this.world.heartbeats.onIo(local, direction);
     if (direction === 'write') this.world.recorder?.onWrite(this.machine, local, remote, bytes);
     else this.world.recorder?.onRead(this.machine, remote, local, bytes.length);
+  }
+
+  /** @internal */
+  onShutDown(local: SocketAddress): void {
+    this.world.heartbeats.onIo(local, 'close');
   }
 
   /** Throws ProcessEnded if the process has ended. */
@@ -487,13 +491,8 @@ export class ProcessHost {
    * Reports that the program has set or restarted a timer or a deadline. The default nemesis sizes outages by
    * those of 1 s to 5 min, and liveness deadlines allow for them. It does not change the run.
    */
-  noteTimeout(delayNs: number, isPeriodic = false): void {
-    this.world.timeouts.onTimer(this.machine.number, delayNs, isPeriodic);
-  }
-
-  /** @internal */
-  onTimeout(timeoutNs: number): void {
-    this.world.timeouts.add(timeoutNs);
+  noteTimeout(delayNs: number): void {
+    this.world.timeouts.add(delayNs);
   }
 
   /** Calls back in an event of its own, after a delay in true time. */

@@ -3,8 +3,10 @@
  * ends it (machines/request_tap.ts). It is the same for every workload.
  *
  * A request may stay open if the scenario's `mayStayOpen` names its route. It also may if `operationKind`
- * returns null for it, unless it is held although its route is prompt (prompt_routes.ts). That function gets
+ * returns null for it, unless it is held although its route is prompt (route_speeds.ts). That function gets
  * the input of the operation that has sent the request, and `{ method, url }` if that is not the request.
+ *
+ * A stream of HTTP/2 or gRPC may stay open unless the baseline shows that those of its route end.
  *
  * A server in a test's own process may be a stub that is meant to hang, so only its prompt routes count.
  */
@@ -21,12 +23,13 @@ import {
   routeOf,
 } from '../activity/operation_kinds.ts';
 import { parseHttpUrl } from '../machines/http_exchange.ts';
-import { observeRequests, type ReceivedRequest } from '../machines/request_tap.ts';
+import type { ReceivedRequest } from '../machines/received_request.ts';
+import { observeRequests } from '../machines/request_tap.ts';
 import type { Scenario } from '../scenario/scenario.ts';
 import type { Attempt } from '../workload/attempt.ts';
 import type { StartedItem } from '../world/open_items.ts';
 import type { World } from '../world/world.ts';
-import { findPromptRoutes, heldNs, type PromptRoutes, type TimedRequest } from './prompt_routes.ts';
+import { findRouteSpeeds, heldNs, type RouteSpeed, type RouteSpeeds } from './route_speeds.ts';
 
 const noHang: Property = {
   id: 'http/no-hang',
@@ -39,7 +42,7 @@ const noHang: Property = {
 interface Expectations extends Pick<Scenario, 'operationKind' | 'mayStayOpen'> {
   /** Returns undefined unless the run is compared with a baseline. */
   readonly findBaseline: () =>
-    { readonly classify: KindClassifier; readonly isPrompt: PromptRoutes } | undefined;
+    { readonly classify: KindClassifier; readonly speedOf: RouteSpeeds } | undefined;
 }
 
 /** The operations of the clients. */
@@ -55,6 +58,8 @@ interface OpenRequest {
   /** When the server read it, and the trace event of that. */
   readonly readNs: number;
   readonly event: number;
+  /** When it ended, and whether with its complete response. */
+  end?: { readonly atNs: number; readonly hasResponse: boolean };
   /** Whether its test has waited in vain until the deadline. The end of that process then ends nothing. */
   isOverdue?: true;
   /** It is looked up only for a request that is still open after the workload. */
@@ -89,7 +94,7 @@ export class OpenRequests {
   private readonly attempts: Attempts;
   private readonly expectations: Expectations;
   /** The requests until the first fault. */
-  private readonly timed: TimedRequest[] = [];
+  private readonly timed: OpenRequest[] = [];
   /** The open requests that clients serve themselves. */
   private readonly local = new Set<OpenRequest>();
   private classify: KindClassifier | undefined;
@@ -106,8 +111,13 @@ export class OpenRequests {
   }
 
   /** Call it when a baseline has ended. */
-  findPromptRoutes(): PromptRoutes {
-    return findPromptRoutes(this.timed, this.world);
+  findRouteSpeeds(): RouteSpeeds {
+    const { world } = this;
+    const timed = this.timed.map(({ request: { method, authority, target, leftNs }, readNs, end }) => {
+      const waitNs = (leftNs ?? end?.atNs ?? world.scheduler.nowNs) - readNs;
+      return { method, authority, target, waitNs, hasResponse: end?.hasResponse === true };
+    });
+    return findRouteSpeeds(timed, world);
   }
 
   /**
@@ -133,9 +143,7 @@ export class OpenRequests {
       isAwaited: () => this.isAwaited(own),
       describe: () => this.describe(own),
     };
-    const { method, authority, target } = request;
-    const timed = { method, authority, target, latencyNs: Infinity };
-    if (!world.hasHadFault) this.timed.push(timed);
+    if (!world.hasHadFault) this.timed.push(own);
     if (isLocal(request)) this.local.add(own);
     if (!isLocal(request) || world.hasHadFault) world.declare(noHang);
     world.openItems.add(item);
@@ -143,9 +151,8 @@ export class OpenRequests {
       this.local.delete(own);
       if (own.isOverdue) return;
       world.openItems.end(item);
-      if (!hasResponse) return;
-      this.responsive.add(item.key);
-      timed.latencyNs = world.scheduler.nowNs - own.readNs;
+      own.end = { atNs: world.scheduler.nowNs, hasResponse };
+      if (hasResponse) this.responsive.add(item.key);
     };
   }
 
@@ -154,6 +161,7 @@ export class OpenRequests {
     const { mayStayOpen = [] } = this.expectations;
     if (own.isOverdue) return true;
     if (isLocal(request) && !this.isPrompt(request)) return false;
+    if (request.mayBeStream && this.speedOf(request) === 'staysOpen') return false;
     if (!request.awaitsServer() || mayStayOpen.some((route) => matches(route, request))) return false;
     if (this.senderOf(own).kind !== null) return true;
     // Even a busy long poll stays open once the workload has stopped, because nothing is left to report.
@@ -161,7 +169,11 @@ export class OpenRequests {
   }
 
   private isPrompt(request: ReceivedRequest): boolean {
-    return this.expectations.findBaseline()?.isPrompt(request) === true;
+    return this.speedOf(request) === 'prompt';
+  }
+
+  private speedOf(request: ReceivedRequest): RouteSpeed {
+    return this.expectations.findBaseline()?.speedOf(request) ?? 'staysOpen';
   }
 
   private senderOf(own: OpenRequest): Sender {
@@ -249,7 +261,7 @@ export class OpenRequests {
         );
     // A route that is held without faults too may never succeed, which only `operationKind` allows.
     const line =
-      kind === null || this.isPrompt(request)
+      kind === null || request.mayBeStream || this.isPrompt(request)
         ? `mayStayOpen: [${literal(routeNameOf(request))}]`
         : exemptionOf(kind);
     return {

@@ -115,7 +115,7 @@ export function checkRun(run: RunParts): RunInfo {
   };
 }
 
-const noRoutes = (): boolean => false;
+const noRoutes = () => 'staysOpen' as const;
 
 /** Returns what a run without faults shows about normal service. `sites` has surveyed it from the start. */
 export function summarizeBaseline(run: RunParts, sites: SiteSurvey): Baseline {
@@ -136,7 +136,7 @@ export function summarizeBaseline(run: RunParts, sites: SiteSurvey): Baseline {
     exits: findNormalExits(world),
     traffic: findNormalTraffic(world, run.loadedTraffic),
     classify,
-    isPrompt: run.requests?.findPromptRoutes() ?? noRoutes,
+    speedOf: run.requests?.findRouteSpeeds() ?? noRoutes,
     outcomes: new Map(
       [...kinds].flatMap(([kind, own]) => (kind === null ? [] : [[kind, findNormalOutcomes(own)]])),
     ),

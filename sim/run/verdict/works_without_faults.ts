@@ -18,7 +18,7 @@ import type { Violation } from '../../trace/violation.ts';
 import type { KindClassifier } from '../activity/operation_kinds.ts';
 import type { NormalOutcomes } from '../normal/operations.ts';
 import type { NormalExits } from '../normal/processes.ts';
-import type { PromptRoutes } from '../normal/prompt_routes.ts';
+import type { RouteSpeeds } from '../normal/route_speeds.ts';
 import type { NormalTraffic } from '../normal/traffic.ts';
 import { originOf } from '../scenario/origin.ts';
 import type { CompleteScenario } from '../scenario/scenario.ts';
@@ -46,7 +46,7 @@ export interface Baseline extends Survey {
   readonly traffic: NormalTraffic;
   /** Names the kinds of operation, so that all runs agree on them. */
   readonly classify: KindClassifier;
-  readonly isPrompt: PromptRoutes;
+  readonly speedOf: RouteSpeeds;
   /** By kind. Null for a kind that was never served. */
   readonly outcomes: ReadonlyMap<string, NormalOutcomes | null>;
   readonly operations: readonly KindOutcomes[];

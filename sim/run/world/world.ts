@@ -38,6 +38,7 @@ import {
 } from '../../world/script.ts';
 import { Scheduler } from '../../world/time.ts';
 import { StalledPoints, StallLog } from '../../world/preemption.ts';
+import { Heartbeats } from '../../world/heartbeats.ts';
 import { Timeouts } from '../../world/timeouts.ts';
 import type { GroupConsensus } from './consensus.ts';
 import { Logs } from './logs.ts';
@@ -151,7 +152,9 @@ export class World implements Topology {
   /** @internal */
   readonly boundaries = new Boundaries(this.scheduler);
   /** @internal */
-  readonly timeouts = new Timeouts(this.scheduler);
+  readonly timeouts = new Timeouts();
+  /** @internal */
+  readonly heartbeats = new Heartbeats(this.scheduler);
   /** @internal */
   readonly network: VirtualNetwork;
   /** The parameters of a link without faults. */

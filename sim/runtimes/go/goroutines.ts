@@ -179,6 +179,16 @@ export class Goroutines {
     return this.descriptors().reduce((newest, g) => Math.max(newest, this.memory.uint64(g + G.id)), 0);
   }
 
+  /** Returns the ids of the children of these goroutines that wait inside a function with such a name. */
+  childrenInside(parentIds: ReadonlySet<number>, functionName: RegExp): number[] {
+    const { memory, symbols } = this;
+    const isInside = (sp: number): boolean =>
+      symbols.activationsOnStack(sp).some(({ name }) => functionName.test(name));
+    return this.descriptors()
+      .filter((g) => parentIds.has(memory.uint64(g + G.parentId)) && this.waitingStacks([g]).some(isInside))
+      .map((g) => memory.uint64(g + G.id));
+  }
+
   /** Returns the stack pointer of the goroutine that started the running one, or none unless it waits. */
   parentStack(): number[] {
     const { memory } = this;

@@ -23,6 +23,7 @@ import type { Moment, RuntimeWaits } from '../../run/world/snapshot.ts';
 import { isInSdk } from './antithesis_sdk.ts';
 import { ownCallSite, requesterOf } from './call_sites.ts';
 import { Computing } from './computing.ts';
+import { DueTimers } from './due_timers.ts';
 import { Goroutines } from './goroutines.ts';
 import { SharedState, uptimeNs } from './shared_state.ts';
 import { pointsPerSlice, Slices } from './slices.ts';
@@ -70,6 +71,7 @@ export class GoScheduler {
   private armedNs = Infinity;
   /** In a run with a recorder: the cause of the code that set each timer, by the `slotOf` its deadline. */
   private readonly timerCauses = new Map<number, number>();
+  private readonly dueTimers = new DueTimers();
   /** The first trace event that `attributeEvents` has not seen. */
   private nextEvent = 0;
   private onNextPoint: ((site: Site | null, sp: number) => void) | null = null;
@@ -127,6 +129,7 @@ export class GoScheduler {
       preemption !== null && host.world.scheduler.nowNs < preemption.endNs ? preemption : null;
     this.updateQuietPoints();
     shared.setTime(host.nowNs(), host.wallNs());
+    this.dueTimers.beginTurn(shared.clockNs);
     shared.setHasEvents(this.events.length > 0);
     this.nextEvent = host.world.trace.length;
   }
@@ -188,11 +191,14 @@ export class GoScheduler {
       result: (goroutine: number) => this.results.get(goroutine),
       timer_set: (id: number, whenNs: number, isPeriodic: number, isSleep: number) => {
         const deadlineNs = whenNs - uptimeNs;
-        this.onTimerSet(deadlineNs, isPeriodic !== 0);
+        this.onTimerSet(id, deadlineNs, isPeriodic !== 0);
         if (isPeriodic === 0 && isSleep === 0 && this.preemption?.settings.sparesTimeouts === true)
           stalls.addTimeout(id, deadlineNs, this.shared.clockNs);
       },
-      timer_stopped: (id: number) => stalls.removeTimeout(id),
+      timer_stopped: (id: number) => {
+        this.dueTimers.onStop(id);
+        stalls.removeTimeout(id);
+      },
       alarm_set: () => stalls.removeLastTimeout(),
       stalled_ns: () => stalls.stalledNs,
     };
@@ -249,19 +255,24 @@ export class GoScheduler {
     host.setTimer(Math.max(0, deadlineNs - host.nowNs()) + drawLatenessNs(this.lateness), fire, -1);
   }
 
-  private onTimerSet(deadlineNs: number, isPeriodic: boolean): void {
+  private onTimerSet(id: number, deadlineNs: number, isPeriodic: boolean): void {
     const { host } = this;
-    host.noteTimeout(deadlineNs - this.shared.clockNs, isPeriodic);
+    const { clockNs: setNs } = this.shared;
+    host.noteTimeout(deadlineNs - setNs);
+    this.dueTimers.onSet(id, { setNs, delayNs: deadlineNs - setNs, isPeriodic });
     const cause = host.world.recorder?.causeOn(host.machine);
     if (cause !== undefined) this.timerCauses.set(slotOf(deadlineNs), cause);
   }
 
   /** Go's timers share one of the machine, which has no cause. A recorder gets that of the due timer. */
   private runTimerTurn(): void {
-    const { recorder } = this.host.world;
-    if (recorder === null) return this.runTurn();
+    const { world, machine } = this.host;
+    const { recorder, heartbeats } = world;
     const slot = slotOf(this.deadlineNs);
-    recorder.causedBy(this.timerCauses.get(slot) ?? this.timerCauses.get(slot - 1) ?? -1, this.runTurn);
+    heartbeats.beginTimer(machine.number);
+    if (recorder === null) this.runTurn();
+    else recorder.causedBy(this.timerCauses.get(slot) ?? this.timerCauses.get(slot - 1) ?? -1, this.runTurn);
+    heartbeats.endTimer(machine.number, () => this.dueTimers.describe());
   }
 
   /** Gives a stack to those that wait for one. It never changes the run. */

@@ -11,12 +11,13 @@ import type { ProcessHost } from '../../run/machines/process.ts';
 import { tapRequests } from '../../run/machines/request_tap.ts';
 import type { ConnectionTap } from '../../world/tcp_segment.ts';
 import type { Goroutines } from './goroutines.ts';
+import { StreamHandlers } from './stream_handlers.ts';
 
-function combine(...taps: (ConnectionTap | undefined)[]): ConnectionTap {
+function combine(taps: readonly Partial<ConnectionTap>[]): ConnectionTap {
   return {
-    onRead: (bytes) => taps.forEach((tap) => tap?.onRead(bytes)),
-    onWrite: (bytes) => taps.forEach((tap) => tap?.onWrite(bytes)),
-    onClose: () => taps.forEach((tap) => tap?.onClose()),
+    onRead: (bytes) => taps.forEach((tap) => tap.onRead?.(bytes)),
+    onWrite: (bytes) => taps.forEach((tap) => tap.onWrite?.(bytes)),
+    onClose: () => taps.forEach((tap) => tap.onClose?.()),
   };
 }
 
@@ -54,8 +55,12 @@ export function followRequests(host: ProcessHost, goroutines: Goroutines): void 
     };
   };
   // A service that runs on this runtime may have its own tap, as upstream etcd does for the programs' calls.
-  host.tcp.tapAccepted ??= (socket) =>
-    record.oracles.length > 0 ? combine(tap(), tapRequests(host, socket)) : tapRequests(host, socket);
+  host.tcp.tapAccepted ??= (socket) => {
+    const handlers = new StreamHandlers(host, goroutines);
+    const requests = tapRequests(host, socket, (stream) => handlers.add(stream));
+    const taps = [...(record.oracles.length > 0 ? [tap()] : []), ...(requests ? [handlers, requests] : [])];
+    return taps.length === 0 ? undefined : combine(taps);
+  };
   record.requestFinders.set(host, () => {
     const [id = 0, parentId = 0] = goroutines.runningIds();
     const ofParent = unanswered.get(parentId);

@@ -7,17 +7,10 @@ import { subscribe } from 'node:diagnostics_channel';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { Departure } from './departures.ts';
-import type { SocketInfo } from './network_calls.ts';
 import { type Callback, current, replace } from './process.ts';
-
-interface Handle {
-  readonly socket?: SocketInfo | null;
-  /** The handle beneath that of a TLS socket. */
-  readonly _parent?: Handle;
-}
+import { socketIdOf } from './timer_reports.ts';
 
 interface ServerSocket extends Socket {
-  readonly _handle?: Handle | null;
   /** The response that is being written. */
   readonly _httpMessage?: ServerResponse | null;
 }
@@ -70,8 +63,8 @@ class Connection {
   }
 
   private keepRequest(): void {
-    const { _handle: handle, _httpMessage: response } = this.socket;
-    const id = (handle?._parent ?? handle)?.socket?.id;
+    const { _httpMessage: response } = this.socket;
+    const id = socketIdOf(this.socket);
     if (id === undefined || !response || response.writableEnded || response.destroyed) return;
     this.process.system.send.keepRequestOpen(id);
     this.departure = new Departure(id);

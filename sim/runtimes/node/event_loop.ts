@@ -18,7 +18,6 @@ import { promisify } from 'node:util';
 import { nsPerMs } from '../../../core/limits.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { drawLatenessNs } from '../../world/time.ts';
-import { timeoutMsMin } from '../../world/timeouts.ts';
 import { timeoutSignal } from '../standard_globals.ts';
 import { defineBuiltin } from './builtins.ts';
 import { instantiateBuiltin, internalBinding, requireInternal } from './internals.ts';
@@ -34,6 +33,7 @@ import {
   replaceMembers,
 } from './process.ts';
 import type { CallbackId } from './protocol.ts';
+import { defaultTimers, idleSockets, type Timer, TimerReports } from './timer_reports.ts';
 
 /** The range of the time from one loop iteration to the next while immediates are waiting. */
 const iterationNsMin = 25_000;
@@ -51,14 +51,6 @@ interface TimerList {
   readonly expiry: number;
   readonly msecs: number;
   readonly _idleNext: TimerList;
-}
-
-/** One of Node's `Timeout` objects. */
-export interface Timer {
-  /** Its duration in ms. */
-  readonly _idleTimeout: number;
-  readonly _repeat: number | null;
-  readonly _destroyed: boolean;
 }
 
 /** The parts of Node's `internal/timers` that the loop drives. */
@@ -85,7 +77,6 @@ const origins = new WeakMap<object, Error>();
  * default server's Keep-Alive header. They abort no request, so they do not count as the program's.
  */
 const defaultSocketTimeoutsMs = [5000, 4000];
-const defaultSocketTimers = new WeakSet<object>();
 
 /** Returns a process's loop. Use it through `process.own`. */
 export const loopOf = (process: NodeProcess): EventLoop => new EventLoop(process);
@@ -105,8 +96,7 @@ export class EventLoop implements ActiveHandle {
   private readonly timeoutInfo = new Int32Array(1);
   /** Node keeps the number of immediates here, and then the number of those that are referenced. */
   private readonly immediateInfo = new Uint32Array(3);
-  /** The slow timers that were set in this turn, with their delays in ms. */
-  private readonly newTimeouts = new Map<Timer, number>();
+  private readonly reports: TimerReports;
   private wakeUp: { readonly callback: CallbackId; readonly dueMs: number } | null = null;
   private isCheckPosted = false;
   private isStarting = true;
@@ -119,6 +109,7 @@ export class EventLoop implements ActiveHandle {
   constructor(process: NodeProcess) {
     this.process = process;
     this.random = process.random.fork('lateness');
+    this.reports = new TimerReports(process);
     this.modules.set('internal/async_hooks', { ...asyncHooks, ...this.causalHooks() });
     this.modules.set('internal/linkedlist', { ...linkedList, append: this.appendTimer });
     this.internal = this.load('internal/timers') as InternalTimers;
@@ -140,13 +131,15 @@ export class EventLoop implements ActiveHandle {
       newAsyncId: (): number => {
         if (!this.isCauseKept) send.keepCause(lastId + 1);
         this.isCauseKept = true;
-        return ++lastId;
+        this.reports.onCreate(++lastId);
+        return lastId;
       },
-      emitBefore: (id: number, ...rest: unknown[]): void => {
+      emitBefore: (id: number, triggerId: number, resource: object, ...rest: unknown[]): void => {
+        this.reports.onCallback(id, resource);
         send.restoreCause(id);
         this.isCauseKept = false;
         this.onTimerFired?.();
-        asyncHooks.emitBefore(id, ...rest);
+        asyncHooks.emitBefore(id, triggerId, resource, ...rest);
       },
     };
   }
@@ -154,7 +147,7 @@ export class EventLoop implements ActiveHandle {
   /** Node appends a timer to the list of its duration whenever it is set, refreshed or repeated. */
   private readonly appendTimer = (list: TimerList, timer: Timer): void => {
     linkedList.append(list, timer);
-    if (list.msecs >= timeoutMsMin) this.newTimeouts.set(timer, list.msecs);
+    this.reports.onSet(timer, list.msecs);
   };
 
   /** This process's instance of `node:timers/promises`. */
@@ -234,11 +227,7 @@ export class EventLoop implements ActiveHandle {
     this.isStarting = false;
     this.isCauseKept = false;
     this.scheduleWakeUp();
-    // A timer that was cleared in the same turn guards nothing.
-    for (const [timer, ms] of this.newTimeouts)
-      if (!timer._destroyed && !defaultSocketTimers.has(timer))
-        process.system.send.noteTimeout(ms * nsPerMs, timer._repeat !== null);
-    this.newTimeouts.clear();
+    this.reports.endTurn(immediateInfo[0] !== 0);
   }
 
   private scheduleWakeUp(): void {
@@ -307,16 +296,17 @@ export function startTimer(callback: () => unknown, delayMs: number): NodeJS.Tim
 }
 
 /** Sets the timer of `socket.setTimeout`, which does not keep the process alive. */
-export function startSocketTimer(callback: () => unknown, delayMs: number): NodeJS.Timeout {
+export function startSocketTimer(callback: () => unknown, delayMs: number, socket?: unknown): NodeJS.Timeout {
   const timer = startTimer(callback, delayMs).unref();
-  if (defaultSocketTimeoutsMs.includes(delayMs)) defaultSocketTimers.add(timer);
+  if (defaultSocketTimeoutsMs.includes(delayMs)) defaultTimers.add(timer);
+  else idleSockets.set(timer, socket);
   return timer;
 }
 
 /** Sets a timeout that is a default of detcd's own HTTP client, and so does not count as the program's. */
 export function startDefaultTimer(callback: () => unknown, delayMs: number): NodeJS.Timeout {
   const timer = startTimer(callback, delayMs).unref();
-  defaultSocketTimers.add(timer);
+  defaultTimers.add(timer);
   return timer;
 }
 

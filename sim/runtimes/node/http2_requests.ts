@@ -1,33 +1,49 @@
 /**
- * Follows the handlers of HTTP/2 requests and of unary gRPC calls. The bytes do not show whether those hang:
- * a client's timeout resets the stream, grpc-js ends a call at its deadline by itself, and a unary call looks
- * like a stream, which may stay open.
+ * Follows the handlers of HTTP/2 requests and of grpc-js once their client has left, when the bytes no longer
+ * show whether they hang (run/machines/http2_request_tap.ts). departures.ts decides that.
  */
 import { subscribe } from 'node:diagnostics_channel';
 import type { EventEmitter } from 'node:events';
-import type { Http2ServerRequest, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
+import type { Http2ServerRequest, Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
-import type { RequestLine } from '../../run/machines/request_tap.ts';
 import { Departure } from './departures.ts';
 import { type Callback, current, replace } from './process.ts';
+import { socketIdOf } from './timer_reports.ts';
 
-/** The argument of a handler of grpc-js. */
-interface UnaryCall extends EventEmitter {
-  getPeer(): string;
-  getHost?(): string;
+/** A link in the chain of interceptors of grpc-js. The last one has the stream. */
+interface InterceptedCall {
+  readonly nextCall?: InterceptedCall;
+  readonly stream?: ServerHttp2Stream;
 }
 
-const countOf = (): { requests: number } => ({ requests: 0 });
+/** The argument of a handler of grpc-js. It is a writable stream if the response is a stream. */
+interface GrpcCall extends EventEmitter {
+  readonly call: InterceptedCall;
+  readonly writableEnded?: boolean;
+}
+
+/** The events by which a handler of grpc-js learns that its call is over. */
+const grpcEndEvents = ['cancelled', 'close', 'drain'];
+
+const stateOf = () => ({ requests: 0, servesGrpcJs: false });
+/** The id of the socket of each session. */
+const socketIds = new WeakMap<object, number | undefined>();
 const servers = new WeakSet<object>();
 /** The objects of Node's compatibility API and its own listeners for `close`, by their stream. */
 const exchanges = new WeakMap<object, readonly [EventEmitter, EventEmitter, unknown[]]>();
 
-/** Lists a request of the client at `peer`, and returns its key. */
-function begin(line: RequestLine, peer: string): string {
+/** Starts to follow the handler of a stream, and returns its key. */
+function begin({ session, id }: ServerHttp2Stream, isUnary: boolean): string {
   const process = current();
-  const key = `stream ${++process.own(countOf).requests}`;
-  process.system.send.followRequest(key, line, /\d+(?:\.\d+){3}/.exec(peer)?.[0] ?? '127.0.0.1');
+  const key = `stream ${++process.own(stateOf).requests}`;
+  const socket = session && socketIds.getOrInsertComputed(session, () => socketIdOfSession(session));
+  if (socket !== undefined && id !== undefined) process.system.send.followStream(key, socket, id, isUnary);
   return key;
+}
+
+/** Node wraps a socket without a native handle in another one. */
+function socketIdOfSession({ socket }: Http2Session): number | undefined {
+  return socketIdOf(socket) ?? socketIdOf(Reflect.get(socket, 'stream'));
 }
 
 /** Makes each HTTP/2 server follow its streams. */
@@ -48,13 +64,13 @@ export function installHttp2Requests(): void {
   });
 }
 
-/** Its request is awaited only once the client has left. Until then, the client's own wait shows a hang. */
 function followStream(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
-  const { ':method': method = '', ':path': target = '', ':authority': authority = '' } = headers;
-  if (method === 'CONNECT' || headers['content-type']?.startsWith('application/grpc') === true) return;
-  const { send } = current().system;
+  const process = current();
+  const isGrpc = headers['content-type']?.startsWith('application/grpc') === true;
+  if (headers[':method'] === 'CONNECT' || (isGrpc && process.own(stateOf).servesGrpcJs)) return;
+  const { send } = process.system;
   const socket: Socket | undefined = stream.session?.socket;
-  const key = begin({ method, target, authority }, socket?.remoteAddress ?? '');
+  const key = begin(stream, false);
   let isEndedByProgram = false;
   let hasAborted = false;
   let departure: Departure | undefined;
@@ -96,37 +112,61 @@ function depart(stream: ServerHttp2Stream, key: string): Departure {
   return departure;
 }
 
-/** Extends the class `Server` of grpc-js, so that a unary call is open until its handler calls back. */
+/** Extends the class `Server` of grpc-js, so that a call is open until its handler ends it. */
 export function followGrpcServer({ Server }: { readonly Server: { readonly prototype: object } }): void {
   replace(
     Server.prototype,
     'register',
     (register) =>
       function (this: object, path: string, handler: Callback, ...rest: unknown[]) {
-        return register.call(this, path, rest[2] === 'unary' ? followUnary(path, handler) : handler, ...rest);
+        current().own(stateOf).servesGrpcJs = true;
+        return register.call(this, path, followHandler(handler, rest[2] === 'unary'), ...rest);
       },
   );
 }
 
-function followUnary(target: string, handler: Callback) {
-  return function (this: unknown, call: UnaryCall, respond: Callback): unknown {
+function streamOf({ nextCall, stream }: InterceptedCall): ServerHttp2Stream | undefined {
+  return nextCall === undefined ? stream : streamOf(nextCall);
+}
+
+/** A handler gets `respond` unless its response is a stream. */
+function followHandler(handler: Callback, isUnary: boolean) {
+  return function (this: unknown, call: GrpcCall, ...callbacks: [respond?: Callback]): unknown {
+    const stream = streamOf(call.call);
+    if (stream === undefined) return handler.call(this, call, ...callbacks);
     const { send } = current().system;
-    const key = begin({ method: 'POST', target, authority: call.getHost?.() ?? '' }, call.getPeer());
+    const key = begin(stream, isUnary);
+    const [respond] = callbacks;
     let hasEnded = false;
+    let isCancelled = false;
     const end = (): void => {
       hasEnded = true;
-      send.endFollowedRequest(key, true);
+      send.endFollowedRequest(key, !isCancelled);
     };
-    send.awaitRequest(key, true);
     replace(call, 'emit', (emit) => (...args: unknown[]) => {
-      if (args[0] === 'cancelled' && !hasEnded) {
-        const departure = new Departure(key);
-        if (call.listenerCount('cancelled') > 0) departure.end();
-        else departure.watch(call, ['cancelled']);
-      }
-      return emit.apply(call, args);
+      const run = (): unknown => emit.apply(call, args);
+      if (args[0] !== 'cancelled' || isCancelled) return run();
+      // grpc-js also emits this once it has sent the status.
+      if (call.writableEnded === true) end();
+      isCancelled = true;
+      if (hasEnded) return run();
+      const departure = new Departure(key);
+      if (grpcEndEvents.some((name) => call.listenerCount(name) > 0)) departure.end();
+      else departure.watch(call, ['cancelled', 'closed', 'destroyed', 'writable']);
+      if (respond === undefined) departure.watchWrites(call);
+      // grpc-js destroys the stream next, which is not the handler's doing.
+      if ('destroy' in call)
+        replace(
+          call,
+          'destroy',
+          (destroy) =>
+            (...own: unknown[]) =>
+              departure.notify(() => destroy.apply(call, own)),
+        );
+      return run();
     });
     try {
+      if (respond === undefined) return handler.call(this, call);
       return handler.call(this, call, (...args: unknown[]) => (end(), respond(...args)));
     } catch (error) {
       // grpc-js responds with the error.

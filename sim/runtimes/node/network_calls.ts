@@ -1,10 +1,8 @@
 /** The network system calls of a Node process. They run in the simulation's thread. */
-import {
-  type FollowedRequest,
-  followRequest,
-  type RequestLine,
-  RequestTap,
-} from '../../run/machines/request_tap.ts';
+import { Http1RequestTap } from '../../run/machines/http1_request_tap.ts';
+import { Http2RequestTap } from '../../run/machines/http2_request_tap.ts';
+import type { FollowedRequest } from '../../run/machines/received_request.ts';
+import { RequestTap } from '../../run/machines/request_tap.ts';
 import { UdpSocket } from '../../run/machines/udp.ts';
 import type { Lookup } from '../../world/dns.ts';
 import type { BindOptions, SocketAddress } from '../../world/ports.ts';
@@ -12,6 +10,7 @@ import type { TcpListener } from '../../world/tcp.ts';
 import type { KeepAlive } from '../../world/tcp_segment.ts';
 import type { TcpErrorCode, TcpSocket } from '../../world/tcp_socket.ts';
 import { TcpStream } from '../../world/tcp_stream.ts';
+import { timeoutMsMax } from '../../world/timeouts.ts';
 import { reportIgnoredOption } from '../socket_options.ts';
 import type { CallbackId } from './protocol.ts';
 import type { RemoteProcess } from './remote_process.ts';
@@ -62,6 +61,10 @@ function tcpCalls(process: RemoteProcess) {
   const listeners = new Map<number, TcpListener>();
   const requests = new Map<RequestKey, FollowedRequest>();
   process.host.onEnd(() => requests.forEach((request) => request.end(false)));
+  const protocolTapOf = (id: number): RequestTap['protocol'] => {
+    const tap = streams.get(id)?.socket.tap;
+    return tap instanceof RequestTap ? tap.protocol : undefined;
+  };
   let lastId = 0;
   const register = (socket: TcpSocket, listener?: TcpListener): SocketInfo => {
     const id = ++lastId;
@@ -124,17 +127,22 @@ function tcpCalls(process: RemoteProcess) {
     setReading: (id: number, isReading: boolean): void => streams.get(id)?.setReading(isReading),
     setKeepAlive: (id: number, keepAlive: KeepAlive | null): void =>
       streams.get(id)?.socket.setKeepAlive(keepAlive),
+    noteIdleTimeout(id: number, ms: number): void {
+      const socket = streams.get(id)?.socket;
+      // While it connects, the timeout may be one for that alone.
+      if (socket?.isEstablished === true && ms <= timeoutMsMax)
+        process.host.world.heartbeats.onIdleTimeout(socket.local);
+    },
     /** See abandoned_requests.ts. */
     keepRequestOpen(id: number): void {
-      const tap = streams.get(id)?.socket.tap;
-      const request = tap instanceof RequestTap ? tap.keepOpen() : undefined;
+      const tap = protocolTapOf(id);
+      const request = tap instanceof Http1RequestTap ? tap.keepOpen() : undefined;
       if (request !== undefined) requests.set(id, request);
     },
     /** See http2_requests.ts. */
-    followRequest(key: RequestKey, line: RequestLine, peerIp: string): void {
-      const { host } = process;
-      const [client = 0] = peerIp.startsWith('127.') ? [host.machine.number] : host.world.dns.resolve(peerIp);
-      const request = followRequest(host, line, client);
+    followStream(key: RequestKey, id: number, stream: number, isUnary: boolean): void {
+      const tap = protocolTapOf(id);
+      const request = tap instanceof Http2RequestTap ? tap.follow(stream, isUnary) : undefined;
       if (request !== undefined) requests.set(key, request);
     },
     awaitRequest: (key: RequestKey, isAwaited: boolean): void => requests.get(key)?.setAwaited(isAwaited),

@@ -19,6 +19,7 @@ import { Mounts } from '../../host/mounts.ts';
 import { inputsOf } from '../../host/inputs.ts';
 import { type CallbackId, dispatch, type NamedCall, withoutForeignFrames } from './protocol.ts';
 import { RemoteProcess } from './remote_process.ts';
+import type { FiredTimer } from '../../world/heartbeats.ts';
 import type { HeaderList } from '../../protocols/hpack.ts';
 import {
   descriptionLengthMax,
@@ -180,7 +181,9 @@ function timerCalls(process: RemoteProcess) {
       armed.add(callback);
       host.setTimer(delayNs, () => armed.delete(callback) && process.invoke(callback));
     },
-    noteTimeout: (delayNs: number, isPeriodic: boolean): void => host.noteTimeout(delayNs, isPeriodic),
+    noteTimeout: (delayNs: number): void => host.noteTimeout(delayNs),
+    beginTimer: (): void => host.world.heartbeats.beginTimer(host.machine.number),
+    endTimer: (timer: FiredTimer): void => host.world.heartbeats.endTimer(host.machine.number, () => timer),
     clearTimer: (callback: CallbackId): void => void armed.delete(callback),
   };
 }

@@ -12,7 +12,7 @@ import { nsPerMs } from '../../../core/limits.ts';
 import type { HttpDecoder, HttpHead } from '../../protocols/http1.ts';
 import { type OutgoingRequest, startExchange } from '../../run/machines/http_exchange.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
-import { staysOpen } from '../../run/machines/request_tap.ts';
+import { staysOpen } from '../../run/machines/received_request.ts';
 import type { TcpStream } from '../../world/tcp_stream.ts';
 
 /** A response, with as much of its body as was read. */

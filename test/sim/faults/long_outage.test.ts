@@ -189,18 +189,56 @@ describe('the timeouts of a Node program', () => {
     };
     const opened = openRun({ scenario: scenarioOf(files, { durationMs: 4000 }), seed: '1' });
     opened.runUntil(Infinity);
-    const { tcp, timeouts } = opened.injector;
-    const isMonitored = [...tcp.live].some((each) => !each.isAccepted && timeouts.isMonitored(each.local));
+    const { tcp, timeouts, heartbeats } = opened.injector;
+    const isMonitored = [...tcp.live].some((each) => heartbeats.isMonitored(each.local));
     opened.dispose();
     return { ms: timeouts.allMs, isMonitored };
   }
+  const again = "require('net').connect(1, 'server')";
   const often = (code: string): string => `setInterval(() => { ${code} }, 100);`;
 
   it.each([
-    ['a timer for each request', often("s.write('a'); setTimeout(() => {}, 7000)"), [7000], true],
+    ['an idle timer for each request', often("s.write('a'); setTimeout(() => {}, 7000)"), [7000], false],
     ["a socket's timeout", `s.setTimeout(25_000); ${often("s.write('a')")}`, [25_000], true],
-    ['a heartbeat', "s.write('a'); s.once('data', () => setInterval(() => {}, 30_000))", [30_000], true],
-    ['a heartbeat from the start', "s.on('connect', () => setInterval(() => {}, 30_000))", [30_000], true],
+    [
+      "a socket's timeout that it has removed",
+      "s.setTimeout(25_000).write('a'); s.once('data', () => s.setTimeout(0))",
+      [25_000],
+      false,
+    ],
+    [
+      'an unrelated interval',
+      "s.write('a'); s.once('data', () => setInterval(() => {}, 1000))",
+      [1000],
+      false,
+    ],
+    [
+      'an interval for another connection',
+      "const t = require('net').connect(1, 'server'); s.on('connect', () => setInterval(() => t.write('report'), 1000)).write('a')",
+      [1000],
+      false,
+    ],
+    ['a ping on an interval', "s.on('connect', () => setInterval(() => s.write('a'), 1000))", [1000], true],
+    ['a ping in an immediate', "setInterval(() => setImmediate(() => s.write('a')), 1000)", [1000], true],
+    [
+      'a ping with a deadline',
+      "setTimeout(() => { s.write('a'); setTimeout(() => {}, 7000); }, 1000)",
+      [1000, 7000],
+      true,
+    ],
+    ['a second ping', "s.write('report'); setTimeout(() => s.write('a'), 2000)", [2000], true],
+    [
+      'a timeout that ends the connection',
+      `s.write('a'); s.once('data', () => { s.write('report'); setTimeout(() => { s.destroy(); ${again} }, 2000); })`,
+      [2000],
+      true,
+    ],
+    [
+      'a pool that closes an idle connection',
+      `s.write('a'); s.once('data', () => setTimeout(() => { s.destroy(); ${again} }, 2000))`,
+      [2000],
+      false,
+    ],
     ["the HTTP agent's default timeout", `s.setTimeout(5000); ${often("s.write('a')")}`, [], false],
     ['reports that get no response', "setInterval(() => s.write('report'), 1000)", [1000], false],
     ['keep-alive', `s.setKeepAlive(true, 20_000); ${often("s.write('a')")}`, [30_000], false],
@@ -218,7 +256,17 @@ describe('the timeouts of a Node program', () => {
 
   it.each([
     ['blackholes a connection with a timeout', 's.setTimeout(25_000);', true],
+    [
+      'blackholes a connection with a heartbeat',
+      "const own = s; setInterval(() => own.write('a'), 1000);",
+      true,
+    ],
     ['leaves a connection without one to a NAT that resets it', '', false],
+    [
+      'takes no timer for statistics for a heartbeat',
+      "s.on('connect', () => setInterval(() => console.log('statistics'), 1000));",
+      false,
+    ],
   ])('decide that the default nemesis %s', { tags: 'slow' }, (_, code, isBlackholed) => {
     const client = `let s; (function open() { s = require('net').connect(1, 'server').on('error', () => {}).on('close', () => setTimeout(open, 50)).resume(); ${code} })(); ${often("s.write('a')")}`;
     const fields = {
@@ -231,6 +279,53 @@ describe('the timeouts of a Node program', () => {
       runScenario({ scenario, seed: String(seed) }).info.faultSchedule.map(({ kind }) => kind),
     );
     expect([kinds.includes('tcpBlackhole'), kinds.includes('tcpForget')]).toEqual([isBlackholed, true]);
+  });
+});
+
+describe('a worker that reconnects only when its socket closes', { tags: 'slow' }, () => {
+  const firstFailure = (timer: string, intervalMs: number) => {
+    const worker = `(function open() {
+      const socket = require('net').connect(7, 'server').setKeepAlive(true, 1000);
+      let timer, isAlive = true;
+      socket.on('connect', () => { timer = setInterval(() => { ${timer} }, ${intervalMs}); socket.write('x'); });
+      socket.on('data', (bytes) => {
+        isAlive = true;
+        if (bytes.includes('x')) { console.log('answered'); setTimeout(() => socket.write('x'), 1500); }
+      });
+      socket.on('error', () => {}).on('close', () => { clearInterval(timer); setTimeout(open, 500); });
+    })();`;
+    const server =
+      "require('net').createServer((socket) => socket.on('error', () => {}).pipe(socket)).listen(7);";
+    const scenario = scenarioOf(
+      { 'server.js': server, 'worker.js': worker },
+      {
+        nemesis: { faults: ['connection'] },
+        eventually: { answered: ({ logs, nowMs }) => (logs('answered').at(-1)?.atMs ?? 0) > nowMs - 3000 },
+      },
+    );
+    const infos = Array.from({ length: 24 }, (_, at) => String(at + 1))
+      .values()
+      .map((seed) => runScenario({ scenario, seed }).info);
+    return infos.find(({ verdict }) => !verdict.passed);
+  };
+
+  it('passes with a timer for statistics', () => {
+    expect(firstFailure("console.log('statistics')", 10_000)).toBeUndefined();
+  });
+
+  it('passes with a heartbeat', () => {
+    expect(
+      firstFailure("if (!isAlive) return socket.destroy(); isAlive = false; socket.write('p')", 5000),
+    ).toBeUndefined();
+  });
+
+  it.each([5000, 30_000])('fails with a broken heartbeat every %i ms', (intervalMs) => {
+    const failure = firstFailure(
+      "if (!isAlive) return socket.end(); isAlive = false; socket.write('p')",
+      intervalMs,
+    );
+    expect(failure?.verdict.violations).toMatchObject([{ id: 'eventually/answered' }]);
+    expect(failure?.faultSchedule.map(({ kind }) => kind)).toContain('tcpBlackhole');
   });
 });
 

@@ -70,7 +70,7 @@ export function installNetwork(): void {
       callback: (owner: unknown) => void,
       delayMs: number,
       owner: unknown,
-    ) => startSocketTimer(() => callback(owner), delayMs),
+    ) => startSocketTimer(() => callback(owner), delayMs, owner),
   });
   // The `date` header, which Node would cache for the whole thread.
   const utcDate = (): string => new Date(currentOrNone()?.wallMs ?? 0).toUTCString();

@@ -91,6 +91,63 @@ it.each([
   expect(violationsOf(api, call, top)).toMatchObject(expected);
 });
 
+it('a handler of HTTP/2 hangs while its client stays', { tags: 'slow' }, () => {
+  const api = "require('http2').createServer((_, response) => isHit() || response.end()).listen(80)";
+  const call = "session.request({ ':path': '/items' }).on('end', resolve).resume(); setTimeout(reject, 300)";
+  expect(violationsOf(api, call, "const session = require('http2').connect('http://api');")).toMatchObject(
+    hang,
+  );
+});
+
+describe('a gRPC stream', { tags: 'slow' }, () => {
+  const grpc = `const grpc = require(${JSON.stringify(join(root, 'node_modules/@grpc/grpc-js'))});`;
+  const run = (hit: string, options: string, usual = 'call.end()', read = 'call.resume()') =>
+    violationsOf(
+      `${grpc} const server = new grpc.Server();
+      server.register('/Shop/List', (call) => { if (isHit()) { ${hit} } else { ${usual} } }, Buffer.from, String, 'serverStream');
+      server.register('/Shop/Watch', (call) => call.write('a'), Buffer.from, String, 'serverStream');
+      server.bindAsync('0.0.0.0:80', grpc.ServerCredentials.createInsecure(), () => {});`,
+      `const call = shop.makeServerStreamRequest('/Shop/List', Buffer.from, String, 'a', ${options});
+      call.on('error', reject).on('status', () => resolve()); ${read}; setTimeout(resolve, 300);`,
+      `${grpc} const shop = new grpc.Client('api:80', grpc.credentials.createInsecure());
+      shop.makeServerStreamRequest('/Shop/Watch', Buffer.from, String, 'a').on('error', () => {}).resume();`,
+    );
+  const listHangs = [{ ...hang[0], fields: { request: 'POST /Shop/List' } }];
+
+  it.each([
+    ['does nothing', '', listHangs],
+    ['sends only a part', "call.write('a')", listHangs],
+    ['is slow', "setTimeout(() => { call.write('a'); call.end(); }, 3000)", []],
+    ['fails', "call.emit('error', { code: 14 })", []],
+    ['throws', "throw new Error('no')", []],
+  ])('whose handler %s', (_, hit, expected) => {
+    expect(run(hit, '{}')).toMatchObject(expected);
+    expect(run(hit, '{ deadline: Date.now() + 200 }')).toMatchObject(expected);
+  });
+
+  it.each([
+    "call.on('cancelled', () => {})",
+    'setTimeout(() => call.cancelled || call.end(), 3000)',
+    "new (require('stream').PassThrough)().pipe(call)",
+  ])('ends if its handler notices the deadline: %s', (hit) => {
+    expect(run(hit, '{ deadline: Date.now() + 200 }')).toEqual([]);
+  });
+
+  it('must end if it takes long without faults, but ends', () => {
+    expect(run('', '{}', 'setTimeout(() => call.end(), 1500)')).toMatchObject(listHangs);
+  });
+
+  it('may stay open if it does without faults', () => {
+    expect(run('', '{}', "call.write('a')")).toEqual([]);
+  });
+
+  it('may wait for a client that does not read', () => {
+    const flood =
+      "const write = () => { while (call.write('a'.repeat(10_000))); call.once('drain', write); }; write();";
+    expect(run(flood, '{}', 'call.end()', '')).toEqual([]);
+  });
+});
+
 describe.each([
   ['node:test', "import { after, it } from 'node:test';"],
   ['vitest', "import { afterAll as after, it } from 'vitest';"],
