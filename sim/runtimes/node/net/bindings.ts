@@ -75,6 +75,7 @@ export function installNetwork(): void {
   // The `date` header, which Node would cache for the whole thread.
   const utcDate = (): string => new Date(currentOrNone()?.wallMs ?? 0).toUTCString();
   Object.assign(requireInternal('internal/http') as object, {
+    utcDate,
     utcDateHeader: () => `Date: ${utcDate()}\r\n`,
   });
   loadAsOnLinux('net');
