@@ -269,46 +269,48 @@ const fetchGlobals = [
 /** A process's instance of undici. */
 export interface Undici extends Readonly<Record<string, unknown>> {
   readonly fetch: typeof fetch;
-  readonly Response: typeof Response;
   getGlobalDispatcher(): Dispatcher;
   /** Whether the program has left the connections of `fetch` to this instance's own agent. */
   hasDefaultAgent(): boolean;
-  /** Whether the Fetch standard forbids a port. */
-  blocksPort(port: string): boolean;
 }
 
 /**
- * Runs `load` as if undici were a part of Node. undici then sends the user agent `node`. It also gets a
- * module cache of its own, because a program's `import 'undici'` may resolve to the same files.
+ * Returns a function that loads a file of undici as if that were a part of Node. undici then sends the user
+ * agent `node`. It also gets a module cache of its own, because a program's `import 'undici'` may resolve to
+ * the same files. Use it through `process.own`.
  */
-function loadAsBuiltIn<T>({ Module }: Loader, load: () => T): T {
-  const programCache = Module._cache;
-  Module._cache = Object.create(null);
-  Reflect.set(globalThis, '__UNDICI_IS_NODE__', true);
-  try {
-    return load();
-  } finally {
-    Reflect.deleteProperty(globalThis, '__UNDICI_IS_NODE__');
-    Module._cache = programCache;
-  }
+export function undiciLoaderOf(process: NodeProcess): (file: string) => unknown {
+  const loader = loaderOf(process);
+  const { Module } = loader;
+  const ownCache = Object.create(null) as typeof Module._cache;
+  const folder = posix.dirname(loader.mounts.simulatedPathOf(requireReal.resolve('undici/index-fetch.js')));
+  loader.fetchFolder = folder;
+  return (file) => {
+    const programCache = Module._cache;
+    Module._cache = ownCache;
+    Reflect.set(globalThis, '__UNDICI_IS_NODE__', true);
+    try {
+      return Module._load(`${folder}/${file}`);
+    } finally {
+      Reflect.deleteProperty(globalThis, '__UNDICI_IS_NODE__');
+      Module._cache = programCache;
+    }
+  };
 }
+
+/** Whether any copy of undici has installed its agent in the current process. */
+export const hasGlobalAgent = (): boolean =>
+  Reflect.get(globalThis, Symbol.for('undici.globalDispatcher.2')) !== undefined;
 
 /** Loads undici. Use it through `process.own`. */
 export function undiciOf(process: NodeProcess): Undici {
-  const loader = loaderOf(process);
-  const filename = loader.mounts.simulatedPathOf(requireReal.resolve('undici/index-fetch.js'));
-  loader.fetchFolder = posix.dirname(filename);
-  const hadAgent = Reflect.get(globalThis, Symbol.for('undici.globalDispatcher.2')) !== undefined;
-  const [undici, { badPortsSet }] = loadAsBuiltIn(loader, () => [
-    loader.Module._load(filename),
-    loader.Module._load(`${loader.fetchFolder}/lib/web/fetch/constants.js`),
-  ]) as [Undici, { readonly badPortsSet: ReadonlySet<string> }];
+  const hadAgent = hasGlobalAgent();
+  const undici = process.own(undiciLoaderOf)('index-fetch.js') as Undici;
   const agent = undici.getGlobalDispatcher();
   return {
     ...undici,
     fetch: withAbortTracing(undici.fetch),
     hasDefaultAgent: () => !hadAgent && undici.getGlobalDispatcher() === agent,
-    blocksPort: (port) => badPortsSet.has(port),
   };
 }
 

@@ -7,13 +7,12 @@ import { refused } from '../../../run/machines/process.ts';
 import { copyData, copyLogFields } from '../../../run/machines/datagrams.ts';
 import type { RandomStream } from '../../../world/random.ts';
 import type { AsyncClient } from '../async_client.ts';
-import { reachLanguageCore } from '../isolation.ts';
 import { startProgram } from '../loader/program.ts';
-import { asError, captureStack, Exit, locationOf, type NodeProcess, replaceMembers } from '../process.ts';
+import { asError, captureStack, Exit, locationOf, type NodeProcess } from '../process.ts';
 import type { ProgramOptions } from '../launch/executable.ts';
 import type { WorkloadCalls, WorkloadCommand } from '../workload.ts';
 import { operationCallsOf } from './operation_calls.ts';
-import { workloadFetch } from './workload_fetch.ts';
+import { installWorkloadFetch } from './workload_fetch.ts';
 
 type PhaseFunctions = Partial<Record<WorkloadPhase, (client: AsyncClient) => unknown>>;
 
@@ -28,9 +27,7 @@ export function startWorkload(process: NodeProcess, start: ProgramOptions): void
   const runs = new Map<WorkloadPhase, PhaseRun>();
   // Keep the process alive after a phase has returned, because later phases run in it too.
   process.activeHandles.add({ what: 'operation' });
-  // This is the process's own patch, with a function of its own, because a program can add properties to it.
-  reachLanguageCore(process);
-  replaceMembers(globalThis, { fetch: (...args: Parameters<typeof fetch>) => workloadFetch(...args) });
+  installWorkloadFetch(process);
   const module = startProgram(process, start);
   const functions = Promise.resolve(module.done).then(() =>
     functionsOf(module.exports, (problem) => rejectUsage(process, `${basename(start.program)}: ${problem}`)),

@@ -1,6 +1,6 @@
 /**
- * The `fetch` of an async workload. undici's takes many steps and several turns for each request, which can
- * cost more than the service under test. So the common case takes a shortcut, and undici does all the rest:
+ * The `fetch` of an async workload or a test file. undici's takes long to load, and several turns for each
+ * request, which can cost more than the service under test. So the common case takes a shortcut, and undici does all the rest:
  *
  *     a plain request? -- no --> undici sends it
  *       | yes
@@ -18,8 +18,9 @@ import type { ReadableStreamBYOBRequest } from 'node:stream/web';
 import type { Dispatcher } from 'undici';
 import { allowsBody, encodeRequest, type HttpHead, headerValues } from '../../../protocols/http1.ts';
 import { beginCall, linkToSocket, outcomeOfError } from '../calls.ts';
-import { type Undici, undiciOf } from '../loader/program.ts';
-import { current } from '../process.ts';
+import { reachLanguageCore } from '../isolation.ts';
+import { hasGlobalAgent, type Undici, undiciLoaderOf, undiciOf } from '../loader/program.ts';
+import { current, type NodeProcess, replaceMembers } from '../process.ts';
 import { HttpConnection, type IncomingResponse } from './http_connection.ts';
 import { operationCallsOf } from './operation_calls.ts';
 
@@ -50,13 +51,32 @@ const defaultHeaders = Object.entries({
 /** Each process's connections by host and port, oldest first. */
 const poolsOf = () => new Map<string, HttpConnection[]>();
 
+/** The two parts of undici that the shortcut needs. */
+const blockedPortsOf = (process: NodeProcess): ReadonlySet<string> =>
+  (process.own(undiciLoaderOf)('lib/web/fetch/constants.js') as { badPortsSet: Set<string> }).badPortsSet;
+const responseClassOf = (process: NodeProcess): typeof Response =>
+  (process.own(undiciLoaderOf)('lib/web/fetch/response.js') as { Response: typeof Response }).Response;
+
+/** Gives the current process this `fetch`. While `needsUndici` returns true, it takes no shortcut. */
+export function installWorkloadFetch(process: NodeProcess, needsUndici = (): boolean => false): void {
+  // This is the process's own patch, with a function of its own, because a program can add properties to it.
+  reachLanguageCore(process);
+  replaceMembers(globalThis, {
+    fetch: (...args: Parameters<typeof fetch>) =>
+      needsUndici() ? process.own(undiciOf).fetch(...args) : workloadFetch(...args),
+  });
+}
+
 /** Does what the current process's `fetch` would do. */
-export async function workloadFetch(...args: Parameters<typeof fetch>): Promise<Response> {
-  const undici = current().own(undiciOf);
-  const request = undici.hasDefaultAgent() ? plainRequestOf(...args) : null;
-  if (request === null || undici.blocksPort(request.url.port)) return await undici.fetch(...args);
+async function workloadFetch(...args: Parameters<typeof fetch>): Promise<Response> {
+  const process = current();
+  const isDefault = !hasGlobalAgent() || process.own(undiciOf).hasDefaultAgent();
+  const request = isDefault ? plainRequestOf(...args) : null;
+  if (request === null || process.own(blockedPortsOf).has(request.url.port))
+    return await process.own(undiciOf).fetch(...args);
   const response = await send(request);
-  if (isPlainResponse(response)) return createResponse(undici, request, response);
+  if (isPlainResponse(response)) return createResponse(request, response);
+  const undici = process.own(undiciOf);
   const { url, signal = null, ...init } = request;
   // `fetch` uses no other method of a dispatcher.
   const dispatcher = dispatcherFor(undici, response) as never;
@@ -146,11 +166,11 @@ function statusTextOf({ title }: HttpHead): string {
   return title.slice('200 '.length);
 }
 
-function createResponse(undici: Undici, request: PlainRequest, { head, body }: IncomingResponse): Response {
+function createResponse(request: PlainRequest, { head, body }: IncomingResponse): Response {
   const { status, headers } = head;
   const stream = allowsBody(status) ? streamOf(body, request.signal) : null;
   const init = { status, statusText: statusTextOf(head), headers: headers as [string, string][] };
-  return markFetched(new undici.Response(stream, init), request.url);
+  return markFetched(new (current().own(responseClassOf))(stream, init), request.url);
 }
 
 /** Returns a complete body as a stream. An abort discards it for as long as it is unread. */

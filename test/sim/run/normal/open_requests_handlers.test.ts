@@ -99,16 +99,24 @@ it('a handler of HTTP/2 hangs while its client stays', { tags: 'slow' }, () => {
   );
 });
 
+it('a response of HTTP/2 may wait for a client that does not read', { tags: 'slow' }, () => {
+  const api = `require('http2').createServer((_, response) =>
+    response.end(isHit() ? Buffer.alloc(300_000) : '')).listen(80)`;
+  const call =
+    "require('http2').connect('http://api').request({ ':path': '/items' }).on('response', () => resolve())";
+  expect(violationsOf(api, call, '')).toEqual([]);
+});
+
 describe('a gRPC stream', { tags: 'slow' }, () => {
   const grpc = `const grpc = require(${JSON.stringify(join(root, 'node_modules/@grpc/grpc-js'))});`;
-  const run = (hit: string, options: string, usual = 'call.end()', read = 'call.resume()') =>
+  const run = (hit: string, options: string, usual = 'call.end()') =>
     violationsOf(
       `${grpc} const server = new grpc.Server();
       server.register('/Shop/List', (call) => { if (isHit()) { ${hit} } else { ${usual} } }, Buffer.from, String, 'serverStream');
       server.register('/Shop/Watch', (call) => call.write('a'), Buffer.from, String, 'serverStream');
       server.bindAsync('0.0.0.0:80', grpc.ServerCredentials.createInsecure(), () => {});`,
       `const call = shop.makeServerStreamRequest('/Shop/List', Buffer.from, String, 'a', ${options});
-      call.on('error', reject).on('status', () => resolve()); ${read}; setTimeout(resolve, 300);`,
+      call.on('error', reject).on('status', () => resolve()); call.resume(); setTimeout(resolve, 300);`,
       `${grpc} const shop = new grpc.Client('api:80', grpc.credentials.createInsecure());
       shop.makeServerStreamRequest('/Shop/Watch', Buffer.from, String, 'a').on('error', () => {}).resume();`,
     );
@@ -139,12 +147,6 @@ describe('a gRPC stream', { tags: 'slow' }, () => {
 
   it('may stay open if it does without faults', () => {
     expect(run('', '{}', "call.write('a')")).toEqual([]);
-  });
-
-  it('may wait for a client that does not read', () => {
-    const flood =
-      "const write = () => { while (call.write('a'.repeat(10_000))); call.once('drain', write); }; write();";
-    expect(run(flood, '{}', 'call.end()', '')).toEqual([]);
   });
 });
 
