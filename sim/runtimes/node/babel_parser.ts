@@ -33,7 +33,8 @@ export function parseFile(path: string, text: string): Program | undefined {
   try {
     return parser.parse(text, { ...options, plugins }).program;
   } catch {
-    return undefined;
+    // A test runner may accept types in any file.
+    return /tsx?$/.test(path) ? undefined : parseFile(`${path}.tsx`, text);
   }
 }
 
