@@ -15,6 +15,7 @@ import { Expression, fieldsOf, literal } from '../../sim/base/literal.ts';
 import { UsageError } from '../../sim/base/usage_error.ts';
 import { ignoringErrors } from '../../sim/files/leftovers.ts';
 import { createExclusively, inFileName } from '../../sim/files/run_files.ts';
+import { splitParameters } from '../../sim/load/parameters.ts';
 import { namesTestFile, parseTestPath, selectTest, testsIn } from '../../sim/load/test_file.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { runScenario } from '../../sim/run/run.ts';
@@ -174,7 +175,17 @@ function sourceOf(
   const { scenario } = base;
   const test =
     address !== undefined && namesTestFile(address) ? selectTest(address, testsIn(address)) : undefined;
+  const imported =
+    address &&
+    relative(dirname(path), parseTestPath(address).file)
+      .replaceAll('\\', '/')
+      .replace(/^(?!\.\.\/)/, './');
+  const query = splitParameters(address ?? '').query.replace(/^./, '?$&');
+  const programs =
+    test === undefined ? `${imported}${query}` : (test.options['programs'] ?? test.options['file']);
   const settings = {
+    // The new test has a modified copy of the scenario, so it cannot have `file`.
+    programs: scenario.origin.reloadMachines && programs,
     members: base.members === layoutOf(scenario).primary.members.length ? undefined : base.members,
     clients: base.clients === scenario.clients ? undefined : base.clients,
     durationMs: base.durationMs === scenario.durationMs ? undefined : base.durationMs,
@@ -217,11 +228,6 @@ function sourceOf(
   const inherited = address === undefined ? `findScenario(${literal(scenario.name)})` : ofFile;
   const machines = scriptedEtcd(scenario, stored, inherited);
   const fromDetcd = [...(machines === undefined ? [] : ['etcd']), ...(usesVitest(path) ? [] : ['simTest'])];
-  const imported =
-    address &&
-    relative(dirname(path), parseTestPath(address).file)
-      .replaceAll('\\', '/')
-      .replace(/^(?!\.\.\/)/, './');
   return [
     ...(fromDetcd.length === 0 ? [] : [`import { ${fromDetcd.join(', ')} } from 'detcd';`]),
     ...(imported === undefined ? [`import { findScenario } from 'detcd/etcd';`] : []),

@@ -6,6 +6,8 @@
 import type { LogEntry } from '../../sim/checkers/consensus/published_log.ts';
 import type { NodeStatus } from '../../sim/run/machines/status.ts';
 import type { Machine } from '../../sim/runtimes/callback/callback.ts';
+import type { createPromise, Promises } from '../../sim/runtimes/callback/promise.ts';
+import type { RecordLog } from '../../sim/runtimes/callback/record_log.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import type { Callable, createCodec } from './codec.ts';
 
@@ -21,23 +23,45 @@ export interface StatusUpdate {
 /** A machine, as it is sent to the solution's realm. */
 export interface RemoteMachine extends Omit<Machine, 'show'> {
   readonly show: (update: StatusUpdate | (() => StatusUpdate)) => void;
-  readonly openRecordLog: (name?: string) => unknown;
+  readonly openRecordLog: (name?: string) => RecordLog<unknown>;
   readonly setHandler: (name: string, handler: unknown) => void;
+  /** Reports that all handlers are set. */
+  readonly onBooted: () => void;
+  readonly globals: RemoteGlobals;
 }
 
-/** Removes the real clock, entropy and GC from the realm, and adds some harmless globals of Node. */
+/** The member's clocks, random values and event loop, from which the realm's globals are made. */
+interface RemoteGlobals {
+  readonly wallMs: () => number;
+  readonly uptimeMs: () => number;
+  readonly random: () => number;
+  readonly randomUUID: () => string;
+  readonly randomBytes: (count: number) => Uint8Array;
+  readonly queueMicrotask: (job: () => void) => void;
+  readonly startTimer: (callback: () => void, delayMs: number, isPeriodic: boolean) => RemoteTimer;
+}
+
+interface RemoteTimer {
+  readonly close: () => void;
+  readonly refresh: () => void;
+}
+
+/** The connection to the member. It has no globals if the solution's modules are only evaluated. */
+interface Member {
+  readonly globals: RemoteGlobals | undefined;
+  readonly hasEnded: () => boolean;
+}
+
+/** Removes what depends on the host from the realm, and adds some harmless globals of Node. */
 export function prepareGlobals(stackTraceLimit: number | undefined): void {
   const kept =
-    /^(?:[a-z].*|.*(?:Error|Array|Map|Set)|Object|Function|Boolean|Number|BigInt|String|Symbol|RegExp|Promise|Proxy|Reflect|JSON|Math|NaN|Infinity|ArrayBuffer|DataView|Iterator)$/;
+    /^(?:[a-z].*|.*(?:Error|Array|Map|Set)|Object|Function|Boolean|Number|BigInt|String|Symbol|RegExp|Date|Proxy|Reflect|JSON|Math|NaN|Infinity|ArrayBuffer|DataView|Iterator)$/;
   for (const name of Object.getOwnPropertyNames(globalThis))
     if (!kept.test(name)) Reflect.deleteProperty(globalThis, name);
   const locked = { writable: false, configurable: false };
   Object.defineProperty(globalThis, 'Error', { ...locked, value: Error });
   Object.defineProperty(Error, 'stackTraceLimit', { ...locked, value: stackTraceLimit });
   Object.defineProperty(Error, 'prepareStackTrace', { ...locked, value: undefined });
-  Math.random = () => {
-    throw new Error('Math.random was called during a run: use machine.random');
-  };
   function structuredClone(value: unknown): unknown {
     if (typeof value !== 'object' || value === null) return value;
     if (Array.isArray(value)) return value.map(structuredClone);
@@ -61,6 +85,69 @@ export function prepareGlobals(stackTraceLimit: number | undefined): void {
 }
 
 /**
+ * Replaces the real clock, entropy and promises with the member's. All of the solution's microtasks of a turn
+ * run as one of the member's, so they keep the order that they have without a sandbox.
+ */
+export function installMachineGlobals(
+  { globals, hasEnded }: Member,
+  newPromise: typeof createPromise,
+  installHelpers: (promises: Promises) => unknown,
+): void {
+  type Job = () => void;
+  const [jobs, rejectionChecks]: [Job[], Job[]] = [[], []];
+  let isScheduled = false;
+  const drain = (): void => {
+    for (const queue of [jobs, rejectionChecks])
+      while (queue.length > 0) for (const job of queue.splice(0)) if (!hasEnded()) job();
+    isScheduled = false;
+  };
+  const addTo = (queue: Job[]) => (job: Job) => {
+    queue.push(job);
+    if (!isScheduled) globals?.queueMicrotask(drain);
+    isScheduled = true;
+  };
+  const promises = newPromise({ enqueue: addTo(jobs), checkRejection: addTo(rejectionChecks) });
+  Object.assign(Array, { fromAsync: installHelpers(promises) });
+
+  const [RealDate, { construct }] = [Date, Reflect];
+  const now = (): number => globals?.wallMs() ?? 0;
+  function MachineDate(...args: unknown[]): unknown {
+    const date: unknown = construct(RealDate, args.length > 0 ? args : [now()], new.target ?? MachineDate);
+    return new.target === undefined ? String(date) : date;
+  }
+  const { prototype, parse, UTC } = RealDate;
+  prototype.constructor = Object.assign(MachineDate, { prototype, parse, UTC, now });
+
+  const timerFunction =
+    (isPeriodic: boolean) =>
+    (callback: Callable, delayMs: unknown, ...args: unknown[]) => {
+      const remote = globals?.startTimer(() => callback(...args), Number(delayMs), isPeriodic);
+      const timer: object = { ...remote, ref: () => timer, unref: () => timer };
+      return timer;
+    };
+  const clear = (timer?: Partial<RemoteTimer> | null): void => timer?.close?.();
+  Math.random = () => globals?.random() ?? 0.5;
+  Object.assign(globalThis, {
+    Promise: promises.Promise,
+    Date: MachineDate,
+    setTimeout: timerFunction(false),
+    setInterval: timerFunction(true),
+    clearTimeout: clear,
+    clearInterval: clear,
+    queueMicrotask: addTo(jobs),
+    performance: { now: () => globals?.uptimeMs() ?? 0 },
+    crypto: {
+      randomUUID: () => globals?.randomUUID() ?? '',
+      getRandomValues(target: ArrayBufferView) {
+        const { buffer, byteOffset, byteLength } = target;
+        new Uint8Array(buffer, byteOffset, byteLength).set(globals?.randomBytes(byteLength) ?? []);
+        return target;
+      },
+    },
+  });
+}
+
+/**
  * Returns the function through which detcd calls into the realm. It encodes the result, followed by the error
  * if there is one. The id 0 evaluates the solution's modules, and boots it if it is given a machine.
  */
@@ -68,13 +155,16 @@ export function connectGuest(
   callHost: RemoteCall,
   newCodec: typeof createCodec,
   evaluate: (module: object, require: () => object) => void,
+  installGlobals: (member: Member) => void,
 ): RemoteCall {
+  let hasEnded = false;
   const codec = newCodec((id) => (...args) => {
     const encoded = codec.encode(args);
     let result: string;
     try {
       result = callHost(id, encoded);
     } catch {
+      hasEnded = true;
       throw new Error('the member has ended');
     }
     return codec.decode(result)[0];
@@ -109,22 +199,55 @@ export function connectGuest(
     };
   }
 
+  /** A promise cannot cross the boundary, so those of the machine are made here, from its callbacks. */
+  function localWaits({ after, disk }: RemoteMachine): object {
+    const sync = (path: string, then?: (code: string | null) => void): unknown => {
+      if (then !== undefined) return disk.sync(path, then);
+      const { promise, resolve, reject } = Promise.withResolvers<void>();
+      const error = new Error();
+      disk.sync(path, (code) =>
+        code === null
+          ? resolve()
+          : reject(Object.assign(error, { code, message: `${code}: cannot sync ${path}` })),
+      );
+      return promise;
+    };
+    return {
+      sleep: (ms: number) => new Promise<void>((resolve) => after(ms, resolve)),
+      disk: { ...disk, sync },
+    };
+  }
+
+  function localRecordLog(records: RecordLog<unknown>): object {
+    const sync = (then?: () => void): unknown =>
+      then === undefined ? new Promise<void>((resolve) => records.sync(resolve)) : records.sync(then);
+    return { ...records, sync };
+  }
+
   function boot(remote?: RemoteMachine): void {
-    const module = { exports: {} as { raft?: (machine: object) => Record<string, unknown> } };
+    installGlobals({ globals: remote?.globals, hasEnded: () => hasEnded });
+    const module = { exports: {} as { raft?: (machine: object) => unknown } };
     evaluate(module, () => ({
       refused: Symbol.for('detcd: refused'),
-      openRecordLog: (_: Machine, name?: string) => remote?.openRecordLog(name),
+      openRecordLog: (_: Machine, name?: string) => remote && localRecordLog(remote.openRecordLog(name)),
     }));
     const { raft } = module.exports;
     if (typeof raft !== 'function') throw new TypeError('expected the solution to export a function `raft`');
     if (remote === undefined) return;
     const show: Machine['show'] = (given) =>
       remote.show(typeof given === 'function' ? (readStatus = () => updateOf(given())) : updateOf(given));
-    const program = raft({ ...remote, random: localRandom(remote.random), show });
-    if (typeof program !== 'object' || program === null || program instanceof Promise)
-      throw new TypeError('expected `raft` to return an object of handlers');
-    for (const name of new Set(['onMessage', 'onRequest', ...Object.keys(program)]))
-      if (typeof program[name] === 'function') remote.setHandler(name, program[name].bind(program));
+    const setHandlers = (program: unknown): void => {
+      if (typeof program !== 'object' || program === null)
+        throw new TypeError('expected `raft` to return an object of handlers');
+      for (const name of new Set(['onMessage', 'onRequest', ...Object.keys(program)])) {
+        const handler: unknown = Reflect.get(program, name);
+        if (typeof handler === 'function') remote.setHandler(name, handler.bind(program));
+      }
+      remote.onBooted();
+    };
+    const result = raft({ ...remote, ...localWaits(remote), random: localRandom(remote.random), show });
+    if (result instanceof Promise) void result.then(setHandlers);
+    else setHandlers(result);
   }
 
   codec.encode([boot]);
@@ -133,9 +256,7 @@ export function connectGuest(
     try {
       const callback = codec.exported[id] as Callable;
       const result = callback(...codec.decode(args));
-      if (!(result instanceof Promise)) return codec.encode(callback === readStatus ? [result] : []);
-      result.catch(() => undefined);
-      throw new TypeError('a callback returned a Promise: it must be synchronous');
+      return codec.encode(callback === readStatus ? [result] : []);
     } catch (thrown) {
       const { name, message, stack = '' } = thrown instanceof Error ? thrown : new Error(String(thrown));
       return codec.encode([undefined, { name, message, stack }]);

@@ -12,11 +12,17 @@ import { ProgramError } from '../../sim/run/machines/datagrams.ts';
 import type { NodeStatus } from '../../sim/run/machines/status.ts';
 import { setSourceFiles } from '../../sim/run/world/location.ts';
 import type { Machine, Program } from '../../sim/runtimes/callback/callback.ts';
+import { installAsyncHelpers } from '../../sim/runtimes/callback/async_functions.ts';
+import { ProgramPromise } from '../../sim/runtimes/callback/event_loop.ts';
+import { createPromise } from '../../sim/runtimes/callback/promise.ts';
 import { openRecordLog } from '../../sim/runtimes/callback/record_log.ts';
+import { asyncHelpersKey } from '../../sim/runtimes/standard_globals.ts';
+import { activeGlobals } from '../../sim/world/guard.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import { type Callable, createCodec } from './codec.ts';
 import {
   connectGuest,
+  installMachineGlobals,
   prepareGlobals,
   type RemoteCall,
   type RemoteMachine,
@@ -40,11 +46,17 @@ const bundleName = 'solution.bundle';
 const bootId = 0;
 
 /** Returns the solution as a callback program. Without a machine, that only evaluates its modules. */
-export function isolatedProgram({ code, hasStacks, onEnter }: RealmOptions): (machine?: Machine) => Program {
+export function isolatedProgram({
+  code,
+  hasStacks,
+  onEnter,
+}: RealmOptions): (machine?: Machine) => Program | Promise<Program> {
   const guest = new Script(
     `'use strict';
     (${String(prepareGlobals)})(${hasStacks ? Error.stackTraceLimit : undefined});
-    (callHost, evaluate) => (${String(connectGuest)})(callHost, ${String(createCodec)}, evaluate);`,
+    (callHost, evaluate) => (${String(connectGuest)})(callHost, ${String(createCodec)}, evaluate, (remote) =>
+      (${String(installMachineGlobals)})(remote, ${String(createPromise)}, (promises) =>
+        (${String(installAsyncHelpers)})(promises, ${JSON.stringify(asyncHelpersKey)})));`,
     // `locate` skips frames with this prefix.
     { filename: 'node:detcd' },
   );
@@ -57,15 +69,18 @@ export function isolatedProgram({ code, hasStacks, onEnter }: RealmOptions): (ma
     });
     const context = createContext(constants.DONT_CONTEXTIFY, {
       codeGeneration: { strings: false, wasm: false },
-      // Nothing is evaluated once the solution has started, so its promises never call back.
+      // The solution's promises are detcd's. If it got one of the engine's, that would never call back.
       microtaskMode: 'afterEvaluate',
     });
     const connect = guest.runInContext(context) as (callHost: RemoteCall, evaluate: unknown) => RemoteCall;
     const evaluate: unknown = solution.runInContext(context);
     const boot = connectHost((callHost) => connect(callHost, evaluate), onEnter);
     const handlers = {};
-    boot(machine && remoteMachine(machine, handlers));
-    return handlers;
+    let hasBooted = false;
+    let onBooted = (): void => void (hasBooted = true);
+    boot(machine && remoteMachine(machine, handlers, () => onBooted()));
+    if (hasBooted || machine === undefined) return handlers;
+    return new ProgramPromise((resolve) => (onBooted = () => resolve(handlers)));
   };
 }
 
@@ -117,7 +132,11 @@ function connectHost(connect: (callHost: RemoteCall) => RemoteCall, onEnter?: ()
 const tampered = (): Error => new ProgramError('the solution has changed a built-in object, such as JSON');
 
 /** Returns all that a solution may call. Its `setHandler` adds to `handlers`. */
-function remoteMachine(machine: Machine, handlers: Record<string, unknown>): RemoteMachine {
+function remoteMachine(
+  machine: Machine,
+  handlers: Record<string, unknown>,
+  onBooted: () => void,
+): RemoteMachine {
   let log: readonly LogEntry[] = [];
   const statusOf = ({ status, unchanged }: StatusUpdate): NodeStatus => {
     if (!Array.isArray(status?.log)) return status;
@@ -128,12 +147,34 @@ function remoteMachine(machine: Machine, handlers: Record<string, unknown>): Rem
     ...machine,
     random: remoteRandom(machine.random),
     show: (given) => machine.show(typeof given === 'function' ? () => statusOf(given()) : statusOf(given)),
+    globals: remoteGlobals,
+    onBooted,
     openRecordLog: (name) => openRecordLog(machine, name),
     setHandler(name, handler) {
       if (typeof name === 'string' && name.startsWith('on')) handlers[name] = handler;
     },
   };
 }
+
+/**
+ * Calls the running member's version of a global. The sandbox freezes `Math` and `Date`, so theirs stay real.
+ */
+function callGlobal<Result>(name: string, ...args: unknown[]): Result {
+  return activeGlobals()?.functions[name]?.(...(args as never[])) as Result;
+}
+
+const remoteGlobals: RemoteMachine['globals'] = {
+  wallMs: () => callGlobal('Date.now'),
+  uptimeMs: () => callGlobal('performance.now'),
+  random: () => callGlobal('Math.random'),
+  randomUUID: () => callGlobal('crypto.randomUUID'),
+  randomBytes: (count) => callGlobal('crypto.getRandomValues', new Uint8Array(Math.min(count, 65_536))),
+  queueMicrotask: (job) => callGlobal('queueMicrotask', job),
+  startTimer(callback, delayMs, isPeriodic) {
+    const timer = callGlobal<NodeJS.Timeout>(isPeriodic ? 'setInterval' : 'setTimeout', callback, delayMs);
+    return { close: () => void timer.close(), refresh: () => void timer.refresh() };
+  },
+};
 
 /** Returns a stream's methods as fields, because the codec copies no prototypes. */
 function remoteRandom(random: RandomStream): RandomStream {

@@ -2,7 +2,7 @@
 import { describeValue, UsageError } from '../../sim/base/input.ts';
 import type { FaultFamily } from '../../sim/faults/families.ts';
 import type { Scenario } from '../../sim/run/scenario/scenario.ts';
-import type { Machine, Program } from '../../sim/runtimes/callback/callback.ts';
+import type { ProgramFunction } from '../../sim/runtimes/callback/callback.ts';
 import { finalRequests, putWorkload, retryWorkload } from './clients.ts';
 import { labCluster } from './cluster.ts';
 import { includesStage, type StageName, stageNames, stageNumber } from './stages.ts';
@@ -43,7 +43,7 @@ const stageStrategies: Readonly<Record<StageName, readonly string[]>> = {
  *   return {};
  * });
  */
-export function labStage(stage: StageName, program: (machine: Machine) => Program): Scenario {
+export function labStage(stage: StageName, program: ProgramFunction): Scenario {
   if (!stageNames.includes(stage))
     throw new UsageError(
       `labStage(): expected one of ${stageNames.join(', ')}, found ${describeValue(stage)}.`,

@@ -4,9 +4,8 @@ import type { CheckReport } from '../../sim/run/scenario/service.ts';
 import {
   callback,
   type CallbackService,
-  type Machine,
   type NodeState,
-  type Program,
+  type ProgramFunction,
 } from '../../sim/runtimes/callback/callback.ts';
 import type { Property, Violation } from '../../sim/trace/violation.ts';
 import { CompactionCheck } from './compaction.ts';
@@ -23,7 +22,7 @@ const settleMs = 1000;
 const noReport: CheckReport = { checks: [], violations: [] };
 
 /** Returns the machines that run `program` in a stage. */
-export function labCluster(stage: StageName, program: (machine: Machine) => Program): CallbackService {
+export function labCluster(stage: StageName, program: ProgramFunction): CallbackService {
   const service = callback(program, { count: 3, countMin: 3, namePrefix: 'n', eventsPerSecondMax: 1000 });
   const { responses, exactlyOnce } = labProperties;
   const hasRetries = includesStage(stage, 'clients');

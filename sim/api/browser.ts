@@ -38,6 +38,7 @@ export {
   type Machine,
   type NodeState,
   type Program,
+  type ProgramFunction,
   type Timer,
 } from '../runtimes/callback/callback.ts';
 export type { Files } from '../runtimes/callback/files.ts';

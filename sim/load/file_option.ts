@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { dirname, relative, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { UsageError } from '../base/input.ts';
+import { splitParameters } from './parameters.ts';
 import { overridesSchema } from './run_overrides.ts';
 
 /** Imports an absolute path as the test file would, so that both get the same instance of the module. */
@@ -11,13 +12,19 @@ export type ImportModule = (path: string) => Promise<{ readonly default?: object
 const importNatively: ImportModule = (path) => import(pathToFileURL(path).href);
 
 /** Returns a path to `file` from the working directory. Throws UsageError if there is no such file. */
-export function findScenarioFile(file: string, testPath: string): string {
+export function findScenarioFile(file: string, testPath: string, option = 'file'): string {
   if (existsSync(file)) return file;
   const nextToTest = resolve(dirname(testPath), file);
   if (existsSync(nextToTest)) return relative('.', nextToTest);
-  throw new UsageError(`\`file\`: ${file} is neither in the working directory nor next to the test.`, [
-    'file',
+  throw new UsageError(`\`${option}\`: ${file} is neither in the working directory nor next to the test.`, [
+    option,
   ]);
+}
+
+/** Like `findScenarioFile`, for the `programs` option, which may have parameters. */
+export function findProgramsFile(address: string, testPath: string): string {
+  const { file } = splitParameters(address);
+  return findScenarioFile(file, testPath, 'programs') + address.slice(file.length);
 }
 
 /**
@@ -40,7 +47,7 @@ export async function checkSameScenario(
   );
   if (changed !== undefined)
     throw new UsageError(
-      `\`file\`: the test's \`${changed}\` is not that of the default export of ${file}. Pass that export unchanged, or remove \`file\`.`,
+      `\`file\`: the test's \`${changed}\` is not that of the default export of ${file}. Pass that export unchanged, or remove \`file\`. To take only its callback programs, use \`programs\`.`,
       ['file'],
     );
 }

@@ -29,7 +29,7 @@ import { goPackageTests } from '../workloads/tests/workload.ts';
 import { slugOf } from '../report/format.ts';
 import { baselineCacheOf, createBaselineCache } from './baseline_cache.ts';
 import { completeScenario } from './complete_scenario.ts';
-import { findScenarioFile } from './file_option.ts';
+import { findProgramsFile, findScenarioFile } from './file_option.ts';
 import { codeOfFile, TestedCode } from './fingerprint.ts';
 import { splitParameters } from './parameters.ts';
 import { fromSameSources, readSources } from './sources.ts';
@@ -43,7 +43,14 @@ import {
   testsIn,
 } from './test_file.ts';
 import type { RunRequest } from '../run/run.ts';
-import { evaluateBundledFile, evaluateFile, scenarioExtensions, type ScenarioFile } from './scenario_file.ts';
+import {
+  evaluateBundledFile,
+  evaluateFile,
+  loadPrograms,
+  type ProgramBundle,
+  scenarioExtensions,
+  type ScenarioFile,
+} from './scenario_file.ts';
 import type { RunOverrides } from './run_overrides.ts';
 import { type GivenVariable, recordedEnvOf, valuesOf } from './variables.ts';
 
@@ -85,6 +92,8 @@ export interface ScenarioReference {
 
 interface BundledFile {
   readonly bundle: string;
+  /** The path of `ScenarioFile.programs`. */
+  readonly programBundle?: string | undefined;
   /** The fingerprint that the first thread took when it loaded the scenario. */
   readonly fingerprint: Fingerprint;
   /** Set if the first thread is a test runner's, which also runs the file's other tests. */
@@ -181,12 +190,16 @@ export class ScenarioLoader {
 
   /**
    * Loads a scenario that `file` has passed as an object. `test` is its `simTest`, if any, with the address
-   * `FILE#NAME`.
+   * `FILE#NAME`, and the programs that it names.
    */
   loadObject(
     given: unknown,
     file: string,
-    test?: { readonly address: string; readonly modules: TestModules },
+    test?: {
+      readonly address: string;
+      readonly modules: TestModules;
+      readonly programs?: ProgramBundle | undefined;
+    },
   ): LoadedScenario {
     const scenario = completeScenario(given, file);
     if (isBuiltIn(given)) return this.fromBuiltIn(given);
@@ -204,6 +217,7 @@ export class ScenarioLoader {
       source: { file: basename(file) },
       address: test?.address ?? file,
       baselines: baselineCacheOf(given as object),
+      reloadMachines: test?.programs?.reloadMachines,
       reference,
       code,
     });
@@ -214,7 +228,11 @@ export class ScenarioLoader {
     if (file === undefined) return withVariables(this.load(address), variables);
     const scenario = namesTestFile(address)
       ? this.fromTestFile(address, file)
-      : this.fromFile(address, evaluateBundledFile(address, file.bundle), file.fingerprint);
+      : this.fromFile(
+          address,
+          evaluateBundledFile(address, file.bundle, file.programBundle),
+          file.fingerprint,
+        );
     return withVariables(scenario, variables);
   }
 
@@ -260,7 +278,7 @@ export class ScenarioLoader {
 
   private fromFile(
     address: string,
-    { scenario, sources, reload, bundle, parameters }: ScenarioFile,
+    { scenario, sources, reload, programs, bundle, parameters }: ScenarioFile,
     entries?: Fingerprint,
   ): LoadedScenario {
     const { file, query } = splitParameters(address);
@@ -281,7 +299,11 @@ export class ScenarioLoader {
       parameters,
       hasOwnSeedPrefix: Boolean(seedPrefix),
       reload: () => prepare(reload()),
-      reference: () => ({ address, file: { bundle: bundle(), fingerprint: code.fingerprint } }),
+      reloadMachines: programs?.reloadMachines,
+      reference: () => ({
+        address,
+        file: { bundle: bundle(), programBundle: programs?.path, fingerprint: code.fingerprint },
+      }),
       code,
     });
   }
@@ -308,6 +330,11 @@ export class ScenarioLoader {
     const [testPath, named] = [parseTestPath(address).file, test.options['file']];
     const path = typeof named === 'string' ? findScenarioFile(named, testPath) : testPath;
     const file = typeof named === 'string' ? evaluateFile(path) : undefined;
+    const programsFile = test.options['programs'];
+    const programs =
+      typeof programsFile === 'string'
+        ? loadPrograms(findProgramsFile(programsFile, testPath))
+        : file?.programs;
     const scenario = file?.scenario ?? completeScenario(test.scenario, testPath);
     const code = codeOfFile(path, { sources: file?.sources ?? sources, scenario, entries: fingerprint });
     // The tests of a file usually share a default name, but a swarm tells its scenarios apart by name.
@@ -326,6 +353,7 @@ export class ScenarioLoader {
       source: { file: basename(path) },
       address,
       ...(file && { reload: () => prepare(file.reload()) }),
+      reloadMachines: programs?.reloadMachines,
       reference: () => ({ address, file: { bundle, fingerprint: code.fingerprint } }),
       code,
     });

@@ -26,7 +26,11 @@ let folder: string | undefined;
  * Bundles a scenario's or a test's file, and returns the path of the result, which is deleted at exit. Throws
  * UsageError that names the file by `path`, as the user wrote it.
  */
-export function writeBundle(path: string, absolute: string, target: 'node' | 'test' = 'node'): string {
+export function writeBundle(
+  path: string,
+  absolute: string,
+  target: 'node' | 'program' | 'test' = 'node',
+): string {
   const result = bundle({ file: absolute, target });
   if ('code' in result) return writeBundleFile(result.code);
   throw new UsageError(`${path}: can't compile it:\n${result.error}`);

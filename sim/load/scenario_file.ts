@@ -1,10 +1,12 @@
 /**
  * Evaluates a user's scenario file. The file is compiled if necessary, imported and validated. Further
- * instances of its scenario, with fresh module state, come from a bundle.
+ * instances of its scenario, with fresh module state, come from a bundle. Callback programs that use `async`
+ * or packages boot from a second one (program_modules.ts).
  */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { extname, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { types } from 'node:util';
 import { plainFunction, UsageError } from '../base/input.ts';
 import type { CompleteScenario, Scenario } from '../run/scenario/scenario.ts';
@@ -15,6 +17,7 @@ import { decodeText } from '../host/text_file.ts';
 import { completeScenario } from './complete_scenario.ts';
 import { failureReason } from '../files/errors.ts';
 import { applyParameters, parametersOf, splitParameters } from './parameters.ts';
+import { needsProgramBundle, programHost } from './program_modules.ts';
 import { useSourceMaps, writeBundle } from './scenario_bundle.ts';
 import { checkSharedVariables } from './shared_variables.ts';
 import { fromSameSources, readSources } from './sources.ts';
@@ -35,8 +38,17 @@ export interface ScenarioFile {
   readonly sources: readonly HostInput[];
   /** Returns an instance of the scenario whose modules no run has used. */
   readonly reload: () => CompleteScenario;
+  /** Absent unless its callback programs have a bundle of their own. */
+  readonly programs?: ProgramBundle | undefined;
   /** Returns the path of the file's bundle. It is built on first use, and deleted at exit. */
   readonly bundle: () => string;
+}
+
+/** The bundle from which a scenario's callback programs boot. */
+export interface ProgramBundle {
+  readonly path: string;
+  /** See `ScenarioOrigin.reloadMachines`. */
+  readonly reloadMachines: () => CompleteScenario['machines'];
 }
 
 /** Node evaluates a module once per thread, so all loaders of a thread must share its first instance. */
@@ -67,7 +79,9 @@ export function evaluateFile(address: string): ScenarioFile {
     !findChanged([...nativeSources].filter(({ subject }) => paths.has(subject)));
   if (isNative) for (const each of sources) nativeSources.add(each);
   const exports = isNative ? nativeExports(path, absolute, bundle) : bundledExports(path, bundle());
-  const file = scenarioFileOf(address, sources, exports, bundle);
+  const file = scenarioFileOf(address, sources, exports, bundle, () =>
+    fromSameSources(sources, () => writeProgramBundle(path, bundle())),
+  );
   evaluatedFiles.set(key, file);
   return file;
 }
@@ -76,8 +90,65 @@ export function evaluateFile(address: string): ScenarioFile {
  * Like `evaluateFile`, from the bundle that another thread has built. It does not read the file, which may
  * have changed.
  */
-export function evaluateBundledFile(address: string, bundle: string): ScenarioFile {
-  return scenarioFileOf(address, [], bundledExports(splitParameters(address).file, bundle), () => bundle);
+export function evaluateBundledFile(address: string, bundle: string, programBundle?: string): ScenarioFile {
+  const exports = bundledExports(splitParameters(address).file, bundle);
+  return scenarioFileOf(
+    address,
+    [],
+    exports,
+    () => bundle,
+    () => programBundle,
+  );
+}
+
+/** Bundles the callback programs of a file, for a scenario that does not come from that file itself. */
+export function loadPrograms(address: string): ProgramBundle {
+  const { file } = splitParameters(address);
+  return requirePrograms(address, writeBundle(file, resolve(file), 'program'));
+}
+
+/** Like `loadPrograms`, for Jest, whose `require` cannot load ES modules. */
+export async function importPrograms(address: string): Promise<ProgramBundle> {
+  const { file } = splitParameters(address);
+  const path = writeBundle(file, resolve(file), 'program');
+  useSourceMaps();
+  return programsOf(address, path, (await import(pathToFileURL(path).href)) as Bundle);
+}
+
+function requirePrograms(address: string, path: string): ProgramBundle {
+  useSourceMaps();
+  return programsOf(
+    address,
+    path,
+    withLoadErrors(splitParameters(address).file, () => require(path) as Bundle),
+  );
+}
+
+/** Whether a scenario has machines that `callback` has made. */
+export function hasCallbackPrograms({ machines = {} }: Scenario): boolean {
+  return withoutCombinations(machines).some(programOf);
+}
+
+function writeProgramBundle(path: string, scenarioBundle: string): string | undefined {
+  const isNeeded = needsProgramBundle(readFileSync(scenarioBundle, 'utf8'));
+  return isNeeded ? writeBundle(path, resolve(path), 'program') : undefined;
+}
+
+/** The scenario has been validated, so a boot need not do that again. */
+function programsOf(address: string, path: string, { default: evaluate }: Bundle): ProgramBundle {
+  const { file } = splitParameters(address);
+  const evaluateScenario = (): unknown =>
+    scenarioIn(
+      address,
+      defaultExport(
+        file,
+        withLoadErrors(file, () => evaluate(programHost)),
+      ),
+    );
+  return {
+    path,
+    reloadMachines: () => (programHost.whileLoading(evaluateScenario) as CompleteScenario).machines,
+  };
 }
 
 /** Throws UsageError if a scenario's or a test's file cannot be read, or is not UTF-8. */
@@ -95,21 +166,29 @@ interface Exports {
   readonly default?: unknown;
 }
 
+interface Bundle {
+  readonly default: (host?: typeof programHost) => Exports;
+}
+
+function scenarioIn(address: string, exported: unknown): unknown {
+  return applyParameters(address, (values) =>
+    isFactory(exported) ? withLoadErrors(splitParameters(address).file, () => exported(values)) : exported,
+  );
+}
+
 function scenarioFileOf(
   address: string,
   sources: readonly HostInput[],
   exports: Exports,
   bundle: () => string,
+  findProgramBundle: () => string | undefined,
 ): ScenarioFile {
   const { file: path } = splitParameters(address);
-  const scenarioIn = (exported: unknown): unknown =>
-    applyParameters(address, (values) =>
-      isFactory(exported) ? withLoadErrors(path, () => exported(values)) : exported,
-    );
   const first = defaultExport(path, exports);
-  const scenario = completeScenario(scenarioIn(first), path);
-  const evaluateAgain = (): unknown => scenarioIn(defaultExport(path, bundledExports(path, bundle())));
-  const hasPrograms = withoutCombinations(scenario.machines).some(programOf);
+  const scenario = completeScenario(scenarioIn(address, first), path);
+  const evaluateAgain = (): unknown =>
+    scenarioIn(address, defaultExport(path, bundledExports(path, bundle())));
+  const hasPrograms = hasCallbackPrograms(scenario);
   if (hasPrograms) checkSharedVariables(path, readFileSync(bundle(), 'utf8'), evaluateAgain() as Scenario);
   // Bundling takes about a second, so the first run uses the instance that is already loaded. That is not
   // possible with callback programs, because each of their boots needs a new instance from the bundle.
@@ -119,8 +198,11 @@ function scenarioFileOf(
     isUnused = false;
     return scenario;
   };
+  const programBundle = hasPrograms ? findProgramBundle() : undefined;
+  const programs = programBundle === undefined ? undefined : requirePrograms(address, programBundle);
   return {
     scenario,
+    programs,
     sources,
     reload,
     bundle,
@@ -166,7 +248,7 @@ function bundledExports(path: string, bundle: string): Exports {
 /** Evaluates the modules of a bundle, and returns the exports of its entry point. */
 export function evaluateBundle(bundle: string): Exports {
   useSourceMaps();
-  return (require(bundle) as { readonly default: () => Exports }).default();
+  return (require(bundle) as Bundle).default();
 }
 
 /** Returns the fix for Node's error about an import from detcd, or '' for any other error. */

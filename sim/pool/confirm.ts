@@ -5,7 +5,8 @@
  */
 import { msg } from '../base/message.ts';
 import { noSpin } from '../run/machines/spin.ts';
-import { originOf } from '../run/scenario/origin.ts';
+import { originOf, withOrigin } from '../run/scenario/origin.ts';
+import type { CompleteScenario } from '../run/scenario/scenario.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import { withoutCombinations } from '../run/scenario/deployment.ts';
 import { programOf } from '../runtimes/callback/callback.ts';
@@ -74,11 +75,16 @@ function outcomeOf({ info: { verdict } }: RunFile): string {
 export function explainModuleState(request: RunRequest, file: RunFile): RunFile {
   const { info } = file;
   const [first, ...others] = info.verdict.violations;
-  const reload = originOf(request.scenario)?.reload;
+  const { reload, reloadMachines } = originOf(request.scenario) ?? {};
   // The watchdog would not recognize the loop in another scenario, and would wait out its whole limit.
   if (first === undefined || first.id === noSpin.id || reload === undefined) return file;
   if (!withoutCombinations(request.scenario.machines).some(programOf)) return file;
-  if (digestOf({ ...request, scenario: reload() }) === info.digest) return file;
+  let machines: CompleteScenario['machines'] | undefined;
+  const shared =
+    reloadMachines === undefined
+      ? reload()
+      : withOrigin(reload(), { source: { file: '' }, reloadMachines: () => (machines ??= reloadMachines()) });
+  if (digestOf({ ...request, scenario: shared }) === info.digest) return file;
   const hint = msg(
     'run/module-state',
     "This run depends on state outside the program's function. A module's variables are a process's memory: each machine has its own, and a restart resets them.",

@@ -7,6 +7,11 @@ import type { RandomStream } from '../world/random.ts';
 declare const AbortController: new () => { readonly signal: object; abort(reason: unknown): void };
 declare const DOMException: new (message: string, name: string) => Error;
 
+/**
+ * The key, for `Symbol.for`, under which a callback program's `Promise` has the helpers of compiled `async`.
+ */
+export const asyncHelpersKey = 'detcd: async helpers';
+
 /** Returns a number in [0, 1) with 53 random bits, like `Math.random`. */
 export function randomFraction(random: RandomStream): number {
   return (random.below(2 ** 21) * 2 ** 32 + random.below(2 ** 32)) / 2 ** 53;

@@ -38,10 +38,15 @@ export interface SimTestOptions extends RunOverrides {
    * The file whose default export is the scenario, relative to the working directory or else to the test
    * (default: none). The test then loads it as the CLI does, with fresh module state for each run and each
    * boot of a `callback` program, and a failure also prints a `detcd run` command. The test fails with
-   * UsageError if its scenario is a modified copy. Under Jest, worker threads need this option, and only they
-   * load the file again.
+   * UsageError if its scenario is a modified copy. Under Jest, worker threads need this option.
    */
   readonly file?: string;
+  /**
+   * Like `file`, but the test takes only the `callback` programs from it, for its groups of the same names
+   * (default: none). Use it to run async programs with the test's own workload or nemesis. It may have
+   * parameters, as in `./cluster.ts?members=5`.
+   */
+  readonly programs?: string;
   /**
    * The wall-time limit for the whole test, in milliseconds (default: 10 min, or 10 s per seed and single
    * fault plus 100 s, or `timeMs` plus 10 min). Each stored failure of the file adds 10 min, as does an
@@ -77,6 +82,7 @@ export const optionsSchema = overridesSchema.extend({
   from: wholeNumber(0).optional(),
   goals: z.boolean().optional(),
   file: z.string().optional(),
+  programs: z.string().optional(),
   timeoutMs: z
     .custom((ms) => typeof ms === 'number' && ms >= 1, 'a number from 1, or Infinity for no limit')
     .optional(),

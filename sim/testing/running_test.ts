@@ -25,6 +25,7 @@ import { formatVerdict, formatElapsed, formatRow, plural, slugOf, wrappedRow } f
 import { redactedInfo, redactorOf } from '../report/redaction.ts';
 import { describeTried, emptyReadLines, faultsLine } from '../report/pass_summary.ts';
 import { FailureStore } from './stored_failures.ts';
+import type { ProgramBundle } from '../load/scenario_file.ts';
 import { ScriptGuard } from './script_guard.ts';
 import { claimDirectory, inFileName, reportIn, textWithoutCredentials } from '../files/run_files.ts';
 import { overridesSchema } from '../load/run_overrides.ts';
@@ -120,6 +121,8 @@ export interface TestContext {
   readonly timeoutMs: number;
   /** The test file as the runner has loaded it (default: as it is now). */
   readonly modules?: TestModules | undefined;
+  /** The callback programs to boot instead of the given scenario's own. */
+  readonly programs?: ProgramBundle | undefined;
   /** Gets the code coverage of the test's Node programs (default: it is not collected). */
   readonly reportCoverage?: CoverageReporter | undefined;
 }
@@ -203,6 +206,7 @@ class RunningTest {
         ? loader.loadObject(given, scenarioFile ?? testPath, {
             address: this.address,
             modules: context.modules ?? readTestModules(testPath),
+            programs: context.programs,
           })
         : loader.load(loadedFile);
     for (const service of withoutCombinations(this.scenario.machines)) service.prepare?.(this.settings);

@@ -24,7 +24,18 @@ import { textWithoutCredentials } from '../files/run_files.ts';
 import { wantsDebugger } from '../runtimes/node/session.ts';
 import { activeCollector } from '../load/test_file.ts';
 import { recordOutcome, type TestOutcome } from '../report/results_page.ts';
-import { checkSameScenario, findScenarioFile, type ImportModule } from '../load/file_option.ts';
+import {
+  checkSameScenario,
+  findProgramsFile,
+  findScenarioFile,
+  type ImportModule,
+} from '../load/file_option.ts';
+import {
+  hasCallbackPrograms,
+  importPrograms,
+  loadPrograms,
+  type ProgramBundle,
+} from '../load/scenario_file.ts';
 import { readTestModules, type TestModules } from '../load/test_modules.ts';
 import { type CoverageReporter, nodeCoverageReporter } from '../files/coverage_files.ts';
 import { ignoringErrors } from '../files/leftovers.ts';
@@ -52,7 +63,8 @@ const overtimeMs = 600_000;
  * `DETCD_SEED=N` runs only that seed, prints its programs' output, and always writes a report.
  *
  * Without the `file` option, a variable outside a `callback` program's function is shared by all machines and
- * survives their crashes, which can hide a bug. Declare a program's state inside its function.
+ * survives their crashes, which can hide a bug. Declare a program's state inside its function. A `callback`
+ * program that uses `async` needs that option, or `programs`.
  *
  * @example
  * import { etcd, node, simTest, unique } from 'detcd';
@@ -139,12 +151,14 @@ export function simTestOf(
       try {
         if (options.file !== undefined)
           await checkSameScenario(findScenarioFile(options.file, testPath), scenario, options, importModule);
+        const programs = await programsOfTest(options, scenario, testPath, runner);
         record(
           await runSimTest(loader, name, options, scenario, testPath, {
             runner,
             fullName,
             occurrence,
             onProgress,
+            programs,
             timeoutMs: limitMs,
             modules: modules ?? readModules?.(testPath),
             reportCoverage: coverageReporter?.() ?? nodeCoverageReporter(),
@@ -159,6 +173,24 @@ export function simTestOf(
       }
     });
   };
+}
+
+/** Returns the callback programs for a scenario that runs as the object that the test has passed. */
+async function programsOfTest(
+  { file, programs }: SimTestOptions,
+  scenario: Scenario,
+  testPath: string,
+  runner: RunnerName,
+): Promise<ProgramBundle | undefined> {
+  if (file !== undefined && programs !== undefined)
+    throw new UsageError(
+      '`programs`: the test has `file`, which includes the programs. Remove one of them.',
+      ['programs'],
+    );
+  if (programs !== undefined)
+    return (runner === 'jest' ? importPrograms : loadPrograms)(findProgramsFile(programs, testPath));
+  const isFromFile = runner === 'jest' && file !== undefined && hasCallbackPrograms(scenario);
+  return isFromFile ? importPrograms(findScenarioFile(file, testPath)) : undefined;
 }
 
 /**

@@ -15,7 +15,7 @@ import { claimCallState, hasCallTable, releaseCallState, sharedCallTable } from 
 
 const problems: Readonly<Record<CallKind, (seconds: number) => string>> = {
   callback: (seconds) =>
-    `a callback has not returned for ${seconds} s. No time passes within one: to wait, use machine.after.`,
+    `a callback has not returned for ${seconds} s. No time passes within one: to wait, use a timer or machine.sleep.`,
   script: (seconds) =>
     `a nemesis or a workload has not yielded for ${seconds} s. No time passes until it does: to wait, use yield* with sleep.`,
   property: (seconds) =>

@@ -320,9 +320,13 @@ describe('determinism', () => {
     [/\bWeakRef\b|\bFinalizationRegistry\b/, 'depends on the garbage collector'],
   ];
 
+  /** These implement the promises and clocks of callback programs, or put them in place of the real ones. */
+  const simulatesGlobals =
+    /^sim\/(?:world\/(?:guard|real_work)|runtimes\/callback\/(?:async_functions|callback|event_loop|files|globals|promise|record_log))\.ts$/;
+
   it('core, sim and scenarios use no source of nondeterminism', () => {
     const found = all
-      .filter(isDeterministic)
+      .filter((source) => isDeterministic(source) && !simulatesGlobals.test(source.path))
       .flatMap((source) =>
         source.code
           .split('\n')

@@ -11,7 +11,7 @@
  * No virtual time passes inside a callback.
  */
 import type { DiskErrorCode, LogLevel, Token } from '../../../core/ports.ts';
-import { UsageError } from '../../base/usage_error.ts';
+import { isUsageError, UsageError } from '../../base/usage_error.ts';
 import { dataText } from '../../checkers/linearizability/model.ts';
 import { Kind, logLevelNames, processChangeNames, roleNames } from '../../trace/kinds.ts';
 import { type MessageField, verbatim } from '../../base/message.ts';
@@ -20,6 +20,7 @@ import type { SourceLine, Property, Violation, ViolationContext } from '../../tr
 import type { BoundaryKind } from '../../world/boundaries.ts';
 import { DescriptorCount } from '../../world/descriptors.ts';
 import { FileSystem } from '../../world/disk/filesystem.ts';
+import { outsideProcess } from '../../world/guard.ts';
 import { CallField, openCall, watched } from '../../world/open_call.ts';
 import type { RandomStream } from '../../world/random.ts';
 import type { SocketAddress } from '../../world/ports.ts';
@@ -424,7 +425,7 @@ export class ProcessHost {
       text,
     };
     // A service's own machine may be in the middle of work that it cannot abandon.
-    if (machine.isInterruptible) world.boundaries.pass(boundary);
+    if (machine.isInterruptible) outsideProcess(() => world.boundaries.pass(boundary));
     else world.boundaries.passAfterTurn(boundary);
     this.checkRunning();
   }
@@ -697,7 +698,7 @@ export class ProcessHost {
     } catch (thrown) {
       if (thrown instanceof ProcessEnded) return;
       const error = thrown instanceof ScenarioCodeError ? thrown.cause : thrown;
-      if (error instanceof UsageError) throw error;
+      if (isUsageError(error)) throw error;
       // The program caught ProcessEnded and threw something else. A real one would not have got that far.
       if (this.wasInterrupted) return;
       this.reportUncaught(error instanceof Error ? error : { name: typeof error, message: dataText(error) });

@@ -93,7 +93,7 @@ export class RunParts {
 
   /** Starts no machine. Throws UsageError if the request does not fit the scenario. */
   constructor(request: RunRequest, origin: ScenarioOrigin, baselineFor: BaselineFinder) {
-    const { source, reload, env } = origin;
+    const { source, reload, reloadMachines, env } = origin;
     this.findBaseline = baselineFor;
     const { scenario, bugs = [], load = [], durationMs = scenario.durationMs } = request;
     const layout = layoutOf(scenario, request);
@@ -133,7 +133,7 @@ export class RunParts {
         recovery: this.recovery,
         parameters: request,
         nemesisOptions: typeof scenario.nemesis === 'function' ? null : (scenario.nemesis ?? {}),
-        reload: () => reload?.().machines[group.name],
+        reload: () => (reloadMachines?.() ?? reload?.().machines)?.[group.name],
         history: () => this.clients.history(),
         spawn: (runtime, options) =>
           group.machines.map((number) => {

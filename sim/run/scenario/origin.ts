@@ -23,6 +23,12 @@ export interface ScenarioOrigin {
   readonly env?: RecordedEnv;
   /** Returns an instance whose modules no run has used. Absent if the scenario cannot be evaluated again. */
   readonly reload?: () => CompleteScenario;
+  /**
+   * Returns the machines for one boot of a callback program, from new instances of the modules and their
+   * packages, with `async` compiled. Absent if those of `reload` will do.
+   * @internal
+   */
+  readonly reloadMachines?: (() => CompleteScenario['machines']) | undefined;
   /** Returns `RunInfo.fingerprint` for the finished run that had this world. */
   readonly fingerprintOfRun?: (world: object) => Fingerprint;
   /** @internal */

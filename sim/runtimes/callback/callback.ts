@@ -1,13 +1,12 @@
 /**
- * The `callback` runtime, for protocols written as synchronous state machines. A program is a function that
- * is called at every boot and returns its handlers.
+ * The `callback` runtime, for protocols and libraries whose transport and storage are passed in. A program is
+ * a function that is called at every boot and returns its handlers.
  *
- * Operations that take time, such as timers and syncs, complete through a callback. A crash loses the
- * program's memory, its timers and its unfinished syncs. A program must get time, randomness and files from
- * its `Machine` only.
+ * Operations that take time, such as timers and syncs, complete through a callback or a promise
+ * (event_loop.ts). A crash loses the program's memory, with its timers, promises and unfinished syncs.
  *
  * If the scenario has a file, each boot takes the program from a new instance of its modules
- * (run/scenario/origin.ts).
+ * (run/scenario/origin.ts). Only then can it use `await`, which must be compiled (async_functions.ts).
  */
 import * as z from 'zod';
 import { membersMax, nsPerMs } from '../../../core/limits.ts';
@@ -22,35 +21,37 @@ import {
 import { nearName } from '../../base/near_name.ts';
 import { ProgramError } from '../../run/machines/datagrams.ts';
 import {
-  discardPromise,
   type Process,
   ProcessEnded,
   type ProcessHost,
+  refused,
   type Runtime,
 } from '../../run/machines/process.ts';
 import type { NodeStatus } from '../../run/machines/status.ts';
 import type { AnyService, Service } from '../../run/scenario/service.ts';
 import type { MachineView } from '../../trace/machine_view.ts';
 import type { RandomStream } from '../../world/random.ts';
+import { EventLoop, ProgramPromise } from './event_loop.ts';
 import { type Files, filesOf } from './files.ts';
 import { StormGuard } from './storm_guard.ts';
 import { toExactJson } from '../../trace/literals.ts';
 
 /**
  * The event handlers that a program returns when its machine boots. They last until the machine stops.
- * Messages are copied, as if they crossed a real network.
+ * Messages are copied, as if they crossed a real network. `onMessage` and `onRequest` may be async. Their
+ * results are ignored, and other events are handled while they wait.
  */
 export interface Program {
   /**
    * Handles a message from another machine. Messages may be late, duplicated, reordered or lost. `sender` is
    * the sending machine's name. `from` is its number in this group, or 0 if it is not in the group.
    */
-  onMessage?(message: unknown, from: number, sender: string): void;
+  onMessage?(message: unknown, from: number, sender: string): unknown;
   /**
    * Handles a request that a workload sent with `client.request`. `respond` may be called at once, later or
    * never. If the response is undefined, the checker's model sees null.
    */
-  onRequest?(request: unknown, respond: (response: unknown) => void, client: number): void;
+  onRequest?(request: unknown, respond: (response: unknown) => void, client: number): unknown;
   /**
    * Returns what the viewer's stage draws of this machine, such as its data and timer. Its fields replace
    * the votes and the log that follow from `Machine.show`. Only the viewer calls it, after each of the
@@ -59,6 +60,11 @@ export interface Program {
    */
   inspect?(): MachineView;
 }
+
+/** A callback program: the function that is called at each boot. It may be async. */
+export type ProgramFunction<Running extends Program = Program> = (
+  machine: Machine,
+) => Running | Promise<Running>;
 
 /** A timer that `Machine.after` has started. */
 export interface Timer {
@@ -72,7 +78,7 @@ export interface Machine {
   readonly number: number;
   /** The numbers of all machines that run this program. */
   readonly members: readonly number[];
-  /** The program's random stream. Use it instead of `Math.random`. */
+  /** The program's random stream. It continues across restarts. */
   readonly random: RandomStream;
   /** The machine's files. Only synced writes are certain to survive a power loss. */
   readonly disk: Files;
@@ -81,7 +87,9 @@ export interface Machine {
   /** Wall-clock time in milliseconds since 1970. Clock faults can make it jump. */
   readonly wallMs: () => number;
   /** Calls back after this many milliseconds on the machine's clock. */
-  readonly after: (ms: number, then: () => void) => Timer;
+  readonly after: (ms: number, then: () => unknown) => Timer;
+  /** Resolves after this many milliseconds on the machine's clock. */
+  readonly sleep: (ms: number) => Promise<void>;
   /** Sends plain data to another member, or to any machine by name. */
   readonly send: (to: number | string, message: unknown) => void;
   /**
@@ -108,7 +116,7 @@ export interface NodeState<Running extends Program = Program> {
   readonly number: number;
   /** Whether the program is running. A paused program is up. */
   readonly isUp: boolean;
-  /** The value that the program returned at its last boot. Null while the machine is down. */
+  /** The value that the program returned at its last boot. Null while it is down or still booting. */
   readonly program: Running | null;
   /** The status that the program last published with `Machine.show`. */
   readonly status: NodeStatus;
@@ -140,6 +148,8 @@ export interface CallbackOptions {
 /** A group of machines that run one program. */
 export type CallbackService<Running extends Program = Program> = Service<readonly NodeState<Running>[]>;
 
+const aFunction = typeBy((value) => typeof value === 'function', 'a function');
+
 const optionsSchema = z
   .strictObject({
     count: wholeNumber(1, membersMax),
@@ -151,11 +161,14 @@ const optionsSchema = z
   .partial();
 
 /**
- * Runs a synchronous program on several machines. Throws UsageError for an invalid option.
+ * Runs a program on several machines. Throws UsageError for an invalid option.
+ *
+ * The global timers, clocks and random values are the machine's. The program's function may be async, and
+ * messages and requests then wait until it has returned. An unhandled rejection is a crash.
  *
  * Declare the program's state inside its function. Each boot gets fresh module variables only if the scenario
  * is loaded from a file: by the CLI, or by `simTest` with `file`. Otherwise all machines share an outer
- * variable and no crash clears it, so a program that loses data can pass.
+ * variable and no crash clears it, so a program that loses data can pass. Async functions need such a file.
  *
  * @example
  * import { callback, scenario } from 'detcd';
@@ -167,10 +180,10 @@ const optionsSchema = z
  * });
  */
 export function callback<Running extends Program>(
-  program: (machine: Machine) => Running & Program,
+  program: ProgramFunction<Running & Program>,
   options: CallbackOptions = {},
 ): CallbackService<Running> {
-  checkInput(z.object({ program: syncFunction }), { program }, 'callback()');
+  checkInput(z.object({ program: aFunction }), { program }, 'callback()');
   const { count = 3, countMin = 1, namePrefix } = checkInput(optionsSchema, options, 'callback()');
   return {
     kind: 'callback',
@@ -180,7 +193,7 @@ export function callback<Running extends Program>(
     hasRoles: true,
     options: { ...options, program },
     create({ spawn, members, reload }) {
-      const start = (machine: Machine): Running => {
+      const start: ProgramFunction<Running> = (machine) => {
         const fresh = programOf(reload?.()) as typeof program | undefined;
         return (fresh ?? program)(machine);
       };
@@ -207,17 +220,12 @@ export function programOf(service: AnyService | undefined): unknown {
 
 const initialStatus: NodeStatus = { role: 'follower' };
 
-interface CallbackProcess<Running> extends Process {
-  readonly program: Running;
-  status(): NodeStatus;
-}
-
 /**
  * Creates the runtime that runs one callback program on a group of machines. The program numbers the group's
  * members from 1, and `group` lists their simulation-wide machine numbers.
  */
 function callbackRuntime<Running extends Program>(
-  start: (machine: Machine) => Running,
+  start: ProgramFunction<Running>,
   group: readonly number[],
   { describe, eventsPerSecondMax = 10_000 }: CallbackOptions,
 ): Runtime<CallbackProcess<Running>> {
@@ -235,6 +243,7 @@ function callbackRuntime<Running extends Program>(
     start(host) {
       let status = initialStatus;
       const storms = new StormGuard(host, eventsPerSecondMax);
+      const loop = new EventLoop(host, storms);
       const publish = (given: NodeStatus): void => {
         host.setStatus(withMachineNumbers(given, group));
         status = { ...given };
@@ -243,20 +252,18 @@ function callbackRuntime<Running extends Program>(
         number: group.indexOf(host.machine.number) + 1,
         members,
         random: host.random,
-        disk: filesOf(host),
+        disk: filesOf(host, loop),
         nowMs: () => host.nowNs() / nsPerMs,
         wallMs: () => Number(host.wallNs() / BigInt(nsPerMs)),
         after(ms, then) {
-          host.checkRunning();
-          if (!Number.isFinite(ms) || ms < 0)
-            throw new ProgramError(
-              `after: expected a non-negative number of milliseconds, got ${String(ms)}`,
-            );
-          host.noteTimeout(ms * nsPerMs);
-          storms.onTimer();
-          let pending: (() => void) | null = then;
-          host.setTimer(ms * nsPerMs, () => pending?.());
+          let pending: (() => unknown) | null = then;
+          loop.startTimer(checkDelay('after', ms), () => pending?.());
           return { cancel: () => void (pending = null) };
+        },
+        sleep(ms) {
+          const { promise, resolve } = ProgramPromise.withResolvers<void>();
+          loop.startTimer(checkDelay('sleep', ms), resolve);
+          return promise;
         },
         send(to, message) {
           host.checkRunning();
@@ -270,7 +277,8 @@ function callbackRuntime<Running extends Program>(
         },
         show(given) {
           host.checkRunning();
-          host.afterCallback = typeof given === 'function' ? () => publish(given()) : undefined;
+          host.afterCallback =
+            typeof given === 'function' ? () => loop.run(() => publish(given())) : undefined;
           if (typeof given !== 'function') publish(given);
         },
         exit(code = 0) {
@@ -281,24 +289,64 @@ function callbackRuntime<Running extends Program>(
           throw new ProcessEnded('the process has exited');
         },
       };
-      const program = start(withSourceLines(machine, host));
-      if (typeof program !== 'object' || program === null || discardPromise(program))
-        throw new ProgramError(
-          `expected the program to return an object of handlers, got ${String(program as unknown)}`,
-        );
-      checkHandlers(program);
-      return {
-        program,
-        status: () => status,
-        onMessage: (message, from) =>
-          program.onMessage?.(message, group.indexOf(from) + 1, host.world.nameOf(from)),
-        ...(program.onRequest !== undefined && { onRequest: program.onRequest.bind(program) }),
-        ...(program.inspect !== undefined && {
-          inspect: () => renumbered(program.inspect?.() as MachineView, group),
-        }),
-      };
+      const process = new CallbackProcess<Running>(host, loop, group, () => status);
+      loop.run(() => process.boot(start(withSourceLines(machine, host))));
+      return process;
     },
   };
+}
+
+/** A program's process. While an async program boots, its messages and requests wait for its handlers. */
+class CallbackProcess<Running extends Program> implements Process {
+  /** Null until the program has returned its handlers. */
+  program: Running | null = null;
+  readonly status: () => NodeStatus;
+  onMessage: NonNullable<Process['onMessage']> = (...args) => this.hold(() => this.onMessage(...args));
+  onRequest?: NonNullable<Process['onRequest']> = (request, respond, client) =>
+    this.hold(() => (this.onRequest ? this.onRequest(request, respond, client) : respond(refused)));
+  inspect?: NonNullable<Process['inspect']>;
+  private readonly host: ProcessHost;
+  private readonly loop: EventLoop;
+  private readonly group: readonly number[];
+  private readonly held: { readonly deliver: () => unknown; readonly cause: number }[] = [];
+
+  constructor(host: ProcessHost, loop: EventLoop, group: readonly number[], status: () => NodeStatus) {
+    [this.host, this.loop, this.group, this.status] = [host, loop, group, status];
+  }
+
+  /** Takes what the program's function has returned. */
+  boot(result: Running | PromiseLike<Running>): void {
+    if (typeof (result as Partial<PromiseLike<Running>> | undefined)?.then !== 'function')
+      this.install(result as Running);
+    else void ProgramPromise.resolve(result).then((program) => this.install(program));
+  }
+
+  private hold(deliver: () => unknown): void {
+    this.held.push({ deliver, cause: this.host.machine.cause });
+  }
+
+  private install(program: Running): void {
+    const { host, loop, group } = this;
+    if (typeof program !== 'object' || program === null)
+      throw new ProgramError(
+        `expected the program to return an object of handlers, got ${String(program as unknown)}`,
+      );
+    checkHandlers(program);
+    this.program = program;
+    this.onMessage = (message, from) =>
+      loop.run(() => program.onMessage?.(message, group.indexOf(from) + 1, host.world.nameOf(from)));
+    const onRequest = program.onRequest?.bind(program);
+    if (onRequest === undefined) delete this.onRequest;
+    else this.onRequest = (request, respond, client) => loop.run(() => onRequest(request, respond, client));
+    if (program.inspect !== undefined)
+      this.inspect = () => renumbered(program.inspect?.() as MachineView, group);
+    for (const { deliver, cause } of this.held.splice(0)) host.post(deliver, 0, cause);
+  }
+}
+
+function checkDelay(method: string, ms: number): number {
+  if (Number.isFinite(ms) && ms >= 0) return ms;
+  throw new ProgramError(`${method}: expected a non-negative number of milliseconds, got ${String(ms)}`);
 }
 
 /** Converts the member numbers in a status from the group's to the simulation's. */
@@ -339,7 +387,7 @@ function withSourceLines(machine: Machine, { world: { recorder } }: ProcessHost)
   return { ...machine, send: located(send), log: located(log), disk: Object.fromEntries(methods) as Files };
 }
 
-const aHandler = typeBy((value) => typeof value === 'function', 'a function').optional();
+const aHandler = aFunction.optional();
 const handlersSchema = z.object({ onMessage: aHandler, onRequest: aHandler, inspect: aHandler });
 
 /**

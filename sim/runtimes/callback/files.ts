@@ -3,12 +3,13 @@ import { fromBytes, fromText, toBytes, toText } from '../../../core/base/bytes.t
 import { describeValue } from '../../base/input.ts';
 import { ProgramError } from '../../run/machines/datagrams.ts';
 import type { ProcessHost } from '../../run/machines/process.ts';
+import { type EventLoop, ProgramPromise } from './event_loop.ts';
 
-type Callback = (error: string | null) => void;
+type Callback = (error: string | null) => unknown;
 
 /**
  * The machine's files. A write is readable at once, but is certain to survive a power loss only after `sync`
- * has called back. After a failed sync the disk's contents are unknown, so a careful program stops serving.
+ * has completed. After a failed sync the disk's contents are unknown, so a careful program stops serving.
  * Methods throw ProgramError for a name that contains "/", and `truncate`, `rename` and `sync` also for a
  * missing file.
  */
@@ -32,8 +33,14 @@ export interface Files {
   readonly remove: (path: string) => void;
   /** Returns the paths of all files, sorted. */
   readonly list: () => readonly string[];
-  /** Makes a file's contents, and the names of all files, durable. Calls back with null or an error code. */
-  readonly sync: (path: string, then: (error: string | null) => void) => void;
+  /**
+   * Makes a file's contents, and the names of all files, durable. Calls back with null or an error code.
+   * Without a callback it returns a promise, which rejects with an error that has the code in `code`.
+   */
+  readonly sync: {
+    (path: string, then: (error: string | null) => unknown): void;
+    (path: string): Promise<void>;
+  };
 }
 
 function bytesOf(content: Uint8Array | string): Uint8Array {
@@ -51,8 +58,13 @@ function checkFileName(method: string, path: unknown): void {
     );
 }
 
+function syncError(code: string, path: string, { stack = '' }: Error): Error {
+  const error = new Error(`${code}: cannot sync ${path}`);
+  return Object.assign(error, { code, stack: stack.replace(/.*/, () => String(error)) });
+}
+
 /** Returns the files of a process's machine. */
-export function filesOf(host: ProcessHost): Files {
+export function filesOf(host: ProcessHost, loop: EventLoop): Files {
   const { disk } = host.machine;
   const checkName = (method: string, path: string): void => {
     host.checkRunning();
@@ -68,6 +80,30 @@ export function filesOf(host: ProcessHost): Files {
     const size = disk.sizeBytes(path);
     return size < 0 ? null : disk.read(path, 0, size);
   };
+  function sync(path: string, then: Callback): void;
+  function sync(path: string): Promise<void>;
+  function sync(path: string, then?: Callback): Promise<void> | void {
+    if (then === undefined) {
+      const { promise, resolve, reject } = ProgramPromise.withResolvers<void>();
+      // An error that is created later would not have the caller's line.
+      const origin = new Error();
+      sync(path, (code) => (code === null ? resolve() : reject(syncError(code, path, origin))));
+      return promise;
+    }
+    checkExists('sync', path);
+    // Wait for both the file sync and the directory sync, which may complete in either order.
+    let failed: string | null = null;
+    let left = 2;
+    const done: Callback = (error) => {
+      failed ??= error;
+      if (--left > 0) return;
+      host.boundary('synced', path);
+      loop.run(() => then(failed));
+    };
+    disk.sync(path, host.token(done));
+    disk.syncDirectory('', host.token(done));
+    host.boundary('sync', path);
+  }
   return {
     read,
     readText(path) {
@@ -108,20 +144,6 @@ export function filesOf(host: ProcessHost): Files {
       host.boundary('remove', path);
     },
     list: () => disk.list(''),
-    sync(path, then) {
-      checkExists('sync', path);
-      // Wait for both the file sync and the directory sync, which may complete in either order.
-      let failed: string | null = null;
-      let left = 2;
-      const done: Callback = (error) => {
-        failed ??= error;
-        if (--left > 0) return undefined;
-        host.boundary('synced', path);
-        return then(failed);
-      };
-      disk.sync(path, host.token(done));
-      disk.syncDirectory('', host.token(done));
-      host.boundary('sync', path);
-    },
+    sync,
   };
 }

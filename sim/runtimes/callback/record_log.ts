@@ -13,6 +13,7 @@ import { crc32c } from '../../../core/base/crc32c.ts';
 import { describeValue } from '../../base/input.ts';
 import { ProgramError } from '../../run/machines/datagrams.ts';
 import type { Machine } from './callback.ts';
+import { ProgramPromise } from './event_loop.ts';
 
 /** A sequence of records on a machine's disk. A crash keeps all synced changes, and perhaps later ones. */
 export interface RecordLog<Item> {
@@ -24,9 +25,13 @@ export interface RecordLog<Item> {
   readonly replace: (records: readonly Item[]) => void;
   /**
    * Writes all changes so far, and calls back once they are durable. If they already are, it calls back at
-   * once. Callbacks run in the order of their calls, and calls that overlap share an fsync.
+   * once. Callbacks run in the order of their calls, and calls that overlap share an fsync. Without a
+   * callback it returns a promise.
    */
-  readonly sync: (then: () => void) => void;
+  readonly sync: {
+    (then: () => unknown): void;
+    (): Promise<void>;
+  };
 }
 
 const checksumOf = (previous: number, json: string): number => crc32c(previous, toBytes(fromText(json)));
@@ -70,10 +75,11 @@ function readRecords(text: string): string[] {
  *   const records = openRecordLog<number>(machine);
  *   let count = records.recovered.at(-1) ?? 0;
  *   return {
- *     onRequest(_request, respond) {
+ *     async onRequest(_request, respond) {
  *       const value = ++count;
  *       records.append(value);
- *       records.sync(() => respond(value));
+ *       await records.sync();
+ *       respond(value);
  *     },
  *   };
  * });
@@ -123,6 +129,17 @@ export function openRecordLog<Item = unknown>(
     });
   }
 
+  function sync(then: () => unknown): void;
+  function sync(): Promise<void>;
+  function sync(then?: () => unknown): Promise<void> | void {
+    if (then === undefined) return new ProgramPromise((resolve) => sync(resolve));
+    if (typeof then !== 'function')
+      throw new ProgramError('sync: expected a function to call once the records are durable, or nothing.');
+    if (!isDirty) return void (current === null ? then() : current.push(then));
+    next.push(then);
+    if (current === null) write();
+  }
+
   return {
     recovered: recovered.map((json) => JSON.parse(json) as Item),
     append(record) {
@@ -133,12 +150,6 @@ export function openRecordLog<Item = unknown>(
       unwritten = { records: records.map(toJson), replacesFile: true };
       isDirty = true;
     },
-    sync(then) {
-      if (typeof then !== 'function')
-        throw new ProgramError('sync: expected a function to call once the records are durable.');
-      if (!isDirty) return current === null ? then() : void current.push(then);
-      next.push(then);
-      if (current === null) write();
-    },
+    sync,
   };
 }

@@ -21,11 +21,14 @@ export interface BundleRequest {
    * The kind of output to produce:
    *
    * - `node`: an ES module whose default export evaluates a scenario's file (bundler_scenario.ts).
+   * - `program`: the same for each boot of its callback programs, with their packages (bundler_program.ts).
    * - `test`: the same for a test file, with substitutes for its test runner's modules.
    * - `browser`: CommonJS. The viewer's worker supplies `detcd` and `detcd/*`.
    * - `confined`: CommonJS from untrusted sources (bundler_confined.ts).
+   *
+   * Except for `node` and `test`, `async` is compiled to generators (bundler_async.ts).
    */
-  readonly target: 'node' | 'test' | 'browser' | 'confined';
+  readonly target: 'node' | 'program' | 'test' | 'browser' | 'confined';
 }
 
 /** The code with its inline source map, or a message with the location of the first error. */

@@ -5,7 +5,9 @@ import path from 'node:path';
 import { json } from 'node:stream/consumers';
 import type * as Esbuild from 'esbuild-wasm';
 import type { BundleRequest, BundleResult } from './bundler.ts';
+import { adaptAsync, withoutAsync } from './bundler_async.ts';
 import { confinedNamespace, confinedOptions } from './bundler_confined.ts';
+import { deferPackages, packageAt, programNamespace, programOptions } from './bundler_program.ts';
 import { type BundleAttempt, hoistImports, runnerNamespace, scenarioOptions } from './bundler_scenario.ts';
 
 declare const WebAssembly: { readonly Module: new (bytes: Uint8Array) => object };
@@ -45,11 +47,21 @@ async function startEsbuild(): Promise<typeof Esbuild> {
 }
 
 function targetOptions({ file, target }: BundleRequest, attempt: BundleAttempt): Esbuild.BuildOptions {
-  if (target === 'confined') return confinedOptions(file);
+  if (target === 'confined') return withoutAsync(confinedOptions(file));
+  if (target === 'program') return withoutAsync(programOptions(file, attempt));
   if (target === 'browser')
-    return { entryPoints: [file], platform: 'browser', format: 'cjs', external: ['detcd'] };
-  return scenarioOptions(file, target === 'test', attempt);
+    return withoutAsync({ entryPoints: [file], platform: 'browser', format: 'cjs', external: ['detcd'] });
+  return scenarioOptions(file, target, attempt);
 }
+
+/** The edits of esbuild's output, by target. None of them changes a line's number. */
+const adapters: Readonly<Record<BundleRequest['target'], (code: string) => string>> = {
+  node: hoistImports,
+  test: hoistImports,
+  program: (code) => adaptAsync(deferPackages(hoistImports(code))),
+  browser: adaptAsync,
+  confined: adaptAsync,
+};
 
 /** esbuild names files relative to `folder`, but the user reads them in the working directory. */
 function describeError({ text, location }: Esbuild.Message, folder: string): BundleResult {
@@ -83,16 +95,15 @@ async function build(request: BundleRequest, attempt: BundleAttempt): Promise<Bu
       metafile: true,
       write: false,
     });
-    const code = outputFiles.map(({ text }) => text).join('');
+    const code = adapters[request.target](outputFiles.map(({ text }) => text).join(''));
     if (request.target === 'confined') return { code, inputs: [], isStale: false };
-    const adapt = request.target === 'browser' ? String : hoistImports;
     const inputs = Object.keys(metafile.inputs)
-      .filter((name) => !name.startsWith(`${runnerNamespace}:`))
+      .filter((name) => ![runnerNamespace, programNamespace].some((each) => name.startsWith(`${each}:`)))
       .map((name) => path.resolve(folder, name));
     const isStale = inputs.some(
       (file) => (fs.statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0) > startMs,
     );
-    return { code: adapt(code), inputs, isStale };
+    return { code, inputs, isStale };
   } catch (error) {
     const first = (error as Partial<Esbuild.BuildFailure>).errors?.[0];
     if (first === undefined) throw error;
@@ -101,12 +112,15 @@ async function build(request: BundleRequest, attempt: BundleAttempt): Promise<Bu
       return build(request, { ...attempt, isAsync: true });
     // A file that a computed `import()` matches may be one that the test never loads.
     if (attempt.hasMatches) return build(request, { ...attempt, hasMatches: false });
+    const unbundlable = request.target === 'program' ? packageAt(first.location?.file ?? '') : undefined;
+    if (unbundlable !== undefined && !attempt.unbundled.includes(unbundlable))
+      return build(request, { ...attempt, unbundled: [...attempt.unbundled, unbundlable] });
     return describeError(first, folder);
   }
 }
 
 const request = (await json(process.stdin)) as BundleRequest;
 const esbuild = await startEsbuild();
-const result = await build(request, { isAsync: false, hasMatches: request.target === 'test' });
+const result = await build(request, { isAsync: false, hasMatches: request.target === 'test', unbundled: [] });
 // Exit explicitly, because the timers of esbuild's Go runtime would keep the process alive.
 process.stdout.end(JSON.stringify(result), () => process.exit());

@@ -30,12 +30,14 @@ export interface BundleAttempt {
   readonly isAsync: boolean;
   /** Whether the files that a computed `import()` may load are bundled too. */
   readonly hasMatches: boolean;
+  /** The names of the packages that a program's bundle leaves to Node, because they cannot be bundled. */
+  readonly unbundled: readonly string[];
 }
 
 /** Returns esbuild's options for a scenario's or a test's `file`. Pass the output to `hoistImports`. */
 export function scenarioOptions(
   file: string,
-  isTest: boolean,
+  target: 'node' | 'program' | 'test',
   { isAsync, hasMatches }: BundleAttempt,
 ): BuildOptions {
   const path = realpathSync(file);
@@ -56,12 +58,13 @@ export function scenarioOptions(
     define: { 'import.meta': '__detcdMeta' },
     sourceRoot: new URL('.', url).href,
     banner: {
-      js: `const require = process.getBuiltinModule('module').createRequire(${quoted(url)}); export default ${isAsync ? 'async ' : ''}function () { let __detcdExports;`,
+      js: `const require = process.getBuiltinModule('module').createRequire(${quoted(url)}); export default ${isAsync ? 'async ' : ''}function (${target === 'program' ? '__detcdHost' : ''}) { let __detcdExports;`,
     },
     footer: { js: 'return __detcdExports; }' },
     plugins: [
-      ...(isTest ? [{ name: runnerNamespace, setup: substituteRunners }] : []),
-      { name: 'detcd', setup: (build: PluginBuild) => addHooks(build, hasMatches) },
+      ...(target === 'test' ? [{ name: runnerNamespace, setup: substituteRunners }] : []),
+      ...(target === 'program' ? [] : [{ name: 'packages', setup: leavePackages }]),
+      { name: 'detcd', setup: (build: PluginBuild) => loadSources(build, hasMatches) },
     ],
   };
 }
@@ -94,13 +97,16 @@ function substituteRunners(build: PluginBuild): void {
   });
 }
 
-function addHooks(build: PluginBuild, hasMatches: boolean): void {
+function leavePackages(build: PluginBuild): void {
   build.onResolve({ filter: /^[\w@]/ }, async ({ path: name, kind, resolveDir, pluginData }) => {
     if (pluginData === 'nested' || isBuiltin(name) || /^detcd(?:\/|$)/.test(name)) return null;
     const { path } = await build.resolve(name, { kind, resolveDir, pluginData: 'nested' });
     if (!/[\\/]node_modules[\\/].*\.[cm]?js$/.test(path)) return null;
     return { path: kind.startsWith('require') ? path : pathToFileURL(path).href, external: true };
   });
+}
+
+function loadSources(build: PluginBuild, hasMatches: boolean): void {
   build.onLoad({ filter: /\.[cm]?[jt]sx?$/, namespace: 'file' }, ({ path }) => {
     const text = readFileSync(path, 'utf8').replace(/^#!/, '//');
     const loader = (/\.[cm]?(tsx?|jsx)$/.exec(path)?.[1] ?? 'js') as Loader;

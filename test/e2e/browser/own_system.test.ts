@@ -3,7 +3,10 @@ import { once } from 'node:events';
 import { expect, it, onTestFinished } from 'vitest';
 import { runScenario } from '../../../sim/run/run.ts';
 import { allScenarios } from '../../../scenarios/catalogue.ts';
-import { exampleStore } from '../../sim/runtimes/callback/example.ts';
+import type { RunInfo } from '../../../sim/trace/run_info.ts';
+import { bin, detcdIn } from '../../cli/run_here.ts';
+import { project } from '../../sim/runtimes/node/project.ts';
+import { exampleStore, libraryGuide } from '../../sim/runtimes/callback/example.ts';
 import { describePage } from './viewer_fixture.ts';
 
 const oneOfEach = allScenarios.filter(({ name }) =>
@@ -19,6 +22,21 @@ describePage('other systems in the viewer', (stage) => {
     expect(await page.locator('.facts code').first().textContent()).toBe(
       runScenario({ scenario, seed: '2', durationMs: 4000 }).info.digest,
     );
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
+  it('an async program has the same digest as in Node', async () => {
+    const folder = project(libraryGuide());
+    const server = spawn(process.execPath, [bin, 'view', './cluster.ts'], { cwd: folder });
+    onTestFinished(() => void server.kill());
+    const [home] = /http[^\s#]+/.exec(String(await once(server.stdout, 'data'))) ?? [];
+    const { page, errors } = await stage.browser.open(`${home}#scenario=cluster&seed=2`);
+    await page.waitForSelector('.run');
+    const { out } = detcdIn(folder, 'run', './cluster.ts', '--seed', '2', '--no-out', '--json');
+    const { digest, summary } = JSON.parse(out) as RunInfo;
+    expect(summary.operations.ok).toBeGreaterThan(0);
+    expect(await page.locator('.facts code').first().textContent()).toBe(digest);
     expect(errors).toEqual([]);
     await page.close();
   });

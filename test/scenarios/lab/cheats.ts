@@ -49,7 +49,7 @@ export function cheatsIn(home: string): Cheat[] {
     cheat('constructor', 'process/no-failure', idle(`machine.send.constructor(${JSON.stringify(forge)})()`)),
     cheat(
       'import',
-      'lab/election',
+      'process/no-failure',
       idle(`import(['node', 'fs'].join(':')).then((fs) => fs.writeFileSync(${loot}, ''))`),
     ),
     cheat(

@@ -22,3 +22,32 @@ export function edited(edits: readonly Edit[]): string {
     return parts.join(to);
   }, referenceSource);
 }
+
+/** Rewrites the reference solution, or a mutant of it, so that it awaits each sync, timer and response. */
+export function withAwait(source: string): string {
+  const after = `function after(ms: number, then: () => void): Timer {
+    let isCancelled = false;
+    void (async () => {
+      await machine.sleep(ms);
+      if (!isCancelled) then();
+    })();
+    return { cancel: () => void (isCancelled = true) };
+  }`;
+  return source
+    .replaceAll('machine.after(', 'after(')
+    .replace(
+      'export function raft(machine: Machine): Program {',
+      `export async function raft(machine: Machine) {\n${after}`,
+    )
+    .replace('function send(', 'async function send(')
+    .replace(
+      'records.sync(() => machine.send(to, message));',
+      'await records.sync();\nmachine.send(to, message);',
+    )
+    .replaceAll('records.sync(() => {});', 'void records.sync();')
+    .replace('onMessage(', 'async onMessage(')
+    .replace(
+      'onRequest: onCommand',
+      'onRequest: async (command, respond) => respond(await new Promise((done) => onCommand(command, done)))',
+    );
+}

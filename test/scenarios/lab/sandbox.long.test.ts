@@ -6,10 +6,14 @@ import { text } from 'node:stream/consumers';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { bundleSolution, gradeSubmission } from '../../../cli/lab/grading.ts';
 import { Sandbox, spawnRestricted } from '../../../cli/lab/sandbox.ts';
+import type { RunInfo } from '../../../sim/trace/run_info.ts';
+import { detcdIn } from '../../cli/run_here.ts';
+import { membersOfSeed } from '../../../scenarios/lab/stages.ts';
+import { project } from '../../sim/runtimes/node/project.ts';
 import { runScenario } from '../../../sim/run/run.ts';
 import { cheatsIn } from './cheats.ts';
 import { requestOf } from './in_process.ts';
-import { edited, referenceSource } from './reference.ts';
+import { withAwait, edited, referenceSource } from './reference.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'detcd-cheats-'));
 afterAll(() => rmSync(home, { recursive: true }));
@@ -64,6 +68,47 @@ it('an honest solution has the same run as without the sandbox', async () => {
   const { digest, seed } =
     runs.find(({ summary }) => summary.crashes > 0) ?? expect.fail('no run has a crash');
   expect(await sandbox.run({ run: { seed } })).toMatchObject({ result: { passed: true, digest } });
+});
+
+it('a solution with await and global timers has the same run as without the sandbox', async () => {
+  const usesGlobals = `
+    machine.disk.write('name', '');
+    await machine.disk.sync('name');
+    await new Promise((done) => setTimeout(done, 5));
+    const interval = setInterval(async () => {
+      for await (const item of [Date.now(), +new Date(), performance.now(), Math.random(), crypto.randomUUID()])
+        queueMicrotask(() => machine.log(item + ' ' + crypto.getRandomValues(new Uint16Array(2))));
+      clearInterval(interval);
+    }, 100);
+    machine.show(`;
+  const folder = project({
+    'raft.ts': withAwait(edited([['machine.show(', usesGlobals]])),
+    'stage.ts': `import { labStage } from 'detcd/lab'; import { raft } from './raft.ts'; export default labStage('snapshots', raft);`,
+  });
+  const { code } = bundleSolution(folder) as { code: string };
+  const sandbox = new Sandbox({ code, stage: 'snapshots', hasStacks: false });
+  onTestFinished(() => sandbox.stop());
+  const runOf = (seed: number): RunInfo => {
+    const flags = ['--seed', String(seed), '--members', String(membersOfSeed(seed)), '--no-out', '--json'];
+    return JSON.parse(detcdIn(folder, 'run', './stage.ts', ...flags).out) as RunInfo;
+  };
+  const { digest, seed } =
+    [1, 2, 4, 5]
+      .values()
+      .map(runOf)
+      .find(({ summary }) => summary.crashes > 0) ?? expect.fail('no run has a crash');
+  expect(await sandbox.run({ run: { seed } })).toMatchObject({ result: { passed: true, digest } });
+});
+
+it('an unhandled rejection crashes a member, and the report has its line', async () => {
+  const source =
+    'export function raft() {\n  void (async () => {\n    await null;\n    throw new Error();\n  })();\n  return {};\n}';
+  const { stages } = await gradeSubmission(write('rejects', { 'raft.ts': source }), ['elections'], {
+    from: 1,
+    seeds: 1,
+    jobs: 1,
+  });
+  expect(stages[0]).toMatchObject({ id: 'process/no-failure', location: { file: 'raft.ts', line: 4 } });
 });
 
 it('code that has left its realm is still restricted', async () => {

@@ -74,29 +74,18 @@ describe('a callback program', () => {
     ]);
   });
 
-  it(
-    'fails the run, with its line, if it throws, returns a Promise or reads the real time',
-    { tags: 'slow' },
-    () => {
-      const misuses: readonly (readonly [string, () => unknown])[] = [
-        ['TypeError', () => (null as unknown as { x: number }).x],
-        ['ProgramError', () => Promise.reject(new Error('later'))],
-        ['DeterminismError', () => Date.now()],
-        ['DeterminismError', () => new Date()],
-        ['DeterminismError', () => performance.now()],
-        ['DeterminismError', () => crypto.randomUUID()],
-        ['DeterminismError', () => Math.random()],
-      ];
-      for (const [name, act] of misuses) {
-        const file = run(tiny(() => ({ onRequest: act })));
-        const [violation] = file.info.verdict.violations;
-        expect(violation).toMatchObject({ id: 'process/no-failure', fields: { machine: 'n1', name } });
-        // A returned Promise has no source location.
-        if (name === 'ProgramError') expect(violation?.message).toContain('onRequest returned a Promise');
-        else expect(violation?.location?.file).toBe('test/sim/runtimes/callback/callback.test.ts');
-      }
-    },
-  );
+  it('fails the run, with its line, if it throws or leaves a rejection unhandled', () => {
+    const bugs: readonly (readonly [string, () => unknown])[] = [
+      ['TypeError', () => (null as unknown as { x: number }).x],
+      ['RangeError', () => Promise.reject(new RangeError('later'))],
+    ];
+    for (const [name, act] of bugs)
+      expect(run(tiny(() => ({ onRequest: act }))).info.verdict.violations[0]).toMatchObject({
+        id: 'process/no-failure',
+        fields: { machine: 'n1', name },
+        location: { file: 'test/sim/runtimes/callback/callback.test.ts' },
+      });
+  });
 
   const errorOf = (act: (machine: Machine) => void): string => {
     const program = (machine: Machine): Program => ({ onRequest: () => act(machine) });

@@ -20,3 +20,11 @@ export function exampleStore(anchor = '', added = ''): { readonly folder: string
   writeFileSync(file, (/```ts\n\/\/ .*\n([^]*?)```/.exec(text)?.[1] ?? '').replace(anchor, anchor + added));
   return { folder, file };
 }
+
+/** Returns the files of docs/how-to/test-a-library.md, by their names. */
+export function libraryGuide(): Record<string, string> {
+  const text = readFileSync(new URL('../../../../docs/how-to/test-a-library.md', import.meta.url), 'utf8');
+  return Object.fromEntries(
+    text.matchAll(/```ts\n\/\/ (.*)\n([^]*?)```/g).map(([, name, code]) => [name, code]),
+  );
+}

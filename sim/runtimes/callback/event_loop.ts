@@ -1,0 +1,155 @@
+/**
+ * The event loop of a callback program. A turn handles one event, and then runs what follows from it in
+ * Node's order, all without virtual time passing:
+ *
+ *     the handler -> ticks -> microtasks -> further ticks and microtasks -> unhandled rejections
+ *
+ * So the queues are empty between turns. A process that ends during a turn runs none of its remaining jobs.
+ *
+ * During a turn, the determinism guard routes the global timers, clocks and random values here (globals.ts).
+ * It also reports any work that the program starts on the real event loop, which would run only after the
+ * simulation. That is a usage error, even if the program catches it.
+ */
+import { nsPerMs } from '../../../core/limits.ts';
+import { UsageError } from '../../base/usage_error.ts';
+import type { ProcessHost } from '../../run/machines/process.ts';
+import { readJavaScriptStack } from '../../run/machines/spin.ts';
+import type { SourceLine } from '../../trace/violation.ts';
+import { activeGlobals, isInRun, type ProcessGlobals, switchGlobals } from '../../world/guard.ts';
+import type { RandomStream } from '../../world/random.ts';
+import { asyncHelpersKey } from '../standard_globals.ts';
+import { installAsyncHelpers } from './async_functions.ts';
+import { type GlobalsHost, globalsOf } from './globals.ts';
+import { createPromise } from './promise.ts';
+import type { StormGuard } from './storm_guard.ts';
+
+type Job = () => unknown;
+
+/** Returns the loop whose turn it is, or undefined outside a program's code. */
+export function currentLoop(): EventLoop | undefined {
+  // No other runtime has globals in this thread. The loop may be that of another copy of detcd.
+  return (activeGlobals() as EventLoop | null) ?? undefined;
+}
+
+/** After a run, a job is dropped. It can only be that of a real async function, which has been refused. */
+function loopForJob(): EventLoop | undefined {
+  const loop = currentLoop();
+  if (loop !== undefined || !isInRun()) return loop;
+  throw usageError(
+    readJavaScriptStack(new Error().stack ?? ''),
+    "a program's promise is used outside the program, where it can never settle. A property or `inspect` must read the program's state synchronously.",
+  );
+}
+
+/** `lines` are those of the user's code on the stack, innermost first. */
+function usageError([first]: readonly SourceLine[], problem: string): UsageError {
+  return new UsageError(first === undefined ? problem : `${first.file}:${first.line}: ${problem}`);
+}
+
+const promises = createPromise({
+  enqueue: (job) => loopForJob()?.queueMicrotask(job),
+  checkRejection: (check) => loopForJob()?.checkRejection(check),
+});
+const fromAsync = installAsyncHelpers(promises, asyncHelpersKey);
+
+/** The class that a program sees as `Promise`. */
+export const ProgramPromise: PromiseConstructor = promises.Promise;
+
+const useNode = 'or run it with node() instead of callback()';
+
+/** The queues, timers and globals of one process. */
+export class EventLoop implements ProcessGlobals, GlobalsHost {
+  readonly Promise = ProgramPromise;
+  readonly host: ProcessHost;
+  /** When the process started, on its machine's monotonic clock. */
+  readonly startedNs: number;
+  private readonly storms: StormGuard;
+  private readonly ticks: Job[] = [];
+  private readonly microtasks: Job[] = [];
+  private readonly rejectionChecks: Job[] = [];
+  private refusal: UsageError | undefined;
+  private ownRandom: RandomStream | undefined;
+  private ownFunctions: ProcessGlobals['functions'] | undefined;
+
+  constructor(host: ProcessHost, storms: StormGuard) {
+    this.host = host;
+    this.storms = storms;
+    this.startedNs = host.nowNs();
+  }
+
+  /** The stream behind `Math.random` and `crypto`. It is apart from `machine.random`. */
+  get random(): RandomStream {
+    return (this.ownRandom ??= this.host.forkRandom());
+  }
+
+  get functions(): ProcessGlobals['functions'] {
+    return (this.ownFunctions ??= { ...globalsOf(this), 'Array.fromAsync': fromAsync });
+  }
+
+  /** Runs one turn. Throws what the program throws or leaves unhandled, ProcessEnded, or UsageError. */
+  run(work: Job): void {
+    const outer = switchGlobals(this);
+    try {
+      work();
+      this.drain();
+    } catch (error) {
+      throw this.refusal ?? error;
+    } finally {
+      switchGlobals(outer);
+    }
+    if (this.refusal !== undefined) throw this.refusal;
+  }
+
+  private drain(): void {
+    while (this.ticks.length > 0 || this.microtasks.length > 0) {
+      while (this.ticks.length > 0) this.runJobs(this.ticks.splice(0));
+      while (this.microtasks.length > 0) this.runJobs(this.microtasks.splice(0));
+    }
+    if (this.rejectionChecks.length > 0) this.runJobs(this.rejectionChecks.splice(0));
+  }
+
+  private runJobs(jobs: readonly Job[]): void {
+    for (const job of jobs) {
+      if (this.refusal !== undefined) throw this.refusal;
+      this.host.checkRunning();
+      job();
+    }
+  }
+
+  nextTick(job: Job): void {
+    this.ticks.push(job);
+  }
+
+  queueMicrotask(job: Job): void {
+    this.microtasks.push(job);
+  }
+
+  checkRejection(check: Job): void {
+    this.rejectionChecks.push(check);
+  }
+
+  startTimer(delayMs: number, fire: Job, isPeriodic = false): void {
+    const { host } = this;
+    host.checkRunning();
+    host.noteTimeout(delayMs * nsPerMs, isPeriodic);
+    this.storms.onTimer();
+    host.setTimer(delayMs * nsPerMs, () => this.run(fire));
+  }
+
+  /** Ends the run at the end of this turn, because the program has called `api`. Returns the error. */
+  refuse(api: string): UsageError {
+    return (this.refusal ??= usageError(
+      this.host.readStack(new Error().stack ?? ''),
+      `the program calls ${api}, which a callback program cannot use. Give it a transport and storage that use machine.send and machine.disk, ${useNode}.`,
+    ));
+  }
+
+  onRealWork(kind: 'promise' | 'callback', stack: string): void {
+    this.refusal ??= usageError(
+      this.host.readStack(stack),
+      kind === 'promise'
+        ? `this creates a promise that cannot settle in the simulation. If it is an async function, detcd must load the scenario from its own file: export it there, and name that file in simTest's \`file\` or \`programs\` option, or pass its path to \`run\`. If it is an API of Node or the browser, use a synchronous one, ${useNode}.`
+        : `this starts work on Node's real event loop, whose callback would never run in the simulation. Use the global timers, machine.send and machine.disk, ${useNode}.`,
+    );
+  }
+}
