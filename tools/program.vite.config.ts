@@ -283,11 +283,21 @@ const groups = [
   { name: 'usage_error', test: /\/sim\/base\/(?:usage_error|near_name)/, priority: 2 },
   { name: 'bytes', test: /\/core\/base\/bytes/, priority: 2 },
   { name: 'zod', test: /node_modules[\\/]zod[\\/]/, priority: 2 },
-  // With their imports, these are all that `detcd check` needs of the simulator.
+  // A group has its modules' imports too. These are all that `init`, `check` and the dumps need of the simulator.
+  {
+    name: 'basics',
+    test: /\/(?:core\/base\/duration|sim\/base\/(?:bounded_map|literal|seed)|sim\/trace\/(?:run_info|untrusted_input))\.ts/,
+    priority: 1.8,
+  },
   {
     name: 'history_checkers',
-    test: /\/(?:sim\/(?:files\/history_file|trace\/(?:summary\/headline|run_info)|world\/(?:host_memory|progress_hook)|base\/seed|services\/etcd\/checkers\/history\/robustness)|core\/base\/duration)\.ts/,
-    priority: 1.5,
+    test: /\/sim\/(?:files\/history_file|trace\/summary\/headline|world\/(?:host_memory|progress_hook)|.*\/robustness)\.ts/,
+    priority: 1.6,
+  },
+  {
+    name: 'data_directory',
+    test: /\/core\/(?:storage\/|server\/boot|api\/(?:wire|raft_request))/,
+    priority: 1.4,
   },
   // The watchdog's thread needs nothing else of the simulator.
   { name: 'open_call', test: /\/sim\/world\/open_call/, priority: 2 },

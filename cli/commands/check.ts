@@ -30,7 +30,7 @@ import {
   describeModel,
   type InvalidFile,
 } from '../check/checked_file.ts';
-import type * as Determinism from '../check/determinism.ts';
+import type * as Determinism from './check_determinism.ts';
 import { findJepsenHistory, readReports } from '../check/folders.ts';
 import type * as Page from '../check/page.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
@@ -61,7 +61,7 @@ export async function loadCheck(args: readonly string[]): Promise<(command: CliC
     );
   const parts = isPlain
     ? null
-    : { ...(await import('../check/determinism.ts')), ...(await import('../check/page.ts')) };
+    : { ...(await import('./check_determinism.ts')), ...(await import('../check/page.ts')) };
   return (command) => defineCheck(command, parts);
 }
 

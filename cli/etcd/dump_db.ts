@@ -24,7 +24,7 @@ import { unusedPages, walkPages } from '../../core/storage/backend/page_check.ts
 import { type BucketReader, Pages } from '../../core/storage/backend/tree.ts';
 import { decodeKeyValue, decodeRevision } from '../../core/store/mvcc/revision.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
-import { sharedOption } from '../shared/flags.ts';
+import { sharedOption } from '../shared/flag_values.ts';
 import { messageFormatOf } from '../data_directory/entry_text.ts';
 import { grouped } from '../../sim/base/format_values.ts';
 import { exitCodes } from '../../sim/report/exit_codes.ts';

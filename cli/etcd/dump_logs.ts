@@ -2,7 +2,7 @@
 import { DiskError } from '../../core/ports.ts';
 import { WalError } from '../../core/storage/wal/record.ts';
 import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
-import { integer, sharedOption } from '../shared/flags.ts';
+import { integer, sharedOption } from '../shared/flag_values.ts';
 import {
   type DumpedEntry,
   type DumpedSegment,

@@ -72,7 +72,7 @@ export type { FieldPath } from '../base/usage_error.ts';
 export type { BitRotOptions } from '../faults/disk.ts';
 export type { BoundaryFilter, RollingUpgradeOptions } from '../faults/nemesis.ts';
 export type { LetThroughChoice, LinkChange, LinksChange, ReleaseOrder } from '../faults/network.ts';
-export type { MinorityState } from '../faults/majority.ts';
+export type { MinorityState } from '../faults/minority_state.ts';
 export type { PreemptOptions } from '../faults/preemption.ts';
 export type { Stall } from '../world/preemption.ts';
 export type { BackgroundStrategy, TurnStrategy } from '../faults/strategy.ts';

@@ -12,8 +12,8 @@ import { readOpened, standardInput } from './opened_file.ts';
 const blockBytes = 1 << 16;
 
 /**
- * Calls `parse` with a file's UTF-8, in chunks of whole lines, each of which the next may overwrite. A pipe or
- * a gzipped file is read at once. Throws UsageError or HistoryFormatError.
+ * Calls `parse` with a file's UTF-8, in chunks of whole lines, each of which the next may overwrite. A pipe
+ * or a gzipped file is read at once. Throws UsageError or HistoryFormatError.
  */
 export function streamHistory<Result>(path: string, parse: (chunks: Iterable<Uint8Array>) => Result): Result {
   const readAtOnce = (): Result =>

@@ -25,7 +25,7 @@ export const Field = {
   time: 8,
 } as const;
 
-/** A row is the line, the process, the key, the value, and a word with the type, `isFinal` and the function. */
+/** A row is the line, the process, the key, the value, and the bits of type, `isFinal` and function. */
 const rowWords = 5;
 const finalBit = 4;
 const functionShift = 3;

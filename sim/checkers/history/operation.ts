@@ -165,7 +165,8 @@ class Times {
 
   inOrder(): Timeline {
     const { callNs, callSequence, returnNs, returnSequence } = this;
-    const all = Array.from({ length: this.count }, (_, at) => at);
+    const all: number[] = [];
+    for (let at = 0; at < this.count; at++) all.push(at);
     const calls = sortedBy(all, callNs, callSequence);
     const returns = sortedBy(this.closed, returnNs, returnSequence);
     // Only imported histories have ties in (ns, sequence). Put the call first, so that the two operations

@@ -1,6 +1,6 @@
 /**
  * Pairs the events of a Jepsen history. An operation is two rows of the event table: its call, and its
- * response if one arrived. Objects are made only on request, for the checkers and explanations that need them.
+ * response if one arrived. Objects are made only for the checkers and explanations that need them.
  */
 import { type Edn, identityOf } from './edn.ts';
 import { orderEvents, type StampedEvent, type Tie } from './event_order.ts';

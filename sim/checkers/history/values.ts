@@ -6,7 +6,7 @@
  *
  * Atoms, strings and pairs of those are interned: two of them are equal exactly if their ids are. Any other
  * value, such as a map or a list of steps, is kept as the parser returned it. The exception is a string that
- * is a whole `:value`. Most of those are new, so `looseText` saves the look-up and `interned` makes up for it.
+ * is a whole `:value`. Most of those are new, so `looseText` leaves the look-up to `interned`.
  */
 import { type Edn, isVector, parseAtom } from './edn.ts';
 import { decodeUtf8, encodeUtf8 } from './history_bytes.ts';

@@ -17,7 +17,7 @@ import { initialSlot, Search, type StateMachine } from './wing_gong_lowe.ts';
 const functions = ['read', 'write', 'cas', 'get', 'put', 'append'];
 const [read, write, cas, get, put, append] = [0, 1, 2, 3, 4, 5] as const;
 
-/** The short search gives up after this many steps per operation, and adds at most so many open writes at once. */
+/** The limits of the short search: its steps per operation, and the open writes that it adds at once. */
 const stepsPerOperation = 48;
 const openAheadMax = 2;
 
@@ -81,8 +81,8 @@ const stepWords = 4;
 const dropped = -1;
 const openBit = 8;
 /**
- * An operation's row is its function with `openBit`, and its value. Then comes the value that a swap requires,
- * or, as a string's value is its hash, the start and the length of its bytes.
+ * An operation's row is its function with `openBit`, and its value. A swap adds the value that it
+ * requires. A string's value is its hash, and it adds the start and the length of its bytes.
  */
 const rowWords = 4;
 

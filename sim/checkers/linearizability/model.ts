@@ -68,7 +68,7 @@ export interface Model<State, Input, Output> {
 }
 
 /**
- * What a model knows about the operations without a response in one partition.
+ * A model's knowledge of the operations without a response in one partition.
  * @internal
  */
 export interface OpenRules<State, Input> {

@@ -30,7 +30,7 @@ interface InternedState<State> {
   readonly next: InternedState<State> | null;
 }
 
-/** What all searches of one partition share. */
+/** The data that all searches of one partition share. */
 class SearchedPartition<State, Input, Output> {
   readonly model: FullModel<Possible<State>, Input, Output>;
   readonly inputs: readonly Input[];
@@ -75,7 +75,7 @@ class ModelMachine<State, Input, Output> implements StateMachine {
   readonly open: Uint8Array;
   private readonly partition: SearchedPartition<State, Input, Output>;
   private readonly states: Possible<State>[];
-  /** By slot: the id of its state. It is found only on demand, because the key of a large state is expensive. */
+  /** By slot: the id of its state. It is found on demand, because a large state's key is expensive. */
   private readonly ids: number[];
   /** Maps a state's key to a linked list of the states that share it, with their ids. */
   private readonly interned = new Map<string | number, InternedState<Possible<State>>>();

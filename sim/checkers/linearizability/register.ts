@@ -151,7 +151,7 @@ export function planRegister({ operations, timeline }: Register): RegisterPlan {
   const { classes, classOf } = classify(operations, timeline, lastNamed, lastNotEqual);
   const columns = colour(classes);
   const { slot, slotCount } = assignSlots(operations, timeline);
-  const byDeath = Array.from(classes, (_, i) => i);
+  const byDeath = classes.map((_, i) => i);
   byDeath.sort((a, b) => (classes[a] as OpenClass).death - (classes[b] as OpenClass).death || a - b);
   const values: number[] = [];
   for (let value = 0; value < lastNamed.length; value++)
@@ -172,14 +172,12 @@ export function planRegister({ operations, timeline }: Register): RegisterPlan {
   };
 }
 
-function kindsOf({ count, condition, conditionValue, set }: RegisterOperations): Int32Array {
-  const numbers = new Map<string, number>();
+function kindsOf({ count, valueCount, condition, conditionValue, set }: RegisterOperations): Int32Array {
+  const numbers = new Map<number, number>();
   const kindOf = new Int32Array(count);
   for (let i = 0; i < count; i++) {
-    const name = `${condition[i]} ${conditionValue[i]} ${set[i]}`;
-    const known = numbers.get(name) ?? numbers.size;
-    numbers.set(name, known);
-    kindOf[i] = known;
+    const values = ((set[i] as number) + 1) * valueCount + (conditionValue[i] as number);
+    kindOf[i] = numbers.getOrInsert(3 * values + (condition[i] as number), numbers.size);
   }
   return kindOf;
 }
@@ -241,9 +239,8 @@ function classify(
   const classes: OpenClass[] = [];
   const numbers = new Map<string, number>();
   const classOf = new Int32Array(count).fill(-1);
-  const openWrites = Array.from({ length: count }, (_, i) => i).filter(
-    (i) => open[i] === 1 && set[i] !== noValue,
-  );
+  const openWrites: number[] = [];
+  for (let i = 0; i < count; i++) if (open[i] === 1 && set[i] !== noValue) openWrites.push(i);
   openWrites.sort((a, b) => (callRank[a] as number) - (callRank[b] as number));
   const numberOf = (i: number, value: number, death: number): number => {
     const birth = callRank[i] as number;

@@ -986,9 +986,9 @@ class Configurations {
 
 /** The changes that the search tried, stored as a tree. The linearization is rebuilt from it. */
 class ChangeLog {
-  private parents = new Int32Array(1024);
-  private changes = new Int32Array(1024);
-  private ranks = new Int32Array(1024);
+  private parents = new Int32Array(16);
+  private changes = new Int32Array(16);
+  private ranks = new Int32Array(16);
   private count = 0;
 
   add(parent: number, change: number, rank: number): number {

@@ -8,9 +8,9 @@
  * memo, 20 concurrent operations could take 20! attempts. A path never meets itself, so the memo needs only
  * the pairs that led nowhere. The search is still exponential in the concurrency, so it has a budget.
  *
- * An operation without a response is open: it may take effect at any time after its call, or never. The search
- * looks only for an order with as few of them as possible, each as late as possible. So it skips an open
- * operation that:
+ * An operation without a response is open: it may take effect at any time after its call, or never. The
+ * search looks only for an order with as few of them as possible, each as late as possible. So it skips an
+ * open operation that:
  *
  * - changes nothing, or nothing that a response shows (`isObservable`)
  * - is overwritten by the next operation, or could as well follow it
@@ -32,7 +32,7 @@ export const unobserved = -1;
 export interface StateMachine {
   /** By operation: 1 if it has no response. */
   readonly open: Uint8Array;
-  /** Applies an operation to the state in the slot `from`, and stores the result. False if it is impossible. */
+  /** Applies an operation to the slot `from`, and stores the result. False if it is impossible. */
   step(from: number, operation: number, to: number): boolean;
   /** Returns a 32-bit integer that is equal only for equal states. */
   idOf(slot: number): number;
@@ -84,8 +84,8 @@ export class Search {
   /** By the value of `closedLeft`: 1 if `deadEnds` has such a configuration. */
   private readonly hasDeadEnd: Int32Array;
   /**
-   * The next candidate. `at` is a position in the event list. Once it reaches a return, `openAt` iterates over
-   * the open operations instead.
+   * The next candidate. `at` is a position in the event list. Once it reaches a return, `openAt` iterates
+   * over the open operations instead.
    */
   private at: number;
   private openAt = none;

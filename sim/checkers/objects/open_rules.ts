@@ -1,5 +1,5 @@
 /**
- * What the built-in models know about operations without a response (`OpenRules`). Each rule drops only an
+ * The built-in models' rules for operations without a response (`OpenRules`). Each rule drops only an
  * operation that a valid order can do without, so a violation behind many timeouts needs no search of them.
  */
 import type { ObjectCall, ObjectOperation } from '../history/operation.ts';

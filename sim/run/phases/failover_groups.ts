@@ -13,7 +13,7 @@
  */
 import { UsageError } from '../../base/input.ts';
 import { msg } from '../../base/message.ts';
-import type { MinorityState } from '../../faults/majority.ts';
+import type { MinorityState } from '../../faults/minority_state.ts';
 import { type NemesisOptions, targetsOf } from '../../faults/strategies/default_nemesis.ts';
 import { quietStartMs } from '../../faults/strategies/disruptor.ts';
 import { planOf } from '../../faults/strategies/seed_plan.ts';

@@ -20,7 +20,7 @@
  */
 import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import { describeMinorityState, type MinorityState } from '../../faults/majority.ts';
+import { describeMinorityState, type MinorityState } from '../../faults/minority_state.ts';
 import { hintDetail, type Property } from '../../trace/violation.ts';
 import { kindOf } from '../activity/operation_kinds.ts';
 import { Rank, rankOf, streakMax } from '../normal/operations.ts';

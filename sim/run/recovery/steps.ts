@@ -1,5 +1,5 @@
 /** The steps of the recovery phase in which services state goals, and the parts that their scripts share. */
-import type { MinorityState } from '../../faults/majority.ts';
+import type { MinorityState } from '../../faults/minority_state.ts';
 import type { FaultInjector } from '../machines/fault_injector.ts';
 import type { RecoveryGoal, RecoveryScript } from './goals.ts';
 

@@ -11,7 +11,7 @@ import type { Operation } from '../../checkers/history/operation.ts';
 import type { NemesisOptions } from '../../faults/strategies/default_nemesis.ts';
 import type { Strategy } from '../../faults/strategy.ts';
 import type { AnyFaultType } from '../../faults/fault.ts';
-import type { MinorityState } from '../../faults/majority.ts';
+import type { MinorityState } from '../../faults/minority_state.ts';
 import type { Nemesis } from '../../faults/nemesis.ts';
 import type { ClientLoad, DiskDamage, Knobs, RunInfo, RunOptions, RunSummary } from '../../trace/run_info.ts';
 import type { Figure } from '../../trace/figure.ts';

@@ -6,7 +6,7 @@
  * selects it, so that of a broad property is broad too.
  */
 import { msg, type StructuredMessage } from '../../base/message.ts';
-import { describeMinorityState } from '../../faults/majority.ts';
+import { describeMinorityState } from '../../faults/minority_state.ts';
 import type { Violation } from '../violation.ts';
 
 /** The parts of a violation that select its headline. A violation of a history file has no virtual time. */

@@ -264,6 +264,34 @@ describe('detcd check of unusual files', () => {
     expect(detcdHere('check', file('huge')).err).toContain('The file is not UTF-8');
   });
 
+  it("reads the history in a Jepsen test's folder, and names that file in an error", () => {
+    const history = join(file('jepsen-test'), 'history.edn');
+    mkdirSync(file('jepsen-test'));
+    writeFileSync(
+      history,
+      '{:process 0, :type :invoke, :f :read}\n{:process 0, :type :ok, :f :read, :value 4}\n',
+    );
+    expect(detcdHere('check', file('jepsen-test')).code).toBe(1);
+    writeFileSync(history, '{:process 0, :type :ok, :f :read}\n');
+    expect(detcdHere('check', file('jepsen-test')).err).toContain(`${history}: line 1: `);
+  });
+
+  it('does not load the simulator for a history', { tags: 'slow' }, () => {
+    const hook = `import { registerHooks } from 'node:module';
+      registerHooks({ load: (url, context, next) => (console.error(url), next(url, context)) });`;
+    const args = [
+      '--import',
+      `data:text/javascript,${encodeURIComponent(hook)}`,
+      bin,
+      'check',
+      file('bad.jsonl'),
+      '--explain',
+    ];
+    const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+    expect([status, stderr]).toEqual([1, expect.stringContaining('history_checkers.js')]);
+    expect(stderr).not.toMatch(/simulator\.js|zod\.js/);
+  });
+
   it('reports where a history outgrows the heap', { tags: 'long' }, () => {
     const pair = '0\t:invoke\t:push\t[1 2]\n0\t:ok\t:push\t[1 2]\n';
     writeFileSync(file('long.txt'), pair.repeat(600_000));

@@ -17,7 +17,7 @@ import { nsPerMs, readIndexRetryMs } from '../../../../core/limits.ts';
 import { authRefusalOf } from '../checkers/auth.ts';
 import { startRevisionOf } from '../checkers/history/etcd_history.ts';
 import type { ScheduledFault } from '../../../faults/schedule.ts';
-import { describeMinorityState, type MinorityState } from '../../../faults/majority.ts';
+import { describeMinorityState, type MinorityState } from '../../../faults/minority_state.ts';
 import type { Script } from '../../../world/script.ts';
 import { type RecordedWatch, textRequests } from '../clients/call_history.ts';
 import type { EtcdMachine } from '../state/machine.ts';

@@ -1,7 +1,7 @@
 /** The first step of the recovery phase, in which a majority of a group must serve. */
 import { describe, expect, it } from 'vitest';
 import { callback, type Client, type Machine, refused, type Scenario } from '../../../../sim/api/browser.ts';
-import type { MinorityState } from '../../../../sim/faults/majority.ts';
+import type { MinorityState } from '../../../../sim/faults/minority_state.ts';
 import { completeScenario } from '../../../../sim/load/complete_scenario.ts';
 import { runScenario } from '../../../../sim/run/run.ts';
 import { etcd } from '../../../../sim/services/etcd/service.ts';

@@ -14,7 +14,7 @@ import { exitCodes } from '../../sim/report/exit_codes.ts';
 import { formatVerdict, styleFor } from '../../sim/report/format.ts';
 import { redactedDifference } from '../../sim/report/redaction.ts';
 import { ranOutOfMemory } from '../../sim/trace/run_info.ts';
-import { execute } from '../commands/run.ts';
+import { execute } from './run.ts';
 import { type CliCommand, print, printJson } from '../shared/command.ts';
 import { runArguments, type RunFlags, runOptions } from '../shared/flags.ts';
 import { scenarioRequest } from '../shared/run_selection.ts';
