@@ -273,7 +273,14 @@ function isCounted(operations: readonly JepsenOperation[]): boolean {
 }
 
 /** Returns the models that can check a history, default first. Throws HistoryFormatError if there is none. */
-export function modelsOf({ operations, lineAt }: JepsenHistory): readonly string[] {
+export function modelsOf(history: JepsenHistory): readonly string[] {
+  return knownModels.getOrInsertComputed(history.table, () => findModels(history));
+}
+
+/** A check asks several times, and telling transactions apart takes several passes over their steps. */
+const knownModels = new WeakMap<OperationTable, readonly string[]>();
+
+function findModels({ operations, lineAt }: JepsenHistory): readonly string[] {
   const functions = new Set(operations.map(({ input }) => input.kind));
   const own = workloads.find(
     (each) =>

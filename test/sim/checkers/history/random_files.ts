@@ -8,7 +8,17 @@ const scalars: readonly (readonly [string, string])[] = [
   ...['0', '1', '2', '"a"', '"b"', '""'].map((each) => [each, each] as const),
   ['nil', 'null'],
   ...[
-    ...['007', '+1', '-1', '-0', '1.0', '1.5', '1e3', '1N', '999999999', '1000000000', '1073741824'],
+    '007',
+    '+1',
+    '-1',
+    '-0',
+    '1.0',
+    '1.5',
+    '1e3',
+    '1N',
+    '999999999',
+    '1000000000',
+    '1073741824',
     ...[
       '4294967297',
       '9007199254740993',
@@ -22,7 +32,12 @@ const scalars: readonly (readonly [string, string])[] = [
       '":a"',
       '"é语😀"',
     ],
-    ...[String.raw`"\u0061"`, String.raw`"a\"b"`, String.raw`"\ud800"`, '"a\tb"', '"a ] }"', '##Inf'],
+    String.raw`"\u0061"`,
+    String.raw`"a\"b"`,
+    String.raw`"\ud800"`,
+    '"a\tb"',
+    '"a ] }"',
+    '##Inf',
   ].map((each) => [each, each] as const),
   [':a', '":a"'],
   [':a.b/c', '"a.b/c"'],
@@ -44,7 +59,7 @@ const workloads = [
   ['write', 'watch'],
 ] as const;
 
-const noise = [...'"{}[]()#_;:,\\ \n\r\t0a-é\u00a0\u2028', '#_', '\0', ' nil', ' :type :ok'];
+const noise = Array.from('"{}[]()#_;:,\\ \n\r\t0a-é\u00a0\u2028').concat('#_', '\0', ' nil', ' :type :ok');
 
 /** Returns a history that is usually valid. With `isMangled`, a few of its characters are changed. */
 export function randomFile(seed: number, isMangled: boolean): string {
